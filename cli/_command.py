@@ -4,7 +4,7 @@ import re
 import shutil
 import sys
 from collections import defaultdict
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from functools import cache, partial
 from textwrap import fill, indent
@@ -184,7 +184,7 @@ def naming_option(path: str, option: str) -> Iterator[None]:
 
 
 FLAG = re.compile(r"(?<![\w-])--?[a-z][a-z-]*")
-HELP_COLUMNS = (
+HELP_COLUMNS: Sequence[Column[tuple[str, str]]] = (
     Column("", lambda row: row[0]),
     Column("", lambda row: " ".join(row[1].partition("\n\n")[0].replace("\\[", "[").split()), folds=True),
 )
@@ -204,9 +204,9 @@ class _Common:
         command = ctx.command
         width = shutil.get_terminal_size().columns
         boxes: dict[str, list[tuple[str, str]]] = {"Commands": [], "Arguments": [], "Options": [], "Shared options": []}
-        for each in command.get_params(ctx):
-            title = "Arguments" if each.param_type_name == "argument" else "Options"
-            boxes[getattr(each, "rich_help_panel", None) or title] += help_rows(each, ctx)
+        for parameter in command.get_params(ctx):
+            title = "Arguments" if parameter.param_type_name == "argument" else "Options"
+            boxes[getattr(parameter, "rich_help_panel", None) or title] += help_rows(parameter, ctx)
         boxes["Commands"] = command.summaries() if isinstance(command, Group) else []
         if ctx.parent is None:
             about = dict(boxes["Commands"])
@@ -233,9 +233,11 @@ def help_rows(parameter: Any, session: Session) -> list[tuple[str, str]]:  # noq
 def _box(title: str, rows: list[tuple[str, str]], width: int) -> str:
     _, *lines = table(HELP_COLUMNS, rows, width=width - 4).split("\n")
     inside = list[str]()
-    for line in (f"{each:{width - 4}}" for each in lines):
+    for line in (f"{text:{width - 4}}" for text in lines):
         if line.strip() in ROLES:
-            inside += [*[" " * len(line)] * bool(inside), paint(Style.HEADING, line)]
+            if inside:
+                inside.append(" " * len(line))
+            inside.append(paint(Style.HEADING, line))
         else:
             inside.append(FLAG.sub(lambda flag: paint(Style.NAME, flag[0]), line))
     top = f"╭─ {title} {'─' * (width - len(title) - 5)}╮"

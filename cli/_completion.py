@@ -14,12 +14,15 @@ import sys
 from collections.abc import Callable, Iterable, Mapping
 from contextlib import redirect_stderr, suppress
 from itertools import chain
-from typing import Any, NamedTuple, TypeAlias, get_args
+from typing import TYPE_CHECKING, Any, NamedTuple, TypeAlias, get_args
 
 from ._command import PROGRAM, Group
 from ._files import read_logins
-from ._lazy import bcdb, client, host
+from ._lazy import bcdb, client
 from ._session import Session
+
+if TYPE_CHECKING:
+    from ..models.manager import Manager
 
 SERVER_TIMEOUT = 1.0  # seconds to wait for a server; then nothing is completed
 MAX_RESERVATIONS = 200  # how many reservations are offered, the newest first
@@ -86,7 +89,9 @@ def _following(program: Group, line: Line) -> Items | None:
         flag = line.last.removesuffix(last)
         return values and ((f"{flag}{value}", about) for value, about in values)
     if last.startswith("-"):
-        return [(each.opts[0], each.help) for each in here.params if each.param_type_name == "option"]
+        return [
+            (parameter.opts[0], parameter.help) for parameter in here.params if parameter.param_type_name == "option"
+        ]
     if isinstance(here, Group):
         return [(name, about.partition(".")[0]) for name, about in here.summaries()]
     return _values(parameter, last, given) if parameter else []
@@ -102,13 +107,13 @@ def _walk(command: Any, words: list[str]) -> tuple[Any, dict[str, str], Any]:  #
             given[option.name] = word
             option = None
         elif word.startswith("-") and word != "-":
-            valued = (each for each in command.params if not getattr(each, "is_flag", True))
+            valued = (parameter for parameter in command.params if not getattr(parameter, "is_flag", True))
             option = next((each for each in valued if word in each.opts), None)
         elif isinstance(command, Group):
             command = command.get_command(None, word)
         else:
             arguments += 1
-    left = [each for each in command.params if each.param_type_name == "argument"][arguments:]
+    left = [parameter for parameter in command.params if parameter.param_type_name == "argument"][arguments:]
     return command, given, option or next(iter(left), None)
 
 
@@ -137,7 +142,7 @@ def _live(metavar: str, session: Session) -> Items:
 
         yield from ((kind, "") for kind in Kind)
     elif metavar in LIVE and _may_ask(session):
-        with session.manager as manager:
+        with session.handle_or_client as manager:
             yield from LIVE[metavar](manager)
 
 
@@ -157,28 +162,28 @@ def _may_ask(session: Session) -> bool:
     return session.key_file(login).lock is None
 
 
-def _nodes(manager: host.WorkloadManager) -> Items:
+def _nodes(manager: Manager) -> Items:
     """Return the names of nodes, then the ids of all."""
     found = manager.nodes_find().nodes
     names = [(node.name, f"node {node.node_id}") for node in found if node.name]
     return [*names, *((node.node_id, node.name) for node in found)]
 
 
-def _workloads(manager: host.WorkloadManager) -> Items:
+def _workloads(manager: Manager) -> Items:
     """Yield the workloads of the newest reservations that nodes have, by name and by global id."""
     for status in manager.reservation_list(
         state=["deploy", "delete"], status=True, order="newest", limit=MAX_RESERVATIONS
     ).statuses:
-        for each in status.workloads:
-            if each.name:
-                yield f"{each.workload_id.partition('-')[0]}/{each.name}", each.status
-            yield each.workload_id, each.name
+        for workload in status.workloads:
+            if workload.name:
+                yield f"{workload.workload_id.partition('-')[0]}/{workload.name}", workload.status
+            yield workload.workload_id, workload.name
 
 
-LIVE: Mapping[str, Callable[[host.WorkloadManager], Items]] = {
+LIVE: Mapping[str, Callable[[Manager], Items]] = {
     "RESERVATION": lambda manager: (
-        (str(each.id), str(each.next_action))
-        for each in manager.reservation_list(order="newest", limit=MAX_RESERVATIONS).reservations
+        (str(reservation.id), str(reservation.next_action))
+        for reservation in manager.reservation_list(order="newest", limit=MAX_RESERVATIONS).reservations
     ),
     "TID|NAME": lambda manager: ((user.name, f"user {user.id}") for user in manager.phonebook.list()),
     "ID|NAME": lambda manager: ((farm.name, f"farm {farm.id}") for farm in manager.directory.list_farms()),

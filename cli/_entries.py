@@ -3,30 +3,53 @@
 from __future__ import annotations
 
 import time
-from collections.abc import Callable, Collection, Iterator
+from collections.abc import Collection, Iterator, Mapping
 from contextlib import suppress
+from dataclasses import dataclass
 from shlex import quote
-from typing import Any
+from typing import TYPE_CHECKING
 
 from ..errors import InputError, NotFound, WorkloadManagerError, printable
 from ..words import duration
-from ._lazy import drafts, host, signing
+from ._lazy import drafts, signing
 from ._session import Session
-from ._text import Record
+
+if TYPE_CHECKING:
+    from ..models.calls import CallMethods
+    from ..models.documents import Reservation
+    from ..models.manager import Manager
+    from ..models.replies import SigningProgress, Status
 
 KEPT = "Reservations keep the farmers that they were registered with."
 """The note after a farm or a node gets another farmer."""
 
 
-def with_current_revision(call: Callable[..., Record], **arguments: object) -> Record:
-    """Get or list reservations with the data of their current revision. Older servers have no revisions."""
-    try:
-        return call(**arguments, current=True)
-    except InputError:
-        return call(**arguments)
+@dataclass
+class StatusReply:
+    """A reservation and its status from another reply, in the shape that `reservation_get` returns."""
+
+    reservation: Reservation
+    status: Status
 
 
-def offline_warnings(manager: host.WorkloadManager, node_ids: Collection[str]) -> Iterator[str]:
+def with_current_revision(manager: Manager) -> CallMethods:
+    """Return a proxy whose `reservation_get` and `reservation_list` ask for the data of the current revision.
+
+    Older servers have no revisions, and are asked again without that.
+    """
+    from ..models.manager import CallProxy  # slow to load
+
+    def make_call(name: str, arguments: Mapping[str, object]) -> object:
+        method = getattr(manager, name)  # type checkers check the name and the arguments at the proxy
+        try:
+            return method(**arguments, current=True)
+        except InputError:
+            return method(**arguments)
+
+    return CallProxy(make_call)
+
+
+def offline_warnings(manager: Manager, node_ids: Collection[str]) -> Iterator[str]:
     """Yield a warning for each node that is offline, so that nobody pays for one that is gone."""
     with suppress(WorkloadManagerError):  # a server may hide its nodes from strangers
         farms = {manager.directory.get_node(node_id).farm_id for node_id in node_ids}
@@ -58,35 +81,46 @@ def signer_of(session: Session, key: str, tid: str) -> tuple[int, signing.Key]:
 
 
 def sign_reservation(
-    manager: host.WorkloadManager,
-    reservation: Record,
+    manager: Manager,
+    reservation: Reservation,
     purpose: str,
     tid: int,
     key: signing.Key,
     *,
     number: int = 0,
     until: int = 0,
-    **more: str,
-) -> Record:
+    reason: str | None = None,
+) -> SigningProgress:
     """Sign a reservation for a purpose, send the signature, and return the reply.
 
-    ``number`` and ``until`` are those of an extension request; by default the latest.
+    ``number`` and ``until`` are those of an extension request; by default the latest. ``reason`` is for declining.
     """
-    given: dict[str, Any] = dict(more)
     if purpose in ("extend", "extend-paid", "decline"):
         status = manager.reservation_get(reservation_id=reservation.id, status=True).status
         number = number or status.requests
         until = until or status.asked
-        given |= {} if purpose == "decline" else {"until": until}
     signature = signing.sign(
         key, purpose, json=reservation.json, reservation_id=reservation.id, tid=tid, number=number, until=until
     )
-    given |= {} if purpose == "customer" else {"tid": tid}
-    call = getattr(manager, f"sign_{purpose.replace('-', '_')}")
-    return call(reservation_id=reservation.id, signature=signature, **given)
+    if purpose == "customer":
+        return manager.sign_customer(reservation_id=reservation.id, signature=signature)
+    if purpose in ("extend", "extend-paid"):
+        sign_request = manager.sign_extend if purpose == "extend" else manager.sign_extend_paid
+        return sign_request(reservation_id=reservation.id, signature=signature, until=until, tid=tid)
+    if purpose == "provision":
+        return manager.sign_provision(reservation_id=reservation.id, signature=signature, tid=tid)
+    if purpose == "farmer":
+        return manager.sign_farmer(reservation_id=reservation.id, signature=signature, tid=tid)
+    if purpose == "delete":
+        return manager.sign_delete(reservation_id=reservation.id, signature=signature, tid=tid)
+    if purpose != "decline":
+        raise ValueError(f"a signature for {purpose} needs a revision")
+    if reason is None:
+        return manager.sign_decline(reservation_id=reservation.id, signature=signature, tid=tid)
+    return manager.sign_decline(reservation_id=reservation.id, signature=signature, reason=reason, tid=tid)
 
 
-def counted_signatures(session: Session, reply: Record) -> str:
+def counted_signatures(session: Session, reply: SigningProgress) -> str:
     """Return how many have signed, as ``1 of 2 signed, missing bob``."""
     missing = f", missing {', '.join(map(session.name_of, reply.missing))}" if reply.missing else ""
     return f"{len(reply.signed)} of {reply.needed} signed{missing}"
@@ -98,14 +132,15 @@ def refuse_nothing(*given: object) -> None:
         raise InputError("nothing to change: give at least one option, as listed by --help")
 
 
-def epoch_of(manager: host.WorkloadManager, text: str) -> int:
+def epoch_of(manager: Manager, text: str) -> int:
     """Return the date of ``--epoch`` as Unix time, from any form that models or files accept; 0 if empty."""
     if not text:
         return 0
     from ..amounts import moment_in
 
     with suppress(InputError):
-        return int(manager.registry.get("tfgrid.workloads.reservation.1").new(epoch=text).epoch)
+        reservation: Reservation = manager.registry.get("tfgrid.workloads.reservation.1").new(epoch=text)
+        return reservation.epoch
     with suppress(InputError):
         if moment := moment_in(text):
             return moment

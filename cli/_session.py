@@ -19,7 +19,7 @@ from ._files import read_logins, read_private, write_logins
 from ._lazy import actors, address, bcdb, client, host, launcher, server, signing
 from ._text import (
     Column,
-    Record,
+    Row,
     Style,
     csv_text,
     describe,
@@ -33,6 +33,8 @@ from ._text import (
 
 if TYPE_CHECKING:
     from ..configuration import Configuration
+    from ..models.calls import CallMethods
+    from ..models.manager import Manager
     from ._key_files import KeyFile, Keyring
 
 FIRST = frozenset({"user add"})
@@ -136,14 +138,22 @@ class Session(typer.Context):
         InputError.raise_if_any(problems)
         return settings
 
-    @cached_property
-    def manager(self) -> host.WorkloadManager:
-        """The workload manager on the store, or a client of the server, which has the same methods.
+    @property
+    def manager(self) -> Manager:
+        """The workload manager on the store, or a client of the server.
 
         It is opened at the first use, and closed when the command ends.
         """
-        if self.server is not None:
-            return cast("host.WorkloadManager", self.client)
+        return self.handle_or_client
+
+    @cached_property
+    def handle_or_client(self) -> host.WorkloadManager | client.Client:
+        """The same object as `manager`, for commands that read its metrics or close it early."""
+        return self.handle if self.server is None else self.client
+
+    @cached_property
+    def handle(self) -> host.WorkloadManager:
+        """The workload manager that this process starts on the store, if the session has no server."""
         settings = self.settings()
         if self.command_path.partition(" ")[2] in FIRST:
             location = self.location()
@@ -197,11 +207,15 @@ class Session(typer.Context):
                 login["identity"] = self.client.role
                 write_logins(self.logins, logins)
 
-    def ask_as_person(self, call: str, **arguments: object) -> Record:
-        """Make a call with the login's role at a server, or as the operator on a local store."""
-        if self.server:
-            return getattr(self.manager, call)(**arguments)
-        return self.manager.actors[call].ask(actors.Request(arguments, actors.Caller(actors.Role.operator)))
+    @property
+    def as_person(self) -> CallMethods:
+        """The calls, made with the login's role at a server, or as the operator on a local store."""
+        from ..models.manager import CallProxy  # slow to load
+
+        return self.manager if self.server else CallProxy(self._call_as_operator)
+
+    def _call_as_operator(self, name: str, arguments: Mapping[str, object]) -> object:
+        return self.handle.actors[name].ask(actors.Request(arguments, actors.Caller(actors.Role.operator)))
 
     def store(self, location: str | Path | None = None, *, new: bool = False) -> bcdb.Store:
         """Open the store of this session, or one at a location, without any actors. Only a `new` one may be missing."""
@@ -273,10 +287,12 @@ class Session(typer.Context):
         self.result(document, printable(sentence))
 
     def rows(
-        self, document: object, rows: Sequence[Any], *, columns: Sequence[Column], empty: str, next_step: str = ""
+        self, document: object, rows: Sequence[Row], *, columns: Sequence[Column[Row]], empty: str, next_step: str = ""
     ) -> None:
         """Print a list as the result. People get a table, or a sentence and the next command if it is ``empty``."""
-        columns = [self._with_names(each, rows) if each.ids_of and not self.as_json else each for each in columns]
+        columns = [
+            self._with_names(column, rows) if column.ids_of and not self.as_json else column for column in columns
+        ]
         if "as_csv" in self.obj:
             self._write(csv_text(columns, rows))
             return
@@ -297,7 +313,7 @@ class Session(typer.Context):
                 names[tid] = self.manager.phonebook.get(tid).name
         return names[tid]
 
-    def _with_names(self, column: Column, rows: Sequence[Any]) -> Column:
+    def _with_names(self, column: Column[Row], rows: Sequence[Row]) -> Column[Row]:
         """Return a column with names instead of ids, as far as the manager tells them: one query for all rows."""
         names = dict[str, str]()
         with suppress(WorkloadManagerError):  # a server may hide them from strangers
@@ -307,7 +323,7 @@ class Session(typer.Context):
             elif rows:
                 names |= {str(user.id): user.name for user in self.manager.phonebook.list()}
 
-        def text(row: Record) -> str:
+        def text(row: Row) -> str:
             return ", ".join(names.get(part, part) for part in column.text(row).split(", "))
 
         return column._replace(text=text, right=False)

@@ -6,6 +6,7 @@ import os
 import sys
 import time
 import traceback
+from collections.abc import Sequence
 from contextlib import ExitStack
 from pathlib import Path
 from typing import Any, get_args, get_type_hints
@@ -50,7 +51,7 @@ def fields(model: object) -> Shown:
     if schema is None:
         raise InputError("fields explains a class of the models or an object of one, as fields(Reservation)")
     hints = get_type_hints(schema.type, localns=dict(vars(schema.type)))
-    columns = (
+    columns: Sequence[Column[Property]] = (
         Column("field", lambda field: field.name),
         Column("type", lambda field: _type_name(hints[field.name])),
         Column("what it is", _help_of),

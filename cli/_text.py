@@ -4,6 +4,8 @@
 command line have the full values.
 """
 
+from __future__ import annotations
+
 import json
 import os
 import re
@@ -14,15 +16,18 @@ from collections.abc import Callable, Iterator, Mapping, Sequence
 from itertools import zip_longest
 from operator import itemgetter
 from textwrap import wrap
-from typing import Any, NamedTuple, TextIO, TypeAlias
+from typing import TYPE_CHECKING, Any, Generic, NamedTuple, TextIO, TypeVar
 
 from ..errors import WorkloadManagerError, printable
 from ..text_files import csv_of
 from ..words import count, duration, moment
 from ._lazy import schema
 
-Record: TypeAlias = Any
-"""An object of a type that is generated from the models."""
+if TYPE_CHECKING:
+    from ..models.documents import FarmEntry, NodeEntry, Reservation, UserEntry, Workload
+    from ..models.replies import HistoryEntry, StatusWorkload
+
+Row = TypeVar("Row")
 
 GAP = "  "
 MIN_COLUMN_WIDTH = 10
@@ -102,17 +107,17 @@ def error_lines(error: WorkloadManagerError) -> list[str]:
     return [printable(str(problem)) for problem in (error.errors if has_lines else (error,))]
 
 
-class Column(NamedTuple):
+class Column(NamedTuple, Generic[Row]):
     """A column of a table."""
 
     title: str  # its heading
-    text: Callable[[Any], str]  # returns the text of the column for an object
+    text: Callable[[Row], str]  # returns the text of the column for an object
     right: bool = False  # align it to the right, as numbers
     folds: bool = False  # wrap its text if the table is too wide for the terminal
     ids_of: str = ""  # user or node, if lists show names instead of these ids
 
 
-def table(columns: Sequence[Column], rows: Sequence[object], *, width: int | None = None) -> str:
+def table(columns: Sequence[Column[Row]], rows: Sequence[Row], *, width: int | None = None) -> str:
     """Return a table: a heading, then a line for each object. Only a ``width``, that of a terminal, folds lines."""
     cells = [[column.title for column in columns]]
     cells += ([printable(column.text(row)) for column in columns] for row in rows)
@@ -141,7 +146,7 @@ def indented_rows(rows: Sequence[tuple[str, str, str]]) -> list[str]:
     return [f"{INDENT}{line}" for line in lines]
 
 
-def csv_text(columns: Sequence[Column], rows: Sequence[object]) -> str:
+def csv_text(columns: Sequence[Column[Row]], rows: Sequence[Row]) -> str:
     """Return a table as CSV. A cell that a spreadsheet would run as a formula gets a leading apostrophe."""
     cells = ([column.text(row) for column in columns] for row in rows)
     return csv_of([[column.title for column in columns], *cells], is_unicode=is_unicode(sys.stdout)).removesuffix("\n")
@@ -171,9 +176,11 @@ def is_in(state: object) -> str:
     return ends.get(str(state), f"is in {state}")
 
 
-def status_of(workload: Record) -> str:
+def status_of(workload: StatusWorkload) -> str:
     """Return the status of a workload in one word, given its entry in the status of its reservation."""
-    return "reverted" if workload.reverted else "done" if workload.done else str(workload.status)
+    if workload.reverted:
+        return "reverted"
+    return "done" if workload.done else workload.status
 
 
 def minute(seconds: int) -> str:
@@ -185,63 +192,74 @@ def _number(value: int) -> str:
     return "" if value == NOT_SET else str(value)
 
 
-def _workloads(reservation: Record) -> str:
+def _workloads(reservation: Reservation) -> str:
     """Return how many workloads of each kind a reservation asks for, as ``1 network, 2 containers``."""
-    fields = {each: each.removesuffix("s") for each in ("networks", "containers", "volumes", "zdbs")}
-    fields["kubernetes"] = "kubernetes machine"
-    numbers = {noun: len(getattr(reservation.data_reservation, field)) for field, noun in fields.items()}
+    data = reservation.data_reservation
+    numbers = {
+        "network": len(data.networks),
+        "container": len(data.containers),
+        "volume": len(data.volumes),
+        "zdb": len(data.zdbs),
+        "kubernetes machine": len(data.kubernetes),
+    }
     return ", ".join(count(number, noun) for noun, number in numbers.items() if number)
 
 
-def _nodes(workload: Record) -> str:
+def _nodes(workload: Workload) -> str:
     content = workload.content
     nodes = [content.get("node_id"), *(part.get("node_id") for part in content.get("network_resources") or ())]
     return ", ".join(dict.fromkeys(node for node in nodes if node))
 
 
-COLUMNS: Mapping[str, tuple[Column, ...]] = {
-    "tfgrid.workloads.reservation.1": (
-        Column("id", lambda reservation: str(reservation.id), right=True),
-        Column("state", lambda reservation: str(reservation.next_action)),
-        Column("customer", lambda reservation: _number(reservation.customer_tid), right=True, ids_of="user"),
-        Column("registered (UTC)", lambda reservation: minute(reservation.epoch)),
-        Column("expires (UTC)", lambda reservation: minute(reservation.data_reservation.expiration_reservation)),
-        Column("workloads", _workloads, folds=True),
-    ),
-    "tfgrid.workloads.reservation.workload.1": (
-        Column("workload", lambda workload: workload.workload_id),
-        Column("type", lambda workload: str(workload.type)),
-        Column("wanted", lambda workload: "delete" if workload.to_delete else "run"),
-        Column("lasts", lambda each: duration(each.duration)),
-        Column("node", _nodes, folds=True, ids_of="node"),
-    ),
-    "tfgrid.workloads.reservation.history.entry.1": (
-        Column("when (UTC)", lambda entry: time_text(entry.epoch)),
-        Column("what", lambda entry: entry.call),
-        Column("who", lambda entry: entry.who, folds=True),
-        Column("from", lambda entry: entry.from_state),
-        Column("to", lambda entry: entry.to_state),
-    ),
-    "tfgrid.phonebook.user.1": (
-        Column("tid", lambda user: str(user.id), right=True),
-        Column("name", lambda user: user.name),
-        Column("public key", lambda user: user.pubkey, folds=True),
-    ),
-    "tfgrid.directory.farm.1": (
-        Column("id", lambda farm: str(farm.id), right=True),
-        Column("name", lambda farm: farm.name),
-        Column("farmer", lambda farm: _number(farm.threebot_id), right=True, ids_of="user"),
-    ),
-    "tfgrid.directory.node.2": (
-        Column("node", lambda node: node.node_id, folds=True),
-        Column("farm", lambda node: _number(node.farm_id), right=True),
-        Column("created (UTC)", lambda node: minute(node.created)),
-    ),
+RESERVATION_COLUMNS: Sequence[Column[Reservation]] = (
+    Column("id", lambda reservation: str(reservation.id), right=True),
+    Column("state", lambda reservation: str(reservation.next_action)),
+    Column("customer", lambda reservation: _number(reservation.customer_tid), right=True, ids_of="user"),
+    Column("registered (UTC)", lambda reservation: minute(reservation.epoch)),
+    Column("expires (UTC)", lambda reservation: minute(reservation.data_reservation.expiration_reservation)),
+    Column("workloads", _workloads, folds=True),
+)
+WORKLOAD_COLUMNS: Sequence[Column[Workload]] = (
+    Column("workload", lambda workload: workload.workload_id),
+    Column("type", lambda workload: str(workload.type)),
+    Column("wanted", lambda workload: "delete" if workload.to_delete else "run"),
+    Column("lasts", lambda workload: duration(workload.duration)),
+    Column("node", _nodes, folds=True, ids_of="node"),
+)
+HISTORY_COLUMNS: Sequence[Column[HistoryEntry]] = (
+    Column("when (UTC)", lambda entry: time_text(entry.epoch)),
+    Column("what", lambda entry: entry.call),
+    Column("who", lambda entry: entry.who, folds=True),
+    Column("from", lambda entry: entry.from_state),
+    Column("to", lambda entry: entry.to_state),
+)
+USER_COLUMNS: Sequence[Column[UserEntry]] = (
+    Column("tid", lambda user: str(user.id), right=True),
+    Column("name", lambda user: user.name),
+    Column("public key", lambda user: user.pubkey, folds=True),
+)
+FARM_COLUMNS: Sequence[Column[FarmEntry]] = (
+    Column("id", lambda farm: str(farm.id), right=True),
+    Column("name", lambda farm: farm.name),
+    Column("farmer", lambda farm: _number(farm.threebot_id), right=True, ids_of="user"),
+)
+NODE_COLUMNS: Sequence[Column[NodeEntry]] = (
+    Column("node", lambda node: node.node_id, folds=True),
+    Column("farm", lambda node: _number(node.farm_id), right=True),
+    Column("created (UTC)", lambda node: minute(node.created)),
+)
+COLUMNS: Mapping[str, Sequence[Column[Any]]] = {
+    "tfgrid.workloads.reservation.1": RESERVATION_COLUMNS,
+    "tfgrid.workloads.reservation.workload.1": WORKLOAD_COLUMNS,
+    "tfgrid.workloads.reservation.history.entry.1": HISTORY_COLUMNS,
+    "tfgrid.phonebook.user.1": USER_COLUMNS,
+    "tfgrid.directory.farm.1": FARM_COLUMNS,
+    "tfgrid.directory.node.2": NODE_COLUMNS,
 }
 """The columns of tables by the url of the objects' schema."""
 
 
-def describe(value: Record) -> str | None:
+def describe(value: object) -> str | None:
     """Return an object of a schema, or a list of them, as text; None for anything else.
 
     A reply whose only field is a list is shown as that list.
@@ -253,10 +271,13 @@ def describe(value: Record) -> str | None:
         rows = held[0] if len(held) == 1 else None
         if rows == []:
             return paint(Style.DIM, "nothing there")
-    if isinstance(rows, list) and len(models := {model_of(type(row)) for row in rows}) == 1 and None not in models:
-        columns = COLUMNS.get(models.pop().url)
-        return table(columns, rows) if columns else "\n".join(map(_one, rows))
-    return None if model is None else _one(value if type(value) is model.type else model.convert(value))
+    row_models = {model_of(type(row)) for row in rows} if isinstance(rows, list) else set()
+    if isinstance(rows, list) and len(row_models) == 1 and (row_model := row_models.pop()):
+        columns = COLUMNS.get(row_model.url)
+        return table(columns, rows) if columns else "\n".join(_describe_object(row_model, row) for row in rows)
+    return (
+        None if model is None else _describe_object(model, value if type(value) is model.type else model.convert(value))
+    )
 
 
 def describe_mapping(document: Mapping[str, Any]) -> str:
@@ -264,22 +285,22 @@ def describe_mapping(document: Mapping[str, Any]) -> str:
     return "\n".join(_mapping(document, ""))
 
 
-def model_of(kind: object) -> Record:
+def model_of(kind: object) -> schema.Schema | None:
     """Return the schema of a class of the models, or of its object; None for anything else."""
     model = getattr(kind, "__schema__", None)
     return model if isinstance(model, schema.Schema) else None
 
 
-def _one(value: Record) -> str:
+def _describe_object(model: schema.Schema, value: object) -> str:
     document = _without_blanks(value)
     identity = document.pop("id", None)
-    parts = [part for part in model_of(value).url.split(".") if not part.isdigit()]
+    parts = [part for part in model.url.split(".") if not part.isdigit()]
     noun = " ".join(parts[-2:] if parts[-1] in {"data", "request", "signature"} else parts[-1:])
     heading = paint(Style.HEADING, noun if identity is None else f"{noun} {identity}")
     return "\n".join((heading, *_mapping(document, INDENT)))
 
 
-def _without_blanks(value: Record) -> dict[str, Any]:
+def _without_blanks(value: object) -> dict[str, Any]:
     """Return the human form of an object, without inner objects that only have defaults."""
     document = dict(schema.to_human(value))
     for name in list(document):

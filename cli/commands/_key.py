@@ -1,5 +1,6 @@
 """``workloadmanager key``: keys, and secrets for logging in."""
 
+from collections.abc import Sequence
 from io import StringIO
 from typing import Annotated, Any
 from urllib.parse import urlencode
@@ -17,7 +18,7 @@ from .._text import Column, describe_mapping, paint, time_text
 
 Name = Annotated[str, Argument(metavar="NAME", help="A name for the key.")]
 Known = Annotated[str, Argument(metavar="KEY", help="The name of one of your keys.")]
-COLUMNS = (
+COLUMNS: Sequence[Column[dict[str, Any]]] = (
     Column("key", lambda key: key["name"]),
     Column("public key", lambda key: key["public_key"] or key["problem"], folds=True),
     Column("locked", lambda key: {True: "yes", False: "no", None: ""}[key["encrypted"]]),

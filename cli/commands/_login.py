@@ -3,11 +3,11 @@
 import os
 import re
 import shlex
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from itertools import chain, count
 from pathlib import Path
-from typing import Annotated, Literal
+from typing import Annotated, Any, Literal
 
 import typer
 from typer import Argument, Option
@@ -21,7 +21,7 @@ from .._text import Column, Style
 
 HOW = "login ADDRESS --user NAME --key KEY"
 
-COLUMNS = (
+COLUMNS: Sequence[Column[dict[str, Any]]] = (
     Column("", lambda grid: "*" if grid["current"] else ""),
     Column("name", lambda grid: grid["name"]),
     Column("address", lambda grid: grid["connect"], folds=True),

@@ -1,8 +1,10 @@
 """``workloadmanager user``: the users in the phonebook."""
 
+from __future__ import annotations
+
 import json
 from shlex import quote
-from typing import Annotated, Any, Literal
+from typing import TYPE_CHECKING, Annotated, Literal, TypedDict
 
 from typer import Argument, Option
 
@@ -12,7 +14,10 @@ from .._command import NoPassphrase, command
 from .._entries import refuse_nothing
 from .._lazy import address, drafts, signing
 from .._session import Session
-from .._text import COLUMNS, Record
+from .._text import USER_COLUMNS
+
+if TYPE_CHECKING:
+    from ...models.documents import UserEntry
 
 User = Annotated[str, Argument(metavar="TID|NAME", help="The user's id or name.")]
 SIGNER = "The user's current key, which signs the change; the operator needs none."
@@ -47,7 +52,7 @@ def add_user(
         session.next_step(f"login {quote(str(server))} --user {quote(name)} --key {quote(key or name)}")
 
 
-def _add(session: Session, name: str, tid: int | None, key: str, public_key: str = "") -> Record:
+def _add(session: Session, name: str, tid: int | None, key: str, public_key: str = "") -> UserEntry:
     """Add a user as the operator. If a server refuses that, users add themselves with their key."""
     public_key = public_key or session.key_file(key).public_key
     try:
@@ -58,7 +63,7 @@ def _add(session: Session, name: str, tid: int | None, key: str, public_key: str
         return session.client.phonebook.add(name=name, tid=tid, key=session.key(key))
 
 
-def _add_with_own_key(session: Session, name: str, tid: int | None, *, no_passphrase: bool) -> Record:
+def _add_with_own_key(session: Session, name: str, tid: int | None, *, no_passphrase: bool) -> UserEntry:
     """Add a user with the key of the same name. A new key is removed again if the user is refused."""
     keyring = session.keyring()
     try:
@@ -72,7 +77,7 @@ def _add_with_own_key(session: Session, name: str, tid: int | None, *, no_passph
     except (Conflict, InputError, PermissionDenied) as error:
         keyring.remove(name)
         if isinstance(error, Conflict) and _exists(session, name):  # the key was probably lost
-            error.next_step = f"user edit {quote(name)} --key NEW" * (session.role == "operator")
+            error.next_step = f"user edit {quote(name)} --key NEW" if session.role == "operator" else ""
             if not error.next_step:
                 error.add_note("Is it you? Log in with your key file. If it is lost, ask the operator to replace it.")
         raise
@@ -94,7 +99,7 @@ def _exists(session: Session, name: str) -> bool:
 def list_users(session: Session) -> None:
     """List the users."""
     found = session.manager.phonebook.list()
-    columns = COLUMNS["tfgrid.phonebook.user.1"]
+    columns = USER_COLUMNS
     session.rows({"users": found}, found, columns=columns, empty="There are no users yet.", next_step="user add NAME")
 
 
@@ -148,14 +153,13 @@ def notify_user(
         raise InputError("give --service, or --stop alone")
     tid = drafts.user_of(session.manager, user)
     if service or stop:
-        preferences = {"service": service, "address": address, "about": about or []}
-        found = session.manager.users_set_notifications(tid=tid, **preferences)
+        found = session.manager.users_set_notifications(tid=tid, service=service, address=address, about=about or [])
     else:
         found = session.manager.users_get_notifications(tid=tid)
     where = f"{user} is told what {', '.join(found.about)}: by {found.service}, at {found.address}."
     others = f"{user} gets no messages. Services of this server: {', '.join(found.services) or 'none'}."
     session.say(found, where if found.service in found.services else others)
-    if found.service in found.services and getattr(found, "unconfirmed", False):  # older servers confirm no address
+    if found.service in found.services and found.unconfirmed:  # older servers confirm no address
         sent = f"was sent there on {date(found.asked)}" if found.asked else "is on its way"
         session.note(f"Messages begin once the address is confirmed. A link for that {sent}.")
 
@@ -179,7 +183,14 @@ def remove_user(session: Session, user: User, *, sign_with: SignWith = "") -> No
     session.say(removed, f"User {removed.id} ({removed.name}) is removed; nobody else gets this id.")
 
 
-def _proof(session: Session, tid: int, text: str, purpose: Literal["edit", "remove"], key: str) -> dict[str, Any]:
+class SignedChange(TypedDict, total=False):
+    """The arguments of `users_edit` and `users_remove` with which a user signs the change."""
+
+    counter: int
+    signature: str
+
+
+def _proof(session: Session, tid: int, text: str, purpose: Literal["edit", "remove"], key: str) -> SignedChange:
     """Return the counter and signature of a change that the user signs; empty without a key."""
     if not key:
         return {}

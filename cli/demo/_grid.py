@@ -1,5 +1,7 @@
 """A small simulated grid for the dashboard: its users order and sign, and its nodes report."""
 
+from __future__ import annotations
+
 import hashlib
 import json
 import random
@@ -11,7 +13,7 @@ from collections.abc import Iterator, Sequence
 from contextlib import suppress
 from itertools import count, islice
 from pathlib import Path
-from typing import Any, NamedTuple
+from typing import TYPE_CHECKING, Any, NamedTuple
 
 from ...drafts import Publication, complete, make_network
 from ...errors import Conflict
@@ -20,7 +22,9 @@ from ...server import Http
 from ...signing import Key, sign, sign_result
 from .._entries import sign_reservation
 from .._simulation import offer_everything, simulated_report
-from .._text import Record
+
+if TYPE_CHECKING:
+    from ...models.documents import Reservation
 
 _MINUTE = 60
 _HOUR = 3600
@@ -90,44 +94,49 @@ class DemoGrid:
     def serve_visitors(self) -> None:
         """Confirm the payments of those who have joined in the browser, and let the nodes do what they ordered."""
         own = {tid for tid, _ in self._people.values()}
-        for user in (each for each in self.manager.users_list().users if each.id not in own):
+        visitors = [user for user in self.manager.users_list().users if user.id not in own]
+        for user in visitors:
             for made in self.manager.reservation_list(customer_tid=user.id).reservations:
                 with suppress(Conflict):  # the visitor has changed or deleted it just now
                     self._confirm(made)
                     self._work(made)
 
-    def _confirm(self, made: Record) -> None:
+    def _confirm(self, made: Reservation) -> None:
         """Let the farmers of the demo confirm all that a reservation waits for."""
         keys = {str(tid): key for tid, key in self._people.values()}
         for task in self.manager.reservation_get(reservation_id=made.id, status=True).status.tasks:
             if task.who in keys and task.does == "sign_change_paid":
                 number = self.manager.reservation_revisions(reservation_id=made.id).next - 1
                 (waiting,) = self.manager.reservation_revisions(reservation_id=made.id, number=number).revisions
-                about = {"reservation_id": made.id, "tid": int(task.who), "number": number}
-                signature = sign(keys[task.who], "change-paid", json=waiting.json, **about)
-                self.manager.sign_change_paid(signature=signature, **about)
+                tid = int(task.who)
+                signature = sign(
+                    keys[task.who], "change-paid", json=waiting.json, reservation_id=made.id, tid=tid, number=number
+                )
+                self.manager.sign_change_paid(signature=signature, reservation_id=made.id, tid=tid, number=number)
             elif task.who in keys and task.does in ("sign_farmer", "sign_extend_paid"):
                 purpose = task.does.removeprefix("sign_").replace("_", "-")
                 sign_reservation(self.manager, made, purpose, int(task.who), keys[task.who])
 
-    def _work(self, made: Record, fails: str = "") -> None:
+    def _work(self, made: Reservation, fails: str = "") -> None:
         """Let the nodes of the demo do what a reservation waits for. With ``fails``, its first container fails."""
         tasks = self.manager.reservation_get(reservation_id=made.id, status=True).status.tasks
         for node_id in dict.fromkeys(task.who for task in tasks if task.who in self._nodes):
             queued = self.manager.workloads_list(node_id=node_id, cursor=_AFTER_ALL).workloads
-            for each in (each for each in queued if each.content["reservation_id"] == made.id):
-                if each.to_delete:
-                    self.manager.workload_deleted(workload_id=each.workload_id, node_id=node_id)
+            for workload in queued:
+                if workload.content["reservation_id"] != made.id:
                     continue
-                is_container = str(each.type) == "container"
-                data = (simulated_report(each) or {}) | (_NGINX if is_container else {})
-                data |= {"since": each.content["revision"]["since"]} if "revision" in each.content else {}
+                if workload.to_delete:
+                    self.manager.workload_deleted(workload_id=workload.workload_id, node_id=node_id)
+                    continue
+                is_container = str(workload.type) == "container"
+                data = (simulated_report(workload) or {}) | (_NGINX if is_container else {})
+                data |= {"since": workload.content["revision"]["since"]} if "revision" in workload.content else {}
                 said: dict[str, Any] = {"state": 1, "message": "", "data_json": json.dumps(data)}
                 if fails and is_container:
                     said = {"state": 0, "message": fails, "data_json": ""}
                     fails = ""
                 result = {**said, "signature": sign_result(self._nodes[node_id][0], **said)}
-                self.manager.set_workload_result(global_workload_id=each.workload_id, result=result)
+                self.manager.set_workload_result(global_workload_id=workload.workload_id, result=result)
 
     def _person(self, name: str) -> tuple[int, Key]:
         key = _key(name)

@@ -4,6 +4,8 @@ They share a workload manager in this process. With ``--gedis``, each has a clie
 the nodes work.
 """
 
+from __future__ import annotations
+
 import json
 import os
 import select
@@ -17,17 +19,21 @@ from functools import partial
 from itertools import groupby
 from pathlib import Path
 from tempfile import TemporaryDirectory
-from typing import Any, NamedTuple, TypeAlias
+from typing import TYPE_CHECKING, NamedTuple, TypeAlias
 
 from ... import signing
 from ...client import InProgress, NodeAgent, Workload, connect
 from ...drafts import complete, make_network
 from ...errors import Conflict, PermissionDenied, Unavailable, WorkloadManagerError
 from ...launcher import start
+from ...models.manager import Manager
 from ...node import Machine, Options, problems
 from .._entries import sign_reservation
 from .._simulation import offer_everything, simulated_report
 from .._text import Style, on_screen, paint
+
+if TYPE_CHECKING:
+    from ...models.documents import Reservation
 
 TIMEOUT = 30.0  # seconds
 POLL_INTERVAL = 0.1  # seconds
@@ -37,7 +43,7 @@ SHOP = "sh -c 'echo fresh bread > /data/index.html; exec httpd -f -p 80 -h /data
 VISITOR = "sh -c 'until wget -q -O - http://shop; do sleep 1; done; exec sleep 3600'"
 """The commands of the two containers: a web server, and one that finds it by its name and reads its page."""
 
-LogIn: TypeAlias = Callable[..., Any]
+LogIn: TypeAlias = Callable[[str | None, signing.Key | None], Manager]
 """Returns a client for a role and a key, or the shared workload manager."""
 
 
@@ -65,7 +71,7 @@ class Server:
             self.close()
             raise Unavailable(f"the server did not start: {last or f'no answer within {self._timeout:g} seconds'}")
 
-    def log_in(self, role: str | None = None, key: signing.Key | None = None) -> Any:  # noqa: ANN401 - as the handle
+    def log_in(self, role: str | None, key: signing.Key | None) -> Manager:
         """Return a new client."""
         client = connect(self._address, role=role, key=key, timeout=self._timeout, attempts=3)
         return self._clients.enter_context(client)
@@ -91,7 +97,7 @@ class Person(NamedTuple):
     name: str
     tid: int
     key: signing.Key
-    calls: Any
+    calls: Manager
 
 
 class Node:
@@ -180,13 +186,19 @@ class Story:
     def __init__(self, log_in: LogIn, server: Server | None, folder: Path | None) -> None:
         self._log_in = log_in
         self._server = server
-        self._stranger = log_in()
+        self._stranger = log_in(None, None)
         names = ("customer", "co-signer A", "co-signer B", "co-signer C", "farmer north", "farmer south", "outsider")
         self._customer, *self._cosigners, north, south, self._outsider = map(self._person, names)
         self._farmers = (north, south)
         self._nodes = (Node("node north", log_in, folder), Node("node south", log_in, folder))
-        self._reservation: Any = None
+        self._registered: Reservation | None = None
         self.steps = 0
+
+    @property
+    def _reservation(self) -> Reservation:
+        if self._registered is None:
+            raise RuntimeError("the reservation is not registered yet")
+        return self._registered
 
     def _person(self, name: str) -> Person:
         key = signing.Key.generate()
@@ -228,7 +240,7 @@ class Story:
         self.steps += 1
         sign = paint(Style.SECRET, "✗") if refused else paint(Style.FINE, "✓")
         after = refused
-        if self._reservation and not refused:
+        if self._registered and not refused:
             after = str(self._customer.calls.reservation_get(reservation_id=self._reservation.id).next_action)
         _show("", f"{sign}  {who:12}  {what}{after and paint(Style.DIM, f'  → {after}')}")
 
@@ -250,7 +262,7 @@ class Story:
         }
         reservation = complete(calls.registry, {"customer_tid": tids[0], "data_reservation": order}, int(time.time()))
         reservation["data_reservation"]["options"] = [{"workload_id": 2, "name": "shop"}]
-        self._reservation = calls.reservation_register(reservation=reservation)
+        self._registered = calls.reservation_register(reservation=reservation)
         self._step("customer", f"registers reservation {self._reservation.id}: 4 workloads on 2 nodes")
 
     def _signs(self, person: Person, purpose: str, what: str) -> None:
@@ -289,14 +301,21 @@ class Story:
         agreed = self._cosigners[1]
         north, south = self._nodes
         seen = signing.sign(agreed.key, "provision", json=made.json, reservation_id=made.id, tid=agreed.tid)
-        reuse = partial(outsider.calls.sign_delete, reservation_id=made.id, tid=agreed.tid, signature=seen)
         result = {"state": 1, "signature": signing.sign_result(south.key, state=1)}
-        report = {"global_workload_id": f"{made.id}-1", "result": result, "node_id": north.key.node_id}
-        forge = partial(sign_reservation, outsider.calls, made, "delete", self._customer.tid, outsider.key)
+
+        def forge() -> None:
+            sign_reservation(outsider.calls, made, "delete", self._customer.tid, outsider.key)
+
+        def reuse() -> None:
+            outsider.calls.sign_delete(reservation_id=made.id, tid=agreed.tid, signature=seen)
+
+        def report() -> None:
+            south.calls.set_workload_result(global_workload_id=f"{made.id}-1", result=result, node_id=north.key.node_id)
+
         for who, what, attempt in (
             ("outsider", "signs the deletion in the customer's name", forge),
             ("outsider", "reuses co-signer B's signature for the deletion", reuse),
-            (south.name, "reports on a volume of node north", partial(south.calls.set_workload_result, **report)),
+            (south.name, "reports on a volume of node north", report),
         ):
             try:
                 attempt()
@@ -318,8 +337,11 @@ def run(*, gedis: bool, simulate: bool, timeout: float) -> int:
         with TemporaryDirectory(prefix="workloadmanager-demo-") as name, ExitStack() as stack:
             folder = Path(name)
             server = stack.enter_context(closing(Server(folder, timeout))) if gedis else None
-            manager = server or stack.enter_context(start(folder / "bcdb", timeout=timeout))
-            log_in = server.log_in if server else lambda *_: manager
+            log_in = (
+                server.log_in
+                if server
+                else _share_manager(stack.enter_context(start(folder / "bcdb", timeout=timeout)))
+            )
             story = Story(log_in, server, None if simulate else stack.enter_context(_folder_of_nodes(folder)))
             stack.enter_context(closing(story))
             story.run()
@@ -331,6 +353,11 @@ def run(*, gedis: bool, simulate: bool, timeout: float) -> int:
     _show(Style.HEADING, f"Done: {story.steps} steps in {time.monotonic() - began:.1f} s")
     _show(Style.DIM, "To see a running grid in your browser: workloadmanager demo --web")
     return 0
+
+
+def _share_manager(manager: Manager) -> LogIn:
+    """Return a login function that gives everybody the same workload manager."""
+    return lambda _role, _key: manager
 
 
 def _show(look: str, text: str) -> None:

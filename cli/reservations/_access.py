@@ -1,5 +1,7 @@
 """WireGuard access for the customer's device: the ``wg-quick`` configuration and the workloads' addresses."""
 
+from __future__ import annotations
+
 import base64
 import os
 import re
@@ -10,7 +12,7 @@ from ipaddress import ip_address, ip_network
 from itertools import chain, count
 from pathlib import Path
 from shlex import quote
-from typing import Annotated
+from typing import TYPE_CHECKING, Annotated, cast
 
 from typer import Option
 
@@ -18,8 +20,11 @@ from ...errors import InputError, WorkloadManagerError, printable
 from .._files import open_output, read_private, refuse_existing
 from .._lazy import rules
 from .._session import Session
-from .._text import Record
 from ._sites import say_urls
+
+if TYPE_CHECKING:
+    from ...models.documents import Data
+    from ...models.replies import ReservationWithStatus
 
 SUFFIX = ".conf"
 MAX_INTERFACE_LENGTH = 15
@@ -51,7 +56,7 @@ def check_access_file(file: str, *, no_access: bool) -> None:
     refuse_existing(file)
 
 
-def access_file_of(session: Session, data: Record) -> Path | None:
+def access_file_of(session: Session, data: Data) -> Path | None:
     """Return the wg-quick file for a reservation's network, if the folder of the keys has one."""
     public_keys = {peer.public_key for peer in rules.client_peers(data)}
     return next((path for path, _, public_key in access_files(session) if public_key in public_keys), None)
@@ -71,9 +76,9 @@ def _new_access_file(session: Session, network: str) -> Path:
     interfaces = {interface for _, interface in socket.if_nameindex()}
     names = chain(
         [name[:MAX_INTERFACE_LENGTH]],
-        (f"{name[: MAX_INTERFACE_LENGTH - len(end)]}{end}" for end in (f"-{each}" for each in count(2))),
+        (f"{name[: MAX_INTERFACE_LENGTH - len(end)]}{end}" for end in (f"-{number}" for number in count(2))),
     )
-    paths = (session.keyring().folder / f"{each}{SUFFIX}" for each in names if each not in interfaces)
+    paths = (session.keyring().folder / f"{name}{SUFFIX}" for name in names if name not in interfaces)
     return next(path for path in paths if not path.exists())
 
 
@@ -91,12 +96,12 @@ def source_address(other: str) -> str:
     return ""
 
 
-def is_connected(data: Record) -> bool:
+def is_connected(data: Data) -> bool:
     """Return whether this computer is in the network of a reservation, as one of its peers."""
     ranges = [ip_network(text, strict=False) for peer in rules.client_peers(data) for text in peer.allowed_iprange]
     nodes = (rules.node_address(part.iprange) for network in data.networks for part in network.network_resources)
     own = [ip_address(address) for address in map(source_address, nodes) if address]
-    return any(address in each for address in own for each in ranges)
+    return any(address in subnet for address in own for subnet in ranges)
 
 
 def access_files(session: Session) -> Iterator[tuple[Path, str, str]]:
@@ -112,23 +117,29 @@ def access_files(session: Session) -> Iterator[tuple[Path, str, str]]:
         yield path, text, base64.b64encode(bytes(private_key.public_key)).decode()
 
 
-def connect_hint(session: Session, data: Record) -> str:
+def connect_hint(session: Session, data: Data) -> str:
     """Return the command that connects this computer to a reservation's network; empty if that has no client peer."""
     if path := access_file_of(session, data):
         return connect_command(path)
     return "sudo wg-quick up FILE, with the file that you got when you ordered" if rules.client_peers(data) else ""
 
 
-def say_how_to_reach(session: Session, reply: Record) -> None:
+def say_how_to_reach(session: Session, reply: ReservationWithStatus) -> None:
     """Print how to connect to the network, the addresses of the running workloads, and the published URLs."""
     if session.as_json:
         return
     data = reply.reservation.data_reservation
     where = "at"
-    inside, outside = rules.answers_at(data, reply.status.workloads)
-    named = [each for each in reply.status.workloads if each.name]
-    names = {address: each.name for each in named for address in chain(*rules.answers_at(data, [each]))}
-    inside, outside = ([f"{at} ({names[at]})" if at in names else at for at in part] for part in (inside, outside))
+    workloads = cast("list[rules.WorkloadStatus]", reply.status.workloads)  # the reply has the same fields
+    inner, outer = rules.answers_at(data, workloads)
+    named = [workload for workload in workloads if workload.name]
+    names = {address: workload.name for workload in named for address in chain(*rules.answers_at(data, [workload]))}
+
+    def add_name(address: str) -> str:
+        return f"{address} ({names[address]})" if address in names else address
+
+    inside = list(map(add_name, inner))
+    outside = list(map(add_name, outer))
     if outside:
         session.show(printable(f"It answers everybody at {', '.join(outside)}"))
     if inside and not is_connected(data):

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Collection, Iterable
 from dataclasses import dataclass, field
-from typing import Annotated, Any
+from typing import TYPE_CHECKING, Annotated, Any
 
 import typer
 from typer import Option
@@ -14,12 +14,15 @@ from .._command import OTHERS_SIGN
 from .._entries import sign_reservation, with_current_revision
 from .._lazy import drafts
 from .._session import Session
-from .._text import NOT_SET, Record, Style
+from .._text import NOT_SET, Style
 from ._confirming import next_signature
 from ._money import cost_of, say_how_to_pay
 from ._revision_signing import answer_revision, say_plan
 from ._sites import say_records
 from ._waiting import await_running, say_that_it_runs, say_warnings
+
+if TYPE_CHECKING:
+    from ...models.replies import ReservationWithStatus, Revision
 
 Yes = Annotated[bool, Option("--yes", "-y", help="Sign without asking.")]
 DryRun = Annotated[bool, Option("--dry-run", help="Only show the plan; sign and store nothing.")]
@@ -71,9 +74,9 @@ class Run:
         """Show the plan of a revision, what it costs, and who has to sign."""
         session = self.session
         present = change.present
-        dry_run = change.dry_run
+        dry_run: Revision | None = change.dry_run if change.text else None
         name = f" ({present.current.name})" if present.current.name else ""
-        if change.text:
+        if dry_run is not None:
             say_plan(session, f"Revision {present.next} of reservation {present.id}{name}{what}:", dry_run)
             self.document["plan"] += dry_run.plan
             self.document["prices"] += dry_run.prices
@@ -81,13 +84,13 @@ class Run:
             waiting = f"revision {present.waiting.number} of " if present.waiting else ""
             session.note(f"Nothing differs from {waiting}reservation {present.id}{name}.", "")
         self.document["sites"] = [
-            {name: getattr(each, name) for name in each.__struct_fields__} for each in change.sites
+            {name: getattr(site, name) for name in site.__struct_fields__} for site in change.sites
         ]
-        say_records(session, [each for each in change.sites if each.status != "ok"])
+        say_records(session, [site for site in change.sites if site.status != "ok"])
         self.remark(change.remarks)
         later = "is deleted with its data, by a further revision, once nothing mounts it"
-        self.remark(f"Volume {each} {later}." for each in change.postponed)
-        if not change.text:
+        self.remark(f"Volume {volume} {later}." for volume in change.postponed)
+        if dry_run is None:
             return
         lost = (step for step in dry_run.plan if (step.action, step.kind) == ("remove", "volume"))
         self.remark(f"The data of volume {step.name or step.workload_id} is deleted for good." for step in lost)
@@ -99,18 +102,18 @@ class Run:
             session.note("It costs nothing more.", "")
         self.say_who_signs(dry_run.farmers, dry_run.signers)
 
-    def send(self, change: drafts.Change) -> Record:
+    def send(self, change: drafts.Change) -> ReservationWithStatus:
         """Sign a revision in all roles that the customer has, and return the reservation with its status."""
         if change.text:
             change.sign(self.session.manager, self.customer)
         return self.sign_the_rest(change.present.id, change.awaited)
 
-    def own_tasks(self, reply: Record) -> list[str]:
+    def own_tasks(self, reply: ReservationWithStatus) -> list[str]:
         """Return the calls with which the customer can sign now, as a co-signer or a farmer."""
-        own = (each.does for each in reply.status.tasks if each.who == str(self.customer.tid))
-        return [each for each in own if each in (*OF_RESERVATION, *OF_REVISION)]
+        own = (task.does for task in reply.status.tasks if task.who == str(self.customer.tid))
+        return [call for call in own if call in (*OF_RESERVATION, *OF_REVISION)]
 
-    def sign_the_rest(self, reservation_id: int, revision: tuple[int, str] = (0, "")) -> Record:
+    def sign_the_rest(self, reservation_id: int, revision: tuple[int, str] = (0, "")) -> ReservationWithStatus:
         """Add the customer's signatures as a co-signer and a farmer, and return the reservation with its status.
 
         ``revision`` is the number and the text of the only revision that may be signed.
@@ -118,7 +121,7 @@ class Run:
         session = self.session
         manager = self.session.manager
         while True:
-            reply = with_current_revision(manager.reservation_get, reservation_id=reservation_id, status=True)
+            reply = with_current_revision(manager).reservation_get(reservation_id=reservation_id, status=True)
             call = next(iter(self.own_tasks(reply)), "")
             purpose = call.removeprefix("sign_").replace("_", "-")
             if call in OF_RESERVATION:
@@ -135,20 +138,21 @@ class Run:
         if others := [tid for tid in dict.fromkeys((*signers, *farmers)) if tid != self.customer.tid]:
             self.session.note(f"It needs further signatures: {', '.join(map(self.session.name_of, others))}.", "")
 
-    def wait(self, reply: Record) -> Record:
+    def wait(self, reply: ReservationWithStatus) -> ReservationWithStatus:
         """Return a reservation once it runs. If others have to sign first, say who, and end with `OTHERS_SIGN`."""
         session = self.session
-        if any(each.does in (*OF_RESERVATION, *OF_REVISION) for each in reply.status.tasks):
-            state = f"{':' * (0 < reply.status.waiting < NOT_SET)} {reply.status.summary}"
+        if any(task.does in (*OF_RESERVATION, *OF_REVISION) for task in reply.status.tasks):
+            colon = ":" if 0 < reply.status.waiting < NOT_SET else ""
+            state = f"{colon} {reply.status.summary}"
             session.say(self._ending("waiting", reply), f"Reservation {reply.reservation.id}{state}.")
             say_how_to_pay(session, reply)
             session.next_step(next_signature(session, reply))
             raise typer.Exit(OTHERS_SIGN)
-        if any(each.status == "pending" for each in reply.status.workloads):
+        if any(workload.status == "pending" for workload in reply.status.workloads):
             say_warnings(session, reply)  # such as that its node is offline
         return await_running(session, reply.reservation.id, self.timeout)
 
-    def finish(self, reply: Record) -> None:
+    def finish(self, reply: ReservationWithStatus) -> None:
         """Say that a reservation runs, and how to reach it."""
         if self.session.as_json:
             self.session.result(self._ending("running", reply))
@@ -156,7 +160,7 @@ class Run:
             say_how_to_pay(self.session, reply)
             say_that_it_runs(self.session, reply)
 
-    def _ending(self, outcome: str, reply: Record) -> dict[str, Any]:
+    def _ending(self, outcome: str, reply: ReservationWithStatus) -> dict[str, Any]:
         sites = {"sites": reply.status.sites} if outcome == "running" else {}
         about = {"outcome": outcome, "reservation_id": reply.reservation.id}
         return {**about, **self.document, **sites, "status": reply.status}

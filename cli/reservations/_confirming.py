@@ -4,12 +4,14 @@ A customer can replace her extension request after a signer has read it. So a re
 is only signed if the signer gives its end or its amount, or confirms it at a terminal.
 """
 
+from __future__ import annotations
+
 import re
 from collections.abc import Iterator, Sequence
 from contextlib import suppress
 from shlex import quote
 from time import time
-from typing import Annotated, NamedTuple
+from typing import TYPE_CHECKING, Annotated, NamedTuple
 
 import typer
 from typer import Option
@@ -19,7 +21,7 @@ from ...errors import Conflict, InputError, WorkloadManagerError, printable
 from ...words import DAY, as_sentence, date
 from .._lazy import rules
 from .._session import Session
-from .._text import Record, time_text
+from .._text import time_text
 from ._money import (
     SIGNING,
     as_payment,
@@ -28,10 +30,12 @@ from ._money import (
     is_initial,
     payments_in,
     say_costs,
-    status_list,
     sums_of,
     total_of,
 )
+
+if TYPE_CHECKING:
+    from ...models.replies import ReservationWithHistoryAndStatus, ReservationWithStatus, StatusPayment
 
 AMOUNT = "Sign only if this is the amount, as 12.50 or '12.50 EUR'."
 Amount = Annotated[str, Option("--amount", metavar="AMOUNT", help=AMOUNT)]
@@ -52,7 +56,7 @@ class Asked(NamedTuple):
 
     number: int  # of the request; 0 for the reservation itself
     until: int
-    payments: Sequence[Record]  # for a farmer, her own
+    payments: Sequence[StatusPayment]  # for a farmer, her own
 
     @property
     def is_free(self) -> bool:
@@ -65,29 +69,35 @@ class Asked(NamedTuple):
         return f"{price} until {date(self.until)}"
 
 
-def check_reservation(session: Session, reply: Record, signer: int, expected: Expected, *, as_farmer: bool) -> None:
+def check_reservation(
+    session: Session, reply: ReservationWithStatus, signer: int, expected: Expected, *, as_farmer: bool
+) -> None:
     """Show what a signature for a new reservation confirms. Raise `Conflict` if the signer expects something else."""
     if expected.extension:
         raise InputError("is for an extension: use reservation extend", path="--extension")
     first = reply.reservation.data_reservation.expiration_reservation
     payments = [
-        each for each in payments_in(reply) if is_initial(each) and (not as_farmer or each.farmer_tid == signer)
+        payment
+        for payment in payments_in(reply)
+        if is_initial(payment) and (not as_farmer or payment.farmer_tid == signer)
     ]
     if as_farmer and not payments:  # it is over, and the money comes too late
-        payments = [as_payment(each, 0, first, "") for each in reply.status.prices if each.farmer_tid == signer]
-    first = max((each.ends for each in payments), default=first)
-    waited = max((int(time()) - each.begins for each in reply.status.payments if each.amount), default=0)
+        payments = [as_payment(price, 0, first, "") for price in reply.status.prices if price.farmer_tid == signer]
+    first = max((payment.ends for payment in payments), default=first)
+    waited = max((int(time()) - payment.begins for payment in reply.status.payments if payment.amount), default=0)
     moves = as_farmer and str(reply.reservation.next_action) in SIGNING and waited > rules.MAX_WAIT
-    asked = Asked(0, first + waited * moves, payments)
+    asked = Asked(0, first + waited if moves else first, payments)
     if not (_matches(asked, expected) or _matches(asked._replace(until=first), expected)):
         raise _mismatch(f"reservation {reply.reservation.id} is for {asked}", expected)
     if not as_farmer:
         say_costs(session, payments)
     elif payments or not reply.status.payments:  # otherwise she is no farmer of it
-        _say_confirmed(session, asked, ", as its end moves by the time that it waited" * moves)
+        _say_confirmed(session, asked, ", as its end moves by the time that it waited" if moves else "")
 
 
-def checked_request(session: Session, reply: Record, signer: int, expected: Expected, *, as_farmer: bool) -> Asked:
+def checked_request(
+    session: Session, reply: ReservationWithHistoryAndStatus, signer: int, expected: Expected, *, as_farmer: bool
+) -> Asked:
     """Show and return the extension request that a co-signer or a farmer wants to sign.
 
     ``reply`` has the history and the status. By default, the request is the one that waits for this signer.
@@ -96,13 +106,15 @@ def checked_request(session: Session, reply: Record, signer: int, expected: Expe
     farmer = signer if as_farmer else 0
     if not status.requests:
         raise InputError("nobody asked for an extension yet; give --for or --until to do so", path="--until")
-    unpaid = (each for each in payments_in(reply) if each.farmer_tid == farmer and each.state in ("due", "credit"))
-    waiting = sorted({each.number for each in unpaid} - {0}) or [status.requests]
+    unpaid = (
+        payment for payment in payments_in(reply) if payment.farmer_tid == farmer and payment.state in ("due", "credit")
+    )
+    waiting = sorted({payment.number for payment in unpaid} - {0}) or [status.requests]
     if expected.extension and not as_farmer and expected.extension != status.requests:
         raise InputError(f"is not the latest request, which is number {status.requests}", path="--extension")
     numbers = [expected.extension] if expected.extension else waiting
     offered = [_request(session, reply, number, farmer) for number in numbers]
-    fitting = [each for each in offered if _matches(each, expected)]
+    fitting = [request for request in offered if _matches(request, expected)]
     if not fitting:
         error = _mismatch(f"the customer asks for {' and for '.join(map(str, offered))}", expected)
         raise _with_commands(session, error, reply, offered, farmer)
@@ -125,13 +137,15 @@ def checked_request(session: Session, reply: Record, signer: int, expected: Expe
     return asked
 
 
-def next_signature(session: Session, reply: Record) -> str:
+def next_signature(session: Session, reply: ReservationWithStatus | None) -> str:
     """Return the command for the next signature, if the user has the key for it; else an empty string."""
-    tasks = [each for each in status_list(reply, "tasks") if each.does.startswith("sign_")]
+    if reply is None:
+        return ""
+    tasks = [task for task in reply.status.tasks if task.does.startswith("sign_")]
     if session.as_json or not tasks:
         return ""
     own = ""
-    for tid in sorted(int(each.who) for each in tasks if each.does == tasks[0].does):
+    for tid in sorted(int(task.who) for task in tasks if task.does == tasks[0].does):
         with suppress(WorkloadManagerError):
             own = own or session.keyring().name_of(session.manager.phonebook.get(tid).pubkey)
             own = own or ((session.option("login") or "KEY") if session.role == f"user:{tid}" else "")
@@ -146,13 +160,13 @@ def next_signature(session: Session, reply: Record) -> str:
     return f"reservation sign {purpose} {reply.reservation.id} --key {quote(own)}{which}"
 
 
-def naming(until: int, payments: Sequence[Record] = ()) -> str:
+def naming(until: int, payments: Sequence[StatusPayment] = ()) -> str:
     """Return the option that names a request: by its amount if it has just one, or else by its end."""
     amounts = list(sums_of(payments).values())
     return f"--amount {amounts[0]:f}" if len(amounts) == 1 else f"--until {time_text(until).replace(' ', 'T')}"
 
 
-def _request(session: Session, reply: Record, number: int, farmer: int) -> Asked:
+def _request(session: Session, reply: ReservationWithStatus, number: int, farmer: int) -> Asked:
     """Return a request with its payments to a farmer, or to all for 0. A replaced one is priced at today's rates."""
     status = reply.status
     reservation_id = reply.reservation.id
@@ -161,16 +175,18 @@ def _request(session: Session, reply: Record, number: int, farmer: int) -> Asked
     if number < status.requests and not status.asked_ends:
         raise InputError("this server is an earlier version, which tells only the latest request", path="--extension")
     until = status.asked_ends[number - 1] if status.asked_ends else status.asked
-    payments = [each for each in payments_in(reply) if each.number == number and farmer in (0, each.farmer_tid)]
+    payments = [
+        payment for payment in payments_in(reply) if payment.number == number and farmer in (0, payment.farmer_tid)
+    ]
     if not payments:
         prices = session.manager.reservation_get(reservation_id=reservation_id, status=True, until=until).status.added
-        payments = [as_payment(each, number, until, "") for each in prices if farmer in (0, each.farmer_tid)]
-        for each in payments:
-            each.reference = re.sub(r"(?<=extension )[0-9]+", str(number), each.reference)
+        payments = [as_payment(price, number, until, "") for price in prices if farmer in (0, price.farmer_tid)]
+        for payment in payments:
+            payment.reference = re.sub(r"(?<=extension )[0-9]+", str(number), payment.reference)
     return Asked(number, until, payments)
 
 
-def _replaces_unanswered(reply: Record, number: int, signer: int, farmer: int) -> bool:
+def _replaces_unanswered(reply: ReservationWithHistoryAndStatus, number: int, signer: int, farmer: int) -> bool:
     """Return whether a request replaced an open one that the signer had not answered."""
     customer = str(reply.reservation.customer_tid)
     latest = 0
@@ -182,7 +198,7 @@ def _replaces_unanswered(reply: Record, number: int, signer: int, farmer: int) -
             latest += 1
         elif (entry.call, entry.who) == agreeing or (entry.call in closing and str(farmer) in ("0", entry.who)):
             answered.add(latest)
-    answered |= {each.number for each in reply.status.payments if farmer in (0, each.farmer_tid)}
+    answered |= {payment.number for payment in reply.status.payments if farmer in (0, payment.farmer_tid)}
     return str(signer) != customer and number - 1 not in answered
 
 
@@ -203,9 +219,9 @@ def is_amount(asked: Asked, typed: str) -> bool:
     sums = sums_of(asked.payments)
     if not (sums or asked.is_free):
         raise InputError("cannot be checked, as the farm has no prices; name the end with --until", path="--amount")
-    digits = max((len(each.amount.partition(".")[2]) for each in asked.payments), default=0)
+    digits = max((len(payment.amount.partition(".")[2]) for payment in asked.payments), default=0)
     amount, currency = money_in(typed, digits, path="--amount")
-    return any(amount == each and currency in ("", name) for name, each in sums.items()) if sums else not amount
+    return any(amount == total and currency in ("", name) for name, total in sums.items()) if sums else not amount
 
 
 def _mismatch(asked: str, expected: Expected) -> Conflict:
@@ -214,26 +230,31 @@ def _mismatch(asked: str, expected: Expected) -> Conflict:
 
 
 def _with_commands(
-    session: Session, error: WorkloadManagerError, reply: Record, offered: Sequence[Asked], farmer: int
+    session: Session, error: WorkloadManagerError, reply: ReservationWithStatus, offered: Sequence[Asked], farmer: int
 ) -> WorkloadManagerError:
     """Add notes to an error: the command that signs each request, and those that confirm money for replaced ones."""
-    key, tid = (str(session.params.get(name) or "") for name in ("key", "tid"))
-    signer = f"--key {quote(key)}" + f" --tid {quote(tid)}" * bool(tid)
+    key = session.params.get("key") or ""
+    tid = session.params.get("tid")
+    signer = f"--key {quote(key)}"
+    if tid:
+        signer += f" --tid {quote(tid)}"
     command = f"reservation sign {'extend-paid' if farmer else 'extend'} {reply.reservation.id} {signer}"
-    for each in offered:
-        line = session.command_line(f"{command} {naming(each.until, each.payments if len(offered) == 1 else ())}")
-        error.add_note(f"To {'confirm' if farmer else 'agree to'} {each}: {line}")
-    for each in _replaced(session, reply, farmer) if farmer else ():
-        line = session.command_line(f"{command} --extension {each.number}")
-        error.add_note(f"If money came for extension {each.number}, {each}, it is listed as a refund by: {line}")
+    for request in offered:
+        line = session.command_line(f"{command} {naming(request.until, request.payments if len(offered) == 1 else ())}")
+        error.add_note(f"To {'confirm' if farmer else 'agree to'} {request}: {line}")
+    for request in _replaced(session, reply, farmer) if farmer else ():
+        line = session.command_line(f"{command} --extension {request.number}")
+        error.add_note(f"If money came for extension {request.number}, {request}, it is listed as a refund by: {line}")
     return error
 
 
-def _replaced(session: Session, reply: Record, farmer: int) -> Iterator[Asked]:
+def _replaced(session: Session, reply: ReservationWithStatus, farmer: int) -> Iterator[Asked]:
     """Yield the last few earlier requests that a farmer has not confirmed, unless they were free."""
-    own = [each for each in reply.status.payments if each.farmer_tid == farmer]
-    numbers = [each for each in range(1, len(reply.status.asked_ends)) if each not in {paid.number for paid in own}]
-    if not any(each.state == "free" for each in own):
+    own = [payment for payment in reply.status.payments if payment.farmer_tid == farmer]
+    numbers = [
+        number for number in range(1, len(reply.status.asked_ends)) if number not in {paid.number for paid in own}
+    ]
+    if not any(payment.state == "free" for payment in own):
         yield from (_request(session, reply, number, farmer) for number in numbers[-3:])
 
 
@@ -243,7 +264,9 @@ def _say_confirmed(session: Session, asked: Asked, reason: str = "") -> None:
     if asked.is_free:
         session.note(f"This accepts {'the added time' if asked.number else 'the reservation'}, which is free, {until}.")
         return
-    references = " and ".join(f'"{each}"' for each in dict.fromkeys(each.reference for each in asked.payments) if each)
+    references = " and ".join(
+        f'"{text}"' for text in dict.fromkeys(payment.reference for payment in asked.payments) if text
+    )
     session.note(f"This confirms the payment of {cost_of(asked.payments) or 'the agreed price'}.")
     session.note(f"It is for {references}, {until}." if references else f"It is for the time {until}.")
 

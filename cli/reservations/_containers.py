@@ -1,22 +1,29 @@
 """Shows the options of a reservation's containers to those who sign it."""
 
+from __future__ import annotations
+
 from collections.abc import Iterable, Iterator
 from contextlib import suppress
+from typing import TYPE_CHECKING
 
 from ...errors import InputError, PermissionDenied, printable
 from .._lazy import rules
 from .._session import Session
-from .._text import INDENT, NOT_SET, Record, Style, paint
+from .._text import INDENT, NOT_SET, Style, paint
+
+if TYPE_CHECKING:
+    from ...models.documents import Container, Reservation
+    from ...models.replies import ReservationWithStatus
 
 
-def say_options(session: Session, reservation: Record, remarks: Iterable[str] = ()) -> None:
+def say_options(session: Session, reservation: Reservation, remarks: Iterable[str] = ()) -> None:
     """Print each container of a reservation with options, and then some remarks."""
     say_containers(session, reservation.data_reservation.containers, reservation.json)
     for remark in remarks:
         session.note(remark, Style.WARNING)
 
 
-def say_containers(session: Session, containers: Iterable[Record], text: str) -> None:
+def say_containers(session: Session, containers: Iterable[Container], text: str) -> None:
     """Print containers with the options that a signed text gives them."""
     if not session.as_json:
         with suppress(InputError):  # older servers did not validate the field options
@@ -24,20 +31,20 @@ def say_containers(session: Session, containers: Iterable[Record], text: str) ->
                 session.show(line)
 
 
-def current_text(session: Session, reply: Record) -> str:
+def current_text(session: Session, reply: ReservationWithStatus) -> str:
     """Return the signed text of the current revision, given a reply with the status; empty if it is hidden."""
     if not 1 < reply.status.revision < NOT_SET:
-        return str(reply.reservation.json)
+        return reply.reservation.json
     with suppress(PermissionDenied):
-        return str(
+        return (
             session.manager.reservation_revisions(reservation_id=reply.reservation.id, current=True).revisions[0].json
         )
     return ""
 
 
-def _lines(containers: Iterable[Record], text: str) -> Iterator[str]:
-    options = {each.workload_id: each for each in rules.options_of(text)}
-    volumes = {f"-{number}": each.name for number, each in options.items() if each.name}
+def _lines(containers: Iterable[Container], text: str) -> Iterator[str]:
+    options = {entry.workload_id: entry for entry in rules.options_of(text)}
+    volumes = {f"-{number}": entry.name for number, entry in options.items() if entry.name}
     for container in containers:
         has_terminal = container.interactive and rules.image_form(container.flist) == "docker"
         if not (options or has_terminal):

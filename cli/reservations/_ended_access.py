@@ -4,41 +4,46 @@ Files that `up` or `register` wrote have a marker, and are removed. For others i
 file from `reservation new` is also in an order file, which can be registered again.
 """
 
+from __future__ import annotations
+
 import re
 import socket
 from contextlib import suppress
 from pathlib import Path
 from shlex import quote
+from typing import TYPE_CHECKING
 
 from ...errors import WorkloadManagerError
 from .._lazy import rules
 from .._session import Session
-from .._text import Record
 from ._access import access_files
+
+if TYPE_CHECKING:
+    from ...models.documents import Reservation
 
 _MARK = re.compile(r"(?m)^# workloadmanager removes this file after reservation ([0-9]+) of Unix time ([0-9]+)\.$")
 
 
-def marked(configuration: str, reservation: Record) -> str:
+def marked(configuration: str, reservation: Reservation) -> str:
     """Return a configuration with a marker that names its reservation."""
     mark = f"# workloadmanager removes this file after reservation {reservation.id} of Unix time {reservation.epoch}."
     return f"{configuration}\n{mark}\n"
 
 
-def remove_ended_access(session: Session, shown: Record = None) -> None:
+def remove_ended_access(session: Session, shown: Reservation | None = None) -> None:
     """Remove marked files that no reservation needs. For the ``shown`` reservation, also name its unmarked files."""
     for path, text, public_key in access_files(session):
         with suppress(WorkloadManagerError, OSError):  # as for a reservation of another grid: the file stays
             mark = _MARK.search(text)
-            made_for: Record = session.manager.reservation_get(reservation_id=int(mark[1])) if mark else None
-            if mark and made_for.epoch == int(mark[2]) and _is_over_with(session, made_for, public_key):
+            made_for = session.manager.reservation_get(reservation_id=int(mark[1])) if mark else None
+            if mark and made_for and made_for.epoch == int(mark[2]) and _is_over_with(session, made_for, public_key):
                 _remove(session, path, made_for)
             elif shown is not None and _is_over_with(session, shown, public_key):
                 steps = f"{_disconnect(path)}rm {quote(str(path))}"
                 session.note(f"Unless you register the same file again, its WireGuard file is of no more use: {steps}")
 
 
-def _remove(session: Session, path: Path, reservation: Record) -> None:
+def _remove(session: Session, path: Path, reservation: Reservation) -> None:
     if steps := _disconnect(path):  # which needs the file
         session.note(f"Reservation {reservation.id} is over. Disconnect from its network: {steps.removesuffix('; ')}")
     else:
@@ -52,13 +57,13 @@ def _disconnect(path: Path) -> str:
     return f"sudo wg-quick down {quote(str(path))}; " if is_up else ""
 
 
-def _is_over_with(session: Session, reservation: Record, public_key: str) -> bool:
+def _is_over_with(session: Session, reservation: Reservation, public_key: str) -> bool:
     """Return whether a reservation with a peer is over, and no other one of its customer has that peer."""
     if reservation.next_action in rules.OPEN or not _has_peer(reservation, public_key):
         return False
     others = session.manager.reservation_list(customer_tid=reservation.customer_tid, state=list(rules.OPEN))
-    return not any(_has_peer(each, public_key) for each in others.reservations)
+    return not any(_has_peer(reservation, public_key) for reservation in others.reservations)
 
 
-def _has_peer(reservation: Record, public_key: str) -> bool:
+def _has_peer(reservation: Reservation, public_key: str) -> bool:
     return any(guest.public_key == public_key for guest in rules.client_peers(reservation.data_reservation))

@@ -76,7 +76,7 @@ def _own_tid(session: Session, key: signing.Key | None) -> int:
     with suppress(WorkloadManagerError):  # the registration asks for the customer
         holders = [user.id for user in session.manager.phonebook.list() if user.pubkey == key.public_key] if key else []
         if len(holders) == 1:
-            return int(holders[0])
+            return holders[0]
         if role == "user":
             return drafts.user_of(session.manager, name)
     return 0

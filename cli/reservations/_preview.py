@@ -2,19 +2,22 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping
 from contextlib import suppress
 from operator import itemgetter
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 from ...errors import WorkloadManagerError
+from ...words import count
 from .._lazy import rules
 from .._session import Session
-from .._text import Column, Record, indented_rows, table
+from .._text import Column, indented_rows, table
 from ._money import costs
 
+if TYPE_CHECKING:
+    from ...models.documents import Container, Data, Kubernetes, Network, Reservation, Volume, Zdb
 
-def preview(session: Session, reservation: Record, prices: list[dict[str, Any]]) -> str:
+
+def preview(session: Session, reservation: Reservation, prices: list[dict[str, Any]]) -> str:
     """Return a table of what each node would get, and sentences with the costs and the signers."""
     directory = session.manager.directory
     phonebook = session.manager.phonebook
@@ -22,13 +25,10 @@ def preview(session: Session, reservation: Record, prices: list[dict[str, Any]])
     rows = list[tuple[str, str, str]]()
     owners = dict[str, int]()
     for found in rules.workloads_of(data, rules.options_of(reservation.json)):
-        kind = found.kind.name
-        workload = found.workload
+        workload: Container | Volume | Zdb | Network | Kubernetes = found.workload
         name = f" ({found.options.name})" if found.options and found.options.name else ""
         for index, node_id in enumerate(found.node_ids):
-            part = workload.network_resources[index] if kind == "network" else workload
-            gets = _capacity(found) if kind == "container" else GETS[kind](part)
-            rows.append((node_id, f"{kind} {workload.workload_id}{name}", gets))
+            rows.append((node_id, f"{found.kind.name} {workload.workload_id}{name}", _describe_share(found, index)))
             with suppress(WorkloadManagerError):  # the directory may not tell it
                 owners[node_id] = directory.get_farm(directory.get_node(node_id).farm_id).threebot_id
     known = rules.KnownEntries(farmers={node_id: tid for node_id, tid in owners.items() if tid})
@@ -39,8 +39,10 @@ def preview(session: Session, reservation: Record, prices: list[dict[str, Any]])
 
     needed = rules.quorum(case, rules.Purpose.provision).needed if data.signing_request_provision.signers else 0
     co_signers = f"by {needed} of {signers(rules.Purpose.provision)}; " if needed else ""
-    columns = [Column(title, itemgetter(index)) for index, title in enumerate(("node", "workload", "gets"))]
-    total = costs((each["amount"], each["currency"], each["farm"]) for each in prices)
+    columns: list[Column[tuple[str, str, str]]] = [
+        Column(title, itemgetter(index)) for index, title in enumerate(("node", "workload", "gets"))
+    ]
+    total = costs((price["amount"], price["currency"], price["farm"]) for price in prices)
     price = f"It costs {total}.\n" if total else ""
     return (
         f"{table(columns, sorted(rows))}\n{price}"
@@ -49,30 +51,41 @@ def preview(session: Session, reservation: Record, prices: list[dict[str, Any]])
     )
 
 
-def workload_lines(data: Record, text: str) -> str:
+def workload_lines(data: Data, text: str) -> str:
     """Return a line for each workload with what it gets, given the data and the signed text with the names."""
-    rows = []
-    for found in sorted(rules.workloads_of(data, rules.options_of(text)), key=lambda each: each.kind.name):
-        kind = found.kind.name
-        workload = found.workload
-        if kind == "network":
-            rows.append((kind, workload.name, workload.iprange))
-        else:
-            image = f"{workload.flist.removeprefix('docker://')}, " if kind == "container" else ""
-            name = found.options.name if found.options and found.options.name else str(workload.workload_id)
-            rows.append((kind, name, image + _capacity(found) if image else GETS[kind](workload)))
-    return "\n".join(indented_rows(rows))
+    workloads = sorted(rules.workloads_of(data, rules.options_of(text)), key=lambda found: found.kind.name)
+    return "\n".join(indented_rows([_make_row(found) for found in workloads]))
 
 
-def _capacity(container: rules.WorkloadRef) -> str:
-    ((_, resources),) = rules.node_resources([container])
-    return f"{resources.cpu:,} core{'s' * (resources.cpu != 1)}, {resources.memory} MiB of memory"
+def _make_row(found: rules.WorkloadRef) -> tuple[str, str, str]:
+    """Return the kind and the name of a workload, and what it gets."""
+    kind = found.kind.name
+    if kind == "network":
+        network: Network = found.workload
+        return kind, network.name, network.iprange
+    workload: Container | Volume | Zdb | Kubernetes = found.workload
+    name = found.options.name if found.options and found.options.name else str(workload.workload_id)
+    if kind == "container":
+        container: Container = found.workload
+        return kind, name, f"{container.flist.removeprefix('docker://')}, {_describe_share(found)}"
+    return kind, name, _describe_share(found)
 
 
-GETS: Mapping[str, Callable[[Any], str]] = {
-    "network": lambda subnet: f"the subnet {subnet.iprange}",
-    "volume": lambda volume: f"{volume.size} GiB {volume.type}",
-    "zdb": lambda zdb: f"{zdb.size} GiB {str(zdb.disk_type).upper()}",
-    "kubernetes": lambda machine: f"a machine of size {machine.size}",
-}
-"""What a node gets for the other kinds of workloads."""
+def _describe_share(found: rules.WorkloadRef, node_index: int = 0) -> str:
+    """Return what a workload gets on one of its nodes."""
+    match found.kind.name:
+        case "container":
+            ((_, resources),) = rules.node_resources([found])
+            return f"{count(resources.cpu, 'core')}, {resources.memory} MiB of memory"
+        case "network":
+            network: Network = found.workload
+            return f"the subnet {network.network_resources[node_index].iprange}"
+        case "volume":
+            volume: Volume = found.workload
+            return f"{volume.size} GiB {volume.type}"
+        case "zdb":
+            zdb: Zdb = found.workload
+            return f"{zdb.size} GiB {str(zdb.disk_type).upper()}"
+        case _:
+            machine: Kubernetes = found.workload
+            return f"a machine of size {machine.size}"

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from contextlib import suppress
 from shlex import quote
-from typing import Annotated, Any
+from typing import TYPE_CHECKING, Annotated, TypedDict, Unpack
 
 from typer import Option
 
@@ -16,18 +16,29 @@ from ...errors import Conflict, InputError, WorkloadManagerError, printable
 from ...words import date
 from .._lazy import drafts, signing
 from .._session import Session
-from .._text import INDENT, Record, Style, paint
+from .._text import INDENT, Style, paint
 from ._confirming import Asked, Expected, agrees, is_amount
 from ._containers import say_containers
 from ._money import as_payment, cost_of, payments_in, revision_of, say_costs, total_of
 
+if TYPE_CHECKING:
+    from ...models.documents import Data
+    from ...models.replies import ReservationWithStatus, Revision, RevisionList, SigningProgress
+
 REVISION = "Sign only the revision with this number; by default the one that waits."
-Revision = Annotated[int, Option(metavar="N", min=0, help=REVISION)]
+RevisionNumber = Annotated[int, Option(metavar="N", min=0, help=REVISION)]
 STYLES = {"add": Style.FINE, "change": Style.NAME, "remove": Style.ERROR}
 OLDER_SERVER = "this server is an earlier version, whose reservations have no revisions"
 
 
-def revisions_of(session: Session, reservation_id: int, **which: object) -> Record:
+class RevisionFilter(TypedDict, total=False):
+    """The arguments of `reservation_revisions` that choose one revision."""
+
+    number: int
+    current: bool
+
+
+def revisions_of(session: Session, reservation_id: int, **which: Unpack[RevisionFilter]) -> RevisionList:
     """Return the reply of `reservation_revisions`, or say that the server is too old."""
     try:
         return session.manager.reservation_revisions(reservation_id=reservation_id, **which)
@@ -40,7 +51,7 @@ def revisions_of(session: Session, reservation_id: int, **which: object) -> Reco
         raise
 
 
-def say_plan(session: Session, heading: str, revision: Record) -> None:
+def say_plan(session: Session, heading: str, revision: Revision) -> None:
     """Print what a revision does to each workload."""
     if not session.as_json:
         session.show(paint(Style.HEADING, printable(heading)))
@@ -56,20 +67,26 @@ def answer_revision(
     revision: tuple[int, str],
     purpose: str,
     signer: tuple[int, signing.Key],
-    **more: str,
-) -> Record:
-    """Sign a revision, given by its number and its text, and send the signature."""
+    *,
+    reason: str = "",
+) -> SigningProgress:
+    """Sign a revision, given by its number and its text, and send the signature. ``reason`` is for declining."""
     number, text = revision
     tid, key = signer
     signature = signing.sign(key, purpose, json=text, reservation_id=reservation_id, tid=tid, number=number)
-    call = getattr(session.manager, f"sign_{purpose.replace('-', '_')}")
-    which = {"revision" if purpose == "decline" else "number": number}
-    return call(reservation_id=reservation_id, tid=tid, signature=signature, **which, **more)
+    manager = session.manager
+    if purpose == "decline":
+        return manager.sign_decline(
+            reservation_id=reservation_id, tid=tid, signature=signature, revision=number, reason=reason
+        )
+    if purpose == "change-paid":
+        return manager.sign_change_paid(reservation_id=reservation_id, tid=tid, signature=signature, number=number)
+    return manager.sign_change(reservation_id=reservation_id, tid=tid, signature=signature, number=number)
 
 
 def sign_revision(
     session: Session, reservation_id: int, named: int, purpose: str, signer: tuple[int, signing.Key], expected: Expected
-) -> Record:
+) -> SigningProgress:
     """Show a co-signer or a farmer a revision, and sign it. By default it is the one that waits for her."""
     if expected.until or expected.extension:
         raise InputError("a revision moves no end: leave out --until and --extension, and give --revision")
@@ -82,14 +99,20 @@ def sign_revision(
         now = f"revision {reply.status.waiting} does" if reply.status.waiting else "none does"
         message = f"revision {number} does not wait for signatures, as it is {revision.outcome}; {now}"
         raise Conflict(message, path="--revision", next_step=f"reservation history {reservation_id}")
-    payments = [each for each in payments_in(reply) if revision_of(each) == number and farmer in (0, each.farmer_tid)]
-    prices = [as_payment(each, 0, reply.status.ends, "") for each in revision.prices if farmer in (0, each.farmer_tid)]
+    payments = [
+        payment
+        for payment in payments_in(reply)
+        if revision_of(payment) == number and farmer in (0, payment.farmer_tid)
+    ]
+    prices = [
+        as_payment(price, 0, reply.status.ends, "") for price in revision.prices if farmer in (0, price.farmer_tid)
+    ]
     asked = Asked(0, reply.status.ends, payments or prices)
     _show(session, reservation_id, revision, asked, as_farmer=bool(farmer))
     if expected.amount and not is_amount(asked, expected.amount):
         message = f"revision {number} costs {total_of(asked.payments) or 'nothing'}, not {printable(expected.amount)}"
         raise Conflict(f"{message}; nothing is signed", path="--amount")
-    replaces = any((each.number, each.outcome) == (number - 1, "replaced") for each in history.revisions)
+    replaces = any((revision.number, revision.outcome) == (number - 1, "replaced") for revision in history.revisions)
     change = f"the customer has replaced revision {number - 1} by revision {number}"
     if replaces and not (named or (farmer and expected.amount) or agrees(session, change)):
         command = (
@@ -99,9 +122,11 @@ def sign_revision(
     return answer_revision(session, reservation_id, (number, revision.json), purpose, signer)
 
 
-def _awaited(reply: Record, farmer: int) -> int:
+def _awaited(reply: ReservationWithStatus, farmer: int) -> int:
     """Return the revision that a signer means if she names none."""
-    unpaid = (each for each in payments_in(reply) if each.farmer_tid == farmer and each.state in ("due", "credit"))
+    unpaid = (
+        payment for payment in payments_in(reply) if payment.farmer_tid == farmer and payment.state in ("due", "credit")
+    )
     numbers = sorted({*map(revision_of, unpaid)} - {0}) or [reply.status.waiting]
     history = f"reservation history {reply.reservation.id}"
     if len(numbers) > 1:
@@ -109,20 +134,22 @@ def _awaited(reply: Record, farmer: int) -> int:
         raise InputError(message, path="--revision", next_step=history)
     if not numbers[0]:
         raise Conflict(f"no revision of reservation {reply.reservation.id} waits for a signature", next_step=history)
-    return int(numbers[0])
+    return numbers[0]
 
 
-def _show(session: Session, reservation_id: int, revision: Record, asked: Asked, *, as_farmer: bool) -> None:
+def _show(session: Session, reservation_id: int, revision: Revision, asked: Asked, *, as_farmer: bool) -> None:
     say_plan(session, f"Revision {revision.number} of reservation {reservation_id}:", revision)
     if not as_farmer:  # who agrees to what runs
         touched = {step.workload_id for step in revision.plan}
-        data: Any = drafts.data_in(session.manager, revision.json)
-        say_containers(session, [each for each in data.containers if each.workload_id in touched], revision.json)
+        data: Data = drafts.data_in(session.manager, revision.json)
+        say_containers(
+            session, [container for container in data.containers if container.workload_id in touched], revision.json
+        )
         say_costs(session, asked.payments, "The added capacity")
     elif asked.is_free:
         session.note("This accepts the added capacity, which is free.")
     else:
-        references = " and ".join(f'"{each.reference}"' for each in asked.payments if each.reference)
+        references = " and ".join(f'"{payment.reference}"' for payment in asked.payments if payment.reference)
         session.note(f"This confirms the payment of {cost_of(asked.payments) or 'the agreed price'}.")
         if revision.outcome == "waiting" or revision.since:
             session.note(f"It is for {references or 'the added capacity'}, until {date(asked.until)}.")
@@ -134,9 +161,9 @@ def waiting_revision(session: Session, reservation_id: int, farmer: int) -> int:
     """Return the number of the revision that waits for a farmer to confirm added capacity; 0 if there is none."""
     with suppress(WorkloadManagerError):  # version 0.1.0 has no status
         reply = session.manager.reservation_get(reservation_id=reservation_id, status=True)
-        own = {revision_of(each) for each in payments_in(reply) if each.farmer_tid == farmer}
-        is_asked = any((each.does, each.who) == ("sign_change_paid", str(farmer)) for each in reply.status.tasks)
-        return int(reply.status.waiting) if is_asked or reply.status.waiting in own else 0
+        own = {revision_of(payment) for payment in payments_in(reply) if payment.farmer_tid == farmer}
+        is_asked = any((task.does, task.who) == ("sign_change_paid", str(farmer)) for task in reply.status.tasks)
+        return reply.status.waiting if is_asked or reply.status.waiting in own else 0
     return 0
 
 

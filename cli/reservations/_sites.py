@@ -4,16 +4,18 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
-from typing import Annotated
+from typing import TYPE_CHECKING, Annotated
 
 from typer import Option
 
 from ...errors import printable
 from .._command import naming_option
-from .._lazy import drafts
+from .._lazy import drafts, rules
 from .._session import Session
-from .._text import Column, Record, Style, indented_rows, table
-from ._money import status_list
+from .._text import Column, Style, indented_rows, table
+
+if TYPE_CHECKING:
+    from ...models.replies import ReservationWithStatus, StatusSite
 
 GATEWAY = "The gateway for names, and for a node behind NAT; none for no gateway. By default, one is chosen."
 Gateway = Annotated[str, Option(metavar="NODE", help=GATEWAY)]
@@ -26,61 +28,67 @@ def naming_node_options() -> Iterator[None]:
         yield
 
 
-def say_sites(session: Session, reply: Record, *, with_records: bool = True) -> None:
+def say_sites(session: Session, reply: ReservationWithStatus | None, *, with_records: bool = True) -> None:
     """Show a signer the names of a reservation, given the reply with its status, and the records that they need."""
-    for site in status_list(reply, "sites"):
+    if reply is None:
+        return
+    for site in reply.status.sites:
         target = f"port {site.port} of container {_container_of(reply, site)}"
         gateway = _gateway_of(session, site)
         session.note(f"It publishes {site.url}: {target}, at the gateway {gateway}.", "")
     if with_records:
-        say_records(session, status_list(reply, "sites"))
+        say_records(session, reply.status.sites)
 
 
-def say_site_status(session: Session, reply: Record) -> None:
+def say_site_status(session: Session, reply: ReservationWithStatus) -> None:
     """Show how the names of a reservation are doing, and the records of those that are not served."""
-    columns = (
+    columns: Sequence[Column[StatusSite]] = (
         Column("published", lambda site: site.url),
         Column("container", lambda site: _container_of(reply, site)),
         Column("port", lambda site: str(site.port), right=True),
         Column("gateway", lambda site: _gateway_of(session, site)),
         Column("status", lambda site: site.status),
     )
-    if sites := status_list(reply, "sites"):
+    if sites := reply.status.sites:
         session.show(table(columns, sites))
-        say_records(session, [each for each in sites if each.status in ("waiting", "pending", "error")])
+        say_records(session, [site for site in sites if site.status in ("waiting", "pending", "error")])
 
 
-def say_records(session: Session, sites: Sequence[Record]) -> None:
+def say_records(session: Session, sites: Sequence[StatusSite | rules.SiteStatus]) -> None:
     """Show the DNS records that the customer's own domains among ``sites`` need."""
     if not session.as_json and (lines := record_lines(session, sites)):
         session.note(lines[0], Style.WARNING)
         session.show("\n".join(lines[1:]))
 
 
-def record_lines(session: Session, sites: Sequence[Record]) -> list[str]:
+def record_lines(session: Session, sites: Sequence[StatusSite | rules.SiteStatus]) -> list[str]:
     """Return a sentence, and a line for each DNS record that some names need; nothing if they need none."""
     rows = [
-        (each.name, each.type, f"{each.value or 'ADDRESS'}  ; that of {site.cname}" if each.type == "A" else each.value)
+        (
+            record.name,
+            record.type,
+            f"{record.value or 'ADDRESS'}  ; that of {site.cname}" if record.type == "A" else record.value,
+        )
         for site in sites
-        for each in drafts.dns_records(session.manager, site)
+        for record in drafts.dns_records(session.manager, site)
     ]
     if not rows:
         return []
     return ["Your own domain needs this in its DNS:", *indented_rows(rows)]
 
 
-def say_urls(session: Session, reply: Record) -> None:
+def say_urls(session: Session, reply: ReservationWithStatus) -> None:
     """Say at which names a reservation is served."""
-    if urls := ", ".join(dict.fromkeys(each.url for each in status_list(reply, "sites") if each.status == "ok")):
+    if urls := ", ".join(dict.fromkeys(site.url for site in reply.status.sites if site.status == "ok")):
         name = reply.status.name
         session.show(printable(f"{name} runs at {urls}" if name else f"It answers everybody at {urls}"))
 
 
-def _gateway_of(session: Session, site: Record) -> str:
-    return str(session.manager.directory.names_of([site.node_id]).get(site.node_id, site.node_id))
+def _gateway_of(session: Session, site: StatusSite) -> str:
+    return session.manager.directory.names_of([site.node_id]).get(site.node_id, site.node_id)
 
 
-def _container_of(reply: Record, site: Record) -> str:
+def _container_of(reply: ReservationWithStatus, site: StatusSite) -> str:
     number = site.workload_id.rpartition("-")[2]
-    names = (each.name for each in reply.status.workloads if each.workload_id.rpartition("-")[2] == number)
-    return str(next(names, "") or site.workload_id)
+    names = (workload.name for workload in reply.status.workloads if workload.workload_id.rpartition("-")[2] == number)
+    return next(names, "") or site.workload_id

@@ -6,16 +6,21 @@ import sys
 from collections.abc import Iterator, Sequence
 from enum import StrEnum
 from time import monotonic, sleep
+from typing import TYPE_CHECKING, NamedTuple, TypeGuard, TypeVar
 
 from ...errors import Conflict, InputError, Unavailable, printable
 from ...words import as_sentence
 from .._entries import with_current_revision
 from .._lazy import rules
 from .._session import Session
-from .._text import NOT_SET, Record, Style, is_in
+from .._text import NOT_SET, Style, is_in
 from ._access import say_how_to_reach
-from ._money import say_end, status_list
+from ._money import say_end
 from ._sites import record_lines
+
+if TYPE_CHECKING:
+    from ...models.documents import Data, Reservation
+    from ...models.replies import ReservationWithHistory, ReservationWithStatus, Status, StatusSite, StatusWorkload
 
 State = StrEnum("State", ["create", "sign", "pay", "deploy", "delete", "invalid", "deleted"])
 """The states of a reservation, as in `workloadmanager.rules`."""
@@ -26,19 +31,37 @@ POLL_INTERVAL = 0.2  # seconds between two polls while a command waits
 NAME_TIMEOUT = 120  # seconds that a gateway may retry a name before a wait without --timeout fails
 WENT_BACK = "went back to its earlier version"
 
+Reply = TypeVar("Reply", bound="ReservationWithStatus | ReservationWithHistory")
 
-def say_warnings(session: Session, reply: Record) -> None:
+
+class Failure(NamedTuple):
+    """A workload that failed, or whose change was reverted."""
+
+    label: str
+    message: str  # of its node
+    is_reverted: bool = False
+    has_logs: bool = False
+
+
+def has_status(reply: ReservationWithStatus | ReservationWithHistory) -> TypeGuard[ReservationWithStatus]:
+    """Return whether a reply has the status, which version 0.1.0 does not report."""
+    return hasattr(reply, "status")
+
+
+def say_warnings(session: Session, reply: ReservationWithStatus | None) -> None:
     """Print the warnings in a reservation's status, each only once per command."""
+    if reply is None:
+        return
     said: set[str] = session.obj.setdefault("warnings", set())
-    for warning in (each for each in status_list(reply, "warnings") if each not in said):
-        said.add(warning)
-        session.note(as_sentence(warning), Style.WARNING)
+    for warning in reply.status.warnings:
+        if warning not in said:
+            said.add(warning)
+            session.note(as_sentence(warning), Style.WARNING)
 
 
-def label_of(workload: Record) -> str:
+def label_of(workload: StatusWorkload) -> str:
     """Return how commands name a workload of a status: ``7/db``, or ``7-2`` if it has no name."""
-    name = getattr(workload, "name", "")  # a result has none
-    return f"{workload.workload_id.partition('-')[0]}/{name}" if name else str(workload.workload_id)
+    return f"{workload.workload_id.partition('-')[0]}/{workload.name}" if workload.name else workload.workload_id
 
 
 def wait_until_running(session: Session, reservation_id: int, timeout: float) -> None:
@@ -46,17 +69,16 @@ def wait_until_running(session: Session, reservation_id: int, timeout: float) ->
     say_that_it_runs(session, await_running(session, reservation_id, timeout))
 
 
-def await_running(session: Session, reservation_id: int, timeout: float) -> Record:
+def await_running(session: Session, reservation_id: int, timeout: float) -> ReservationWithStatus:
     """Wait until everything runs, and return the reservation with its status. Meanwhile, show what its nodes do."""
-    reply: Record = None
-    replies = follow(
-        session, reservation_id, frozenset({RUNNING}), timeout=timeout, interval=POLL_INTERVAL, history=False
-    )
+    polls = _poll_status(session, reservation_id)
+    replies = follow(session, polls, frozenset({RUNNING}), timeout=timeout, interval=POLL_INTERVAL)
     if session.as_json or not sys.stderr.isatty():
         before = list[str]()
         for reply in replies:
-            for line in (each for each in progress_of(reply) if each not in before):
-                session.note(line)
+            for line in progress_of(reply):
+                if line not in before:
+                    session.note(line)
             before = progress_of(reply)
         return reply
     from rich.console import Console
@@ -68,17 +90,15 @@ def await_running(session: Session, reservation_id: int, timeout: float) -> Reco
     return reply
 
 
-def progress_of(reply: Record) -> list[str]:
+def progress_of(reply: ReservationWithStatus) -> list[str]:
     """Return what nodes do for each pending workload, as ``7/db: pulls its image``, and why names are not served."""
-    if not hasattr(reply, "status"):
-        return []
-    pending = (each for each in reply.status.workloads if each.status == "pending" and each.message)
-    lines = [f"{label_of(each)}: {each.message}" for each in pending]
-    lines += [f"The gateway retries: {each.message}" for each in reply.status.sites if each.status == "error"]
+    pending = (workload for workload in reply.status.workloads if workload.status == "pending" and workload.message)
+    lines = [f"{label_of(workload)}: {workload.message}" for workload in pending]
+    lines += [f"The gateway retries: {site.message}" for site in reply.status.sites if site.status == "error"]
     return list(dict.fromkeys(lines))
 
 
-def say_that_it_runs(session: Session, reply: Record) -> None:
+def say_that_it_runs(session: Session, reply: ReservationWithStatus) -> None:
     """Say that a reservation runs, until when, and how to reach it."""
     revision = f" as revision {reply.status.revision}" if 1 < reply.status.revision < NOT_SET else ""
     session.note(f"Reservation {reply.reservation.id} runs{revision}.")
@@ -87,44 +107,46 @@ def say_that_it_runs(session: Session, reply: Record) -> None:
     say_how_to_reach(session, reply)
 
 
-def follow(
-    session: Session,
-    reservation_id: int,
-    wanted: frozenset[str],
-    *,
-    timeout: float,
-    interval: float,
-    history: bool = True,
-) -> Iterator[Record]:
-    """Yield the replies of `reservation_get`, until the reservation reaches a wanted state."""
-    deadline = monotonic() + timeout if timeout else float("inf")
-    next_step = f"reservation get {reservation_id}"
-    status = {"status": True}
-    last_try = monotonic() + NAME_TIMEOUT
+def _poll_status(session: Session, reservation_id: int) -> Iterator[ReservationWithStatus]:
+    """Yield a reservation with its status, read anew each time."""
+    calls = with_current_revision(session.manager)
     while True:
-        try:
-            reply = with_current_revision(
-                session.manager.reservation_get, reservation_id=reservation_id, history=history, **status
-            )
-        except InputError:
-            if RUNNING in wanted or not status:
-                raise
-            status = {}  # which version 0.1.0 does not know
-            continue
+        yield calls.reservation_get(reservation_id=reservation_id, history=False, status=True)
+
+
+def poll_history(session: Session, reservation_id: int, *, needs_status: bool) -> Iterator[ReservationWithHistory]:
+    """Yield a reservation with its history, read anew each time. It also has the status if the server reports one."""
+    calls = with_current_revision(session.manager)
+    try:
+        while True:
+            yield calls.reservation_get(reservation_id=reservation_id, history=True, status=True)
+    except InputError:  # version 0.1.0 has no status
+        if needs_status:
+            raise
+    while True:
+        yield calls.reservation_get(reservation_id=reservation_id, history=True)
+
+
+def follow(
+    session: Session, polls: Iterator[Reply], wanted: frozenset[str], *, timeout: float, interval: float
+) -> Iterator[Reply]:
+    """Yield one reply of ``polls`` in each interval, until the reservation reaches a wanted state."""
+    deadline = monotonic() + timeout if timeout else float("inf")
+    last_try = monotonic() + NAME_TIMEOUT
+    for reply in polls:
         yield reply
         reservation = reply.reservation
-        state = str(reply.reservation.next_action)
-        reports = reply.status.workloads if status else reservation.results  # a result stays during a retry
-        failed = [each for each in reports if str(each.status if status else each.state) == "error"]
-        failed += [each for each in reports if status and RUNNING in wanted and each.reverted]
-        unserved = [each for each in reply.status.sites if each.status == "error"] if RUNNING in wanted else []
-        failed = [each for each in failed if not _is_network_at(each, unserved, reservation.data_reservation)]
+        reservation_id = reservation.id
+        next_step = f"reservation get {reservation_id}"
+        state = str(reservation.next_action)
+        status = reply.status if has_status(reply) else None
+        unserved = [site for site in status.sites if site.status == "error"] if status and RUNNING in wanted else []
+        failed = _find_failures(reservation, status, unserved, with_reverted=RUNNING in wanted)
         if failed and state == State.deploy and wanted & {RUNNING, State.deploy}:
             raise _failure(reservation_id, failed, in_one_line=session.as_json)
-        runs = status and all(each.status == "ok" for each in (*reply.status.workloads, *reply.status.sites))
-        if (runs and state == State.deploy and RUNNING in wanted) or state in wanted:
+        if (status and _is_running(status) and state == State.deploy and RUNNING in wanted) or state in wanted:
             return
-        if not unserved or any(each.status == "pending" for each in reports):
+        if not unserved or (status and any(workload.status == "pending" for workload in status.workloads)):
             last_try = monotonic() + NAME_TIMEOUT
         if unserved and state == State.deploy and monotonic() >= (deadline if timeout else last_try):
             raise _unserved(session, reservation_id, unserved)
@@ -134,24 +156,47 @@ def follow(
                 f"reservation {reservation_id} ended as {state} and cannot reach {goals}", next_step=next_step
             )
         if (left := deadline - monotonic()) <= 0:
-            waits = f" ({printable(reply.status.summary)})" if status else ""
+            waits = f" ({printable(status.summary)})" if status else ""
             message = f"reservation {reservation_id} {is_in(state)} after {timeout:g} s{waits}"
             raise Unavailable(f"{message}; retry with a longer --timeout", next_step=next_step)
         sleep(min(interval, left))
 
 
-def _is_network_at(workload: Record, sites: Sequence[Record], data: Record) -> bool:
+def _is_running(status: Status) -> bool:
+    """Return whether all workloads run, and all names are served."""
+    is_served = all(site.status == "ok" for site in status.sites)
+    return is_served and all(workload.status == "ok" for workload in status.workloads)
+
+
+def _find_failures(
+    reservation: Reservation, status: Status | None, unserved: Sequence[StatusSite], *, with_reverted: bool
+) -> list[Failure]:
+    """Return the failed workloads, except for the networks of gateways that retry an ``unserved`` name."""
+    if status is None:  # the status is better, as a result stays during a retry
+        errors = (result for result in reservation.results if str(result.state) == "error")
+        return [Failure(result.workload_id, result.message) for result in errors]
+    failed = [workload for workload in status.workloads if workload.status == "error"]
+    if with_reverted:
+        failed += [workload for workload in status.workloads if workload.reverted]
+    return [
+        Failure(label_of(workload), workload.message, workload.reverted, bool(workload.image_digest))
+        for workload in failed
+        if not _is_network_at(workload, unserved, reservation.data_reservation)
+    ]
+
+
+def _is_network_at(workload: StatusWorkload, sites: Sequence[StatusSite], data: Data) -> bool:
     """Return whether a workload is the network on the gateway of one of ``sites``."""
-    is_there = any(each.node_id == workload.node_id for each in sites)
+    is_there = any(site.node_id == workload.node_id for site in sites)
     return is_there and rules.parse_gwid(workload.workload_id).workload_id in {
-        each.workload_id for each in data.networks
+        network.workload_id for network in data.networks
     }
 
 
-def _unserved(session: Session, reservation_id: int, sites: Sequence[Record]) -> Conflict:
+def _unserved(session: Session, reservation_id: int, sites: Sequence[StatusSite]) -> Conflict:
     """Return the error for names that their gateway could not serve so far."""
-    names = ", ".join(each.name for each in sites)
-    reasons = "; ".join(dict.fromkeys(each.message for each in sites))
+    names = ", ".join(site.name for site in sites)
+    reasons = "; ".join(dict.fromkeys(site.message for site in sites))
     error = Conflict(
         f"reservation {reservation_id} is not served at {names} yet, and its gateway goes on trying: {reasons}",
         next_step=f"reservation watch {reservation_id} --until running",
@@ -161,18 +206,18 @@ def _unserved(session: Session, reservation_id: int, sites: Sequence[Record]) ->
     return error
 
 
-def _failure(reservation_id: int, failed: Sequence[Record], *, in_one_line: bool) -> Conflict:
+def _failure(reservation_id: int, failed: Sequence[Failure], *, in_one_line: bool) -> Conflict:
     """Return the error for failed workloads, with the messages of their nodes."""
-    stopped = [each for each in failed if not getattr(each, "reverted", False)]
+    stopped = [failure for failure in failed if not failure.is_reverted]
     reasons = [
-        f"{label_of(each)} {'failed' if each in stopped else WENT_BACK}: {each.message or 'no reason given'}"
-        for each in failed
+        f"{failure.label} {WENT_BACK if failure.is_reverted else 'failed'}: {failure.message or 'no reason given'}"
+        for failure in failed
     ]
-    started = next((label_of(each) for each in stopped if getattr(each, "image_digest", "")), "")
+    started = next((failure.label for failure in stopped if failure.has_logs), "")
     next_step = f"workload logs {started} -n 100" if started else f"reservation get {reservation_id}"
     summary = "; ".join(reason if in_one_line else reason.partition("\n")[0] for reason in reasons)
     error = Conflict(
-        f"reservation {reservation_id} does not run{' as it was changed' * (not stopped)}: {summary}",
+        f"reservation {reservation_id} does not run{'' if stopped else ' as it was changed'}: {summary}",
         next_step=next_step,
     )
     for line in (line for reason in reasons for line in reason.splitlines()[1:]):  # which quote logs

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from typing import TYPE_CHECKING
+
 import typer
 
 from ....errors import InputError, NotFound, PermissionDenied, printable
@@ -10,7 +12,7 @@ from ..._command import OTHERS_SIGN, command
 from ..._entries import counted_signatures, sign_reservation, with_current_revision
 from ..._lazy import drafts, rules
 from ..._session import Session
-from ..._text import Record, Style, is_in, paint
+from ..._text import Style, is_in, paint
 from ...reservations._changing import DryRun, Run, Yes, confirm
 from ...reservations._containers import current_text
 from ...reservations._customer import OwnKey, customer_of
@@ -20,6 +22,10 @@ from ...reservations._preview import workload_lines
 from ...reservations._sites import say_sites
 from ...reservations._waiting import say_warnings
 from ._up_files import FileName, Name, open_file
+
+if TYPE_CHECKING:
+    from ....models.documents import Reservation
+    from ....models.replies import ReservationWithStatus
 
 
 @command("down", "", "compose.yaml --dry-run", "--name shop --yes")
@@ -55,7 +61,7 @@ def down(
     if found.next_action not in rules.LIVE:
         session.say({"outcome": "deleting", "reservation_id": found.id}, f"Reservation {found.id} is being deleted.")
         return
-    reply = with_current_revision(session.manager.reservation_get, reservation_id=found.id, status=True)
+    reply = with_current_revision(session.manager).reservation_get(reservation_id=found.id, status=True)
     signers = found.data_reservation.signing_request_delete.signers
     if signers and run.customer.tid not in signers:
         message = f"only {', '.join(map(session.name_of, signers))} can sign the deletion of reservation {found.id}"
@@ -66,7 +72,7 @@ def down(
         _delete(run, found)
 
 
-def _show(run: Run, name: str, reply: Record) -> None:
+def _show(run: Run, name: str, reply: ReservationWithStatus) -> None:
     session = run.session
     data = reply.reservation.data_reservation
     if not session.as_json:
@@ -79,7 +85,7 @@ def _show(run: Run, name: str, reply: Record) -> None:
     run.remark(after_deletion(session, reply, "signers"))
 
 
-def _delete(run: Run, reservation: Record) -> None:
+def _delete(run: Run, reservation: Reservation) -> None:
     session = run.session
     answer = sign_reservation(session.manager, reservation, "delete", *run.customer)
     waits = answer.next_action in rules.LIVE

@@ -114,10 +114,14 @@ def explain(session: Session, name: Name = "") -> None:
         }
         for field in fields
     ]
-    rows += [{"name": "name", "type": "string", "needed": False, "help": NAME}] * (name == "reservation")
+    if name == "reservation":
+        rows.append({"name": "name", "type": "string", "needed": False, "help": NAME})
     options = [option for option in drafts.OPTIONS.get(name, ()) if option not in {field.name for field in fields}]
-    rows += [{"name": each, "type": OPTIONS[each][0], "needed": False, "help": OPTIONS[each][1]} for each in options]
-    rows += [{"name": "publish", "type": "list", "needed": False, "help": PUBLISH}] * (name == "containers")
+    rows += [
+        {"name": option, "type": OPTIONS[option][0], "needed": False, "help": OPTIONS[option][1]} for option in options
+    ]
+    if name == "containers":
+        rows.append({"name": "publish", "type": "list", "needed": False, "help": PUBLISH})
     for row in rows:
         row |= IN_FILES.get(f"{name}.{row['name']}", {})
     document = {"name": name, "url": model.url, "help": model.help, "fields": rows}
@@ -174,7 +178,7 @@ def _type(model: schema.Schema, field: schema.Property) -> str:
 
 def _page(name: str, about: str, rows: Sequence[Mapping[str, Any]], fields: Sequence[schema.Property]) -> str:
     """Return the help page of a part: its fields, the commands that explain its own parts, and an example."""
-    columns = (
+    columns: Sequence[Column[Mapping[str, Any]]] = (
         Column("field", itemgetter("name")),
         Column("takes", itemgetter("type")),
         Column("needed", lambda row: "yes" if row["needed"] else ""),
@@ -188,6 +192,6 @@ def _page(name: str, about: str, rows: Sequence[Mapping[str, Any]], fields: Sequ
     blocks = {
         f"{name}: {about}": table(columns, rows, width=get_terminal_size((100, 0)).columns),
         "More": "\n".join(f"workloadmanager explain {inside}{field.name}" for field in fields if field.reference),
-        "Example": "\n".join(parts[each] for each in shown if each in parts),
+        "Example": "\n".join(parts[name] for name in shown if name in parts),
     }
     return "\n\n".join(f"{paint(Style.HEADING, title)}\n\n{text}" for title, text in blocks.items() if text)

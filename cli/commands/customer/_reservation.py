@@ -2,18 +2,17 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping
+from collections.abc import Callable
 from contextlib import suppress
 from enum import StrEnum
-from functools import partial
-from types import SimpleNamespace
-from typing import Annotated, Any
+from typing import TYPE_CHECKING, Annotated, Any, TypedDict
 
 from typer import Argument, Option
 
-from ....errors import InputError, WorkloadManagerError, printable
+from ....errors import InputError, WorkloadManagerError
 from ..._command import Cursor, Epoch, Key, Limit, ReservationId, Signer, Timeout, command
 from ..._entries import (
+    StatusReply,
     counted_signatures,
     epoch_of,
     offline_warnings,
@@ -23,14 +22,19 @@ from ..._entries import (
 )
 from ..._lazy import drafts, rules, schema, signing
 from ..._session import Session
-from ..._text import COLUMNS, NOT_SET, Column, Record, Style, is_in, minute, paint, status_of, table
+from ..._text import (
+    HISTORY_COLUMNS,
+    Style,
+    is_in,
+    paint,
+    table,
+)
 from ...reservations._access import Access, NoAccess, check_access_file, say_how_to_reach, write_access_file
 from ...reservations._confirming import Amount, Expected, Extension, check_reservation, next_signature
 from ...reservations._containers import current_text, say_containers, say_options
 from ...reservations._ended_access import marked, remove_ended_access
 from ...reservations._money import (
     after_deletion,
-    end_of,
     is_initial,
     payments_in,
     payments_table,
@@ -38,12 +42,12 @@ from ...reservations._money import (
     say_costs,
     say_end,
     say_how_to_pay,
-    summary_of,
 )
 from ...reservations._order_file import read_order
+from ...reservations._overview import describe_state, list_columns, workloads_table
 from ...reservations._preview import preview
 from ...reservations._registries import RegistryLogins
-from ...reservations._revision_signing import Revision, sign_revision
+from ...reservations._revision_signing import RevisionNumber, sign_revision
 from ...reservations._sites import Gateway, naming_node_options, say_site_status, say_sites
 from ...reservations._waiting import State, say_warnings, wait_until_running
 from . import (
@@ -51,6 +55,10 @@ from . import (
     _reservation_new,  # noqa: F401 - they declare commands
 )
 from ._reservation_running import answer_request, what_happened, who_did
+
+if TYPE_CHECKING:
+    from ....models.documents import Reservation
+    from ....models.replies import HistoryEntry, ReservationWithStatus, Status
 
 Purpose = StrEnum(
     "Purpose",
@@ -60,15 +68,6 @@ Purpose = StrEnum(
 PURPOSES = "customer, provision, farmer, delete, extend, extend-paid, change, change-paid or decline."
 OF_STATE = "Only those in create, sign, pay, deploy, delete, invalid or deleted; can be repeated."
 NODE = "The node for the workloads that name none; by default a gateway, or the one with the most free capacity."
-WORKLOADS = (
-    Column("workload", lambda each: each.workload_id),
-    Column("name", lambda each: each.name),
-    Column("node", lambda each: each.node_id),
-    Column("status", status_of),
-    Column("revision", lambda each: str(each.revision), right=True),
-    Column("address", lambda each: each.address),
-    Column("message", lambda each: " | ".join(each.message.splitlines()), folds=True),
-)
 History = Annotated[bool, Option("--history", help="Also show what happened to it.")]
 Signs = Annotated[Purpose, Argument(metavar="PURPOSE", show_choices=False, help=PURPOSES)]
 OwnKey = Annotated[str, Option(metavar="KEY", help="Your key, to sign for the deletion.")]
@@ -137,7 +136,7 @@ def register(
         wait_until_running(session, registered.id, timeout)
 
 
-def _show_dry_run(session: Session, order: drafts.Order, tried: Record, remarks: list[str]) -> None:
+def _show_dry_run(session: Session, order: drafts.Order, tried: Reservation, remarks: list[str]) -> None:
     session.result(_with_remarks(tried, remarks), lambda: preview(session, tried, order.prices))
     say_options(session, tried, remarks)
     with suppress(InputError):  # older servers have no status for a dry run
@@ -149,59 +148,76 @@ def _show_dry_run(session: Session, order: drafts.Order, tried: Record, remarks:
 
 
 def _show_and_sign(
-    session: Session, registered: Record, remarks: list[str], key: signing.Key | None
-) -> tuple[Record, Record]:
+    session: Session, registered: Reservation, remarks: list[str], key: signing.Key | None
+) -> tuple[Reservation, ReservationWithStatus | None]:
     """Show a new reservation, and then sign it if there is a key. Return it, and the reply with its status."""
     reply = _read_again(session, registered.id)
     say_options(session, registered, remarks)
     say_sites(session, reply)
     say_warnings(session, reply)
-    say_costs(session, [each for each in payments_in(reply) if is_initial(each)])
+    say_costs(session, [payment for payment in payments_in(reply) if is_initial(payment)])
     if key is not None and not registered.customer_signature:
         sign_reservation(session.manager, registered, Purpose.customer, registered.customer_tid, key)
         registered = session.manager.reservation_get(reservation_id=registered.id)
         reply = _read_again(session, registered.id)
-    session.result(_with_remarks(registered, remarks), _state_of(registered, reply))
+    session.result(_with_remarks(registered, remarks), describe_state(registered, reply))
     say_how_to_pay(session, reply)
     return registered, reply
 
 
-def _with_remarks(reservation: Record, remarks: list[str]) -> Record:
+def _with_remarks(reservation: Reservation, remarks: list[str]) -> object:
     return {**schema.to_dict(reservation), "remarks": remarks} if remarks else reservation
 
 
 @command("reservation get", "12 --history")
 def get(session: Session, reservation: ReservationId, *, history: History = False) -> None:
     """Show how a reservation is doing and where it answers, then its parts. Only --json shows its secrets."""
-    reply = with_current_revision(
-        session.manager.reservation_get, reservation_id=reservation, history=history, status=True
-    )
+    calls = with_current_revision(session.manager)
+    with_history = calls.reservation_get(reservation_id=reservation, history=True, status=True) if history else None
+    reply = with_history or calls.reservation_get(reservation_id=reservation, history=False, status=True)
     if session.as_json:
         session.result(reply if history else _with_status(reply.reservation, reply.status))
         return
     payments = payments_in(reply)
-    session.show(paint(Style.HEADING, _state_of(reply.reservation, reply)))
+    session.show(paint(Style.HEADING, describe_state(reply.reservation, reply)))
     say_how_to_reach(session, reply)
     say_end(session, reply)
     say_warnings(session, reply)
-    say_costs(session, [each for each in payments if each.number and each.state == "due"], "The added time")
-    say_costs(session, [each for each in payments if revision_of(each) and each.state == "due"], "The added capacity")
+    say_costs(session, [payment for payment in payments if payment.number and payment.state == "due"], "The added time")
+    say_costs(
+        session,
+        [payment for payment in payments if revision_of(payment) and payment.state == "due"],
+        "The added capacity",
+    )
     say_how_to_pay(session, reply)
     session.show("")
-    has = {"name": any(each.name for each in reply.status.workloads), "revision": 1 < reply.status.revision < NOT_SET}
-    session.show(table([each for each in WORKLOADS if has.get(each.title, True)], reply.status.workloads))
+    session.show(workloads_table(reply.status))
     say_site_status(session, reply)
     if payments:
         session.show(payments_table(session, payments))
     say_containers(session, reply.reservation.data_reservation.containers, current_text(session, reply))
     session.show("")
     session.result(reply.reservation)
-    if history:
-        texts: dict[str, Callable[[Any], str]] = {"what": what_happened, "who": partial(who_did, session)}
-        columns = COLUMNS["tfgrid.workloads.reservation.history.entry.1"]
-        session.show(table([each._replace(text=texts.get(each.title, each.text)) for each in columns], reply.history))
+    if with_history:
+        texts: dict[str, Callable[[HistoryEntry], str]] = {
+            "what": what_happened,
+            "who": lambda entry: who_did(session, entry),
+        }
+        columns = [column._replace(text=texts.get(column.title, column.text)) for column in HISTORY_COLUMNS]
+        session.show(table(columns, with_history.history))
     remove_ended_access(session, reply.reservation)
     session.next_step(next_signature(session, reply))
+
+
+class ListFilters(TypedDict, total=False):
+    """The arguments of `reservation_list` that the options give."""
+
+    epoch: int
+    cursor: int
+    limit: int
+    customer_tid: int
+    node_id: str
+    farm_id: int
 
 
 @command("reservation list", "--state sign --state pay", "--node 8jJ4…3Tk --epoch 2026-11-01 --limit 20")
@@ -218,23 +234,20 @@ def list_reservations(
 ) -> None:
     """List reservations in the order of their ids."""
     manager = session.manager
-    filters: dict[str, Any] = {"epoch": epoch_of(manager, epoch), "cursor": cursor, "limit": limit}
+    filters: ListFilters = {"epoch": epoch_of(manager, epoch), "cursor": cursor, "limit": limit}
     if customer:
         filters["customer_tid"] = drafts.user_of(manager, customer)
     if node:
         filters["node_id"] = drafts.node_of(manager, node)
     if farm:
         filters["farm_id"] = drafts.farm_of(manager, farm)
-    reply = with_current_revision(
-        manager.reservation_list, state=[str(each) for each in state or ()], status=True, **filters
+    reply = with_current_revision(manager).reservation_list(
+        state=[str(wanted) for wanted in state or ()], status=True, **filters
     )
     found = reply.reservations
-    replies = {
-        each.id: SimpleNamespace(reservation=each, status=status)
-        for each, status in zip(found, reply.statuses, strict=True)
-    }
-    columns = _columns(session, replies)
-    document = {"reservations": [_with_status(each, replies[each.id].status) for each in found]}
+    replies = {each.id: StatusReply(each, status) for each, status in zip(found, reply.statuses, strict=True)}
+    columns = list_columns(session, replies)
+    document = {"reservations": [_with_status(reservation, replies[reservation.id].status) for reservation in found]}
     is_filtered = state or any(value for name, value in filters.items() if name != "limit")
     empty = "There is no such reservation." if is_filtered else "There are no reservations yet."
     then = "reservation list" if is_filtered else "up"
@@ -242,23 +255,6 @@ def list_reservations(
     if limit and len(found) == limit:
         session.note(f"There may be more: --cursor {found[-1].id + 1}")
     remove_ended_access(session)
-
-
-def _columns(session: Session, replies: Mapping[int, Record]) -> list[Column]:
-    """Return the columns of a list, given each reservation with its status by id. CSV always has the payments."""
-    columns = [
-        each._replace(text=lambda row: minute(end_of(replies[row.id])))
-        if each.title == "expires (UTC)"
-        else each._replace(folds=False)
-        for each in COLUMNS["tfgrid.workloads.reservation.1"]
-    ]
-    status = Column("status", lambda row: replies[row.id].status.summary, folds=True)
-    money = Column("payments", lambda row: summary_of(replies[row.id].status.payments))
-    name = Column("name", lambda row: replies[row.id].status.name)
-    if "as_csv" in session.obj:
-        return [*columns, status, money, name]
-    columns[1:1] = [name] * any(each.status.name for each in replies.values())
-    return [*columns, *[money] * any(money.text(each.reservation) for each in replies.values()), status]
 
 
 @command(
@@ -277,7 +273,7 @@ def sign(
     until: Annotated[str, Option(metavar="DATE", help="Sign only if this is the end, as 2027-03-01 (UTC).")] = "",
     amount: Amount = "",
     extension: Extension = 0,
-    revision: Revision = 0,
+    revision: RevisionNumber = 0,
 ) -> None:
     """Sign a reservation, as its customer, a co-signer or a farmer.
 
@@ -307,12 +303,15 @@ def sign(
     after = _read_again(session, reservation)
     say_end(session, after)
     say_how_to_pay(session, after)
-    then = f"watch {reservation} --until running" if reply.next_action == "deploy" else f"get {reservation}"
+    then = f"watch {reservation} --until running" if str(reply.next_action) == "deploy" else f"get {reservation}"
     session.next_step(next_signature(session, after) or f"reservation {then}")
 
 
-def _show_what_is_signed(session: Session, wanted: Record, purpose: Purpose, signer: int, expected: Expected) -> None:
+def _show_what_is_signed(
+    session: Session, wanted: Reservation, purpose: Purpose, signer: int, expected: Expected
+) -> None:
     """Show what a signature for the reservation itself means, and refuse it if the signer expects something else."""
+    before: ReservationWithStatus | None
     if any(expected):
         before = session.manager.reservation_get(reservation_id=wanted.id, status=True)
     else:
@@ -348,15 +347,15 @@ def delete(session: Session, reservation: ReservationId, *, key: OwnKey = "", ye
         raise error
     for sentence in after_deletion(session, _read_again(session, reservation), "operator"):
         session.note(sentence, Style.WARNING)
-    reply = session.ask_as_person("sign_delete", reservation_id=reservation)
+    reply = session.as_person.sign_delete(reservation_id=reservation)
     session.say(reply, f"Reservation {reservation} {is_in(reply.next_action)}.")
 
 
-def _with_status(reservation: Record, status: Record) -> dict[str, Any]:
+def _with_status(reservation: Reservation, status: Status) -> dict[str, Any]:
     return {**schema.to_dict(reservation), "status": status}
 
 
-def _read_again(session: Session, reservation_id: int) -> Record:
+def _read_again(session: Session, reservation_id: int) -> ReservationWithStatus | None:
     """Return a reservation with its status after a change; None with ``--json``.
 
     It is also None if it cannot be read, which does not undo the change: a server may hide it from strangers, and
@@ -365,19 +364,3 @@ def _read_again(session: Session, reservation_id: int) -> Record:
     with suppress(WorkloadManagerError):
         return None if session.as_json else session.manager.reservation_get(reservation_id=reservation_id, status=True)
     return None
-
-
-def _state_of(reservation: Record, reply: Record) -> str:
-    """Return a sentence with the state of a reservation, and what it waits for if that is known."""
-    waits = f": {printable(reply.status.summary)}" if reply else ""
-    name = f" ({printable(reply.status.name)})" if reply and reply.status.name else ""
-    revision = f", as revision {reply.status.revision}" if reply and 1 < reply.status.revision < NOT_SET else ""
-    return f"Reservation {reservation.id}{name} {_doing(reservation, reply)}{revision}{waits}."
-
-
-def _doing(reservation: Record, reply: Record) -> str:
-    """Return a verb for how a reservation is doing. Once it is deployed, that depends on its workloads."""
-    if not reply or str(reservation.next_action) != "deploy":
-        return is_in(reservation.next_action)
-    found = {each.status for each in reply.status.workloads}
-    return "has failed" if "error" in found else "runs" if found == {"ok"} else "is starting"

@@ -2,20 +2,24 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from time import time
-from typing import Annotated
+from typing import TYPE_CHECKING, Annotated
 
 from typer import Option
 
 from ..._command import ReservationId, Timeout, command
 from ..._lazy import drafts
 from ..._session import Session
-from ..._text import Column, Record, minute
+from ..._text import Column, minute
 from ...reservations._changing import DeleteData, DryRun, Run, Yes, confirm
 from ...reservations._confirming import next_signature
 from ...reservations._customer import OwnKey, customer_of
 from ...reservations._money import total_of
 from ...reservations._revision_signing import revisions_of
+
+if TYPE_CHECKING:
+    from ....models.replies import Revision
 
 TO = "The revision whose containers come back; by default the last earlier one that ran completely."
 
@@ -25,19 +29,24 @@ def history(session: Session, reservation: ReservationId) -> None:
     """List the revisions of a reservation: what each changed, and what became of it. A * marks the current one."""
     reply = revisions_of(session, reservation)
 
-    def plan(revision: Record) -> str:
+    def plan(revision: Revision) -> str:
         nothing = "the first version" if revision.number == 1 else "no workload changes"
         return " | ".join(step.text for step in revision.plan) or nothing
 
-    columns = (
-        Column("revision", lambda each: f"{'* ' * (each.number == reply.current)}{each.number}", right=True),
-        Column("signed (UTC)", lambda each: minute(each.epoch)),
-        Column("outcome", lambda each: each.outcome + f" ({each.reason})" * bool(each.reason)),
-        Column("price", lambda each: total_of(each.prices), right=True),
+    columns: Sequence[Column[Revision]] = (
+        Column(
+            "revision", lambda row: f"* {row.number}" if row.number == reply.current else str(row.number), right=True
+        ),
+        Column("signed (UTC)", lambda revision: minute(revision.epoch)),
+        Column("outcome", lambda row: f"{row.outcome} ({row.reason})" if row.reason else row.outcome),
+        Column("price", lambda revision: total_of(revision.prices), right=True),
         Column("plan", plan, folds=True),
     )
     session.rows(
-        reply, reply.revisions, columns=[each for each in columns if any(map(each.text, reply.revisions))], empty=""
+        reply,
+        reply.revisions,
+        columns=[column for column in columns if any(map(column.text, reply.revisions))],
+        empty="",
     )
     if not session.as_json and reply.revisions[-1].outcome == "waiting":
         status = session.manager.reservation_get(reservation_id=reservation, status=True)

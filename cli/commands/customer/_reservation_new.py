@@ -9,7 +9,7 @@ from dataclasses import replace
 from itertools import chain
 from pathlib import Path
 from shlex import quote
-from typing import Annotated, NamedTuple, TypeAlias
+from typing import TYPE_CHECKING, Annotated, NamedTuple, TypeAlias
 
 import typer
 from typer import Argument, Option
@@ -21,10 +21,12 @@ from ..._entries import offline_warnings
 from ..._files import STANDARD, open_output, read_text, refuse_existing
 from ..._lazy import drafts, rules
 from ..._session import Session
-from ..._text import Record
 from ...reservations._access import Access, NoAccess, access_folder_problem, check_access_file, write_access_file
 from ...reservations._registries import asks_registries
 from ...reservations._sites import Gateway, naming_node_options
+
+if TYPE_CHECKING:
+    from ....models.documents import UserEntry
 
 DURATION = "30 days"
 MAX_VOLUME_SIZE = 1024 * 1024  # in GiB; more is refused by the registration
@@ -103,7 +105,7 @@ def new(
     _write(session, files, user, duration, _draft(session, user.id, requirements, access))
 
 
-def _customer(session: Session, text: str, questions: Questions) -> Record:
+def _customer(session: Session, text: str, questions: Questions) -> UserEntry:
     """Return the customer: from the option, the login, the only user, or the answer."""
     manager = session.manager
     role, _, own = (session.option("role") or "").partition(":")
@@ -139,7 +141,12 @@ def _draft(session: Session, customer_tid: int, requirements: drafts.Requirement
     InputError.raise_if_any(replace(problem, path="--container") for problem in images.problems)
     draft.remarks.extend(images.remarks)
     workloads = list(chain(*draft.data.values()))
-    parts = [part for each in workloads for part in (each, *each.get("network_resources", ())) if "node_id" in part]
+    parts = [
+        part
+        for workload in workloads
+        for part in (workload, *workload.get("network_resources", ()))
+        if "node_id" in part
+    ]
     node_ids = {part["node_id"] for part in parts}
     names = session.manager.directory.names_of(node_ids)
     for part in parts:
@@ -148,10 +155,11 @@ def _draft(session: Session, customer_tid: int, requirements: drafts.Requirement
             part["size"] = f"{part['size']} GiB"
         if "publish" in part:
             draft.remarks.extend(
-                f"Once it runs, it answers everybody at https://{each.name}" for each in part["publish"]
+                f"Once it runs, it answers everybody at https://{publication.name}" for publication in part["publish"]
             )
             part["publish"] = [
-                each.as_dict() | {"gateway": names.get(each.gateway, each.gateway)} for each in part["publish"]
+                publication.as_dict() | {"gateway": names.get(publication.gateway, publication.gateway)}
+                for publication in part["publish"]
             ]
         if "capacity" in part:
             memory = part["capacity"]["memory"]
@@ -181,7 +189,7 @@ def _duration(text: str) -> str:
     return text
 
 
-def _write(session: Session, files: Files, user: Record, duration: str, draft: drafts.Draft) -> None:
+def _write(session: Session, files: Files, user: UserEntry, duration: str, draft: drafts.Draft) -> None:
     """Write the file, and the one for wg-quick if there is one; both or none."""
     file, form, access = files
     if access and "networks" not in draft.data:

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from time import time
-from typing import Annotated, cast
+from typing import TYPE_CHECKING, Annotated
 
 from typer import Option
 
@@ -13,29 +13,48 @@ from ..._command import Interval, Key, ReservationId, Signer, Timeout, command
 from ..._entries import counted_signatures, sign_reservation, signer_of
 from ..._lazy import drafts, rules, signing
 from ..._session import Session
-from ..._text import Record, Style, is_in, paint, time_text
+from ..._text import Style, is_in, paint, time_text
 from ...reservations._confirming import Amount, Expected, Extension, checked_request
 from ...reservations._ended_access import remove_ended_access
 from ...reservations._money import cost_of, is_free, say_how_to_pay
-from ...reservations._revision_signing import Revision, decline_revision, waiting_revision
-from ...reservations._waiting import Goal, State, follow, progress_of, say_that_it_runs, say_warnings
+from ...reservations._revision_signing import RevisionNumber, decline_revision, waiting_revision
+from ...reservations._waiting import (
+    RUNNING,
+    Goal,
+    State,
+    follow,
+    has_status,
+    poll_history,
+    progress_of,
+    say_that_it_runs,
+    say_warnings,
+)
+
+if TYPE_CHECKING:
+    from ....models.replies import (
+        HistoryEntry,
+        ReservationWithHistoryAndStatus,
+        ReservationWithStatus,
+        SigningProgress,
+        Status,
+    )
 
 UNTIL = "Stop in this state, or when everything is running; can be repeated. By default: invalid or deleted."
 LATER = "The new end, as 2027-03-01 (UTC). A co-signer or farmer signs only if the request has this end."
 
 
-def who_did(session: Session, entry: Record) -> str:
+def who_did(session: Session, entry: HistoryEntry) -> str:
     """Return who made a change in the history: a user by name."""
     is_user = entry.who.isdecimal() and entry.call not in ("set_workload_result", "workload_deleted")
-    return session.name_of(int(entry.who)) if is_user else str(entry.who)
+    return session.name_of(int(entry.who)) if is_user else entry.who
 
 
-def what_happened(entry: Record) -> str:
+def what_happened(entry: HistoryEntry) -> str:
     """Return the call of a change in the history, with the reason if a rule made it."""
     reason = {**rules.ACCEPTED, "hold_released": "unpaid, it holds no capacity, names or ports any more"}.get(
         entry.call
     )
-    return f"{entry.call} ({reason})" if reason else str(entry.call)
+    return f"{entry.call} ({reason})" if reason else entry.call
 
 
 Reason = Annotated[str, Option(metavar="TEXT", help="Why, for the customer.")]
@@ -69,7 +88,7 @@ def extend(
     reply = session.manager.reservation_get(reservation_id=reservation, history=True, status=True)
     order = reply.reservation
     status = reply.status
-    waiting = {(each.does, each.who) for each in status.tasks if each.does.startswith("sign_extend")}
+    waiting = {(task.does, task.who) for task in status.tasks if task.does.startswith("sign_extend")}
     if signer == order.customer_tid and (until or added):
         if amount or extension:
             raise InputError("use --until or --for to ask for an end, or --amount or --extension to confirm a payment")
@@ -78,11 +97,11 @@ def extend(
         message = f"only the customer, {session.name_of(order.customer_tid)}, can ask for another end"
         raise InputError(f"{message}; name the end that you expect with --until", path="--for")
     else:
-        own = [each for each in status.payments if each.farmer_tid == signer and each.number]
-        is_on_credit = any(each.state == "credit" for each in own)
+        own = [payment for payment in status.payments if payment.farmer_tid == signer and payment.number]
+        is_on_credit = any(payment.state == "credit" for payment in own)
         if not (waiting or is_on_credit or until or amount or extension):
             raise InputError("nobody asked for an extension yet; give --for or --until to do so", path="--until")
-        is_farmer = any(each.farmer_tid == signer for each in status.payments)
+        is_farmer = any(payment.farmer_tid == signer for payment in status.payments)
         agrees = ("sign_extend", str(signer)) in waiting or ("sign_extend" in dict(waiting) and not is_farmer)
         purpose = "extend" if agrees and not extension else "extend-paid"
         answer = answer_request(session, reply, purpose, (signer, pair), Expected(until, amount, extension))
@@ -96,7 +115,9 @@ def extend(
     session.next_step(f"reservation get {reservation}")
 
 
-def _ask_for_end(session: Session, reply: Record, key: signing.Key, end: int, *, is_waiting: bool) -> Record:
+def _ask_for_end(
+    session: Session, reply: ReservationWithStatus, key: signing.Key, end: int, *, is_waiting: bool
+) -> SigningProgress:
     """Sign a request for an end as the customer, after saying what it costs. The same request again adds nothing."""
     order = reply.reservation
     status = reply.status
@@ -106,13 +127,17 @@ def _ask_for_end(session: Session, reply: Record, key: signing.Key, end: int, *,
     elif end > status.ends and is_free(status.payments):
         session.note("The added time is free.")
     say_warnings(session, preview)
-    number = status.requests + (not (is_waiting and end == status.asked))
+    number = status.requests if is_waiting and end == status.asked else status.requests + 1
     return sign_reservation(session.manager, order, "extend", order.customer_tid, key, number=number, until=end)
 
 
 def answer_request(
-    session: Session, reply: Record, purpose: str, signer: tuple[int, signing.Key], expected: Expected
-) -> Record:
+    session: Session,
+    reply: ReservationWithHistoryAndStatus,
+    purpose: str,
+    signer: tuple[int, signing.Key],
+    expected: Expected,
+) -> SigningProgress:
     """Show an extension request to a co-signer or farmer, and sign that one, even if it is replaced meanwhile."""
     asked = checked_request(session, reply, signer[0], expected, as_farmer=purpose == "extend-paid")
     say_warnings(session, reply)
@@ -120,13 +145,14 @@ def answer_request(
     return sign_reservation(session.manager, order, purpose, *signer, number=asked.number, until=asked.until)
 
 
-def _wanted_end(until: str, added: str, status: Record) -> int:
+def _wanted_end(until: str, added: str, status: Status) -> int:
     """Return the end that the options ask for, as Unix time."""
     if until and added:
         raise InputError("use --until or --for, but not both")
     end = moment_in(until) if until else duration_in(added)
     if end is None:
-        option, example = ("--until", "2027-03-01") if until else ("--for", "30d")
+        option = "--until" if until else "--for"
+        example = "2027-03-01" if until else "30d"
         raise InputError(f'"{printable(until or added)}" is not clear; write it as {example}', path=option)
     return end + status.ends if added else end
 
@@ -138,7 +164,7 @@ def decline(
     *,
     key: Key,
     reason: Reason = "",
-    revision: Revision = 0,
+    revision: RevisionNumber = 0,
     tid: Signer = "",
 ) -> None:
     """Decline a reservation, an extension, or a revision that needs more capacity, as one of its farmers."""
@@ -170,26 +196,27 @@ def watch(
     """Print a line for each change of a reservation and for what its nodes do, until it reaches a final state."""
     wanted = frozenset(map(str, until or (State.invalid, State.deleted)))
     seen = 0
-    reply = cast("Record", None)
+    polls = poll_history(session, reservation, needs_status=RUNNING in wanted)
     before = list[str]()
-    for reply in follow(session, reservation, wanted, timeout=timeout, interval=interval):
+    for reply in follow(session, polls, wanted, timeout=timeout, interval=interval):
         for entry in () if session.as_json else reply.history[seen:]:
             session.show(_happened(session, entry))
-        progress = [] if session.as_json else progress_of(reply)
-        for line in (each for each in progress if each not in before):
-            session.show(f"{paint(Style.DIM, time_text(int(time())))}  {printable(line)}")
+        progress = progress_of(reply) if has_status(reply) and not session.as_json else []
+        for line in progress:
+            if line not in before:
+                session.show(f"{paint(Style.DIM, time_text(int(time())))}  {printable(line)}")
         seen = len(reply.history)
         before = progress
     if session.as_json:
         session.result(reply.reservation)
-    elif str(reply.reservation.next_action) not in wanted:
+    elif has_status(reply) and str(reply.reservation.next_action) not in wanted:
         say_that_it_runs(session, reply)
-    elif hasattr(reply, "status"):
+    elif has_status(reply):
         say_how_to_pay(session, reply)
     remove_ended_access(session, reply.reservation)
 
 
-def _happened(session: Session, entry: Record) -> str:
+def _happened(session: Session, entry: HistoryEntry) -> str:
     before = f"{entry.from_state} → " if entry.from_state and entry.from_state != entry.to_state else ""
     who = f" by {printable(who_did(session, entry))}" if entry.who else ""
     state = paint(Style.NAME, f"{before}{entry.to_state}")

@@ -6,7 +6,7 @@ from collections.abc import Callable, Mapping
 from dataclasses import replace
 from functools import partial
 from time import monotonic, sleep
-from typing import Annotated
+from typing import TYPE_CHECKING, Annotated
 
 from typer import Option
 
@@ -14,10 +14,10 @@ from ....amounts import duration_in
 from ....errors import Conflict, InputError, Unavailable, printable
 from ....words import date
 from ..._command import Timeout, command, naming_option
-from ..._entries import offline_warnings
+from ..._entries import StatusReply, offline_warnings
 from ..._lazy import drafts, rules
 from ..._session import Session
-from ..._text import Record, Style, paint
+from ..._text import Style, paint
 from ...reservations._access import (
     Access,
     NoAccess,
@@ -29,13 +29,16 @@ from ...reservations._access import (
 from ...reservations._changing import DeleteData, DryRun, Run, Yes, confirm
 from ...reservations._customer import OwnKey, customer_of
 from ...reservations._ended_access import marked, remove_ended_access
-from ...reservations._money import payments_in, say_costs, status_list
+from ...reservations._money import payments_in, say_costs
 from ...reservations._order_file import sources_for
 from ...reservations._preview import workload_lines
 from ...reservations._registries import RegistryLogins
 from ...reservations._sites import Gateway, naming_node_options, say_sites
 from ...reservations._waiting import POLL_INTERVAL, say_warnings
 from ._up_files import FileName, Name, by_name, check_file, note_text, open_file
+
+if TYPE_CHECKING:
+    from ....models.documents import Data, Reservation
 
 DELETION_TIMEOUT = 120  # seconds to wait for the capacity of a reservation that is being deleted
 
@@ -105,9 +108,10 @@ def up(
         if found is not None and found.next_action in rules.LIVE:
             _check_placement(run, found, requirements, is_for=bool(duration))
             revise = partial(app.revise, run.customer, found.id, delete_data=delete_data or ())
-            _change(run, revise, connect, unpublish=unpublish or (), pull=pull)
+            _change(run, revise(unpublish=unpublish or (), pull=pull), revise, connect)
         elif delete_data or unpublish:
-            what, option = ("data", "--delete-data") if delete_data else ("names", "--unpublish")
+            what = "data" if delete_data else "names"
+            option = "--delete-data" if delete_data else "--unpublish"
             raise InputError(f"you have no reservation {app.name}, so it has no {what}", path=option)
         else:
             _order(run, app.name, _first(run, app, seconds, found), connect)
@@ -131,24 +135,24 @@ def _requirements(session: Session, options: Mapping[str, str], *, no_access: bo
 
 
 def _farm_of(session: Session, node_id: str) -> int:
-    return int(session.manager.directory.get_node(node_id).farm_id)
+    return session.manager.directory.get_node(node_id).farm_id
 
 
-def _hosts_in(data: Record) -> list[str]:
+def _hosts_in(data: Data) -> list[str]:
     """Return the nodes of a reservation, without a gateway that has only its network."""
     placements = rules.placements_of(data)
-    networks = {each.workload_id for each in data.networks}
-    own = [each for each in placements if each.workload_id not in networks]
-    return list(dict.fromkeys(each.node_id for each in own or placements))
+    networks = {network.workload_id for network in data.networks}
+    own = [placement for placement in placements if placement.workload_id not in networks]
+    return list(dict.fromkeys(placement.node_id for placement in own or placements))
 
 
-def _check_placement(run: Run, reservation: Record, requirements: drafts.Requirements, *, is_for: bool) -> None:
+def _check_placement(run: Run, reservation: Reservation, requirements: drafts.Requirements, *, is_for: bool) -> None:
     """Refuse another node or farm for a reservation that exists, and say that its end stays."""
     session = run.session
     nodes = _hosts_in(reservation.data_reservation)
     is_elsewhere = requirements.nodes and drafts.node_of(session.manager, requirements.nodes[0]) not in nodes
     if is_elsewhere or (
-        requirements.farm_id and requirements.farm_id not in {_farm_of(session, each) for each in nodes}
+        requirements.farm_id and requirements.farm_id not in {_farm_of(session, node_id) for node_id in nodes}
     ):
         message = f"reservation {reservation.id} stays on its node; another node needs another reservation, with --name"
         raise InputError(message, path="--node" if is_elsewhere else "--farm")
@@ -156,7 +160,7 @@ def _check_placement(run: Run, reservation: Record, requirements: drafts.Require
         run.remark([f"--for counts only the first time. To move the end: reservation extend {reservation.id}"])
 
 
-def _first(run: Run, app: drafts.App, seconds: int, ending: Record) -> drafts.NewOrder:
+def _first(run: Run, app: drafts.App, seconds: int, ending: Reservation | None) -> drafts.NewOrder:
     """Make a new reservation. An earlier one of that name may hold its capacity or ports until it is deleted."""
     try:
         return app.first(run.customer, seconds)
@@ -171,18 +175,18 @@ def _first(run: Run, app: drafts.App, seconds: int, ending: Record) -> drafts.Ne
     return app.first(run.customer, seconds)
 
 
-def _order(run: Run, name: str, order: drafts.NewOrder, connect: Callable[[Record], None] | None) -> None:
+def _order(run: Run, name: str, order: drafts.NewOrder, connect: Callable[[Reservation], None] | None) -> None:
     """Show a new reservation, and sign it if the customer agrees."""
     session = run.session
     reservation = order.dry_run.reservation
     data = reservation.data_reservation
-    reply = order.dry_run if order.dry_run.status else None
-    node_ids = list(dict.fromkeys(each.node_id for each in rules.placements_of(data)))
-    nodes = ", ".join(session.manager.directory.names_of(node_ids).get(each, each) for each in _hosts_in(data))
+    reply = StatusReply(reservation, order.dry_run.status) if order.dry_run.status else None
+    node_ids = list(dict.fromkeys(placement.node_id for placement in rules.placements_of(data)))
+    nodes = ", ".join(session.manager.directory.names_of(node_ids).get(node_id, node_id) for node_id in _hosts_in(data))
     run.document |= {
         "order": data,
         "prices": reply.status.prices if reply else [],
-        "sites": status_list(reply, "sites"),
+        "sites": reply.status.sites if reply else [],
     }
     if not session.as_json:
         heading = f"New reservation {name}, on node {nodes}, until {date(data.expiration_reservation)}:"
@@ -192,25 +196,25 @@ def _order(run: Run, name: str, order: drafts.NewOrder, connect: Callable[[Recor
     say_warnings(session, reply)
     say_costs(session, payments_in(reply))
     run.say_who_signs(
-        [each.farmer_tid for each in payments_in(reply) if each.state == "due"], data.signing_request_provision.signers
+        [payment.farmer_tid for payment in payments_in(reply) if payment.state == "due"],
+        data.signing_request_provision.signers,
     )
     if run.ends_here():
         return
     confirm(session, "Order it?", yes=run.yes)
-    reply = run.sign_the_rest(order.sign(session.manager, run.customer))
+    signed = run.sign_the_rest(order.sign(session.manager, run.customer))
     if connect:
-        connect(reply.reservation)
-    run.finish(run.wait(reply))
+        connect(signed.reservation)
+    run.finish(run.wait(signed))
 
 
 def _change(
-    run: Run, revise: Callable[..., drafts.Change], connect: Callable[[Record], None] | None, **once: object
+    run: Run, change: drafts.Change, revise: Callable[[], drafts.Change], connect: Callable[[Reservation], None] | None
 ) -> None:
     """Show what differs, and sign it if the customer agrees. A volume that is still mounted goes in a second step.
 
-    ``once`` are the arguments of ``revise`` for the first step alone.
+    ``revise`` makes the revision of that second step.
     """
-    change = revise(**once)
     run.show(change)
     if run.ends_here(change.present.id):
         return
@@ -224,7 +228,8 @@ def _change(
     reply = run.wait(reply)
     if change.postponed:
         second = revise()
-        if second.postponed or (second.text and any(step.action != "remove" for step in second.dry_run.plan)):
+        plan = second.dry_run.plan if second.text and second.dry_run else []
+        if second.postponed or any(step.action != "remove" for step in plan):
             message = f"reservation {second.present.id} was changed meanwhile, so no data is deleted; run up again"
             raise Conflict(message, next_step=f"reservation history {second.present.id}")
         run.show(replace(second, remarks=[]))
@@ -232,14 +237,15 @@ def _change(
     run.finish(reply)
 
 
-def _keep_access(run: Run, file: str, reservation: Record) -> None:
+def _keep_access(run: Run, file: str, reservation: Reservation) -> None:
     """Write the file for wg-quick, unless this computer has it. Its key is derived from the customer's."""
     session = run.session
     data = reservation.data_reservation
     if file or not access_file_of(session, data):
         text = drafts.access_of(data, run.customer.seed, session.manager.directory.get_node)
         if not text:
-            run.remark(["--access writes no file: up did not put your computer into this network."] * bool(file))
+            if file:
+                run.remark(["--access writes no file: up did not put your computer into this network."])
         elif file:
             run.remark([write_access_file(session, file, "", text)])
         elif problem := access_folder_problem(session):

@@ -104,16 +104,21 @@ def check_file(session: Session, file: File, choices: drafts.Choices) -> None:
 
 
 def _say_project(session: Session, file: File, project: drafts.Project) -> None:
-    columns = (
-        Column("service", lambda each: each.name),
-        Column("image", lambda each: each.image.removeprefix("docker://")),
-        Column("cores", lambda each: f"{each.millicores / 1000:g}", right=True),
-        Column("memory", lambda each: f"{each.memory} MiB", right=True),
-        Column("volumes", lambda each: ", ".join(f"{name}:{mountpoint}" for mountpoint, name in each.volumes.items())),
-    )
-    names = Column("publishes", lambda each: ", ".join(name.name or "its default name" for name in each.publish))
+    columns: list[Column[drafts.Service]] = [
+        Column("service", lambda service: service.name),
+        Column("image", lambda service: service.image.removeprefix("docker://")),
+        Column("cores", lambda service: f"{service.millicores / 1000:g}", right=True),
+        Column("memory", lambda service: f"{service.memory} MiB", right=True),
+        Column(
+            "volumes", lambda service: ", ".join(f"{name}:{mountpoint}" for mountpoint, name in service.volumes.items())
+        ),
+    ]
     services = list(project.services.values())
-    session.result(project.as_dict(), table([*columns, *[names] * any(each.publish for each in services)], services))
+    if any(service.publish for service in services):
+        columns.append(
+            Column("publishes", lambda row: ", ".join(name.name or "its default name" for name in row.publish))
+        )
+    session.result(project.as_dict(), table(columns, services))
     for note in project.notes:
         session.note(note_text(note), Style.WARNING)
     if project.shell_variables:

@@ -1,10 +1,12 @@
-"""``workloadmanager workload``: what nodes have to run, and what they report. `_workload_tools` has the rest."""
+"""``workloadmanager workload``: what nodes have to run, and what they report. See also ``_workload_tools.py``."""
+
+from __future__ import annotations
 
 import json
 from collections import defaultdict
 from contextlib import suppress
 from enum import StrEnum
-from typing import Annotated, Any
+from typing import TYPE_CHECKING, Annotated, Any, TypedDict
 
 from typer import Option
 
@@ -14,15 +16,27 @@ from ..._entries import epoch_of
 from ..._files import read_text
 from ..._lazy import drafts, signing
 from ..._session import Session
-from ..._text import COLUMNS, Column, Record, is_in, status_of
+from ..._text import WORKLOAD_COLUMNS, Column, is_in, status_of
 from . import _workload_tools  # noqa: F401 - it declares commands
 from ._workload_target import Gwid, gwid_of
+
+if TYPE_CHECKING:
+    from ....models.replies import StatusWorkload, WorkloadList
 
 REPORTS = "The node that reports, if neither its key nor the workload says which."
 Node = Annotated[str, Option(metavar="NODE", help=REPORTS)]
 Outcome = StrEnum("Outcome", ["error", "ok", "deleted"])
 """The results that a node can report; a call takes the position in this list."""
 DeleteData = Annotated[bool, Option("--delete-data", help="Confirm that a volume or zdb loses its data.")]
+
+
+class ListFilters(TypedDict):
+    """The arguments of `workloads_list` and `reservation_list` that the options give."""
+
+    node_id: str
+    epoch: int
+    cursor: int
+    limit: int
 
 
 @command("workload list", "--node 8jJ4…3Tk")
@@ -36,12 +50,12 @@ def list_workloads(
 ) -> None:
     """List the workloads that nodes have to run or delete."""
     node_id = drafts.node_of(session.manager, node) if node else ""
-    filters = {"node_id": node_id, "epoch": epoch_of(session.manager, epoch), "cursor": cursor, "limit": limit}
+    filters = ListFilters(node_id=node_id, epoch=epoch_of(session.manager, epoch), cursor=cursor, limit=limit)
     reply = _with_real_durations(session, filters) if node_id and not session.as_json else None
-    reply = reply or session.ask_as_person("workloads_list", **filters)  # on a store, this is no poll of the node
-    columns = COLUMNS["tfgrid.workloads.reservation.workload.1"]
+    reply = reply or session.as_person.workloads_list(**filters)  # on a store, this is no poll of the node
+    columns = list(WORKLOAD_COLUMNS)
     if not session.as_json and (reports := _reports(session, filters)):
-        columns = (*columns, Column("status", lambda each: reports.get(each.workload_id, ""), folds=True))
+        columns.append(Column("status", lambda workload: reports.get(workload.workload_id, ""), folds=True))
     empty = "There is nothing to run and nothing to delete."
     session.rows(reply, reply.workloads, empty=empty, next_step="reservation list", columns=columns)
 
@@ -54,15 +68,15 @@ def get_workload(session: Session, gwid: Gwid) -> None:
     if not session.as_json:
         with suppress(WorkloadManagerError):  # version 0.1.0 has no status
             reply = session.manager.reservation_get(reservation_id=int(gwid.partition("-")[0]), status=True)
-            for each in reply.status.workloads:
-                if each.workload_id == gwid:
-                    session.note(f"Status on {each.node_id}: {_status_text(each)}")
+            for workload in reply.status.workloads:
+                if workload.workload_id == gwid:
+                    session.note(f"Status on {workload.node_id}: {_status_text(workload)}")
 
 
-def _with_real_durations(session: Session, filters: dict[str, Any]) -> Record | None:
+def _with_real_durations(session: Session, filters: ListFilters) -> WorkloadList | None:
     """Return the workloads of a node with the time that is paid; None from older servers, where that is the default."""
     with suppress(InputError):
-        reply = session.ask_as_person("workloads_list", **filters, ends=True)
+        reply = session.as_person.workloads_list(**filters, ends=True)
         for workload, end in zip(reply.workloads, reply.ends, strict=True):
             if not workload.to_delete:
                 workload.duration = end - workload.created
@@ -70,18 +84,18 @@ def _with_real_durations(session: Session, filters: dict[str, Any]) -> Record | 
     return None
 
 
-def _reports(session: Session, filters: dict[str, Any]) -> dict[str, str]:
+def _reports(session: Session, filters: ListFilters) -> dict[str, str]:
     """Return what nodes reported on workloads, by global id; nothing from version 0.1.0, which has no status."""
     found = defaultdict[str, list[str]](list)
     with suppress(WorkloadManagerError):
         for status in session.manager.reservation_list(state=["deploy", "delete"], status=True, **filters).statuses:
-            for each in status.workloads:
-                if each.status != "pending" and filters["node_id"] in ("", each.node_id):
-                    found[each.workload_id].append(_status_text(each))
+            for workload in status.workloads:
+                if workload.status != "pending" and filters["node_id"] in ("", workload.node_id):
+                    found[workload.workload_id].append(_status_text(workload))
     return {gwid: "; ".join(dict.fromkeys(statuses)) for gwid, statuses in found.items()}
 
 
-def _status_text(status: Record) -> str:
+def _status_text(status: StatusWorkload) -> str:
     return ": ".join(filter(None, (status_of(status), status.message)))
 
 

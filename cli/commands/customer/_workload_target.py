@@ -16,11 +16,14 @@ from ....errors import Conflict, InputError, NotFound, PermissionDenied, Unavail
 from ..._entries import with_current_revision
 from ..._lazy import client, drafts, rules
 from ..._session import Session
-from ..._text import Record, is_in
+from ..._text import is_in
 from ...reservations._access import connect_hint, is_connected
 from ...reservations._customer import customer_of
 
 if TYPE_CHECKING:
+    from ....models.documents import Container, Network, NetworkResource, Reservation
+    from ....models.replies import ReservationWithStatus, StatusWorkload
+
     Route = tuple[client.ssh_protocol.Hop, ...]
 
 NAMED = "The workload, by its global id or by names: 12-3, 12/db, or choir/db for your reservation choir."
@@ -78,33 +81,34 @@ class Target:
             raise
 
     @cached_property
-    def status(self) -> Record:
+    def status(self) -> StatusWorkload:
         """What the status of its reservation says of it."""
-        for each in self._reply.status.workloads:
-            if each.workload_id == self.gwid:
-                return each
+        for workload in self._reply.status.workloads:
+            if workload.workload_id == self.gwid:
+                return workload
         raise NotFound(f"reservation {self._reservation_id} has no workload {self.gwid}", next_step="workload list")
 
     @cached_property
     def address(self) -> str:
         """Its own address in its first network; empty if it has none."""
-        inside = [each.ipaddress for each in self._container.network_connection] if self._container else []
+        inside = [connection.ipaddress for connection in self._container.network_connection] if self._container else []
         return inside[0] if inside else re.sub(r":[0-9]+$", "", self.status.address).strip("[]")  # a 0-db has a port
 
     @cached_property
-    def networks(self) -> list[tuple[Record, Record]]:
+    def networks(self) -> list[tuple[Reservation, Network]]:
         """The networks of its customer that its node is in, each after its reservation. Its own comes first."""
         own = self._reply.reservation
         node_id = self.status.node_id
-        listed = with_current_revision(
-            self.session.manager.reservation_list, customer_tid=own.customer_tid, state="deploy"
+        listed = with_current_revision(self.session.manager).reservation_list(
+            customer_tid=own.customer_tid, state="deploy"
         )
-        reservations = [own, *(each for each in listed.reservations if each.id != own.id)]
-        names = [each.network_id for each in self._container.network_connection] if self._container else []
-        found = [(each, network) for each in reservations for network in each.data_reservation.networks]
-        return sorted(
-            (each for each in found if _resource(each[1], node_id)), key=lambda each: each[1].name not in names
-        )
+        reservations = [own, *(reservation for reservation in listed.reservations if reservation.id != own.id)]
+        names = [connection.network_id for connection in self._container.network_connection] if self._container else []
+        found = [
+            (reservation, network) for reservation in reservations for network in reservation.data_reservation.networks
+        ]
+        joined = [(reservation, network) for reservation, network in found if _has_node(network, node_id)]
+        return sorted(joined, key=lambda pair: pair[1].name not in names)
 
     @property
     def _reservation_id(self) -> int:
@@ -113,25 +117,26 @@ class Target:
         return rules.parse_gwid(self.gwid).reservation_id
 
     @cached_property
-    def _reply(self) -> Record:
-        return with_current_revision(
-            self.session.manager.reservation_get, reservation_id=self._reservation_id, status=True
+    def _reply(self) -> ReservationWithStatus:
+        return with_current_revision(self.session.manager).reservation_get(
+            reservation_id=self._reservation_id, status=True
         )
 
     @cached_property
-    def _container(self) -> Record | None:
+    def _container(self) -> Container | None:
         containers = self._reply.reservation.data_reservation.containers
         number = rules.parse_gwid(self.gwid).workload_id
-        return next((each for each in containers if each.workload_id == number), None)
+        return next((container for container in containers if container.workload_id == number), None)
 
     def _reservation_named(self, name: str) -> int:
         self._customer = customer_of(self.session, self.key)
-        filters = {"customer_tid": self._customer.tid, "state": list(rules.OPEN), "status": True}
-        reply = self.session.manager.reservation_list(**filters)
-        pairs = sorted(
-            zip(reply.reservations, reply.statuses, strict=True), key=lambda each: each[0].next_action in rules.LIVE
+        reply = self.session.manager.reservation_list(
+            customer_tid=self._customer.tid, state=list(rules.OPEN), status=True
         )
-        ids = {status.name.lower(): int(each.id) for each, status in pairs if status.name}  # a live one wins
+        pairs = sorted(
+            zip(reply.reservations, reply.statuses, strict=True), key=lambda pair: pair[0].next_action in rules.LIVE
+        )
+        ids = {status.name.lower(): reservation.id for reservation, status in pairs if status.name}  # a live one wins
         if name.lower() not in ids:
             listed = f"; there is {', '.join(sorted(ids))}" if ids else ""
             message = f'{self.session.name_of(self._customer.tid)} has no reservation "{printable(name)}"{listed}'
@@ -149,21 +154,22 @@ class Target:
         tunnels: list[Route] = []
         hubs: list[Route] = []
         for reservation, network in self.networks:
-            own = _resource(network, node_id)
+            own = next(resource for resource in network.network_resources if resource.node_id == node_id)
             inner = hop(rules.node_address(own.iprange), client.ssh_protocol.NETWORK_PORT, node_id, self.gwid)
             tunnels += [(inner,)] if is_connected(reservation.data_reservation) else []
             if len(hubs) < MAX_HUBS:
-                hubs += [(each, inner) for each in self._hubs(f"{reservation.id}-{network.workload_id}", network, own)]
-        public, local = ([(each,) for each in direct if _is_local(each.host) == wanted] for wanted in (False, True))
+                hubs += [(hub, inner) for hub in self._hubs(f"{reservation.id}-{network.workload_id}", network, own)]
+        public = [(login,) for login in direct if not _is_local(login.host)]
+        local = [(login,) for login in direct if _is_local(login.host)]
         return [*tunnels[:1], *public, *hubs[:MAX_HUBS], *local]
 
-    def _hubs(self, user: str, network: Record, own: Record) -> Iterator[client.ssh_protocol.Hop]:
+    def _hubs(self, user: str, network: Network, own: NetworkResource) -> Iterator[client.ssh_protocol.Hop]:
         """Yield the peers of a node that have a public endpoint, as SSH jump hosts."""
         endpoints = {peer.public_key: peer.endpoint.rpartition(":")[0].strip("[]") for peer in own.peers}
-        hubs = [each for each in network.network_resources if endpoints.get(each.wireguard_public_key)]
-        for each in hubs[:MAX_HUBS]:
-            if port := self._ssh_port(each.node_id):
-                yield client.ssh_protocol.Hop(endpoints[each.wireguard_public_key], port, each.node_id, user)
+        hubs = [resource for resource in network.network_resources if endpoints.get(resource.wireguard_public_key)]
+        for hub in hubs[:MAX_HUBS]:
+            if port := self._ssh_port(hub.node_id):
+                yield client.ssh_protocol.Hop(endpoints[hub.wireguard_public_key], port, hub.node_id, user)
 
     def _public_hops(self, node_id: str, user: str) -> list[client.ssh_protocol.Hop] | None:
         """Return the logins at the addresses that the directory has for a node; None if it takes no SSH."""
@@ -171,19 +177,19 @@ class Target:
             return None
         node = self.session.manager.nodes_get(node_id=node_id)
         hosts = (text.partition("/")[0] for text in (node.public_config.ipv4, node.address, node.public_config.ipv6))
-        hosts = (each for each in hosts if each not in ("", "0.0.0.0", "::"))  # noqa: S104 - it means that none is set
+        hosts = (host for host in hosts if host not in ("", "0.0.0.0", "::"))  # noqa: S104 - it means that none is set
         return [client.ssh_protocol.Hop(host, port, node_id, user) for host in dict.fromkeys(hosts)] or None
 
     def _ssh_port(self, node_id: str) -> int:
         with suppress(InputError, NotFound):  # an older server
             nodes = self.session.manager.nodes_find(node_id=node_id).nodes
-            return next((getattr(each, "ssh_port", 0) for each in nodes if each.node_id == node_id), 0)
+            return next((node.ssh_port for node in nodes if node.node_id == node_id), 0)
         return 0
 
     def _advice(self, routes: list[Route]) -> str:
         """Return what to do if none of the routes leads to the node."""
-        data = [each.data_reservation for each, _ in self.networks[:1]]
-        tunnel = next((connect_hint(self.session, each) for each in data if not is_connected(each)), "")
+        data = [reservation.data_reservation for reservation, _ in self.networks[:1]]
+        tunnel = next((connect_hint(self.session, content) for content in data if not is_connected(content)), "")
         if all(len(route) == 1 and _is_local(route[0].host) for route in routes) and not any(map(is_connected, data)):
             advice = "The node has a private address, and no hub in its network takes SSH; order with --gateway NODE."
         else:
@@ -191,9 +197,9 @@ class Target:
         return f"{advice} Or try the tunnel: {tunnel}" if tunnel else advice
 
 
-def _resource(network: Record, node_id: str) -> Record:
-    """Return a node's part of a network, or None."""
-    return next((each for each in network.network_resources if each.node_id == node_id), None)
+def _has_node(network: Network, node_id: str) -> bool:
+    """Return whether a node is in a network."""
+    return any(resource.node_id == node_id for resource in network.network_resources)
 
 
 def _is_local(host: str) -> bool:

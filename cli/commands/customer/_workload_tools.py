@@ -34,7 +34,7 @@ MAX_REPORT = 2**20  # bytes
 
 @contextmanager
 def _connected(session: Session, gwid: str, key: str) -> Iterator[client.SshConnection]:
-    with session.manager:  # closed before the tool, which can take days
+    with session.handle_or_client:  # closed before the tool, which can take days
         connection = Target(session, gwid, key).connect()
     with connection:
         yield connection
@@ -49,7 +49,7 @@ def logs(session: Session, gwid: Gwid, *, follow: Follow = False, lines: Lines =
     """
     write = escaping_writer_of(sys.stdout)
     target = Target(session, gwid, key)
-    with session.manager:  # closed before the logs, which can take days
+    with session.handle_or_client:  # closed before the logs, which can take days
         _ = target.status
         try:
             connection = target.connect()
@@ -71,7 +71,7 @@ def _address_in_tunnel(target: Target, without: WorkloadManagerError) -> str:
     """Return the address of a workload's node in its network. An error also says why SSH failed."""
     gwid = target.gwid
     node_id = target.status.node_id
-    found = [(each.data_reservation, target.address) for each, _ in target.networks]
+    found = [(reservation.data_reservation, target.address) for reservation, _ in target.networks]
     beside = [(address, data) for data, own in found if (address := rules.node_address_beside(data, node_id, own))]
     refusal: WorkloadManagerError
     if not target.address:
@@ -200,10 +200,10 @@ def usage(session: Session, gwid: Gwid, *, key: Key = "") -> None:
         report = msgspec.json.decode(text, type=client.ssh_protocol.UsageReport)
     except msgspec.DecodeError as error:
         raise Unavailable(f"the answer of the node cannot be read: {error}") from error
-    sizes = {"memory": report.memory} | {f"disk {mountpoint}": each for mountpoint, each in report.disks.items()}
+    sizes = {"memory": report.memory} | {f"disk {mountpoint}": amount for mountpoint, amount in report.disks.items()}
     rows = [("cores", f"{report.cores.used:.2f}", f"{report.cores.limit:g}", report.cores)]
-    rows += [(name, _size(each.used), _size(each.limit), each) for name, each in sizes.items()]
-    columns = [
+    rows += [(name, _size(amount.used), _size(amount.limit), amount) for name, amount in sizes.items()]
+    columns: list[Column[tuple[str, str, str, client.ssh_protocol.Amount]]] = [
         Column("", lambda row: row[0]),
         Column("used", lambda row: row[1], right=True),
         Column("of", lambda row: row[2], right=True),

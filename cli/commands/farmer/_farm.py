@@ -1,11 +1,14 @@
 """``workloadmanager farm``: the farms in the directory, what they ask for, whom they accept and what they earn."""
 
+from __future__ import annotations
+
 from collections.abc import Iterator
 from contextlib import suppress
+from copy import copy
 from enum import StrEnum
 from shlex import quote
 from textwrap import indent
-from typing import Annotated, Any, TypeAlias
+from typing import TYPE_CHECKING, Annotated, TypeAlias
 
 from typer import Argument, Option
 
@@ -15,7 +18,7 @@ from ..._command import Misuse, command
 from ..._entries import KEPT, refuse_nothing
 from ..._lazy import address, drafts, schema
 from ..._session import Session
-from ..._text import COLUMNS, INDENT, Record, Style, describe, describe_mapping
+from ..._text import FARM_COLUMNS, INDENT, Style, describe, describe_mapping
 from ._farm_accept import (
     Accept,
     MaxCpu,
@@ -23,13 +26,18 @@ from ._farm_accept import (
     MaxMemory,
     MaxTime,
     NoAccept,
+    RuleChanges,
     customer_arguments,
     describe_rule,
     limit_arguments,
     rule_notes,
 )
 from ._farm_earnings import columns_of, describe_sum, period_of
-from ._farm_prices import costs_something, describe_price, left_out, price_arguments
+from ._farm_prices import FarmChanges, costs_something, describe_price, left_out, price_arguments
+
+if TYPE_CHECKING:
+    from ....models.documents import FarmEntry
+    from ....models.replies import FarmTerms
 
 PRICE = "What 30 days cost, in any currency, as EUR:cru=3,mru=2,hru=0.05,sru=0.1 (a core, a GiB of memory, of hard \
 disk, of SSD). What you leave out is free. Reservations cost the first price."
@@ -92,7 +100,7 @@ def _logged_in_user(session: Session) -> int:
 def list_farms(session: Session) -> None:
     """List the farms."""
     found = session.manager.directory.list_farms()
-    columns = COLUMNS["tfgrid.directory.farm.1"]
+    columns = FARM_COLUMNS
     following = "farm add NAME --farmer NAME"
     session.rows({"farms": found}, found, columns=columns, empty="There are no farms yet.", next_step=following)
 
@@ -136,8 +144,10 @@ def edit_farm(
     limits = limit_arguments(max_cpu, max_memory, max_disk, max_time)
     refuse_nothing(name, farmer, fields, accept, no_accept, limits)
     farm_id = drafts.farm_of(session.manager, farm)
-    fields |= {"name": name} if name else {}
-    fields |= {"farmer_tid": drafts.user_of(session.manager, farmer)} if farmer else {}
+    if name:
+        fields["name"] = name
+    if farmer:
+        fields["farmer_tid"] = drafts.user_of(session.manager, farmer)
     _change(session, farm_id, fields, customer_arguments(session, accept or (), no_accept or (), farm_id) | limits)
     if farmer:
         session.note(KEPT)
@@ -195,13 +205,17 @@ def remove_farm(session: Session, farm: Farm) -> None:
     session.say(removed, f"Farm {removed.id} ({removed.name}) is removed.")
 
 
-def _fields(prices: list[str] | None, wallets: list[str] | None, contact: str | None) -> dict[str, Any]:
+def _fields(prices: list[str] | None, wallets: list[str] | None, contact: str | None) -> FarmChanges:
     """Return the arguments of `farms_edit` for the prices, the accounts and the contact that are given."""
-    accounts = {} if wallets is None else {"wallet_addresses": [text for text in wallets if text.strip()]}
-    return price_arguments(prices) | accounts | ({} if contact is None else {"contact": contact})
+    fields = price_arguments(prices)
+    if wallets is not None:
+        fields["wallet_addresses"] = [text for text in wallets if text.strip()]
+    if contact is not None:
+        fields["contact"] = contact
+    return fields
 
 
-def _change(session: Session, farm_id: int, fields: dict[str, Any], rule: dict[str, Any]) -> None:
+def _change(session: Session, farm_id: int, fields: FarmChanges, rule: RuleChanges) -> None:
     """Change a farm's entry and its acceptance rule, then print the farm and any warnings."""
     manager = session.manager
     farm = manager.farms_edit(farm_id=farm_id, **fields) if fields else manager.directory.get_farm(farm_id)
@@ -217,7 +231,7 @@ def _change(session: Session, farm_id: int, fields: dict[str, Any], rule: dict[s
         session.note(f"Reservations that waited, and are accepted now: {', '.join(map(str, started))}.")
 
 
-def _money_warnings(farm: Record, terms: Record, fields: dict[str, Any]) -> Iterator[str]:
+def _money_warnings(farm: FarmEntry, terms: FarmTerms | None, fields: FarmChanges) -> Iterator[str]:
     """Yield warnings about new prices or accounts that look unintended."""
     price = terms or next(iter(farm.resource_prices), None)
     if price is not None and costs_something(price):
@@ -226,23 +240,23 @@ def _money_warnings(farm: Record, terms: Record, fields: dict[str, Any]) -> Iter
             yield "The farm has prices and no account, so customers cannot see where to pay; set one with --wallet."
 
 
-def _show(session: Session, farm: Record, **more: object) -> Record:
+def _show(session: Session, farm: FarmEntry, **more: object) -> FarmTerms | None:
     """Write a farm with its terms as the result, and return the terms; None if the server is too old to have any."""
-    from msgspec.structs import replace
-
     terms = None
     with suppress(NotFound):
         terms = session.manager.farms_terms(farm_id=farm.id)
 
     def text() -> str:
-        prices = [describe_price(each) for each in farm.resource_prices]
+        prices = [describe_price(price) for price in farm.resource_prices]
         if terms is not None and terms.currency:
             prices[:1] = [describe_price(terms, terms.digits)]
         about = {"price for 30 days": prices[0] if prices else "none: it is agreed outside", "other prices": prices[1:]}
-        about["contact"] = getattr(terms, "contact", "")  # older servers have none
+        about["contact"] = "" if terms is None else terms.contact
         about["accepted without confirmation"] = "none" if terms is None else describe_rule(session, terms)
         parts = (indent(describe_mapping({title: part}), INDENT) for title, part in about.items() if part)
-        return "\n".join((describe(replace(farm, resource_prices=[])) or "", *parts))
+        shown = copy(farm)
+        shown.resource_prices = []
+        return "\n".join((describe(shown) or "", *parts))
 
     session.result({**schema.to_dict(farm), "terms": terms, **more}, text)
     return terms

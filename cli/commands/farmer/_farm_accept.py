@@ -1,9 +1,11 @@
 """A farm's acceptance rule, by which reservations start without confirmation: its options and its description."""
 
+from __future__ import annotations
+
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import suppress
 from functools import partial
-from typing import Annotated, Any, TypeAlias
+from typing import TYPE_CHECKING, Annotated, TypeAlias, TypedDict
 
 from typer import Option
 
@@ -12,8 +14,11 @@ from ....errors import InputError, NotFound, printable
 from ....words import EVERYBODY, NOBODY, duration, size
 from ..._lazy import drafts, rules
 from ..._session import Session
-from ..._text import NOT_SET, Record
+from ..._text import NOT_SET
 from ._farm_prices import costs_something
+
+if TYPE_CHECKING:
+    from ....models.replies import FarmTerms
 
 ACCEPT = "A customer whose reservations start on credit, without your confirmation; can be repeated. Or the word \
 everybody, for all reservations that cost nothing; or nobody, to remove the accept rule."
@@ -29,21 +34,38 @@ MaxTime = Annotated[str, Option(metavar="DURATION", help=_LIMIT.format("how far 
 _NO_LIMIT = frozenset({"none", "no", "unlimited", "0"})
 
 
-def limit_arguments(cpu: str, memory: str, disk: str, time: str) -> dict[str, int]:
+class RuleChanges(TypedDict, total=False):
+    """The arguments of `farms_accept` that the options give."""
+
+    add: list[int]
+    remove: list[int]
+    everybody: bool
+    millicores: int
+    memory: int
+    disk: int
+    seconds: int
+
+
+def limit_arguments(cpu: str, memory: str, disk: str, time: str) -> RuleChanges:
     """Return the arguments of `farms_accept` for the limits that are given."""
-    given: Sequence[tuple[str, str, str, Callable[..., int]]] = (
-        ("millicores", "--max-cpu", cpu, millicores_in),
-        ("memory", "--max-memory", memory, partial(size_in, unit="MiB")),
-        ("disk", "--max-disk", disk, partial(size_in, unit="GiB")),
-        ("seconds", "--max-time", time, _seconds_in),
-    )
-    limits = {}
-    for name, option, text, read in given:
-        if text:
-            limits[name] = 0 if text.strip().lower() in _NO_LIMIT else read(text, path=option)
-            if limits[name] >= NOT_SET:
-                raise InputError(f'"{printable(text)}" is too much; for no limit, write none', path=option)
+    limits = RuleChanges()
+    if cpu:
+        limits["millicores"] = _read_limit(cpu, "--max-cpu", millicores_in)
+    if memory:
+        limits["memory"] = _read_limit(memory, "--max-memory", partial(size_in, unit="MiB"))
+    if disk:
+        limits["disk"] = _read_limit(disk, "--max-disk", partial(size_in, unit="GiB"))
+    if time:
+        limits["seconds"] = _read_limit(time, "--max-time", _seconds_in)
     return limits
+
+
+def _read_limit(text: str, option: str, parse: Callable[..., int]) -> int:
+    """Return the limit that an option gives; 0 for none."""
+    limit = 0 if text.strip().lower() in _NO_LIMIT else parse(text, path=option)
+    if limit >= NOT_SET:
+        raise InputError(f'"{printable(text)}" is too much; for no limit, write none', path=option)
+    return limit
 
 
 def _seconds_in(text: str, *, path: str) -> int:
@@ -58,9 +80,10 @@ def _seconds_in(text: str, *, path: str) -> int:
 
 def customer_arguments(
     session: Session, accept: Sequence[str], no_accept: Sequence[str] = (), farm_id: int = 0
-) -> dict[str, Any]:
+) -> RuleChanges:
     """Return the arguments of `farms_accept` for ``--accept`` and ``--no-accept``, at a farm or a new one."""
-    wanted, unwanted = ({text.strip().lower() for text in texts} for texts in (accept, no_accept))
+    wanted = {text.strip().lower() for text in accept}
+    unwanted = {text.strip().lower() for text in no_accept}
     trusted = session.manager.farms_terms(farm_id=farm_id).customers if farm_id and (accept or no_accept) else []
     add = [_customer(session, text, "--accept") for text in _names(accept)]
     gone = {str(tid): tid for tid in trusted}  # a user who was removed has only her id
@@ -71,7 +94,11 @@ def customer_arguments(
         raise InputError("needs a customer, or everybody; --accept nobody takes all of it back", path="--no-accept")
     if wanted & NOBODY:
         remove += [tid for tid in trusted if tid not in add]
-    arguments: dict[str, Any] = {name: tids for name, tids in (("add", add), ("remove", remove)) if tids}
+    arguments = RuleChanges()
+    if add:
+        arguments["add"] = add
+    if remove:
+        arguments["remove"] = remove
     if wanted & (EVERYBODY | NOBODY) or unwanted & EVERYBODY:
         arguments["everybody"] = bool(wanted & EVERYBODY)
     return arguments
@@ -89,7 +116,7 @@ def _customer(session: Session, text: str, option: str) -> int:
         raise NotFound(f"{error.message}{advice}", path=option, next_step="user list") from error
 
 
-def describe_rule(session: Session, terms: Record) -> dict[str, str] | str:
+def describe_rule(session: Session, terms: FarmTerms) -> dict[str, str] | str:
     """Describe whose reservations a farm accepts automatically."""
     parts = {}
     if terms.customers:
@@ -100,7 +127,7 @@ def describe_rule(session: Session, terms: Record) -> dict[str, str] | str:
     return parts or "none"
 
 
-def rule_notes(terms: Record, given: dict[str, Any]) -> Iterator[str]:
+def rule_notes(terms: FarmTerms, given: RuleChanges) -> Iterator[str]:
     """Yield notes on an acceptance rule that was just changed with the ``given`` arguments."""
     limits = _limits(terms)
     if given.get("add"):
@@ -122,11 +149,11 @@ def rule_notes(terms: Record, given: dict[str, Any]) -> Iterator[str]:
         yield f"Without {', '.join(missing)}, one customer can take as much of that as she likes."
 
 
-def _limits(terms: Record) -> dict[str, str]:
+def _limits(terms: FarmTerms) -> dict[str, str]:
     """Return the limits for everybody in words, by their options; empty for none."""
     cores = rules.cores_of(terms.millicores)
     return {
-        "--max-cpu": f"{cores:g} core{'s' * (cores != 1)}" if cores else "",
+        "--max-cpu": f"{cores:g} {'core' if cores == 1 else 'cores'}" if cores else "",
         "--max-memory": f"{size(terms.memory, 'MiB')} of memory" if terms.memory else "",
         "--max-disk": f"{size(terms.disk, 'GiB')} of disk" if terms.disk else "",
         "--max-time": duration(terms.seconds) if terms.seconds else "",
@@ -135,5 +162,5 @@ def _limits(terms: Record) -> dict[str, str]:
 
 def _name_of(session: Session, tid: int) -> str:
     with suppress(NotFound):
-        return str(session.manager.phonebook.get(tid).name)
+        return session.manager.phonebook.get(tid).name
     return f"{tid} (removed)"

@@ -1,12 +1,17 @@
 """The prices of a farm: as farmers type them, and as people read them."""
 
+from __future__ import annotations
+
 import re
 from collections.abc import Iterator, Sequence
 from decimal import Decimal
-from typing import Any
+from typing import TYPE_CHECKING, TypedDict
 
 from ....errors import InputError, printable
-from ..._text import Record
+
+if TYPE_CHECKING:
+    from ....models.documents import Price
+    from ....models.replies import FarmTerms
 
 UNITS = {"cru": "core", "mru": "GiB of memory", "hru": "GiB of hard disk", "sru": "GiB of SSD"}
 """The fields of a price, and what each is the price of."""
@@ -23,7 +28,18 @@ _PRICE = re.compile(r"\s*([a-z]+)\s*[:,;\s]\s*(.+)", re.IGNORECASE | re.DOTALL)
 _PART = re.compile(r"([a-z]+)\s*[=:]\s*([0-9]+)(?:[.,]([0-9]+))?(?:\s*[,;]\s*|\s+|$)", re.IGNORECASE)
 
 
-def price_arguments(texts: Sequence[str] | None) -> dict[str, Any]:
+class FarmChanges(TypedDict, total=False):
+    """The arguments of `farms_edit` that the options give."""
+
+    name: str
+    farmer_tid: int
+    resource_prices: list[dict[str, object]]
+    currency: str
+    wallet_addresses: list[str]
+    contact: str
+
+
+def price_arguments(texts: Sequence[str] | None) -> FarmChanges:
     """Return the arguments of `farms_edit` for the values of ``--price``. Prices have only the typed fields."""
     from ....directory import MODEL_CURRENCIES, digits_of  # slow to load
 
@@ -40,7 +56,8 @@ def price_arguments(texts: Sequence[str] | None) -> dict[str, Any]:
             raise InputError(message, path="--price")
     if set(currencies) <= set(MODEL_CURRENCIES):  # older servers take these, too
         return {"resource_prices": prices}
-    return {"currency": prices[0].pop("currency"), "resource_prices": prices}
+    del prices[0]["currency"]
+    return {"currency": currencies[0], "resource_prices": prices}
 
 
 def left_out(price: dict[str, object]) -> str:
@@ -51,21 +68,22 @@ def left_out(price: dict[str, object]) -> str:
     return f"Left out of the price, and so free: {titles}. If you mean that, add {zeros}." if missing else ""
 
 
-def costs_something(price: Record) -> bool:
+def costs_something(price: Price | FarmTerms) -> bool:
     """Return whether any resource has a price above 0."""
-    return any(getattr(price, name) for name in UNITS)
+    return any((price.cru, price.mru, price.hru, price.sru))
 
 
-def describe_price(price: Record, digits: int = 2) -> dict[str, str] | str:
+def describe_price(price: Price | FarmTerms, digits: int = 2) -> dict[str, str] | str:
     """Return what each unit costs, with at least some digits after the decimal point; or only ``free``."""
 
     def amount_text(number: float) -> str:
         amount = Decimal(str(number)).normalize()
         return f"{amount:.{max(digits, -int(amount.as_tuple().exponent))}f} {price.currency!s}" if amount else "free"
 
-    return (
-        {unit: amount_text(getattr(price, name)) for name, unit in UNITS.items()} if costs_something(price) else "free"
-    )
+    if not costs_something(price):
+        return "free"
+    amounts = {"cru": price.cru, "mru": price.mru, "hru": price.hru, "sru": price.sru}
+    return {unit: amount_text(amounts[name]) for name, unit in UNITS.items()}
 
 
 def _price(text: str) -> Iterator[tuple[str, object]]:

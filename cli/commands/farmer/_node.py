@@ -4,26 +4,28 @@ from __future__ import annotations
 
 import threading
 import time
-from collections.abc import Sequence
 from contextlib import suppress
 from enum import StrEnum
 from ipaddress import ip_interface
 from shlex import quote
-from typing import Annotated
+from typing import TYPE_CHECKING, Annotated, TypedDict
 
 from typer import Argument, Option
 
 from ....amounts import address_in, size_in
 from ....errors import InputError, WorkloadManagerError
-from ....words import duration, size
 from ..._command import InFarm, Interval, command
 from ..._entries import KEPT, refuse_nothing
-from ..._lazy import client, drafts, host, rules, schema
+from ..._lazy import client, drafts
 from ..._session import Session
 from ..._simulation import offer_everything, simulated_change, simulated_report
-from ..._text import NOT_SET, Column, Record, describe
 from . import _node_join  # noqa: F401 - it declares a command
+from ._node_output import label_node, node_columns, print_node
 from ._node_run import manager_for_node, say_that_it_polls
+
+if TYPE_CHECKING:
+    from ....client import Workload
+    from ....models.manager import Manager
 
 Kind = StrEnum("Kind", ["zdb", "container", "volume", "network", "kubernetes"])
 """The kinds of workloads, as in `workloadmanager.rules`, which is slow to load."""
@@ -54,9 +56,10 @@ def add_node(
         raise InputError("name the node: by its NODE_ID, or with --key if its key is one of yours")
     node_id = node or session.key_file(key).node_id
     farm_id = drafts.farm_of(session.manager, farm)
-    about = {"public_key": public_key or None, "name": name or None}
-    added = session.manager.directory.add_node(node_id=node_id, farm_id=farm_id, **about)
-    _show(session, added)
+    added = session.manager.directory.add_node(
+        node_id=node_id, farm_id=farm_id, public_key=public_key or None, name=name or None
+    )
+    print_node(session, added)
     if added.farm_id != farm_id:
         session.note(f"The node is already in farm {added.farm_id}; workloadmanager node edit can move it.")
 
@@ -66,13 +69,24 @@ def list_nodes(session: Session, *, farm: OfFarm = "") -> None:
     """List nodes with their free capacity, and when they were last seen."""
     farm_id = drafts.farm_of(session.manager, farm) if farm else 0
     nodes = session.manager.directory.list_nodes(farm_id=farm_id or None)
-    found = nodes if session.as_json else sorted(session.manager.nodes_find(farm_id=farm_id).nodes, key=_name)
+    if session.as_json:
+        session.result({"nodes": nodes})
+        return
+    found = sorted(session.manager.nodes_find(farm_id=farm_id).nodes, key=label_node)
     empty = "There are no nodes in this farm yet." if farm else "There are no nodes yet."
     wanted = "node add NODE_ID --farm NAME"
-    columns = () if session.as_json else _columns_of(session, found)
+    columns = node_columns(session, found)
     session.rows({"nodes": nodes}, found, empty=empty, next_step=wanted, columns=columns)
     if len(found) < len(nodes):  # a server limits the length of a reply
         session.note(f"There are {len(nodes) - len(found)} more: name a farm with --farm, or list all with --json")
+
+
+class Sizes(TypedDict, total=False):
+    """The arguments of `nodes_find` for the free memory, in MiB, and the free disk space, in GiB."""
+
+    memory: int
+    hdd: int
+    ssd: int
 
 
 @command("node find", "--ssd 10GiB --memory 4GiB --cpu 2 --country BE", "--hdd 1.5TB --limit 3 --json")
@@ -92,11 +106,15 @@ def find_nodes(
 
     Nodes that were not seen lately, or never reported their capacity, come last.
     """
-    typed = (("memory", memory, "MiB"), ("hdd", hdd, "GiB"), ("ssd", ssd, "GiB"))
-    sizes = {name: size_in(text, unit, path=f"--{name}") for name, text, unit in typed if text}
+    sizes = Sizes()
+    if memory:
+        sizes["memory"] = size_in(memory, "MiB", path="--memory")
+    if hdd:
+        sizes["hdd"] = size_in(hdd, "GiB", path="--hdd")
+    if ssd:
+        sizes["ssd"] = size_in(ssd, "GiB", path="--ssd")
     farm_id = drafts.farm_of(session.manager, farm) if farm else 0
-    location = {"country": country, "city": city, "farm_id": farm_id}
-    found = session.manager.nodes_find(cpu=cpu, **sizes, **location, limit=limit).nodes
+    found = session.manager.nodes_find(cpu=cpu, **sizes, country=country, city=city, farm_id=farm_id, limit=limit).nodes
     where = "No node there" if country or city or farm else "No node"
     empty = f"{where} has that much free; ask for less."
     session.rows(
@@ -104,14 +122,14 @@ def find_nodes(
         found,
         empty=empty,
         next_step="node list",
-        columns=() if session.as_json else _columns_of(session, found),
+        columns=() if session.as_json else node_columns(session, found),
     )
 
 
 @command("node show", "8jJ4…3Tk")
 def show_node(session: Session, node: Node) -> None:
     """Show a node."""
-    _show(session, session.manager.directory.get_node(drafts.node_of(session.manager, node)))
+    print_node(session, session.manager.directory.get_node(drafts.node_of(session.manager, node)))
 
 
 @command(
@@ -153,7 +171,7 @@ def edit_node(
     if free_to_use is not None:
         manager.nodes_set_free_to_use(node_id=node_id, free_to_use=free_to_use)
     edited = manager.nodes_edit(node_id=node_id, name=name, farm_id=farm_id, public_key=public_key)
-    _show(session, edited)
+    print_node(session, edited)
     if farm:
         session.note(KEPT)
     if free_to_use is not None:
@@ -191,9 +209,10 @@ def remove_node(session: Session, node: Node, *, lost: Lost = False) -> None:
     Reservations that wait for a lost node become invalid, and customers see their refunds. If the node comes back
     with its login or a signed report, what runs on it goes on.
     """
-    removed = session.manager.nodes_remove(
-        node_id=drafts.node_of(session.manager, node), **({"lost": True} if lost else {})
-    )
+    manager = session.manager
+    node_id = drafts.node_of(manager, node)
+    # Older servers refuse the argument lost.
+    removed = manager.nodes_remove(node_id=node_id, lost=True) if lost else manager.nodes_remove(node_id=node_id)
     session.say(removed, f"Node {removed.node_id} is removed; if it still runs, it adds itself again.")
     if lost:
         session.next_step("attention")
@@ -220,13 +239,13 @@ def simulate(
     continues.
     """
 
-    def deploy(workload: Record) -> object:
+    def deploy(workload: Workload) -> object:
         if str(workload.type) in (fail or ()):
             raise RuntimeError("simulated failure")
         session.note(f"runs {workload.type} {workload.workload_id}")
         return simulated_report(workload)
 
-    def delete(workload: Record) -> None:
+    def delete(workload: Workload) -> None:
         session.note(f"deletes {workload.type} {workload.workload_id}")
 
     disks = {"hru": size_in(hdd, "GiB", path="--hdd"), "sru": size_in(ssd, "GiB", path="--ssd")}
@@ -255,113 +274,9 @@ def simulate(
                 stop.set()
 
 
-def _report_uptime(manager: host.WorkloadManager, node_id: str, stop: threading.Event) -> None:
+def _report_uptime(manager: Manager, node_id: str, stop: threading.Event) -> None:
     """Report the uptime of a node regularly, because other processes on the same store do not see its polls."""
     begun = time.monotonic()
     while not stop.wait(UPTIME_INTERVAL):
         with suppress(WorkloadManagerError):
             manager.nodes_uptime_update(node_id=node_id, uptime=int(time.monotonic() - begun))
-
-
-def _show(session: Session, node: Record) -> None:
-    """Write a node as the result, with its name and what it offers."""
-    from msgspec.structs import replace
-
-    manager = session.manager
-    in_farm = manager.nodes_find(farm_id=node.farm_id).nodes
-    blank = manager.registry.get("tfgrid.directory.node.found.1").new()  # for very large farms: replies are limited
-    found: Record = next((each for each in in_farm if each.node_id == node.node_id), blank)
-    shown = replace(node, approved=found.approved)  # the entry only tells who was approved explicitly
-    text = (describe(shown) or "").replace("node", f"node {found.name}".strip(), 1)  # in its heading
-    offer = {"kinds": found.kinds, "images": found.images, "public_ip6": found.public_ip6, "waits": not found.approved}
-    root_size = 0 if found.root_size == NOT_SET else found.root_size
-    offer |= {
-        name: getattr(found, name) for name in ("features", "architecture", "registries", "gateway", "name_price")
-    }
-    offer["root_size"] = root_size
-    session.result({"name": found.name, **schema.to_dict(node), **offer, "paused": found.paused}, text)
-    if found.kinds:
-        session.note(f"It runs {_offer(found)}{found.architecture and f', on {found.architecture}'}.")
-    if found.features:
-        session.note(f"Its features are {', '.join(found.features)}.")
-    if found.gateway:
-        price = _name_price(session, found)
-        session.note(
-            f"It is a gateway: names below {found.gateway} and own domains {f'cost {price}' if price else 'are free'}."
-        )
-    if root_size:
-        session.note(f"The root of each container takes {root_size} GiB of its disk.")
-    if found.registries:
-        session.note(f"Beside public registries, it pulls from {', '.join(found.registries)}.")
-    if not found.approved:
-        session.note("It gets no reservations until its farmer or the operator approves it.")
-    elif found.paused:
-        session.note("It gets no new reservations, as its farmer paused it.")
-    else:
-        return
-    if session.may_act_as(f"user:{manager.directory.get_farm(node.farm_id).threebot_id}"):
-        session.next_step(f"node {'resume' if found.approved else 'approve'} {quote(found.name or node.node_id)}")
-
-
-def _name(node: Record) -> str:
-    return str(node.name or node.node_id)
-
-
-def _name_price(session: Session, node: Record) -> str:
-    """Return what a gateway asks for a name; empty for nothing, as in a farm without prices."""
-    if not node.name_price or session.manager.directory.get_node(node.node_id).free_to_use:
-        return ""
-    currency = session.manager.farms_terms(farm_id=node.farm_id).currency
-    return f"{node.name_price} {currency} each for 30 days" if currency else ""
-
-
-def _offer(node: Record) -> str:
-    """Return which workloads a node takes, as ``container (docker), volume``."""
-    return rules.Availability(kinds=node.kinds, images=node.images, public_ip6=node.public_ip6).offer
-
-
-def _capacity(node: Record, name: str, unit: str = "") -> str:
-    """Return how much of a resource is free on a node, and how much of it there is."""
-    amounts: Record = (
-        rules.cores_of(part.millicores) if name == "cpu" and part.millicores != NOT_SET else getattr(part, name)
-        for part in (node.free, node.total, node.reserved)
-    )
-    free, total, reserved = amounts
-    if not node.known:
-        return f"? ({size(reserved, unit)} reserved)" if reserved else "?"
-    overbooked = f" ({size(reserved, unit)} reserved)" if reserved > total else ""
-    left = size(free, unit)
-    there = size(total, unit)
-    return f"{left.removesuffix(there.lstrip('0123456789.'))} of {there}{overbooked}"
-
-
-COLUMNS = (
-    Column("node", _name, folds=True),
-    Column("farm", lambda node: node.farm),
-    Column("free cores", lambda node: _capacity(node, "cpu")),
-    Column("free memory", lambda node: _capacity(node, "memory", "MiB")),
-    Column("free hdd", lambda node: _capacity(node, "hdd", "GiB")),
-    Column("free ssd", lambda node: _capacity(node, "ssd", "GiB")),
-    Column("seen", lambda node: f"{duration(max(int(time.time() - node.seen), 0))} ago"),
-)
-"""The columns of a list of nodes with their capacity."""
-
-
-def _columns_of(session: Session, nodes: Sequence[Record]) -> Sequence[Column]:
-    """Return the columns of a list of nodes. Those for offers, features and gateways appear only if they apply."""
-
-    def taken(node: Record) -> str:
-        if not node.approved:
-            return "nothing: waits for approval"
-        return "nothing: paused" if node.paused else _offer(node)
-
-    offers = {node.node_id: taken(node) for node in nodes}
-    takes = Column("takes", lambda node: offers[node.node_id], folds=True)
-    *capacity, seen = COLUMNS
-    features = [Column("features", lambda node: ", ".join(node.features))] * any(node.features for node in nodes)
-    prices = {node.node_id: _name_price(session, node) or "free" for node in nodes if node.gateway}
-    names = [
-        Column("gateway", lambda node: node.gateway),
-        Column("names", lambda node: prices.get(node.node_id, ""), folds=True),
-    ]
-    return (*capacity, *features, *names * bool(prices), seen, *[takes] * bool(set(offers.values()) - {"everything"}))

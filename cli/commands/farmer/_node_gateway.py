@@ -13,9 +13,10 @@ from typer import Option
 
 from ....amounts import address_in, money_in
 from ....errors import InputError, NotFound, Unavailable, printable
-from ..._lazy import drafts, host, rules
+from ..._lazy import drafts, rules
 
 if TYPE_CHECKING:
+    from ....models.manager import Manager
     from ....node import GatewayOptions
 
 _DOMAIN = "Be a gateway, which publishes containers below this domain. *.DOMAIN has to lead to this machine."
@@ -47,11 +48,11 @@ def gateway_options(domain: str, listen: str, acme: str = "", name_price: str = 
     return GatewayOptions(_domain(domain), _address(listen), name_price=_price(name_price), **more)
 
 
-def gateway_warnings(manager: host.WorkloadManager, farm: str, node_id: str, name_price: str) -> Iterator[str]:
+def gateway_warnings(manager: Manager, farm: str, node_id: str, name_price: str) -> Iterator[str]:
     """Yield warnings for a gateway that has published its offer: an older server, or a price without effect."""
     with suppress(Unavailable, NotFound):  # the server is unreachable, or older
         farm_id = drafts.farm_of(manager, farm)
-        if any(each.node_id == node_id and not each.gateway for each in manager.nodes_find(farm_id=farm_id).nodes):
+        if any(node.node_id == node_id and not node.gateway for node in manager.nodes_find(farm_id=farm_id).nodes):
             yield "the server is older, and knows no gateways: nobody can order names."
             return
         amount, typed = money_in(name_price or "0", _ALL_DIGITS)

@@ -6,7 +6,7 @@ import time
 from collections.abc import Iterable
 from contextlib import suppress
 from shlex import join
-from typing import TYPE_CHECKING, Annotated, cast
+from typing import TYPE_CHECKING, Annotated
 
 from typer import Argument
 
@@ -14,13 +14,14 @@ from ....errors import Unavailable, WorkloadManagerError, printable
 from ..._command import command
 from ..._lazy import address, client, host
 from ..._session import Session
-from ..._text import Record
 from ._node_gateway import gateway_warnings
 from ._node_options import NodeOptions, with_node_options
 from ._node_run import CONNECTION, as_root, key_in, own_program, refuse_machine, warn_of_nat
 from ._node_unit import LOG, NAME, has_systemd, last_lines, refuse_another_node, start_unit, unit_runs
 
 if TYPE_CHECKING:
+    from ....models.manager import Manager
+    from ....models.replies import FoundNode
     from ....node import Options
 
 START_TIMEOUT = 180  # seconds until the node has to poll; it first makes a file system and starts a container
@@ -58,9 +59,8 @@ def join_farm(
     key = key_in(options.folder)
     if has_systemd():
         refuse_another_node(server, key.node_id)
-    remote = session.with_resource(client.connect(server, role=f"node:{key.node_id}", key=key))
-    manager = cast("host.WorkloadManager", remote)
-    _examine(session, remote, server, options)
+    manager = session.with_resource(client.connect(server, role=f"node:{key.node_id}", key=key))
+    _examine(session, manager, server, options)
     warn_of_nat(session, typed)
     joined = manager.nodes_join(node_id=key.node_id, token=token)
     run = [*own_program(), "node", "run", f"--connect={server}", f"--farm={joined.farm_id}", *argv]
@@ -105,7 +105,7 @@ def _refuse(wrong: Iterable[host.Check]) -> None:
     refuse_machine(list(wrong), "cannot join yet", "This has not used the token up.")
 
 
-def _wait(manager: host.WorkloadManager, node_id: str, begun: int) -> Record:
+def _wait(manager: Manager, node_id: str, begun: int) -> FoundNode:
     """Wait until the node has reported to the server, and return its offer. ``begun`` is the uptime at its start."""
     while (runs := unit_runs()) and time.monotonic() < begun + START_TIMEOUT:
         with suppress(WorkloadManagerError):  # the server may be unreachable for a moment

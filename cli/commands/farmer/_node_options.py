@@ -90,7 +90,9 @@ class NodeOptions:
         for field in fields(self):
             given = getattr(self, field.name)
             option = f"--{field.name.replace('_', '-')}"
-            for value in given if isinstance(given, list) else [given] * (given != field.default):
+            if given == field.default:
+                continue
+            for value in given if isinstance(given, list) else [given]:
                 text = str(value.absolute()) if isinstance(value, Path) else " ".join(str(value).split())
                 if not text.isprintable():
                     raise InputError(f'"{printable(text)}" has a control character', path=option)
@@ -107,10 +109,10 @@ def with_node_options(function: Callable[..., None]) -> Callable[..., None]:
         typed = NodeOptions(**{name: given.pop(name) for name in together})
         function(**given, typed=typed)
 
-    groups = (together.values() if name == "typed" else [each] for name, each in own.parameters.items())
-    parameters = [each for group in groups for each in group]
+    groups = (together.values() if name == "typed" else [parameter] for name, parameter in own.parameters.items())
+    parameters = [parameter for group in groups for parameter in group]
     flat.__doc__ = function.__doc__
-    flat.__annotations__ = {each.name: each.annotation for each in parameters}
+    flat.__annotations__ = {parameter.name: parameter.annotation for parameter in parameters}
     vars(flat)["__signature__"] = own.replace(parameters=parameters)
     return flat
 

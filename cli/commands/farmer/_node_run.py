@@ -16,7 +16,7 @@ from ipaddress import ip_address, ip_network
 from pathlib import Path
 from shlex import join, quote
 from shutil import which
-from typing import TYPE_CHECKING, Annotated, cast
+from typing import TYPE_CHECKING, Annotated
 
 from typer import Argument, Exit, Option, confirm
 
@@ -30,6 +30,7 @@ from ._node_gateway import Domain, Listen, gateway_options, gateway_warnings
 from ._node_options import NODE_FOLDER, SSH_PORT, NodeFolder, NodeOptions, SshPort, with_node_options
 
 if TYPE_CHECKING:
+    from ....models.manager import Manager
     from ....node import Node
 
 CONNECTION = ("server", "login", "version", "clock", "folder", "rights", "owner", "opening", "layout")
@@ -279,16 +280,18 @@ def key_in(folder: Path) -> signing.Key:
     return keyring.get(KEY).open(KEY)
 
 
-def manager_for_node(session: Session, key: signing.Key, farm: str) -> host.WorkloadManager:
+def manager_for_node(session: Session, key: signing.Key, farm: str) -> Manager:
     """Return the local manager, or a client that is logged in as the node: only its own polls count as heartbeats.
 
     If the session has another login, or is a guest at an open server, it adds the node first, to spare the approval.
     """
     manager = session.manager
-    role = "host" if session.server is None else "stranger"
+    if session.server is None:
+        return manager
+    role = "stranger"
     with suppress(Unavailable):  # a server that does not answer may want a login
-        role = getattr(manager, "role", role)
-    if role == "host" or role.startswith("node:"):
+        role = session.client.role
+    if role.startswith("node:"):
         return manager
     if role != "stranger":
         with suppress(PermissionDenied):  # only its farmer can add and approve it; otherwise it adds itself, and waits
@@ -297,11 +300,11 @@ def manager_for_node(session: Session, key: signing.Key, farm: str) -> host.Work
                 manager.directory.approve_node(key.node_id)
     session.client.close()
     own = client.connect(str(session.server), role=f"node:{key.node_id}", key=key)
-    return cast("host.WorkloadManager", session.with_resource(own))
+    return session.with_resource(own)
 
 
 def say_that_it_polls(
-    session: Session, manager: host.WorkloadManager, node_id: str, farm: str, *, once: bool, following: str
+    session: Session, manager: Manager, node_id: str, farm: str, *, once: bool, following: str
 ) -> None:
     """Print the id of a running node and the next command: its approval if it needs one, or else ``following``."""
     how = "once" if once else "until Ctrl-C; continue in another terminal"

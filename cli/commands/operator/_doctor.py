@@ -12,7 +12,7 @@ from contextlib import suppress
 from dataclasses import replace
 from importlib.metadata import version
 from pathlib import Path
-from typing import Any
+from typing import TYPE_CHECKING
 
 import typer
 from packaging.version import InvalidVersion, Version
@@ -27,6 +27,9 @@ from ..._command import REFUSED
 from ..._lazy import client, server
 from ..._session import Session
 from ..._text import Style, paint
+
+if TYPE_CHECKING:
+    from ....models.replies import HistoryEntry
 
 OK, WARNING, WRONG = State
 STYLES = {OK: Style.DIM, WARNING: Style.SECRET, WRONG: Style.ERROR}
@@ -366,10 +369,10 @@ def _work(found: bcdb.Examined, now: int) -> Iterator[Check]:
     old = []
     for work in found.work:
         with suppress(WorkloadManagerError):  # an entry that is missing or cannot be read has no time
-            last: Any = history.decode(work.entry)
+            last: HistoryEntry = history.decode(work.entry)
             if now - last.epoch > MAX_QUEUE_AGE:
                 old.append((now - last.epoch, work))
-    for seconds, work in sorted(old, key=lambda each: -each[0])[:MAX_LISTED]:
+    for seconds, work in sorted(old, key=lambda pair: -pair[0])[:MAX_LISTED]:
         sentence = f"workload {work.reservation_id}-{work.workload_id} has waited for node {work.node_id}"
         advice = "check that the node runs and reaches the server; workloadmanager workload list --node"
         yield Check("nodes", WARNING, f"{sentence} for {duration(seconds)}", f"{advice} {work.node_id}")

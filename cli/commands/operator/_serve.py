@@ -39,18 +39,18 @@ def _option(name: str, help_text: str, metavar: str | None) -> Any:  # noqa: ANN
 def _take_configuration(function: Callable[..., None]) -> Callable[..., None]:
     """Let a command take each option of the configuration that the command line has."""
     own = signature(function, eval_str=True)
-    parameters = [each for each in own.parameters.values() if each.kind is not Parameter.VAR_KEYWORD]
+    parameters = [parameter for parameter in own.parameters.values() if parameter.kind is not Parameter.VAR_KEYWORD]
     for name, option in OPTIONS.items():
         if option.help:
             choice = StrEnum(name, [*option.choices]) if option.choices else str
             kind: Any = bool if option.takes == "flag" else list[str] if option.has_several else choice
-            help_text = f"{option.help}{'; can be repeated' * option.has_several}."
+            help_text = f"{option.help}; can be repeated." if option.has_several else f"{option.help}."
             metavar = METAVARS.get(option.takes, name.rpartition("_")[2].upper())
             typed = Annotated[kind, _option(name, help_text, metavar)]
             default = False if kind is bool else None
             parameters.append(Parameter(name, Parameter.KEYWORD_ONLY, default=default, annotation=typed))
     function.__signature__ = own.replace(parameters=parameters)  # type: ignore[attr-defined]
-    function.__annotations__ = {each.name: each.annotation for each in parameters}
+    function.__annotations__ = {parameter.name: parameter.annotation for parameter in parameters}
     return function
 
 

@@ -83,7 +83,7 @@ class Installation:
         self.root = root
         self.url = f"https://{host}"
         self.is_here = root == Path("/")
-        anywhere = ["0.0.0.0", *["[::]"] * _has_ipv6()]  # noqa: S104 - it serves the public
+        anywhere = ["0.0.0.0", "[::]"] if _has_ipv6() else ["0.0.0.0"]  # noqa: S104 - it serves the public
         listen = [f"tls://{at}:{DEFAULT_PORT}" for at in anywhere]
         http = [f"https://{at}:443" for at in anywhere]
         first = _FIRST.format(host=host, listen=tomlkit.item(listen).as_string(), http=tomlkit.item(http).as_string())

@@ -1,11 +1,13 @@
 """``workloadmanager clock``, and the commands without a noun: attention, completion, demo, doctor, metrics, shell."""
 
+from __future__ import annotations
+
 import os
 import shlex
 import sys
 from collections.abc import Sequence
 from enum import StrEnum
-from typing import Annotated
+from typing import TYPE_CHECKING, Annotated
 
 import typer
 from typer import Argument, Option
@@ -13,7 +15,10 @@ from typer import Argument, Option
 from ....words import duration
 from ..._command import COMPLETE, NO_JSON, NO_SETTINGS, PROGRAM, command
 from ..._session import Session
-from ..._text import Column, Record, time_text
+from ..._text import Column, time_text
+
+if TYPE_CHECKING:
+    from ....models.replies import AttentionActor
 
 DOES = {
     "sign_customer": "sign as the customer",
@@ -42,32 +47,27 @@ MAX_SHOWN = 5  # how many reservations are listed for each actor
 SHORT_ID = 12  # how much of a node's id is shown; commands take its beginning
 
 
-def _who(actor: Record) -> str:
+def _who(actor: AttentionActor) -> str:
     offline = f" (offline for {duration(actor.silent)})" if actor.silent >= 60 else ""
     return f"{actor.name} ({actor.who})" if actor.name else f"{actor.who}{offline}"
-
-
-def _nodes(actor: Record) -> list[str]:
-    """Return the nodes that a farmer has to look after. Older servers name none."""
-    return list(getattr(actor, "nodes", ()))
 
 
 def _first(things: Sequence[object], number: int) -> str:
     return ", ".join(map(str, things[:MAX_SHOWN])) + (f" and {number - MAX_SHOWN} more" if number > MAX_SHOWN else "")
 
 
-def _does(actor: Record) -> str:
-    action = (DOES | DOES_FREE if getattr(actor, "free", False) else DOES).get(actor.does, actor.does)
-    if nodes := _nodes(actor):
+def _does(actor: AttentionActor) -> str:
+    action = (DOES | DOES_FREE if actor.free else DOES).get(actor.does, actor.does)
+    if nodes := actor.nodes:
         return f"{action}: {_first([node_id[:SHORT_ID] for node_id in nodes], actor.number)}"
     return action
 
 
-def _reservations(actor: Record) -> str:
-    return _first(actor.reservations, len(actor.reservations) if _nodes(actor) else actor.number)
+def _reservations(actor: AttentionActor) -> str:
+    return _first(actor.reservations, len(actor.reservations) if actor.nodes else actor.number)
 
 
-COLUMNS = (
+COLUMNS: Sequence[Column[AttentionActor]] = (
     Column("", lambda actor: "!" if actor.urgent else ""),
     Column("who", _who, folds=True),
     Column("has to", _does),
@@ -93,9 +93,10 @@ def attention(session: Session) -> None:
     session.rows(reply, reply.actors, columns=COLUMNS, empty="Nobody has to act.")
     if reply.clock:
         session.note(reply.clock)
-        session.next_step("clock confirm" * session.may_act_as("operator"))
-    elif waiting := [each for each in reply.actors if each.does == "nodes_approve"]:
-        session.next_step(f"node show {shlex.quote(_nodes(waiting[0])[0])}")
+        if session.may_act_as("operator"):
+            session.next_step("clock confirm")
+    elif waiting := [actor for actor in reply.actors if actor.does == "nodes_approve"]:
+        session.next_step(f"node show {shlex.quote(waiting[0].nodes[0])}")
 
 
 @command("clock confirm", "", "--connect tcp://127.0.0.1:8901")
@@ -201,4 +202,4 @@ def metrics(session: Session) -> None:
 
     Without --connect, the workload manager starts on the store, and the metrics describe the store alone.
     """
-    sys.stdout.write(session.manager.metrics())
+    sys.stdout.write(session.handle_or_client.metrics())

@@ -1,0 +1,138 @@
+"""How the commands about nodes show one node, and a list of them."""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Callable, Sequence
+from copy import copy
+from shlex import quote
+from typing import TYPE_CHECKING
+
+from ....words import duration, size
+from ..._lazy import rules, schema
+from ..._session import Session
+from ..._text import NOT_SET, Column, describe
+
+if TYPE_CHECKING:
+    from ....models.documents import NodeEntry
+    from ....models.replies import FoundNode, NodeResources
+
+
+def print_node(session: Session, node: NodeEntry) -> None:
+    """Write a node as the result, with its name and what it offers."""
+    manager = session.manager
+    in_farm = manager.nodes_find(farm_id=node.farm_id).nodes
+    blank = manager.registry.get("tfgrid.directory.node.found.1").new()  # for very large farms: replies are limited
+    found: FoundNode = next((listed for listed in in_farm if listed.node_id == node.node_id), blank)
+    shown = copy(node)
+    shown.approved = found.approved  # the entry only tells who was approved explicitly
+    text = (describe(shown) or "").replace("node", f"node {found.name}".strip(), 1)  # in its heading
+    root_size = 0 if found.root_size == NOT_SET else found.root_size
+    offer = {
+        "kinds": found.kinds,
+        "images": found.images,
+        "public_ip6": found.public_ip6,
+        "waits": not found.approved,
+        "features": found.features,
+        "architecture": found.architecture,
+        "registries": found.registries,
+        "gateway": found.gateway,
+        "name_price": found.name_price,
+        "root_size": root_size,
+    }
+    session.result({"name": found.name, **schema.to_dict(node), **offer, "paused": found.paused}, text)
+    if found.kinds:
+        session.note(f"It runs {_describe_offer(found)}{found.architecture and f', on {found.architecture}'}.")
+    if found.features:
+        session.note(f"Its features are {', '.join(found.features)}.")
+    if found.gateway:
+        price = _name_price(session, found)
+        session.note(
+            f"It is a gateway: names below {found.gateway} and own domains {f'cost {price}' if price else 'are free'}."
+        )
+    if root_size:
+        session.note(f"The root of each container takes {root_size} GiB of its disk.")
+    if found.registries:
+        session.note(f"Beside public registries, it pulls from {', '.join(found.registries)}.")
+    if not found.approved:
+        session.note("It gets no reservations until its farmer or the operator approves it.")
+    elif found.paused:
+        session.note("It gets no new reservations, as its farmer paused it.")
+    else:
+        return
+    if session.may_act_as(f"user:{manager.directory.get_farm(node.farm_id).threebot_id}"):
+        session.next_step(f"node {'resume' if found.approved else 'approve'} {quote(found.name or node.node_id)}")
+
+
+def label_node(node: FoundNode) -> str:
+    """Return the name of a node, or its id if it has none."""
+    return node.name or node.node_id
+
+
+def _name_price(session: Session, node: FoundNode) -> str:
+    """Return what a gateway asks for a name; empty for nothing, as in a farm without prices."""
+    if not node.name_price or session.manager.directory.get_node(node.node_id).free_to_use:
+        return ""
+    currency = session.manager.farms_terms(farm_id=node.farm_id).currency
+    return f"{node.name_price} {currency} each for 30 days" if currency else ""
+
+
+def _describe_offer(node: FoundNode) -> str:
+    """Return which workloads a node takes, as ``container (docker), volume``."""
+    return rules.Availability(kinds=tuple(node.kinds), images=tuple(node.images), public_ip6=node.public_ip6).offer
+
+
+def _count_cores(resources: NodeResources) -> float:
+    """Return the cores among some resources. Older servers report only whole ones."""
+    return resources.cpu if resources.millicores == NOT_SET else rules.cores_of(resources.millicores)
+
+
+def _describe_capacity(node: FoundNode, get_amount: Callable[[NodeResources], float], unit: str = "") -> str:
+    """Return how much of a resource is free on a node, and how much of it there is."""
+
+    def format_amount(amount: float) -> str:
+        return size(amount, unit)  # type: ignore[arg-type]  # it also takes fractions of a core
+
+    free = get_amount(node.free)
+    total = get_amount(node.total)
+    reserved = get_amount(node.reserved)
+    if not node.known:
+        return f"? ({format_amount(reserved)} reserved)" if reserved else "?"
+    overbooked = f" ({format_amount(reserved)} reserved)" if reserved > total else ""
+    left = format_amount(free)
+    there = format_amount(total)
+    return f"{left.removesuffix(there.lstrip('0123456789.'))} of {there}{overbooked}"
+
+
+COLUMNS: Sequence[Column[FoundNode]] = (
+    Column("node", label_node, folds=True),
+    Column("farm", lambda node: node.farm),
+    Column("free cores", lambda node: _describe_capacity(node, _count_cores)),
+    Column("free memory", lambda node: _describe_capacity(node, lambda resources: resources.memory, "MiB")),
+    Column("free hdd", lambda node: _describe_capacity(node, lambda resources: resources.hdd, "GiB")),
+    Column("free ssd", lambda node: _describe_capacity(node, lambda resources: resources.ssd, "GiB")),
+    Column("seen", lambda node: f"{duration(max(int(time.time() - node.seen), 0))} ago"),
+)
+"""The columns of a list of nodes with their capacity."""
+
+
+def node_columns(session: Session, nodes: Sequence[FoundNode]) -> Sequence[Column[FoundNode]]:
+    """Return the columns of a list of nodes. Those for offers, features and gateways appear only if they apply."""
+
+    def taken(node: FoundNode) -> str:
+        if not node.approved:
+            return "nothing: waits for approval"
+        return "nothing: paused" if node.paused else _describe_offer(node)
+
+    offers = {node.node_id: taken(node) for node in nodes}
+    prices = {node.node_id: _name_price(session, node) or "free" for node in nodes if node.gateway}
+    *columns, seen = COLUMNS
+    if any(node.features for node in nodes):
+        columns.append(Column("features", lambda node: ", ".join(node.features)))
+    if prices:
+        columns.append(Column("gateway", lambda node: node.gateway))
+        columns.append(Column("names", lambda node: prices.get(node.node_id, ""), folds=True))
+    columns.append(seen)
+    if set(offers.values()) - {"everything"}:
+        columns.append(Column("takes", lambda node: offers[node.node_id], folds=True))
+    return columns

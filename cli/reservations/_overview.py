@@ -1,0 +1,65 @@
+"""The state of a reservation in a sentence, and the tables of reservations and of their workloads."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from typing import TYPE_CHECKING
+
+from ...errors import printable
+from .._session import Session
+from .._text import NOT_SET, RESERVATION_COLUMNS, Column, is_in, minute, status_of, table
+from ._money import end_of, summary_of
+
+if TYPE_CHECKING:
+    from ...models.documents import Reservation
+    from ...models.replies import ReservationWithStatus, Status, StatusWorkload
+
+WORKLOADS: Sequence[Column[StatusWorkload]] = (
+    Column("workload", lambda workload: workload.workload_id),
+    Column("name", lambda workload: workload.name),
+    Column("node", lambda workload: workload.node_id),
+    Column("status", status_of),
+    Column("revision", lambda workload: str(workload.revision), right=True),
+    Column("address", lambda workload: workload.address),
+    Column("message", lambda workload: " | ".join(workload.message.splitlines()), folds=True),
+)
+
+
+def workloads_table(status: Status) -> str:
+    """Return a table of a reservation's workloads, with names and revisions only if it has any."""
+    is_shown = {"name": any(workload.name for workload in status.workloads), "revision": 1 < status.revision < NOT_SET}
+    return table([column for column in WORKLOADS if is_shown.get(column.title, True)], status.workloads)
+
+
+def list_columns(session: Session, replies: Mapping[int, ReservationWithStatus]) -> list[Column[Reservation]]:
+    """Return the columns of a list, given each reservation with its status by id. CSV always has the payments."""
+    end: Column[Reservation] = Column("expires (UTC)", lambda row: minute(end_of(replies[row.id])))
+    status: Column[Reservation] = Column("status", lambda row: replies[row.id].status.summary, folds=True)
+    money: Column[Reservation] = Column("payments", lambda row: summary_of(replies[row.id].status.payments))
+    name: Column[Reservation] = Column("name", lambda row: replies[row.id].status.name)
+    columns = [end if column.title == end.title else column._replace(folds=False) for column in RESERVATION_COLUMNS]
+    if "as_csv" in session.obj:
+        return [*columns, status, money, name]
+    if any(reply.status.name for reply in replies.values()):
+        columns.insert(1, name)
+    if any(money.text(reply.reservation) for reply in replies.values()):
+        columns.append(money)
+    return [*columns, status]
+
+
+def describe_state(reservation: Reservation, reply: ReservationWithStatus | None) -> str:
+    """Return a sentence with the state of a reservation, and what it waits for if that is known."""
+    waits = f": {printable(reply.status.summary)}" if reply else ""
+    name = f" ({printable(reply.status.name)})" if reply and reply.status.name else ""
+    revision = f", as revision {reply.status.revision}" if reply and 1 < reply.status.revision < NOT_SET else ""
+    return f"Reservation {reservation.id}{name} {_choose_verb(reservation, reply)}{revision}{waits}."
+
+
+def _choose_verb(reservation: Reservation, reply: ReservationWithStatus | None) -> str:
+    """Return a verb for how a reservation is doing. Once it is deployed, that depends on its workloads."""
+    if not reply or str(reservation.next_action) != "deploy":
+        return is_in(reservation.next_action)
+    found = {workload.status for workload in reply.status.workloads}
+    if "error" in found:
+        return "has failed"
+    return "runs" if found == {"ok"} else "is starting"
