@@ -2,13 +2,15 @@
 
 These are pure functions of documents and the current time, without stores, threads, clocks or sockets.
 
-- States: the table is at the end of `_states`, and `_engine` applies it to a `Case`. More of its conditions and effects
-  are in `_paying`, `_extending`, `_revising`, `_retrying` and `_ending`.
-- Validation begins in `_registration`. `_signed_text` reads the fields that the models do not have.
-- Money: `_prices` computes prices, `_bills` lists what was bought, and `_refunds` computes refunds.
-- Status: `_tasks` says who has to act next, `_status` how the workloads are doing, `_warnings` what can lose data.
+- `reservation`: the `Case` that most rules take, with its terms, signers, signatures and resources. Begin here.
+- `lifecycle`: the table of states, the engine that applies events by it, and who has to act next.
+- `money`: prices, bills, payments and refunds.
+- `hosting`: networks, options, public names, the offers of nodes, and the diff between two revisions.
+- `validation`: the checks of a registration or a revision, and the warnings about it.
+- `status`: how workloads and public names are doing.
 
-Names that are imported with ``as`` are internal to this package.
+Other packages import from this module only. The names in ``__all__`` are public. Those that are imported with ``as``
+are internal to `workloadmanager`, and can change.
 """
 
 from ..models.documents import (

@@ -1,3 +1,7 @@
-"""What containers, networks and public names may say, and how revisions differ."""
+"""What containers, networks and public names may say, and how revisions differ.
+
+Begin with `_signed_text`, which reads the fields that the models do not have. `_option_checks`, `_networks` and
+`_sites` check options, networks and public names, and `_offers` whether nodes take them. `_plan` compares revisions.
+"""
 
 __all__: list[str] = []

@@ -24,17 +24,24 @@ class Member(msgspec.Struct, frozen=True, gc=False):
     workload_id: int
 
 
+class _Subnet(msgspec.Struct, frozen=True, gc=False):
+    """The subnet of a node, and its position in ``network_resources``."""
+
+    cidr: Cidr
+    position: int
+
+
 def members_of(data: Data) -> Iterator[Member]:
     """Yield each address that a container or a kubernetes machine has in a network."""
     for position, container in enumerate(data.containers):
         for index, connection in enumerate(container.network_connection):
             path = f"data_reservation.containers[{position}].network_connection[{index}]"
-            where = container.node_id, connection.network_id, connection.ipaddress
-            yield Member(path, *where, "container", container.workload_id)
+            yield Member(
+                path, container.node_id, connection.network_id, connection.ipaddress, "container", container.workload_id
+            )
     for position, machine in enumerate(data.kubernetes):
         path = f"data_reservation.kubernetes[{position}]"
-        where = machine.node_id, machine.network_id, machine.ipaddress
-        yield Member(path, *where, "machine", machine.workload_id)
+        yield Member(path, machine.node_id, machine.network_id, machine.ipaddress, "machine", machine.workload_id)
 
 
 def node_address(subnet: str) -> str:
@@ -44,10 +51,13 @@ def node_address(subnet: str) -> str:
 
 def node_address_beside(data: Data, node_id: str, address: str) -> str:
     """Return a node's own address in the subnet that contains ``address``; empty if there is no such subnet."""
-    own = formats.read_address(address)
-    for resource in (resource for network in data.networks for resource in network.network_resources):
-        if own and resource.node_id == node_id and own in ip_network(resource.iprange, strict=False):
-            return node_address(resource.iprange)
+    parsed = read_address(address)
+    if parsed is None:
+        return ""
+    for network in data.networks:
+        for resource in network.network_resources:
+            if resource.node_id == node_id and parsed in ip_network(resource.iprange, strict=False):
+                return node_address(resource.iprange)
     return ""
 
 
@@ -67,15 +77,17 @@ def check_networks(data: Data) -> Iterator[Problem]:
         path = f"data_reservation.networks[{position}]"
         if not network.name:
             yield Problem("is empty; containers find the network by it", f"{path}.name")
-        elif (earlier := names.setdefault(network.name, path)) != path:
-            yield Problem(f"{earlier} already has the name {network.name!r}", f"{path}.name")
-        yield from _network(network, path)
+        elif network.name in names:
+            yield Problem(f"{names[network.name]} already has the name {network.name!r}", f"{path}.name")
+        else:
+            names[network.name] = path
+        yield from _check_network(network, path)
         for index, resource in enumerate(network.network_resources):
-            yield from _wireguard(resource, f"{path}.network_resources[{index}]", ports)
-    yield from _addresses(data)
+            yield from _check_wireguard(resource, f"{path}.network_resources[{index}]", ports)
+    yield from _check_addresses(data)
 
 
-def _network(network: Network, path: str) -> Iterator[Problem]:
+def _check_network(network: Network, path: str) -> Iterator[Problem]:
     """Check that a network has a private CIDR range, and a separate subnet on each of its nodes."""
     cidr = read_cidr(network.iprange)
     if cidr is None:
@@ -85,59 +97,70 @@ def _network(network: Network, path: str) -> Iterator[Problem]:
     if not network.network_resources:
         yield Problem("is empty; a network is on at least one node", f"{path}.network_resources")
     nodes: dict[str, str] = {}
-    subnets: list[tuple[Cidr, int]] = []
+    subnets: list[_Subnet] = []
     for index, resource in enumerate(network.network_resources):
         where = f"{path}.network_resources[{index}]"
         subnet = read_cidr(resource.iprange)
-        if resource.node_id and (earlier := nodes.setdefault(resource.node_id, where)) != where:
+        earlier = nodes.setdefault(resource.node_id, where)
+        if resource.node_id and earlier != where:
             yield Problem(f"node {resource.node_id!r} is in this network already, as {earlier}", f"{where}.node_id")
         if subnet is None:
             yield Problem(f"{resource.iprange!r} is not a range, such as 10.10.1.0/24", f"{where}.iprange")
         elif cidr is not None and not formats.is_inside(subnet, cidr):
             yield Problem(f"{subnet} is not inside the range of its network, {cidr}", f"{where}.iprange")
         else:
-            subnets.append((subnet, index))
-    yield from _overlaps(subnets, path)
+            subnets.append(_Subnet(subnet, index))
+    yield from _check_overlaps(subnets, path)
 
 
-def _overlaps(subnets: Sequence[tuple[Cidr, int]], path: str) -> Iterator[Problem]:
+def _check_overlaps(subnets: Sequence[_Subnet], path: str) -> Iterator[Problem]:
     """Find subnets that overlap, in one pass sorted by the first address."""
-    widest: tuple[Cidr, int] | None = None
-    for each in sorted(subnets, key=lambda found: (found[0].version, int(found[0].network_address), found[1])):
-        if widest is not None and each[0].network_address in widest[0]:
-            (first, earlier), (second, later) = sorted((widest, each), key=lambda found: found[1])
-            message = f"{second} overlaps {first} of {path}.network_resources[{earlier}]"
-            yield Problem(message, f"{path}.network_resources[{later}].iprange")
-            if formats.is_inside(each[0], widest[0]):
+    by_address = sorted(
+        subnets, key=lambda subnet: (subnet.cidr.version, int(subnet.cidr.network_address), subnet.position)
+    )
+    widest: _Subnet | None = None
+    for subnet in by_address:
+        if widest is not None and subnet.cidr.network_address in widest.cidr:
+            earlier, later = sorted((widest, subnet), key=lambda overlapping: overlapping.position)
+            message = f"{later.cidr} overlaps {earlier.cidr} of {path}.network_resources[{earlier.position}]"
+            yield Problem(message, f"{path}.network_resources[{later.position}].iprange")
+            if formats.is_inside(subnet.cidr, widest.cidr):
                 continue
-        widest = each
+        widest = subnet
 
 
-def _wireguard(resource: NetworkResource, path: str, ports: dict[tuple[str, int], str]) -> Iterator[Problem]:
+def _check_wireguard(resource: NetworkResource, path: str, ports: dict[tuple[str, int], str]) -> Iterator[Problem]:
     """Check a node's end of the tunnels, and its peers. ``ports`` collects the ports of all nodes."""
     port = resource.wireguard_listen_port
-    own = f"{path}.wireguard_listen_port"
+    port_path = f"{path}.wireguard_listen_port"
     if not formats.is_port(port):
-        yield formats.wrong_port(port, own)
-    elif (earlier := ports.setdefault((resource.node_id, port), own)) != own:
-        yield Problem(f"is {port}, which {earlier} has on the same node", own)
-    if (key := resource.wireguard_public_key) and not formats.is_wireguard_key(key):  # a node can derive it
+        yield formats.make_port_problem(port, port_path)
+    elif (resource.node_id, port) in ports:
+        yield Problem(f"is {port}, which {ports[resource.node_id, port]} has on the same node", port_path)
+    else:
+        ports[resource.node_id, port] = port_path
+    key = resource.wireguard_public_key
+    if key and not formats.is_wireguard_key(key):  # it may be empty, as a node can derive it
         yield Problem(_NO_KEY, f"{path}.wireguard_public_key")
-    for number, peer in enumerate(resource.peers):
-        where = f"{path}.peers[{number}]"
-        if not formats.is_wireguard_key(peer.public_key):
-            yield Problem(_NO_KEY, f"{where}.public_key")
-        if peer.iprange and read_cidr(peer.iprange) is None:
-            yield Problem(f"{peer.iprange!r} is not a range, such as 10.10.1.0/24", f"{where}.iprange")
-        for index, text in enumerate(peer.allowed_iprange):
-            if read_cidr(text) is None:
-                yield Problem(f"{text!r} is not a range, such as 10.10.1.0/24", f"{where}.allowed_iprange[{index}]")
-        if peer.endpoint and not formats.is_endpoint(peer.endpoint):
-            message = f"{peer.endpoint!r} is neither empty nor host:port, as in 192.0.2.1:6001 or [2001:db8::1]:6001"
-            yield Problem(message, f"{where}.endpoint")
+    for position, peer in enumerate(resource.peers):
+        yield from _check_peer(peer, f"{path}.peers[{position}]")
 
 
-def _addresses(data: Data) -> Iterator[Problem]:
+def _check_peer(peer: Peer, path: str) -> Iterator[Problem]:
+    """Check the key, the ranges and the endpoint of a WireGuard peer."""
+    if not formats.is_wireguard_key(peer.public_key):
+        yield Problem(_NO_KEY, f"{path}.public_key")
+    if peer.iprange and read_cidr(peer.iprange) is None:
+        yield Problem(f"{peer.iprange!r} is not a range, such as 10.10.1.0/24", f"{path}.iprange")
+    for index, text in enumerate(peer.allowed_iprange):
+        if read_cidr(text) is None:
+            yield Problem(f"{text!r} is not a range, such as 10.10.1.0/24", f"{path}.allowed_iprange[{index}]")
+    if peer.endpoint and not formats.is_endpoint(peer.endpoint):
+        message = f"{peer.endpoint!r} is neither empty nor host:port, as in 192.0.2.1:6001 or [2001:db8::1]:6001"
+        yield Problem(message, f"{path}.endpoint")
+
+
+def _check_addresses(data: Data) -> Iterator[Problem]:
     """Check that each address is used once, and is in its node's subnet if the network is in this reservation."""
     networks = {network.name: network for network in data.networks}
     taken: dict[tuple[str, Address], str] = {}
@@ -149,22 +172,27 @@ def _addresses(data: Data) -> Iterator[Problem]:
             yield Problem(f"{member.ipaddress!r} is not an address for a workload", f"{member.path}.ipaddress")
             continue
         if member.network_id in networks:
-            yield from _in_network(member, address, networks[member.network_id])
+            yield from _check_member(member, address, networks[member.network_id])
         earlier = taken.setdefault((member.network_id, address), member.path)
         if member.network_id and earlier != member.path:
             yield Problem(f"{earlier} already has the address {address}", f"{member.path}.ipaddress")
 
 
-def _in_network(member: Member, address: Address, network: Network) -> Iterator[Problem]:
-    subnets = [read_cidr(each.iprange) for each in network.network_resources if each.node_id == member.node_id]
+def _check_member(member: Member, address: Address, network: Network) -> Iterator[Problem]:
+    """Check that a network is on the node of a member, and that the member's address is in the subnet there."""
+    subnets = [
+        read_cidr(resource.iprange) for resource in network.network_resources if resource.node_id == member.node_id
+    ]
     if not subnets:
         message = f"network {member.network_id!r} is not on node {member.node_id!r}"
         yield Problem(message, f"{member.path}.network_id")
-    elif subnets[-1] is not None and (message := in_subnet(address, subnets[-1])):
-        yield Problem(message, f"{member.path}.ipaddress")
+    elif subnets[-1] is not None:
+        reason = explain_bad_address(address, subnets[-1])
+        if reason:
+            yield Problem(reason, f"{member.path}.ipaddress")
 
 
-def in_subnet(address: Address, subnet: Cidr) -> str:
+def explain_bad_address(address: Address, subnet: Cidr) -> str:
     """Return why a workload cannot have an address in a node's subnet; empty if it can."""
     if address not in subnet:
         return f"{address} is not in {subnet}, the subnet of its node in that network"

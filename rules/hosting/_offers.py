@@ -39,8 +39,11 @@ class Availability(msgspec.Struct, frozen=True, omit_defaults=True):
         """The offer as a label, such as ``container (docker), volume`` or ``everything``."""
         if self.public_ip6 and {*self.kinds, *self.images} == {*WorkloadKind.__members__, *IMAGES}:
             return "everything"
-        images = ", ".join((*self.images, *["public IPv6"] * self.public_ip6))
-        return ", ".join(f"{kind} ({images})" if kind == "container" else kind for kind in self.kinds) or "everything"
+        details = list(self.images)
+        if self.public_ip6:
+            details.append("public IPv6")
+        labels = [f"{kind} ({', '.join(details)})" if kind == "container" else kind for kind in self.kinds]
+        return ", ".join(labels) or "everything"
 
 
 AVAILABLE = Availability()
@@ -52,12 +55,12 @@ def image_form(address: str) -> str:
     return "docker" if address.startswith("docker://") else "flist"
 
 
-def check_availability(found: WorkloadRef, nodes: Mapping[str, Availability]) -> Iterator[Problem]:
+def check_availability(ref: WorkloadRef, nodes: Mapping[str, Availability]) -> Iterator[Problem]:
     """Check that the nodes of a workload take it. Nodes that are not in ``nodes`` take everything."""
-    for index, node_id in enumerate(found.node_ids):
+    for index, node_id in enumerate(ref.node_ids):
         node = nodes.get(node_id, AVAILABLE)
-        path = found.node_path(index)
-        kind = found.kind.name
+        path = ref.node_path(index)
+        kind = ref.kind.name
         if node.waits:
             yield Problem(f"node {node_id!r} gets no orders until its farmer approves it; {_OTHERS}", path)
         elif node.paused:
@@ -65,16 +68,17 @@ def check_availability(found: WorkloadRef, nodes: Mapping[str, Availability]) ->
         if node.kinds and kind not in node.kinds:
             message = f"node {node_id!r} does not run workloads of kind {kind}, only {', '.join(node.kinds)}; {_OTHERS}"
             yield Problem(message, path)
-        elif node.kinds and found.kind is WorkloadKind.container:
-            yield from _check_container(found.workload, found.path, node)
-        elif node.kinds and found.kind is WorkloadKind.network:
-            port = found.workload.network_resources[index].wireguard_listen_port
+        elif node.kinds and ref.kind is WorkloadKind.container:
+            yield from _check_container(ref.workload, ref.path, node)
+        elif node.kinds and ref.kind is WorkloadKind.network:
+            port = ref.workload.network_resources[index].wireguard_listen_port
             if 0 < port < _FIRST_USER_PORT:
                 message = f"is {port}, a system port of its node; use one from {_FIRST_USER_PORT} on"
-                yield Problem(message, f"{found.path}.network_resources[{index}].wireguard_listen_port")
+                yield Problem(message, f"{ref.path}.network_resources[{index}].wireguard_listen_port")
 
 
 def _check_container(container: Container, path: str, node: Availability) -> Iterator[Problem]:
+    """Check that a node supports the image, the networks and the mounts of a container."""
     form = image_form(container.flist)
     if container.flist and form not in node.images:
         wanted = "flists, as https://hub.grid.tf/example/web.flist"
@@ -88,11 +92,22 @@ def _check_container(container: Container, path: str, node: Availability) -> Ite
     if len(container.network_connection) > 1 and "networks" not in node.features:
         message = f"its node connects a container to one network only; {_OTHERS}"
         yield Problem(message, f"{path}.network_connection[1]")
-    if "options" not in node.features:
-        return
-    if form == "docker" and not may_pull_from(host := registry_of(container.flist), node.registries):
+    if "options" in node.features:
+        if form == "docker":
+            yield from _check_registry(container.flist, f"{path}.flist", node)
+        yield from _check_mountpoints(container, path)
+
+
+def _check_registry(image: str, path: str, node: Availability) -> Iterator[Problem]:
+    """Check that a node pulls from the registry of an image."""
+    host = registry_of(image)
+    if not may_pull_from(host, node.registries):
         advice = "ask its farmer to allow that registry"
-        yield Problem(f"its node does not pull from {host}, which is a private address; {advice}", f"{path}.flist")
+        yield Problem(f"its node does not pull from {host}, which is a private address; {advice}", path)
+
+
+def _check_mountpoints(container: Container, path: str) -> Iterator[Problem]:
+    """Check that no mount point has a character that podman reads as a separator."""
     for index, mount in enumerate(container.volumes):
         if ":" in mount.mountpoint or "," in mount.mountpoint:
             yield Problem("its node cannot mount at a path with : or , in it", f"{path}.volumes[{index}].mountpoint")
@@ -100,19 +115,21 @@ def _check_container(container: Container, path: str, node: Availability) -> Ite
 
 def check_option_support(workloads: Sequence[WorkloadRef], nodes: Mapping[str, Availability]) -> Iterator[Problem]:
     """Check that nodes understand the options of their workloads, and the names of the containers beside them."""
-    containers = [each for each in workloads if each.kind is WorkloadKind.container]
-    named = [each for each in containers if each.options and (each.options.name or each.options.aliases)]
-    networks = {connection.network_id for each in named for connection in each.workload.network_connection}
-    for found in (*containers, *[each for each in workloads if each.kind is WorkloadKind.volume]):
-        node_id = found.workload.node_id
+    containers = [ref for ref in workloads if ref.kind is WorkloadKind.container]
+    named = [ref for ref in containers if ref.options and (ref.options.name or ref.options.aliases)]
+    networks = {connection.network_id for ref in named for connection in ref.workload.network_connection}
+    volumes = [ref for ref in workloads if ref.kind is WorkloadKind.volume]
+    for ref in containers + volumes:
+        node_id = ref.workload.node_id
         if not node_id or "options" in nodes.get(node_id, AVAILABLE).features:
             continue
         advice = f"its farmer has to upgrade it, or {_OTHERS}"
-        if found.options:
-            yield Problem(f"node {node_id!r} does not support names and other options; {advice}", found.node_path(0))
-        elif _is_in(found, networks):
-            yield Problem(f"on node {node_id!r} it cannot find containers by name; {advice}", found.node_path(0))
+        if ref.options:
+            yield Problem(f"node {node_id!r} does not support names and other options; {advice}", ref.node_path(0))
+        elif _is_connected(ref, networks):
+            yield Problem(f"on node {node_id!r} it cannot find containers by name; {advice}", ref.node_path(0))
 
 
-def _is_in(found: WorkloadRef, networks: Collection[str]) -> bool:
-    return any(each.network_id in networks for each in getattr(found.workload, "network_connection", ()))
+def _is_connected(ref: WorkloadRef, networks: Collection[str]) -> bool:
+    """Return whether a workload is connected to any of the networks with these names."""
+    return any(connection.network_id in networks for connection in getattr(ref.workload, "network_connection", ()))

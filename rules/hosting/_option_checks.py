@@ -7,6 +7,7 @@ import re
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from graphlib import CycleError, TopologicalSorter
 from pathlib import PurePosixPath
+from typing import NamedTuple
 
 from ...errors import Problem
 from ...schema import NOT_SET, brief, closest
@@ -42,41 +43,52 @@ _DIGEST = r"[0-9a-f]{32,128}"
 _SURROGATE = "[\ud800-\udfff]"
 _OF_THE_NODE = ("/proc", "/sys", "/etc/hosts")
 
-_Entry = tuple[str, WorkloadOptions, WorkloadRef]  # an entry of the options, with its path and its workload
+
+class _Entry(NamedTuple):
+    """An entry of the options, with its path and its workload."""
+
+    path: str
+    options: WorkloadOptions
+    ref: WorkloadRef
 
 
 def check_options(options: Options, by_id: Mapping[int, WorkloadRef]) -> Iterator[Problem]:
     """Check the options of a reservation, whose workloads are ``by_id``."""
     entries: dict[int, _Entry] = {}
-    for position, each in enumerate(options):
+    for position, workload_options in enumerate(options):
         path = f"{OPTIONS_PATH}[{position}]"
-        number = each.workload_id
-        found = by_id.get(number)
+        number = workload_options.workload_id
+        ref = by_id.get(number)
         if not number:
             continue  # reported when it was read
-        if found is None:
+        if ref is None:
             yield Problem(f"there is no workload {number} in this reservation", f"{path}.workload_id")
         elif number in entries:
-            yield Problem(f"{entries[number][0]} has the options of workload {number} already", f"{path}.workload_id")
-        elif found.kind in (WorkloadKind.container, WorkloadKind.volume):
-            entries[number] = path, each, found
-            yield from _container(each, path, found) if found.kind is WorkloadKind.container else _volume(each, path)
+            yield Problem(f"{entries[number].path} has the options of workload {number} already", f"{path}.workload_id")
+        elif ref.kind is WorkloadKind.container:
+            entries[number] = _Entry(path, workload_options, ref)
+            yield from _check_container(workload_options, path, ref)
+        elif ref.kind is WorkloadKind.volume:
+            entries[number] = _Entry(path, workload_options, ref)
+            yield from _check_volume(workload_options, path)
         else:
-            message = f"workload {number} is of kind {found.kind.name}; only containers and volumes have options"
+            message = f"workload {number} is of kind {ref.kind.name}; only containers and volumes have options"
             yield Problem(message, f"{path}.workload_id")
-    yield from _names(list(entries.values()))
-    yield from _dependencies([entry for entry in entries.values() if entry[2].kind is WorkloadKind.container])
+    yield from _check_names(list(entries.values()))
+    yield from _check_dependencies([entry for entry in entries.values() if entry.ref.kind is WorkloadKind.container])
 
 
-def _volume(options: WorkloadOptions, path: str) -> Iterator[Problem]:
+def _check_volume(options: WorkloadOptions, path: str) -> Iterator[Problem]:
+    """Check that a volume has no option but its name."""
     allowed = WorkloadOptions(options.workload_id, options.name)
     for field in options.__struct_fields__:
         if getattr(options, field) != getattr(allowed, field):
             yield Problem("is an option of containers; a volume has only a name", f"{path}.{field}")
 
 
-def _container(options: WorkloadOptions, path: str, found: WorkloadRef) -> Iterator[Problem]:
-    container = found.workload
+def _check_container(options: WorkloadOptions, path: str, ref: WorkloadRef) -> Iterator[Problem]:
+    """Check the options of a container as they stand in the signed text, where others can read them."""
+    container = ref.workload
     yield from check_fields(options, path, container.entrypoint, [mount.mountpoint for mount in container.volumes])
     cores = int(container_resources({"cpu": container.capacity.cpu, "memory": 0}).cpu)
     minimum = max((cores - 1) * 1000 + 1, _MIN_MILLICORES)
@@ -104,58 +116,65 @@ def check_fields(options: WorkloadOptions, path: str, entrypoint: str, mountpoin
     ``entrypoint`` and ``mountpoints`` are those of the container's model.
     """
     for field, maximum in _MAX_ENTRIES.items():
-        if (amount := len(getattr(options, field))) > maximum:
+        amount = len(getattr(options, field))
+        if amount > maximum:
             yield Problem(f"{amount} entries; the most is {maximum}", f"{path}.{field}")
     if entrypoint and options.entrypoint is not None:
         yield Problem("the container has an entrypoint already; leave out one of the two", f"{path}.entrypoint")
-    yield from _strings(options.entrypoint or (), f"{path}.entrypoint", _MAX_COMMAND_BYTES)
-    yield from _strings(options.command or (), f"{path}.command", _MAX_COMMAND_BYTES)
+    yield from _check_arguments(options.entrypoint or (), f"{path}.entrypoint", _MAX_COMMAND_BYTES)
+    yield from _check_arguments(options.command or (), f"{path}.command", _MAX_COMMAND_BYTES)
     if options.user and not re.fullmatch(_USER, options.user):
         yield Problem("is not USER or USER:GROUP, by name or number, as in 1000:1000", f"{path}.user")
     if options.working_dir not in ("", "/") and not _is_path(options.working_dir):
         yield Problem("is not an absolute path in the container, such as /app", f"{path}.working_dir")
     if not 0 <= options.shm_size <= _MAX_SHM_SIZE:
         yield Problem(f"must be 0 to {_MAX_SHM_SIZE} bytes", f"{path}.shm_size")
-    yield from _tmpfs_options(options.tmpfs, f"{path}.tmpfs")
-    yield from _files(options.files, f"{path}.files")
-    yield from _mount_targets(options, path, mountpoints)
+    yield from _check_tmpfs_options(options.tmpfs, f"{path}.tmpfs")
+    yield from _check_files(options.files, f"{path}.files")
+    yield from _check_mount_targets(options, path, mountpoints)
     if options.healthcheck:
-        yield from _healthcheck(options.healthcheck, f"{path}.healthcheck")
+        yield from _check_healthcheck(options.healthcheck, f"{path}.healthcheck")
     if options.registry_login:
-        yield from _login(options.registry_login, f"{path}.registry_login")
+        yield from _check_login(options.registry_login, f"{path}.registry_login")
 
 
-def _strings(strings: Sequence[str], path: str, maximum: int) -> Iterator[Problem]:
+def _check_arguments(strings: Sequence[str], path: str, maximum: int) -> Iterator[Problem]:
     """Check strings that become the arguments of a program."""
     together = " ".join(strings)
     if "\0" in together or re.search(_SURROGATE, together):
         yield Problem("has a zero byte, or a character that is not Unicode", path)
-    elif (size := len(together.encode())) > maximum:
+        return
+    size = len(together.encode())
+    if size > maximum:
         yield Problem(f"{size} bytes; the most is {maximum}", path)
 
 
-def _login(login: RegistryLogin, path: str) -> Iterator[Problem]:
+def _check_login(login: RegistryLogin, path: str) -> Iterator[Problem]:
+    """Check the username and the password for a registry."""
     if not login.username or not login.password or ":" in login.username:
         yield Problem("needs a username without a colon, and a password", path)
-    yield from _strings((login.username, login.password), path, _MAX_LOGIN_BYTES)
+    yield from _check_arguments((login.username, login.password), path, _MAX_LOGIN_BYTES)
 
 
-def _healthcheck(check: Healthcheck, path: str) -> Iterator[Problem]:
+def _check_healthcheck(check: Healthcheck, path: str) -> Iterator[Problem]:
+    """Check the test, the times and the retries of a health check."""
     match check.test:
         case () | ("NONE",):
             pass
         case ("CMD", first, *_) | ("CMD-SHELL", first) if first:
-            yield from _strings(check.test, f"{path}.test", _MAX_COMMAND_BYTES)
+            yield from _check_arguments(check.test, f"{path}.test", _MAX_COMMAND_BYTES)
         case _:
             yield Problem("must be CMD and a command, CMD-SHELL and one script, or NONE", f"{path}.test")
     for field in ("interval", "timeout", "start_period", "start_interval"):
-        if (seconds := getattr(check, field)) and not 0.001 <= seconds <= _MAX_SECONDS:
+        seconds = getattr(check, field)
+        if seconds and not 0.001 <= seconds <= _MAX_SECONDS:
             yield Problem(f"must be 0.001 to {_MAX_SECONDS} seconds, or 0 for the default", f"{path}.{field}")
     if not 0 <= check.retries <= _MAX_RETRIES:
         yield Problem(f"must be 0 to {_MAX_RETRIES}", f"{path}.retries")
 
 
-def _tmpfs_options(tmpfs: Sequence[str], path: str) -> Iterator[Problem]:
+def _check_tmpfs_options(tmpfs: Sequence[str], path: str) -> Iterator[Problem]:
+    """Check the mount options of each tmpfs, which follow its path after a colon."""
     for position, text in enumerate(tmpfs):
         _, colon, listed = text.partition(":")
         wrong = [option for option in listed.split(",") if not re.fullmatch(_TMPFS_OPTION, option)]
@@ -164,8 +183,10 @@ def _tmpfs_options(tmpfs: Sequence[str], path: str) -> Iterator[Problem]:
             yield Problem(f"{brief(wrong[0], 40)!r} is not an option such as {known}", f"{path}[{position}]")
 
 
-def _files(files: Mapping[str, File], path: str) -> Iterator[Problem]:
-    if (size := sum(len(file.content) for file in files.values())) > MAX_FILES_BYTES:
+def _check_files(files: Mapping[str, File], path: str) -> Iterator[Problem]:
+    """Check the total size of a container's files, and the mode of each."""
+    size = sum(len(file.content) for file in files.values())
+    if size > MAX_FILES_BYTES:
         yield Problem(f"{size} bytes together; the most is {MAX_FILES_BYTES}: put large files into the image", path)
     for name, file in files.items():
         if not 0 <= file.mode <= 0o777:
@@ -178,10 +199,10 @@ def _is_path(text: str) -> bool:
     return is_plain and read_path(text) is not None
 
 
-def _mount_targets(options: WorkloadOptions, path: str, mountpoints: Iterable[str]) -> Iterator[Problem]:
+def _check_mount_targets(options: WorkloadOptions, path: str, mountpoints: Iterable[str]) -> Iterator[Problem]:
     """Check where files and tmpfs go. They can be inside a volume or a tmpfs, but nothing is inside a file."""
     taken = dict.fromkeys(filter(None, map(read_path, mountpoints)), "a volume")
-    wanted = [(f"tmpfs[{at}]", text.partition(":")[0], "a tmpfs") for at, text in enumerate(options.tmpfs)]
+    wanted = [(f"tmpfs[{index}]", text.partition(":")[0], "a tmpfs") for index, text in enumerate(options.tmpfs)]
     wanted += [(f"files.{brief(name)}", name, "a file") for name in options.files]
     files: dict[str, str] = {}
     for field, text, what in wanted:
@@ -189,30 +210,37 @@ def _mount_targets(options: WorkloadOptions, path: str, mountpoints: Iterable[st
         target = read_path(text) or ""
         if not _is_path(text) or ":" in text or "," in text:
             yield Problem("is not an absolute path in the container without .., : and ,", where)
-        elif f"{target}/".startswith(tuple(f"{each}/" for each in _OF_THE_NODE)) or target == "/dev":
+        elif f"{target}/".startswith(tuple(f"{folder}/" for folder in _OF_THE_NODE)) or target == "/dev":
             yield Problem(f"the node provides {brief(target)} itself", where)
         elif target in taken:
             yield Problem(f"{brief(target)} is {taken[target]} already", where)
         else:
             taken[target] = what
-            files |= {target: where} if field.startswith("files.") else {}
-    for target, what in taken.items() if files else ():
+            if field.startswith("files."):
+                files[target] = where
+    if not files:
+        return
+    for target, what in taken.items():
         for folder in files.keys() & map(str, PurePosixPath(target).parents):
             yield Problem(f"is a file, so {brief(target)} cannot be {what} inside it", files[folder])
 
 
-def _names(entries: Sequence[_Entry]) -> Iterator[Problem]:
+def _check_names(entries: Sequence[_Entry]) -> Iterator[Problem]:
     """Check that names and aliases are host names, and that each is used once."""
     taken: dict[str, str] = {}
     for path, options, _ in entries:
         names = [(f"{path}.name", options.name, MAX_NAME)] if options.name else []
-        names += [(f"{path}.aliases[{at}]", alias, MAX_ALIAS) for at, alias in enumerate(options.aliases)]
+        names += [(f"{path}.aliases[{index}]", alias, MAX_ALIAS) for index, alias in enumerate(options.aliases)]
         for where, name, maximum in names:
-            if reason := name_problem(name, maximum):
+            reason = name_problem(name, maximum)
+            if reason:
                 yield Problem(f"{brief(name, 40)!r} {reason}", where)
-            elif (earlier := taken.setdefault(name.lower(), where)) != where:
-                yield Problem(f"{earlier} has the name {name!r} already; case makes no difference", where)
-    if (size := sum(map(len, taken))) > _MAX_NAMES_BYTES:
+            elif name.lower() in taken:
+                yield Problem(f"{taken[name.lower()]} has the name {name!r} already; case makes no difference", where)
+            else:
+                taken[name.lower()] = where
+    size = sum(map(len, taken))
+    if size > _MAX_NAMES_BYTES:
         yield Problem(f"names and aliases have {size} bytes together; the most is {_MAX_NAMES_BYTES}", OPTIONS_PATH)
 
 
@@ -222,29 +250,35 @@ def name_problem(name: str, most: int) -> str:
         return f"is not a host name: up to {most} letters and digits, with - _ or . between them"
     if re.fullmatch(_NUMERIC, name):
         return "looks like an id or an address; use a name with a letter"
-    return "is what each container calls itself; use another name" if name.lower() == "localhost" else ""
+    if name.lower() == "localhost":
+        return "is what each container calls itself; use another name"
+    return ""
 
 
-def _dependencies(containers: Sequence[_Entry]) -> Iterator[Problem]:
+def _check_dependencies(containers: Sequence[_Entry]) -> Iterator[Problem]:
     """Check that each ``depends_on`` can be met, and that there is no cycle."""
-    named = {entry[1].name: entry for entry in containers if entry[1].name}
-    for path, options, found in containers:
+    named = {entry.options.name: entry for entry in containers if entry.options.name}
+    for path, options, ref in containers:
         for name, condition in list(options.depends_on.items())[: _MAX_ENTRIES["depends_on"]]:
-            if reason := _dependency_problem(found, name, condition, named):
+            reason = _explain_bad_dependency(ref, name, condition, named)
+            if reason:
                 yield Problem(reason, f"{path}.depends_on.{brief(name)}")
     try:
-        TopologicalSorter({name: entry[1].depends_on for name, entry in named.items()}).prepare()
+        TopologicalSorter({name: entry.options.depends_on for name, entry in named.items()}).prepare()
     except CycleError as error:
         cycle = error.args[1][::-1]
-        yield Problem(f"none would start: {brief(' waits for '.join(cycle), 200)}", f"{named[cycle[0]][0]}.depends_on")
+        first = named[cycle[0]]
+        yield Problem(f"none would start: {brief(' waits for '.join(cycle), 200)}", f"{first.path}.depends_on")
 
 
-def _dependency_problem(waiting: WorkloadRef, name: str, condition: str, named: Mapping[str, _Entry]) -> str:
+def _explain_bad_dependency(waiting: WorkloadRef, name: str, condition: str, named: Mapping[str, _Entry]) -> str:
+    """Return why a container cannot wait for the one called ``name``; empty if it can."""
     if name not in named:
         close = closest(name, named)
-        return "no container of this reservation has this name" + (f"; did you mean {close}?" if close else "")
-    _, options, found = named[name]
-    if found.node_ids != waiting.node_ids:
+        hint = f"; did you mean {close}?" if close else ""
+        return f"no container of this reservation has this name{hint}"
+    _, options, ref = named[name]
+    if ref.node_ids != waiting.node_ids:
         return "is on another node; a container can only wait for those on its own"
     if condition == "service_completed_successfully" and options.restart == "always":
         return "never completes, as it restarts always; make it a job with restart no or on-failure"

@@ -30,49 +30,67 @@ def describe_options(options: WorkloadOptions | None, entrypoint: str = "") -> l
 
     ``entrypoint`` is that of the container's model.
     """
-    described = [("entrypoint", entrypoint), *(_described(options) if options else ())]
+    described = [("entrypoint", entrypoint)]
+    if options:
+        described += _label_options(options)
     return [(label, printable(text)) for label, text in described if text]
 
 
-def _described(options: WorkloadOptions) -> Iterator[tuple[str, str]]:
+def _label_options(options: WorkloadOptions) -> Iterator[tuple[str, str]]:
+    """Yield a label and a text for each option. The text can be empty for an option that is not set."""
     yield "aliases", ", ".join(options.aliases)
-    yield "entrypoint", _arguments(options.entrypoint)
-    yield "command", _arguments(options.command)
+    yield "entrypoint", _format_arguments(options.entrypoint)
+    yield "command", _format_arguments(options.command)
     yield "user", options.user
     yield "working directory", options.working_dir
-    yield "init", "an init process runs the program" if options.init else ""
-    yield "shared memory", _bytes(options.shm_size) if options.shm_size else ""
-    yield from (("tmpfs", each) for each in options.tmpfs)
-    yield from (("file", _file(path, file)) for path, file in options.files.items())
-    yield "health check", _healthcheck(options.healthcheck) if options.healthcheck else ""
-    yield "starts when", ", ".join(f"{name} {_CONDITIONS[each]}" for name, each in options.depends_on.items())
+    if options.init:
+        yield "init", "an init process runs the program"
+    if options.shm_size:
+        yield "shared memory", _format_size(options.shm_size)
+    for mount in options.tmpfs:
+        yield "tmpfs", mount
+    for path, file in options.files.items():
+        yield "file", _describe_file(path, file)
+    if options.healthcheck:
+        yield "health check", _describe_healthcheck(options.healthcheck)
+    yield "starts when", ", ".join(f"{name} {_CONDITIONS[condition]}" for name, condition in options.depends_on.items())
     yield "job", _RESTARTS[options.restart]
-    yield "reserves", count(cores_of(options.millicores), "core") if options.millicores else ""
-    yield "registry login", options.registry_login.username if options.registry_login else ""
-    hidden = "files, commands or a registry login, which only its node can read"
-    yield "sealed", hidden if options.sealed else ""
+    if options.millicores:
+        yield "reserves", count(cores_of(options.millicores), "core")
+    if options.registry_login:
+        yield "registry login", options.registry_login.username
+    if options.sealed:
+        yield "sealed", "files, commands or a registry login, which only its node can read"
 
 
-def _arguments(arguments: Sequence[str] | None) -> str:
-    return "" if arguments is None else shlex.join(arguments) or "none, not even the image's"
+def _format_arguments(arguments: Sequence[str] | None) -> str:
+    """Return a command or an entry point as a shell would read it; empty if the image's own applies."""
+    if arguments is None:
+        return ""
+    if not arguments:
+        return "none, not even the image's"
+    return shlex.join(arguments)
 
 
-def _bytes(size: int) -> str:
+def _format_size(size: int) -> str:
+    """Format a number of bytes in the largest unit that divides it."""
     for unit, length in (("GiB", 2**30), ("MiB", 2**20), ("KiB", 2**10)):
         if size and not size % length:
             return f"{size // length:,} {unit}"
     return count(size, "byte")
 
 
-def _file(path: str, file: File) -> str:
-    about = f"{path} ({_bytes(len(file.content))}, mode {file.mode:o})"
+def _describe_file(path: str, file: File) -> str:
+    """Return the path, size and mode of a file, with its content abridged if that is text."""
+    about = f"{path} ({_format_size(len(file.content))}, mode {file.mode:o})"
     try:
         return f"{about}: {brief(file.content.decode(), _MAX_CONTENT)}" if file.content else about
     except UnicodeDecodeError:
         return about
 
 
-def _healthcheck(check: Healthcheck) -> str:
+def _describe_healthcheck(check: Healthcheck) -> str:
+    """Return the test of a health check, with the times that are set."""
     match check.test:
         case ("NONE",):
             return "none, not even the image's"
@@ -80,5 +98,5 @@ def _healthcheck(check: Healthcheck) -> str:
             test = script
         case _:
             test = shlex.join(check.test[1:]) or "the image's"
-    times = [form.format(value) for field, form in _TIMES.items() if (value := getattr(check, field))]
+    times = [form.format(getattr(check, field)) for field, form in _TIMES.items() if getattr(check, field)]
     return f"{test} ({', '.join(times)})" if times else test

@@ -34,11 +34,11 @@ def read_options(listed: object) -> tuple[Options, list[Problem]]:
     if not isinstance(listed, list | tuple):
         return (), [Problem("must be a list, with an object for each workload that has options", OPTIONS_PATH)]
     options = []
-    problems = list[Problem]()
+    problems: list[Problem] = []
     for position, entry in enumerate(listed):
         path = f"{OPTIONS_PATH}[{position}]"
         options.append(read_part(WorkloadOptions, entry, path, problems) or WorkloadOptions())
-        if isinstance(entry, Mapping | WorkloadOptions) and _plain(entry).get("workload_id") in (None, 0):
+        if isinstance(entry, Mapping | WorkloadOptions) and _unpack_struct(entry).get("workload_id") in (None, 0):
             problems.append(Problem("is not set; it is the id of a container or volume", f"{path}.workload_id"))
     return tuple(options), problems
 
@@ -55,23 +55,33 @@ def unseal_options(
     """
     if not options.sealed:
         return options
-    fields = object_of(unseal(options.sealed), "sealed")
-    problems = list[Problem]()
+    fields = parse_json_object(unseal(options.sealed), "sealed")
+    problems: list[Problem] = []
     hidden = read_part(WorkloadOptions, fields, "sealed", problems) or WorkloadOptions()
     given = {name: getattr(hidden, name) for name in msgspec.to_builtins(hidden)}
     for name in given:
         if name not in SEALABLE:
             problems.append(Problem(f"cannot be sealed; only {', '.join(SEALABLE)} can", f"sealed.{name}"))
-        elif hidden.files.keys() & options.files.keys() if name == "files" else getattr(options, name) is not None:
+        elif _is_given_twice(name, options, hidden):
             problems.append(Problem("is given both sealed and in the clear; leave out one", f"sealed.{name}"))
-    whole = msgspec.structs.replace(options, **given | {"files": {**options.files, **hidden.files}, "sealed": ""})
+    given["files"] = {**options.files, **hidden.files}
+    given["sealed"] = ""
+    whole = msgspec.structs.replace(options, **given)
     container = content or {}
     mountpoints = [mount["mountpoint"] for mount in container.get("volumes", ())]
-    InputError.raise_if_any([*problems, *check_fields(whole, "sealed", container.get("entrypoint", ""), mountpoints)])
+    problems += check_fields(whole, "sealed", container.get("entrypoint", ""), mountpoints)
+    InputError.raise_if_any(problems)
     return whole
 
 
-def object_of(text: str, path: str) -> dict[str, Any]:
+def _is_given_twice(name: str, clear: WorkloadOptions, hidden: WorkloadOptions) -> bool:
+    """Return whether a sealed option is also given in the clear. Files clash only if they have the same path."""
+    if name == "files":
+        return not hidden.files.keys().isdisjoint(clear.files)
+    return getattr(clear, name) is not None
+
+
+def parse_json_object(text: str, path: str) -> dict[str, Any]:
     """Return the object in a JSON text, or raise an `InputError` with a path."""
     try:
         return msgspec.json.decode(text, type=dict[str, Any])
@@ -79,20 +89,21 @@ def object_of(text: str, path: str) -> dict[str, Any]:
         raise InputError.of([Problem("is not the JSON text of an object", path)]) from error
 
 
-def _plain(value: Any) -> Any:  # noqa: ANN401 - what a client sent
+def _unpack_struct(value: Any) -> Any:  # noqa: ANN401 - what a client sent
+    """Return a struct as a dict of its fields, and any other value unchanged."""
     return msgspec.structs.asdict(value) if isinstance(value, msgspec.Struct) else value
 
 
 @cache
-def _fields_of(kind: type[msgspec.Struct]) -> dict[str, msgspec.structs.FieldInfo]:
+def _index_fields(kind: type[msgspec.Struct]) -> dict[str, msgspec.structs.FieldInfo]:
     return {field.name: field for field in msgspec.structs.fields(kind)}
 
 
 def read_part(kind: type[Part], value: object, path: str, problems: list[Problem]) -> Part | None:
     """Read an object field by field, as msgspec stops at the first error. Return None if a required one is missing."""
-    given = _plain(value)
-    known = _fields_of(kind)
-    read = dict[str, object]()
+    given = _unpack_struct(value)
+    known = _index_fields(kind)
+    read: dict[str, object] = {}
     if not isinstance(given, Mapping):
         problems.append(Problem(f"must be an object with the fields {', '.join(known)}", path))
         return None
@@ -101,15 +112,18 @@ def read_part(kind: type[Part], value: object, path: str, problems: list[Problem
         if name not in known:
             close = closest(str(name), known)
             what = "a field of a name" if kind is Site else "an option"
-            problems.append(Problem(f"is not {what}" + (f"; did you mean {close}?" if close else ""), where))
-        elif part is not None and (found := _read(known[name].type, part, where, problems)) is not None:
-            read[name] = found
+            hint = f"; did you mean {close}?" if close else ""
+            problems.append(Problem(f"is not {what}{hint}", where))
+        elif part is not None:
+            parsed = _read_value(known[name].type, part, where, problems)
+            if parsed is not None:
+                read[name] = parsed
     missing = [name for name, field in known.items() if field.required and name not in read]
     problems += [Problem("is missing", f"{path}.{name}") for name in missing if given.get(name) is None]
     return None if missing else kind(**read)
 
 
-def _read(kind: Any, value: object, path: str, problems: list[Problem]) -> object:  # noqa: ANN401 - an annotation
+def _read_value(kind: Any, value: object, path: str, problems: list[Problem]) -> object:  # noqa: ANN401 - an annotation
     """Read the value of a field; None if it has another type."""
     if type(None) in get_args(kind):
         kind = get_args(kind)[0]
@@ -118,7 +132,9 @@ def _read(kind: Any, value: object, path: str, problems: list[Problem]) -> objec
         if not isinstance(value, Mapping) or not all(isinstance(key, str) for key in value):
             problems.append(Problem("must be an object", path))
             return None
-        read = {key: _read(get_args(kind)[1], part, f"{path}.{brief(key)}", problems) for key, part in value.items()}
+        read = {
+            key: _read_value(get_args(kind)[1], part, f"{path}.{brief(key)}", problems) for key, part in value.items()
+        }
         return {key: part for key, part in read.items() if part is not None}
     if origin is not Literal and issubclass(origin, msgspec.Struct):
         return read_part(origin, value, path, problems)

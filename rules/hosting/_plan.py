@@ -1,20 +1,21 @@
 """The diff between two revisions, and what a revision must not change (``docs/changing.md``)."""
 
 from collections.abc import Iterator, Mapping
-from typing import Any, Literal
+from typing import Literal
 
 import msgspec
 
 from ...errors import Problem
+from ...models.documents import Network
 from ...schema import NOT_SET, brief
 from ..reservation._case import Case, Proposal, QueueRow, WorkloadRef, workloads_of
 from ..reservation._enums import WorkloadKind
-from ..reservation._formats import format_gwid, local_workload_id
+from ..reservation._formats import format_gwid, read_local_id
 from ..reservation._options import WorkloadOptions
 from ..reservation._reports import report_of, reverted
-from ..reservation._resources import resources_of
+from ..reservation._resources import compute_resources
 from ._networks import members_of
-from ._sites import Route, Routes, routes_of
+from ._sites import Route, Routes, build_routes
 
 _FIXED = ("signing_request_provision", "signing_request_delete", "expiration_provisioning", "expiration_reservation")
 _CAN_CHANGE: Mapping[WorkloadKind, frozenset[str]] = {
@@ -48,61 +49,95 @@ class Difference(msgspec.Struct, frozen=True):
 
     def __str__(self) -> str:
         """Return a line such as ``change container web: image nginx:1.27 → nginx:1.28``."""
-        return f"{self.action} {self.kind} {self.name or self.workload_id}" + f": {self.details}" * bool(self.details)
+        line = f"{self.action} {self.kind} {self.name or self.workload_id}"
+        return f"{line}: {self.details}" if self.details else line
 
 
 def plan_of(case: Case, proposal: Proposal) -> tuple[Difference, ...]:
     """Return what a revision does to each workload that it touches, by workload id."""
-    before = _present(case)
-    after = _by_id(workloads_of(proposal.data, proposal.options))
-    routes = routes_of(case.reservation.data_reservation, case.terms.sites), routes_of(proposal.data, proposal.sites)
-    plan = [_difference(before.get(number), after.get(number), routes) for number in sorted({*before, *after})]
-    return tuple(filter(None, plan))
+    before = _index_current_workloads(case)
+    after = _index_workloads(workloads_of(proposal.data, proposal.options))
+    old_routes = build_routes(case.reservation.data_reservation, case.terms.sites)
+    new_routes = build_routes(proposal.data, proposal.sites)
+    plan = []
+    for workload_id in sorted(before.keys() | after.keys()):
+        if workload_id not in before:
+            plan.append(_describe_workload(after[workload_id], "add"))
+        elif workload_id not in after:
+            plan.append(_describe_workload(before[workload_id], "remove"))
+        else:
+            difference = _compare_versions(before[workload_id], after[workload_id], old_routes, new_routes)
+            if difference:
+                plan.append(difference)
+    return tuple(plan)
 
 
-def _present(case: Case) -> dict[int, WorkloadRef]:
-    found = _by_id(workloads_of(case.reservation.data_reservation, case.options))
-    return {number: each for number, each in found.items() if number not in case.removed}
+def _index_current_workloads(case: Case) -> dict[int, WorkloadRef]:
+    """Return the workloads of the current revision by their ids, without those that it has removed."""
+    refs = _index_workloads(workloads_of(case.reservation.data_reservation, case.options))
+    return {workload_id: ref for workload_id, ref in refs.items() if workload_id not in case.removed}
 
 
-def _by_id(workloads: list[WorkloadRef]) -> dict[int, WorkloadRef]:
-    return {each.workload.workload_id: each for each in workloads}
+def _index_workloads(workloads: list[WorkloadRef]) -> dict[int, WorkloadRef]:
+    return {ref.workload.workload_id: ref for ref in workloads}
 
 
-def _difference(old: WorkloadRef | None, new: WorkloadRef | None, routes: tuple[Routes, Routes]) -> Difference | None:
-    found: Any = new or old
-    name = found.workload.name if found.kind is WorkloadKind.network else found.options.name if found.options else ""
-    what = found.workload.workload_id, found.kind.name, name
-    if old is None or new is None:
-        values = _fields_of(found)
-        sizes = ", ".join(_labelled(field, values[field]) for field in _UNITS if field in values)
-        return Difference(*what, "add" if new else "remove", (), sizes, found.node_ids)
-    before = _fields_of(old)
-    after = _fields_of(new)
-    fields = [field for field in {**before, **after} if before.get(field) != after.get(field)]
+def _get_name(ref: WorkloadRef) -> str:
+    """Return the name of a workload; empty if it has none."""
+    if ref.kind is WorkloadKind.network:
+        network: Network = ref.workload
+        return network.name
+    return ref.options.name if ref.options else ""
+
+
+def _describe_workload(ref: WorkloadRef, action: Literal["add", "remove"]) -> Difference:
+    """Return the difference that adds or removes a whole workload, with its sizes and image as details."""
+    values = _flatten_fields(ref)
+    details = ", ".join(_format_field(field, values[field]) for field in _UNITS if field in values)
+    return Difference(ref.workload.workload_id, ref.kind.name, _get_name(ref), action, (), details, ref.node_ids)
+
+
+def _compare_versions(old: WorkloadRef, new: WorkloadRef, old_routes: Routes, new_routes: Routes) -> Difference | None:
+    """Return the difference between two versions of a workload; None if they are the same."""
+    workload_id = new.workload.workload_id
+    fields = _list_changed_keys(_flatten_fields(old), _flatten_fields(new))
+    details = [_describe_changes(fields, old, new)] if fields else []
     nodes = new.node_ids
-    details = [_details(fields, old, new)] * bool(fields)
-    if new.kind is WorkloadKind.network:
-        names = {each: _changed_names(*[part.get((each, what[0]), []) for part in routes]) for each in nodes}
-        fields += [f"publish.{name}" for changed in names.values() for name in changed]
-        details += [text for changed in names.values() for text in changed.values()]
-        nodes = tuple([each for each in nodes if names[each] or f"peers.{each}" in fields])
-    return Difference(*what, "change", tuple(fields), "; ".join(details), nodes) if fields else None
+    if new.kind is WorkloadKind.network:  # only the nodes whose public names or peers change have to act
+        gateways = set()
+        for node_id in dict.fromkeys(nodes):
+            row = (node_id, workload_id)
+            for name, description in _describe_route_changes(old_routes.get(row, []), new_routes.get(row, [])).items():
+                fields.append(f"publish.{name}")
+                details.append(description)
+                gateways.add(node_id)
+        nodes = tuple([node_id for node_id in nodes if node_id in gateways or f"peers.{node_id}" in fields])
+    if not fields:
+        return None
+    return Difference(workload_id, new.kind.name, _get_name(new), "change", tuple(fields), "; ".join(details), nodes)
 
 
-def _changed_names(before: list[Route], after: list[Route]) -> dict[str, str]:
+def _list_changed_keys(before: Mapping[str, object], after: Mapping[str, object]) -> list[str]:
+    """Return the keys whose values differ between two mappings, in their order. A missing value counts as None."""
+    return [key for key in {**before, **after} if before.get(key) != after.get(key)]
+
+
+def _describe_route_changes(before: list[Route], after: list[Route]) -> dict[str, str]:
     """Return a description of each public name that changes at a gateway."""
-    added = {each.name: f"publish {each.name} → {each.address}:{each.port}" for each in after if each not in before}
-    return {each.name: f"unpublish {each.name}" for each in before if each not in after} | added
+    descriptions = {route.name: f"unpublish {route.name}" for route in before if route not in after}
+    for route in after:
+        if route not in before:
+            descriptions[route.name] = f"publish {route.name} → {route.address}:{route.port}"
+    return descriptions
 
 
-def _fields_of(found: WorkloadRef) -> dict[str, object]:
+def _flatten_fields(ref: WorkloadRef) -> dict[str, object]:
     """Return the fields of a workload and its options, flattened: each variable, file and node's peers is one."""
-    options = msgspec.structs.asdict(found.options or WorkloadOptions())
-    fields = {**options, **msgspec.structs.asdict(found.workload)}
-    if found.kind is WorkloadKind.container:
-        fields |= {"cpu": resources_of(found).cpu, "memory": resources_of(found).memory}
-        fields["entrypoint"] = (found.workload.entrypoint, options["entrypoint"])
+    options = msgspec.structs.asdict(ref.options or WorkloadOptions())
+    fields = {**options, **msgspec.structs.asdict(ref.workload)}
+    if ref.kind is WorkloadKind.container:
+        fields |= {"cpu": compute_resources(ref).cpu, "memory": compute_resources(ref).memory}
+        fields["entrypoint"] = (ref.workload.entrypoint, options["entrypoint"])
     for resource in fields.get("network_resources", ()):
         fields[f"peers.{resource.node_id}"] = resource.peers
         fields[f"network_resources.{resource.node_id}"] = msgspec.structs.replace(resource, peers=[])
@@ -111,40 +146,49 @@ def _fields_of(found: WorkloadRef) -> dict[str, object]:
     return {field: value for field, value in fields.items() if field not in _IGNORED}
 
 
-def _details(fields: list[str], old: WorkloadRef, new: WorkloadRef) -> str:
-    before = _fields_of(old)
-    after = _fields_of(new)
-    parts = dict[str, list[str]]()
+def _describe_changes(fields: list[str], old: WorkloadRef, new: WorkloadRef) -> str:
+    """Describe the changed fields of a workload for people. Only sizes and images appear with their values."""
+    before = _flatten_fields(old)
+    after = _flatten_fields(new)
+    parts: dict[str, list[str]] = {}
     for field in fields:
         group, _, name = field.partition(".")
         if field in _UNITS and field in before and field in after:
-            parts[f"{_labelled(field, before[field])} → {_value(field, after[field])}"] = []
+            parts[f"{_format_field(field, before[field])} → {_format_value(field, after[field])}"] = []
         elif field == "sealed":
-            parts["sealed options"] = _changed_secrets(old, new)
+            parts["sealed options"] = _list_changed_secrets(old, new)
         else:
             label = "environment" if group == "secret_environment" else _LABELS.get(group, group)
-            parts.setdefault(label, []).extend([brief(name, 60)] if group in _BY_NAME else [])
-    return "; ".join(f"{label} {_abridged(names)}".strip() for label, names in parts.items())
+            names = parts.setdefault(label, [])
+            if group in _BY_NAME:
+                names.append(brief(name, 60))
+    return "; ".join(f"{label} {_abridge_names(names)}".strip() for label, names in parts.items())
 
 
-def _changed_secrets(old: WorkloadRef, new: WorkloadRef) -> list[str]:
+def _list_changed_secrets(old: WorkloadRef, new: WorkloadRef) -> list[str]:
     """Return the names of the sealed options whose digests differ."""
-    before, after = (each.options.secrets if each.options else {} for each in (old, new))
-    names = [name for name in {**before, **after} if before.get(name) != after.get(name)]
-    variables = {name for each in (old, new) for name in getattr(each.workload, "secret_environment", ())}
+    before = old.options.secrets if old.options else {}
+    after = new.options.secrets if new.options else {}
+    names = _list_changed_keys(before, after)
+    variables = {name for ref in (old, new) for name in getattr(ref.workload, "secret_environment", ())}
     return [brief(name, 60) for name in names if name.removeprefix("environment.") not in variables]
 
 
-def _abridged(names: list[str]) -> str:
+def _abridge_names(names: list[str]) -> str:
+    """Join the first `_MAX_LISTED` distinct names, and say how many more there are."""
     names = list(dict.fromkeys(names))
-    return ", ".join(names[:_MAX_LISTED]) + f" and {len(names) - _MAX_LISTED} more" * (len(names) > _MAX_LISTED)
+    listed = ", ".join(names[:_MAX_LISTED])
+    omitted = len(names) - _MAX_LISTED
+    return f"{listed} and {omitted} more" if omitted > 0 else listed
 
 
-def _labelled(field: str, value: object) -> str:
-    return f"{_LABELS.get(field, field)} {_value(field, value)}"
+def _format_field(field: str, value: object) -> str:
+    """Format a size or an image with its label, as ``memory 512 MiB``."""
+    return f"{_LABELS.get(field, field)} {_format_value(field, value)}"
 
 
-def _value(field: str, value: object) -> str:
+def _format_value(field: str, value: object) -> str:
+    """Format a size with its unit, or an image without ``docker://``."""
     return brief(str(value).removeprefix("docker://"), 400) + _UNITS[field]
 
 
@@ -154,22 +198,25 @@ def _value(field: str, value: object) -> str:
 def check_plan(case: Case, proposal: Proposal) -> Iterator[Problem]:
     """Check that a revision changes only what can change, and loses no data that it does not name."""
     data = proposal.data
-    before = _present(case)
-    found = workloads_of(proposal.data, proposal.options)
+    before = _index_current_workloads(case)
+    refs = workloads_of(proposal.data, proposal.options)
     for field in _FIXED:
         if getattr(data, field) != getattr(case.reservation.data_reservation, field):
             advice = "extend the reservation instead" if field == "expiration_reservation" else "keep it as it is"
             yield Problem(f"cannot change; {advice}", f"data_reservation.{field}")
-    nodes = {each.node_id for each in case.placements}
-    after = _by_id(found)
-    for each in found:
-        if after[number := each.workload.workload_id] is not each:
-            yield Problem(f"is {number}, which {after[number].path} has too", f"{each.path}.workload_id")
+    nodes = {placement.node_id for placement in case.placements}
+    after = _index_workloads(refs)
+    for ref in refs:
+        number = ref.workload.workload_id
+        if after[number] is not ref:
+            yield Problem(f"is {number}, which {after[number].path} has too", f"{ref.path}.workload_id")
+        elif number in before:
+            yield from _check_change(before[number], ref)
         else:
-            yield from _check_change(before[number], each) if number in before else _check_new(case, each, nodes)
+            yield from _check_addition(case, ref, nodes)
     for number in before.keys() - after.keys():
         yield from _check_removal(case, proposal, before[number], after)
-    for node_id in sorted(nodes - {node_id for each in found for node_id in each.node_ids}):
+    for node_id in sorted(nodes - {node_id for ref in refs for node_id in ref.node_ids}):
         yield Problem(f"leaves nothing on node {node_id!r}; the nodes of a reservation are fixed", "data_reservation")
     for number in sorted({*proposal.delete_data} & after.keys()):
         yield Problem(f"names workload {number}, which this revision keeps", "json.delete_data")
@@ -177,17 +224,15 @@ def check_plan(case: Case, proposal: Proposal) -> Iterator[Problem]:
 
 
 def _check_change(old: WorkloadRef, new: WorkloadRef) -> Iterator[Problem]:
+    """Check that a workload keeps its kind and its fixed fields, and that a volume does not shrink."""
     if old.kind is not new.kind:
         yield Problem(f"is the id of a {old.kind.name}; ids are never used again", f"{new.path}.workload_id")
         return
-    before = _fields_of(old)
-    after = _fields_of(new)
-    changed = {field.partition(".")[0] for field in {**before, **after} if before.get(field) != after.get(field)}
-    fixed = (
-        changed & _OF_THE_NODE
-        if new.kind is WorkloadKind.container
-        else changed - _CAN_CHANGE.get(new.kind, frozenset())
-    )
+    changed = {field.partition(".")[0] for field in _list_changed_keys(_flatten_fields(old), _flatten_fields(new))}
+    if new.kind is WorkloadKind.container:
+        fixed = changed & _OF_THE_NODE
+    else:
+        fixed = changed - _CAN_CHANGE.get(new.kind, frozenset())
     for field in sorted(fixed):
         advice = "another node needs another reservation" if field == "node_id" else "keep it as it is"
         yield Problem(f"cannot change; {advice}", f"{new.path}.{field}")
@@ -197,8 +242,9 @@ def _check_change(old: WorkloadRef, new: WorkloadRef) -> Iterator[Problem]:
         )
 
 
-def _check_new(case: Case, new: WorkloadRef, nodes: set[str]) -> Iterator[Problem]:
-    last = last_id_of(case)
+def _check_addition(case: Case, new: WorkloadRef, nodes: set[str]) -> Iterator[Problem]:
+    """Check that an added workload is a container or a volume, with an unused id, on one of ``nodes``."""
+    last = find_highest_id(case)
     if new.kind not in (WorkloadKind.container, WorkloadKind.volume):
         yield Problem("cannot be added; only containers and volumes can", new.path)
     elif not last < new.workload.workload_id < NOT_SET:
@@ -210,35 +256,38 @@ def _check_new(case: Case, new: WorkloadRef, nodes: set[str]) -> Iterator[Proble
 def _check_removal(
     case: Case, proposal: Proposal, old: WorkloadRef, after: Mapping[int, WorkloadRef]
 ) -> Iterator[Problem]:
+    """Check that a workload can be removed: the revision names its data, and no remaining container mounts it."""
     number = old.workload.workload_id
     gwid = format_gwid(case.reservation.id, number)
     results = [result for placement, result in case.reports() if placement.workload_id == number]
     if old.kind not in (WorkloadKind.container, WorkloadKind.volume):
         yield Problem(f"lacks {old.kind.name} {gwid}; only containers and volumes can be removed", "data_reservation")
-    elif number not in proposal.delete_data and (
-        old.kind is WorkloadKind.volume or report_of(results[0]).image_volumes
-    ):
-        yield Problem(
-            f"does not name {old.kind.name} {gwid}, whose data this revision would delete", "json.delete_data"
-        )
-    elif old.kind is WorkloadKind.volume and (users := _possible_users(case, old, after)):
-        reason = f"container {users[0]} may run a version that mounts it; take the mount away, and wait until that runs"
-        yield Problem(f"volume {gwid} cannot go yet: {reason}", "json.delete_data")
+        return
+    has_data = old.kind is WorkloadKind.volume or bool(report_of(results[0]).image_volumes)
+    if has_data and number not in proposal.delete_data:
+        message = f"does not name {old.kind.name} {gwid}, whose data this revision would delete"
+        yield Problem(message, "json.delete_data")
+    elif old.kind is WorkloadKind.volume:
+        users = _find_possible_users(case, old, after)
+        if users:
+            reason = f"container {users[0]} may run a version that mounts it"
+            advice = "take the mount away, and wait until that runs"
+            yield Problem(f"volume {gwid} cannot go yet: {reason}; {advice}", "json.delete_data")
 
 
-def _possible_users(case: Case, volume: WorkloadRef, after: Mapping[int, WorkloadRef]) -> list[str]:
+def _find_possible_users(case: Case, volume: WorkloadRef, after: Mapping[int, WorkloadRef]) -> list[str]:
     """Return the remaining containers that mount a volume, or may still run an earlier version that does."""
     number = volume.workload.workload_id
     node_id = volume.workload.node_id
-    present = _present(case)
-    names = (number, format_gwid(case.reservation.id, number))
-    unsettled = {each.workload_id for each in (*reverted(case), *case.failed())}
+    present = _index_current_workloads(case)
+    gwid = format_gwid(case.reservation.id, number)
+    unsettled = {placement.workload_id for placement in (*reverted(case), *case.failed())}
     users = []
-    for other, found in present.items():
-        if other in after and found.kind is WorkloadKind.container and found.workload.node_id == node_id:
+    for other, ref in present.items():
+        if other in after and ref.kind is WorkloadKind.container and ref.workload.node_id == node_id:
             stamp = case.stamp_of(node_id, other)
             mounts = any(
-                (local_workload_id(each.volume_id) or each.volume_id) in names for each in found.workload.volumes
+                mount.volume_id == gwid or read_local_id(mount.volume_id) == number for mount in ref.workload.volumes
             )
             if mounts or stamp.is_pending or (stamp.since and other in unsettled):
                 users.append(format_gwid(case.reservation.id, other))
@@ -248,14 +297,18 @@ def _possible_users(case: Case, volume: WorkloadRef, after: Mapping[int, Workloa
 def _check_addresses(case: Case, proposal: Proposal) -> Iterator[Problem]:
     """Check that no new container has the address of one that its node has not deleted yet."""
     taken = {
-        (each.network_id, each.ipaddress): each.workload_id for each in members_of(case.reservation.data_reservation)
+        (member.network_id, member.ipaddress): member.workload_id
+        for member in members_of(case.reservation.data_reservation)
     }
     for member in members_of(proposal.data):
-        if (owner := taken.get((member.network_id, member.ipaddress), member.workload_id)) != member.workload_id:
+        owner = taken.get((member.network_id, member.ipaddress))
+        if owner is not None and owner != member.workload_id:
             gwid = format_gwid(case.reservation.id, owner)
             yield Problem(f"is the address of workload {gwid} until that is deleted", f"{member.path}.ipaddress")
 
 
-def last_id_of(case: Case) -> int:
+def find_highest_id(case: Case) -> int:
     """Return the highest id that a workload of a reservation has had."""
-    return case.terms.changes.last_id if case.terms.changes else max(each.workload_id for each in case.placements)
+    if case.terms.changes:
+        return case.terms.changes.last_id
+    return max(placement.workload_id for placement in case.placements)

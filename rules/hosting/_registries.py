@@ -14,13 +14,13 @@ _NEARBY = tuple(map(ip_network, ("0.0.0.0/8", "127.0.0.0/8", "169.254.0.0/16", "
 
 def registry_of(image: str) -> str:
     """Return the registry of an image, with its port if it names one. A name without a registry means docker.io."""
-    found = IMAGE_NAME.fullmatch(image.removeprefix("docker://"))
-    return found["host"].removesuffix("/") if found and found["host"] else "docker.io"
+    match = IMAGE_NAME.fullmatch(image.removeprefix("docker://"))
+    return match["host"].removesuffix("/") if match and match["host"] else "docker.io"
 
 
 def is_registry(text: str) -> bool:
     """Return whether a string is ``HOST`` or ``HOST:PORT``; an IPv6 address as host is in brackets."""
-    return _split(text) is not None
+    return _parse_registry(text) is not None
 
 
 def may_pull_from(registry: str, allowed: Iterable[str] = ()) -> bool:
@@ -29,28 +29,33 @@ def may_pull_from(registry: str, allowed: Iterable[str] = ()) -> bool:
     Loopback and private addresses, and ``localhost:PORT``, have to be ``allowed``; there, a host without a port stands
     for all its ports. ``localhost`` alone is no registry: it names the images that the farmer built.
     """
-    found = _split(registry)
-    if found is None:
+    parsed = _parse_registry(registry)
+    if parsed is None:
         return False
-    host, port = found
+    host, port = parsed
     if registry == "localhost" or not _is_local(host):
         return True
-    return any(_split(each) in ((host, 0), (host, port or 443)) for each in allowed)
+    return any(_parse_registry(entry) in ((host, 0), (host, port or 443)) for entry in allowed)
 
 
-def _split(registry: str) -> tuple[str, int] | None:
+def _parse_registry(registry: str) -> tuple[str, int] | None:
     """Return the host in its usual spelling, and the port or 0."""
-    found = re.fullmatch(_HOST, registry.lower())
-    if found is None or (found["port"] and not 0 < int(found["port"]) <= 65535):
+    match = re.fullmatch(_HOST, registry.lower())
+    if match is None or (match["port"] and not 0 < int(match["port"]) <= 65535):
         return None
-    if found["name"]:
-        return found["name"].removesuffix("."), int(found["port"] or 0)
-    address = read_address(found["address"])
-    return (str(address.ipv4_mapped or address), int(found["port"] or 0)) if isinstance(address, IPv6Address) else None
+    port = int(match["port"] or 0)
+    if match["name"]:
+        return match["name"].removesuffix("."), port
+    address = read_address(match["address"])
+    if not isinstance(address, IPv6Address):
+        return None
+    return str(address.ipv4_mapped or address), port
 
 
 def _is_local(host: str) -> bool:
-    if address := read_address(host):
+    """Return whether a host can be the node itself, or is in a private network."""
+    address = read_address(host)
+    if address:
         return is_private(ip_network(address)) or any(address in network for network in _NEARBY)
     # Resolvers also read 127.1 and 0x7f000001 as addresses.
     return f".{host}".endswith(".localhost") or re.fullmatch(_ENDS_IN_NUMBER, host) is not None

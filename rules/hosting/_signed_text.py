@@ -22,7 +22,7 @@ from ...errors import InputError, Problem
 from ...schema import brief
 from ..reservation._options import Options
 from ..reservation._terms import Price, Sites
-from ._option_reading import object_of, read_options
+from ._option_reading import parse_json_object, read_options
 from ._sites import read_sites
 
 DIFFERS_FROM_JSON = "differs from the json text, which is signed; leave out json to order something else"
@@ -69,7 +69,7 @@ def extras_of(json: str) -> Extras:
     Raises:
         InputError: the text is not a JSON object, or its ``options`` or ``publish`` cannot be read.
     """
-    signed = object_of(json or "{}", "json")
+    signed = parse_json_object(json or "{}", "json")
     extras, problems = read_extras(signed, {})
     InputError.raise_if_any(problems)
     with suppress(InputError):  # only a revision has a heading
@@ -83,7 +83,7 @@ def options_of(json: str) -> Options:
     Raises:
         InputError: the text is not a JSON object, or its options cannot be read.
     """
-    options: Options = _list_of("options", json)
+    options: Options = _parse_list("options", json)
     return options
 
 
@@ -93,13 +93,14 @@ def sites_of(json: str) -> Sites:
     Raises:
         InputError: the text is not a JSON object, or its ``publish`` cannot be read.
     """
-    sites: Sites = _list_of("publish", json)
+    sites: Sites = _parse_list("publish", json)
     return sites
 
 
-def _list_of(field: str, json: str) -> Any:  # noqa: ANN401 - of `_LISTS`
-    problems = list[Problem]()
-    entries = _read_list(field, object_of(json or "{}", "json"), None, problems)
+def _parse_list(field: str, json: str) -> Any:  # noqa: ANN401 - of `_LISTS`
+    """Return the entries of one list of a signed text; raise `InputError` with all its errors."""
+    problems: list[Problem] = []
+    entries = _read_list(field, parse_json_object(json or "{}", "json"), None, problems)
     InputError.raise_if_any(problems)
     return entries
 
@@ -109,13 +110,16 @@ def device_labels(json: str) -> dict[str, tuple[str, int]]:
 
     The server does not validate ``devices``. So malformed entries are left out, and a malformed time is 0.
     """
-    listed = object_of(json or "{}", "json").get("devices")
+    listed = parse_json_object(json or "{}", "json").get("devices")
+    if not isinstance(listed, list):
+        return {}
     labels = {}
-    for each in listed if isinstance(listed, list) else ():
-        if isinstance(each, dict) and all(isinstance(each.get(field), str) for field in ("name", "public_key")):
-            added = each.get("added")
-            is_time = isinstance(added, int) and 0 < added < _MAX_UNIX_TIME
-            labels[each["public_key"]] = each["name"][:MAX_DEVICE_NAME], each["added"] if is_time else 0
+    for device in listed:
+        if isinstance(device, dict) and all(isinstance(device.get(field), str) for field in ("name", "public_key")):
+            added = device.get("added")
+            if not isinstance(added, int) or not 0 < added < _MAX_UNIX_TIME:
+                added = 0
+            labels[device["public_key"]] = (device["name"][:MAX_DEVICE_NAME], added)
     return labels
 
 
@@ -129,7 +133,10 @@ def digest_of(json: str) -> str:
 
 def split_extras(sent: object) -> tuple[object, Mapping[str, object]]:
     """Split a ``data_reservation`` as it was sent into the fields of the model, and the extra ones."""
-    if not isinstance(sent, Mapping) or not (extras := {field: sent[field] for field in _IN_DATA if field in sent}):
+    if not isinstance(sent, Mapping):
+        return sent, {}
+    extras = {field: sent[field] for field in _IN_DATA if field in sent}
+    if not extras:
         return sent, {}
     return {field: value for field, value in sent.items() if field not in extras}, extras
 
@@ -140,16 +147,21 @@ def read_extras(signed: Mapping[str, Any] | None, in_data: Mapping[str, object])
     ``signed`` is the parsed text, or None if the client sent none. ``in_data`` is from `split_extras`. If there is a
     text, it counts, and ``in_data`` has to agree with it.
     """
-    problems = list[Problem]()
+    problems: list[Problem] = []
     name = in_data.get("name")
-    options, sites = (_read_list(field, signed, in_data.get(field), problems) for field in _LISTS)
+    options = _read_list("options", signed, in_data.get("options"), problems)
+    sites = _read_list("publish", signed, in_data.get("publish"), problems)
     if signed is None:
-        problems += check_name(name, "data_reservation.name") if name else ()
+        if name:
+            problems += check_name(name, "data_reservation.name")
+        prices = None
     else:
         if name and name != signed.get("name"):
             problems.append(Problem(DIFFERS_FROM_JSON, "data_reservation.name"))
         name = signed.get("name")
-    return Extras(str(name) if is_name(name) else "", options, sites, (signed or {}).get("prices")), problems
+        prices = signed.get("prices")
+    valid_name = str(name) if is_name(name) else ""
+    return Extras(valid_name, options, sites, prices), problems
 
 
 def _read_list(field: str, signed: Mapping[str, Any] | None, in_data: object, problems: list[Problem]) -> Any:  # noqa: ANN401 - of `_LISTS`
@@ -158,7 +170,8 @@ def _read_list(field: str, signed: Mapping[str, Any] | None, in_data: object, pr
     listed = in_data if signed is None else signed.get(field)
     if listed is None and in_data is None:
         return ()
-    entries, errors = read(listed if signed is None or is_about_workloads(listed) else None)
+    is_clients_own_field = signed is not None and not is_about_workloads(listed)
+    entries, errors = read(None if is_clients_own_field else listed)
     if in_data and in_data != listed and read(in_data) != (entries, errors):
         problems.append(Problem(DIFFERS_FROM_JSON, f"data_reservation.{field}"))
     problems += errors
@@ -167,7 +180,7 @@ def _read_list(field: str, signed: Mapping[str, Any] | None, in_data: object, pr
 
 def is_about_workloads(value: object) -> bool:
     """Return whether a field is a list with a ``workload_id`` in it. Some clients sign fields of their own."""
-    return isinstance(value, list) and any(isinstance(each, Mapping) and "workload_id" in each for each in value)
+    return isinstance(value, list) and any(isinstance(entry, Mapping) and "workload_id" in entry for entry in value)
 
 
 def check_unknown_workloads(signed: Mapping[str, Any], model_fields: Collection[str]) -> Iterator[Problem]:
@@ -209,17 +222,19 @@ def check_prices(signed: object, asked: Sequence[Price]) -> Iterator[Problem]:
     """
     if signed is None:
         return
-    objects = [each for each in signed if isinstance(each, Mapping)] if isinstance(signed, list) else []
-    offers = {str(each.get("farm")): each for each in objects}
-    for each in asked:
-        offer: Mapping[str, Any] = offers.get(str(each.farm_id), {})
-        if offer.get("currency") != each.currency or _amount(offer.get("amount")) < Decimal(each.amount):
-            found = brief(f"{offer.get('amount')} {offer.get('currency')}", 40) if offer else "nothing"
-            message = f"farm {each.farm_id} asks for {each.amount} {each.currency} now, and the order offers {found}"
+    objects = [entry for entry in signed if isinstance(entry, Mapping)] if isinstance(signed, list) else []
+    offers = {str(entry.get("farm")): entry for entry in objects}
+    for price in asked:
+        offer: Mapping[str, Any] = offers.get(str(price.farm_id), {})
+        if offer.get("currency") != price.currency or _parse_amount(offer.get("amount")) < Decimal(price.amount):
+            offered = brief(f"{offer.get('amount')} {offer.get('currency')}", 40) if offer else "nothing"
+            message = (
+                f"farm {price.farm_id} asks for {price.amount} {price.currency} now, and the order offers {offered}"
+            )
             yield Problem(message, "json.prices")
 
 
-def _amount(amount: object) -> Decimal:
+def _parse_amount(amount: object) -> Decimal:
     """Return an amount of a signed text; 0 for anything that is not one."""
     try:
         read = Decimal(str(amount))
@@ -234,18 +249,22 @@ def _amount(amount: object) -> Decimal:
 def with_extras(text: str, extras: Extras) -> str:
     """Add options, public names and the reservation's name to the JSON text of its data."""
     for field, value in (("options", extras.options), ("publish", extras.sites), ("name", extras.name)):
-        text = _with_field(text, field, value)
+        text = _append_field(text, field, value)
     return text
 
 
 def with_prices(text: str, prices: Sequence[Price]) -> str:
     """Add prices to the JSON text of a reservation."""
     listed = [
-        {"farm": each.farm_id, "amount": each.amount, "currency": each.currency, "account": each.account}
-        for each in prices
+        {"farm": price.farm_id, "amount": price.amount, "currency": price.currency, "account": price.account}
+        for price in prices
     ]
-    return _with_field(text, "prices", listed)
+    return _append_field(text, "prices", listed)
 
 
-def _with_field(text: str, field: str, value: object) -> str:
-    return f'{text[:-1]}, "{field}": {dumps(msgspec.to_builtins(value))}}}' if value else text
+def _append_field(text: str, field: str, value: object) -> str:
+    """Append a field to the JSON text of an object, unless the value is empty. The rest keeps its bytes."""
+    if not value:
+        return text
+    encoded = dumps(msgspec.to_builtins(value))
+    return f'{text[:-1]}, "{field}": {encoded}}}'

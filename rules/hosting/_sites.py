@@ -57,28 +57,34 @@ def read_sites(listed: object) -> tuple[Sites, list[Problem]]:
         return (), [Problem("must be a list of objects with name, port, workload_id and node_id", SITES_PATH)]
     if len(listed) > MAX_SITES:
         return (), [Problem(f"has {len(listed)} names; the most is {MAX_SITES}", SITES_PATH)]
-    problems = list[Problem]()
-    sites = [read_part(Site, each, f"{SITES_PATH}[{position}]", problems) for position, each in enumerate(listed)]
-    return () if problems else tuple(filter(None, sites)), problems
+    problems: list[Problem] = []
+    sites = [read_part(Site, entry, f"{SITES_PATH}[{position}]", problems) for position, entry in enumerate(listed)]
+    if problems:
+        return (), problems
+    return tuple([site for site in sites if site]), []
 
 
-def routes_of(data: Data, sites: Sites) -> Routes:
-    """Return the names that gateways get."""
+def build_routes(data: Data, sites: Sites) -> Routes:
+    """Return the routes of a reservation's public names, by gateway and network, sorted by name."""
     routes: Routes = {}
-    for site in sorted(sites, key=lambda each: each.name):
-        if target := target_of(site, data):
-            routes.setdefault((site.node_id, target[0]), []).append(Route(site.name, target[1], site.port))
+    for site in sorted(sites, key=lambda site: site.name):
+        target = find_target(site, data)
+        if target:
+            network_id, address = target
+            routes.setdefault((site.node_id, network_id), []).append(Route(site.name, address, site.port))
     return routes
 
 
-def target_of(site: Site, data: Data) -> tuple[int, str] | None:
+def find_target(site: Site, data: Data) -> tuple[int, str] | None:
     """Return the workload id of the network in which a gateway reaches a container, and the IPv4 address there."""
     networks = {
         network.name: network.workload_id
         for network in data.networks
-        if any(each.node_id == site.node_id for each in network.network_resources)
+        if any(resource.node_id == site.node_id for resource in network.network_resources)
     }
-    for container in (each for each in data.containers if each.workload_id == site.workload_id):
+    for container in data.containers:
+        if container.workload_id != site.workload_id:
+            continue
         for connection in container.network_connection:
             address = read_address(connection.ipaddress)
             if connection.network_id in networks and address and address.version == 4:
@@ -108,6 +114,7 @@ def check_sites(
 
 
 def _check_gateway(site: Site, path: str, domain: str, data: Data) -> Iterator[Problem]:
+    """Check that the node of a public name is a gateway, and that a name below its ``domain`` can be assigned."""
     label = site.name.removesuffix(f".{domain}")
     if not domain and _is_member(site.node_id, data):
         advice = "workloadmanager node list shows which nodes are"
@@ -119,17 +126,19 @@ def _check_gateway(site: Site, path: str, domain: str, data: Data) -> Iterator[P
 
 
 def _check_target(site: Site, path: str, data: Data) -> Iterator[Problem]:
-    if all(each.workload_id != site.workload_id for each in data.containers):
+    """Check that a public name leads to a container that its gateway can reach."""
+    if all(container.workload_id != site.workload_id for container in data.containers):
         yield Problem(f"is {site.workload_id}, which is no container of this reservation", f"{path}.workload_id")
     elif not _is_member(site.node_id, data):
         yield Problem(f"node {brief(site.node_id, 80)!r} is in no network of this reservation", f"{path}.node_id")
-    elif target_of(site, data) is None:
+    elif find_target(site, data) is None:
         message = "its container needs an IPv4 address in a network of this reservation that the gateway is in"
         yield Problem(message, f"{path}.workload_id")
 
 
 def _is_member(node_id: str, data: Data) -> bool:
-    return any(each.node_id == node_id for network in data.networks for each in network.network_resources)
+    """Return whether a node is in any network of a reservation."""
+    return any(resource.node_id == node_id for network in data.networks for resource in network.network_resources)
 
 
 def routes_in(content: Mapping[str, object]) -> list[Route]:

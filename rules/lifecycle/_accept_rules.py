@@ -5,13 +5,14 @@ from functools import reduce
 
 import msgspec
 
-from ..money._due import asked_number
-from ..money._shares import farm_prices
+from ..money._due import get_asked_number
+from ..money._prices import has_price
+from ..money._shares import list_farm_prices
 from ..reservation._case import Case, with_fields
 from ..reservation._enums import NextAction
 from ..reservation._resources import NOTHING, Resources, reserved_by
-from ..reservation._terms import Acceptance, Price
-from ._extending import extended
+from ..reservation._terms import Acceptance
+from ._extending import apply_extension
 
 _TRUSTED = "accepted_as_trusted"
 _FREE = "accepted_as_free"
@@ -31,9 +32,11 @@ class AcceptRule(msgspec.Struct, frozen=True, omit_defaults=True):
 
     def allows(self, room: Resources, seconds: int) -> bool:
         """Return whether any customer can have these resources for free, for this many seconds."""
+        if not self.everybody:
+            return False
         wanted = (room.millicores, room.memory, room.hdd + room.ssd, seconds)
         limits = (self.millicores, self.memory, self.disk, self.seconds)
-        return self.everybody and all(not limit or each <= limit for each, limit in zip(wanted, limits, strict=True))
+        return all(not limit or amount <= limit for amount, limit in zip(wanted, limits, strict=True))
 
 
 def acceptance_of(
@@ -55,37 +58,53 @@ def acceptance_of(
         others: returns the customer's other reservations that are not over.
         fits: returns whether the given resources fit on their nodes without overbooking.
     """
-    number = asked_number(case)
+    number = get_asked_number(case)
     nodes = case.nodes_of(farmer) - case.lost_nodes()
-    own = {rules.get(node_id, AcceptRule()) for node_id in nodes}
-    distrusting = [rule for rule in own if case.reservation.customer_tid not in rule.customers]
+    farm_rules = {rules.get(node_id, AcceptRule()) for node_id in nodes}
+    distrusting = [rule for rule in farm_rules if case.reservation.customer_tid not in rule.customers]
     if not distrusting:
         return Acceptance(farmer, number, _TRUSTED, now)
-    prices = (*farm_prices(case), *(case.growth.prices if case.growth else ()))
-    is_agreed_elsewhere = case.state is NextAction.deploy and farmer not in case.terms.free
-    if is_agreed_elsewhere or any(each.farmer_tid == farmer for each in prices):
+    if _is_charged(case, farmer) or not all(rule.everybody for rule in distrusting):
         return None
-    if not all(each.everybody for each in distrusting):
-        return None
+
     reserved = reserved_by(case.agreed_on(is_released=False))
     shares = case.growth.shares if case.growth else {}
     added = {node_id: Resources.of(share.resources) for node_id, share in shares.items()}
     counted = [resources for node_id, resources in (*reserved.items(), *added.items()) if node_id in nodes]
     for other in others():
-        if any((each.tid, each.rule) == (farmer, _FREE) for each in _acceptances(other)):
-            theirs = reserved_by(other.agreed_on(is_released=False))
-            counted += [resources for node_id, resources in theirs.items() if other.owner_of(node_id) == farmer]
-    end = case.terms.requests[-1].until if number else case.end_of(farmer)
-    new = (
-        {} if number else {node_id: resources for node_id, resources in (added or reserved).items() if node_id in nodes}
-    )
-    if all(rule.allows(reduce(Resources.plus, counted, NOTHING), end - now) for rule in distrusting) and fits(new):
+        counted += _list_free_resources(other, farmer)
+    total = reduce(Resources.plus, counted, NOTHING)
+
+    if number:
+        end = case.terms.requests[-1].until
+        needed = {}  # an extension has its capacity already
+    else:
+        end = case.end_of(farmer)
+        requested = added or reserved
+        needed = {node_id: resources for node_id, resources in requested.items() if node_id in nodes}
+    if all(rule.allows(total, end - now) for rule in distrusting) and fits(needed):
         return Acceptance(farmer, number, _FREE, now)
     return None
 
 
-def _acceptances(case: Case) -> list[Acceptance]:
-    return [*case.terms.accepted, *[each for growth in case.growths for each in growth.accepted]]
+def _is_charged(case: Case, farmer: int) -> bool:
+    """Return whether a farmer charges for a reservation, or for the capacity that its waiting revision adds."""
+    if case.state is NextAction.deploy and farmer not in case.terms.free:
+        return True  # if the farm has no prices, the price was agreed elsewhere
+    if case.growth and has_price(case.growth.prices, farmer):
+        return True
+    return has_price(list_farm_prices(case), farmer)
+
+
+def _list_free_resources(case: Case, farmer: int) -> list[Resources]:
+    """Return what a reservation reserves on each node of a farmer, if her rule has accepted any part of it as free."""
+    acceptances = list(case.terms.accepted)
+    for growth in case.growths:
+        acceptances += growth.accepted
+    if not any(acceptance.tid == farmer and acceptance.rule == _FREE for acceptance in acceptances):
+        return []
+    reserved = reserved_by(case.agreed_on(is_released=False))
+    return [resources for node_id, resources in reserved.items() if case.owner_of(node_id) == farmer]
 
 
 def with_acceptance(case: Case, acceptance: Acceptance) -> Case:
@@ -97,13 +116,8 @@ def with_acceptance(case: Case, acceptance: Acceptance) -> Case:
         accepted = with_fields(growth, accepted=(*growth.accepted, acceptance))
         return case.changed(growths=(*terms.changes.growths[:-1], accepted))
     after = case.agreed_on(accepted=(*terms.accepted, acceptance))
-    return (
-        extended(after, farmer)
-        if acceptance.number
-        else after.agreed_on(free=_with_free(terms.free, farmer, terms.prices))
-    )
-
-
-def _with_free(free: tuple[int, ...], farmer: int, prices: Iterable[Price]) -> tuple[int, ...]:
-    """Add a farmer to `Terms.free`, unless the reservation has a price at one of her farms."""
-    return free if any(each.farmer_tid == farmer for each in prices) else tuple(sorted({*free, farmer}))
+    if acceptance.number:
+        return apply_extension(after, farmer)
+    if has_price(terms.prices, farmer):
+        return after
+    return after.agreed_on(free=tuple(sorted({*terms.free, farmer})))

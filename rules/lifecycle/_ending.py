@@ -9,16 +9,16 @@ from . import _events as events
 
 
 def uses_node(case: Case, event: events.NodeLost | events.NodeFound, _now: int) -> bool:
-    """It uses the node."""
-    return any(each.node_id == event.node_id for each in case.placements)
+    """The reservation uses the node."""
+    return any(placement.node_id == event.node_id for placement in case.placements)
 
 
 def mark_lost(case: Case, event: events.NodeLost, now: int) -> Step:
-    """Stop waiting for the node; list the refund."""
+    """Stop waiting for the node; its refund becomes due."""
     since = max(now, case.terms.stopped.get(case.owner_of(event.node_id), 0))  # also if the clock was set back
     plan = plan_of(case, case.proposal) if case.proposal else ()
-    if any(node_id == event.node_id for each in plan for node_id, _ in each.rows):  # it can never take effect
-        case = with_fields(case, proposal=None)
+    if any(event.node_id in difference.node_ids for difference in plan):
+        case = with_fields(case, proposal=None)  # the revision can never take effect
     return Step(case.agreed_on(lost={**case.terms.lost, event.node_id: (since, len(case.terms.paid))}))
 
 
@@ -27,19 +27,20 @@ def mark_found(case: Case, event: events.NodeFound, _now: int) -> Step:
     lost = {node_id: since for node_id, since in case.terms.lost.items() if node_id != event.node_id}
     requests = case.terms.requests
     dropped = case.terms.dropped
-    own = case.nodes_of(case.owner_of(event.node_id))
-    if requests and event.node_id not in dropped and own <= {*requests[-1].without}:
+    farmer_nodes = case.nodes_of(case.owner_of(event.node_id))
+    if requests and event.node_id not in dropped and farmer_nodes <= {*requests[-1].without}:
         # The extension was priced without this farmer's nodes. Add this one, or it would be free.
-        without = tuple([each for each in requests[-1].without if each != event.node_id])
+        without = tuple([node_id for node_id in requests[-1].without if node_id != event.node_id])
         requests = (*requests[:-1], with_fields(requests[-1], without=without))
     return Step(case.agreed_on(lost=lost, requests=requests))
 
 
-def stop(case: Case, farmers: list[int], now: int) -> Step:
+def stop_farmers(case: Case, farmers: list[int], now: int) -> Step:
     """Return the step that deletes everything at the nodes of some farmers."""
     stopping = [farmer for farmer in farmers if farmer not in case.terms.stopped]
     after = case.agreed_on(stopped={**case.terms.stopped, **dict.fromkeys(stopping, now)})
-    return _delete_at(with_fields(after, progress=(), proposal=None), set[str]().union(*map(case.nodes_of, stopping)))
+    nodes = {node_id for farmer in stopping for node_id in case.nodes_of(farmer)}
+    return _queue_deletions(with_fields(after, progress=(), proposal=None), nodes)
 
 
 def drop_lost_nodes(case: Case, farmer: int, now: int) -> Step:
@@ -47,17 +48,17 @@ def drop_lost_nodes(case: Case, farmer: int, now: int) -> Step:
     nodes = case.nodes_of(farmer)
     dropped = nodes & case.lost_nodes()
     if dropped == nodes:
-        return stop(case, [farmer], now)
-    return _delete_at(case.agreed_on(dropped=tuple(sorted({*case.terms.dropped, *dropped}))), dropped)
+        return stop_farmers(case, [farmer], now)
+    return _queue_deletions(case.agreed_on(dropped=tuple(sorted({*case.terms.dropped, *dropped}))), dropped)
 
 
-def _delete_at(case: Case, nodes: set[str]) -> Step:
+def _queue_deletions(case: Case, nodes: set[str]) -> Step:
     """Return the step that queues the deletion of everything on some nodes, and cancels the retries there.
 
     Refunds for the lost ones among them stay due, even if they come back.
     """
     terms = case.terms
-    rows = tuple([each.row for each in case.not_yet_deleted() if each.node_id in nodes])
+    rows = tuple([placement.row for placement in case.not_yet_deleted() if placement.node_id in nodes])
     lost = {node_id: since for node_id, (since, _) in terms.lost.items() if node_id in nodes}
-    retries = tuple([row for row in terms.retries if row[0] not in nodes])
+    retries = tuple([(node_id, workload_id) for node_id, workload_id in terms.retries if node_id not in nodes])
     return Step(case.agreed_on(retries=retries, gone={**lost, **terms.gone}), enqueue=rows)

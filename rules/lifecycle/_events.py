@@ -175,7 +175,7 @@ class DeadlinePassed(Event, frozen=True):
     name = "deadline"
 
 
-def priced_time(event: Event, now: int, lag: int) -> int:
+def compute_price_time(event: Event, now: int, lag: int) -> int:
     """Return the time of a signature on the clock that prices use.
 
     ``now`` is the time of deadlines. When the price was set, that was ``lag`` seconds behind the clock. It still is,

@@ -4,29 +4,33 @@ The first lines of the docstrings are printed on the page ``docs/states.md``.
 """
 
 from ...words import moment
-from ..money._shares import exceeds, is_larger, present_shares
+from ..money._shares import compute_current_shares, has_excess, is_larger
 from ..reservation._case import Case, Step, with_fields
 from ..reservation._enums import Purpose
 from ..reservation._quorum import can_extend, quorum
 from ..reservation._terms import Answer, Request
 from . import _events as events
-from ._refusals import check_signer, refusal
+from ._refusals import check_signer, make_conflict
 
 # Conditions
 
 
 def is_requested(case: Case, event: events.Answered, now: int) -> bool:
-    """Its customer requests an extension, and has not signed the deletion."""
+    """The customer requests an extension, and has not signed the deletion."""
     if event.answer.number != len(case.terms.requests) + 1:
         return False
     check_signer(case, event, (case.reservation.customer_tid,))
     earliest = min(map(case.end_of, case.running_farmers()))
     if event.until < earliest:
-        raise refusal(case, f"runs until {moment(earliest)}, and cannot end earlier; delete it instead")
-    if event.until > earliest and not any(can_extend(case, each, event.until) for each in case.running_farmers()):
-        raise refusal(case, f"cannot run longer: the nodes of what ends at {moment(earliest)} are lost; order it again")
-    if event.until > earliest <= now and not quorum(case.agreed_on(agreed=()), Purpose.extend).reached:
-        raise refusal(case, "would end at once: it only runs on for the request that its co-signers agreed to")
+        raise make_conflict(case, f"runs until {moment(earliest)}, and cannot end earlier; delete it instead")
+    if event.until == earliest:
+        return True  # this withdraws an earlier request
+    if not any(can_extend(case, farmer, event.until) for farmer in case.running_farmers()):
+        raise make_conflict(
+            case, f"cannot run longer: the nodes of what ends at {moment(earliest)} are lost; order it again"
+        )
+    if earliest <= now and not quorum(case.agreed_on(agreed=()), Purpose.extend).reached:
+        raise make_conflict(case, "would end at once: it only runs on for the request that its co-signers agreed to")
     return True
 
 
@@ -35,8 +39,8 @@ def is_approved(case: Case, event: events.Answered, _now: int) -> bool:
     requests = case.terms.requests
     if event.answer.number != len(requests):
         if not requests:
-            raise refusal(case, "ends as ordered: its customer has not asked for a later end")
-        raise refusal(case, f"has a newer request of its customer: to run until {moment(requests[-1].until)}")
+            raise make_conflict(case, "ends as ordered: its customer has not asked for a later end")
+        raise make_conflict(case, f"has a newer request of its customer: to run until {moment(requests[-1].until)}")
     check_signer(case, event)
     return True
 
@@ -46,8 +50,9 @@ def is_paid(case: Case, event: events.Answered, _now: int) -> bool:
     check_signer(case, event)
     if not _is_asked(case, event.answer):
         return False
-    if not (counted := quorum(case, Purpose.extend)).reached:
-        raise refusal(case, f"waits for co-signers before the payment of its later end ({counted})")
+    counted = quorum(case, Purpose.extend)
+    if not counted.reached:
+        raise make_conflict(case, f"waits for co-signers before the payment of its later end ({counted})")
     return True
 
 
@@ -62,48 +67,52 @@ def _is_asked(case: Case, answer: Answer) -> bool:
 
     A farmer who declined can still confirm it, unless the reservation has grown since.
     """
-    if not 0 < answer.number == len(case.terms.requests):
+    if not case.terms.requests or answer.number != len(case.terms.requests):
         return False
     has_declined = answer.tid in quorum(case, Purpose.decline).signed and answer.tid in case.running_farmers()
-    return (has_declined and not _has_grown(case)) or answer.tid in quorum(case, Purpose.extend_paid).missing
+    if has_declined and not _has_grown(case):
+        return True
+    return answer.tid in quorum(case, Purpose.extend_paid).missing
 
 
 def _has_grown(case: Case) -> bool:
     """Return whether a reservation needs more capacity than its latest request was priced for, or soon will."""
-    if (changes := case.terms.changes) is None:
+    if case.terms.changes is None:
         return False
     request = case.terms.requests[-1]
-    used = present_shares(case)
     if not request.shares:  # it is for the original capacity
-        return case.growth is not None or any(each.since for each in changes.growths)
-    return exceeds(used, request.shares) or (case.proposal is not None and is_larger(case, case.proposal))
+        return case.growth is not None or any(growth.since for growth in case.growths)
+    if has_excess(compute_current_shares(case), request.shares):
+        return True
+    return case.proposal is not None and is_larger(case, case.proposal)
 
 
 # Effects
 
 
-def keep_request(case: Case, event: events.Answered, _now: int) -> Step:
-    """Keep the request; drop the answers to earlier ones, and a waiting revision that adds capacity."""
+def record_request(case: Case, event: events.Answered, _now: int) -> Step:
+    """Record the request; drop the answers to earlier ones, and a waiting revision that adds capacity."""
     answer = event.answer
     lost = tuple(sorted(case.lost_nodes()))
-    request = Request(event.until, answer.signature, answer.epoch, lost, present_shares(case))
+    request = Request(event.until, answer.signature, answer.epoch, lost, compute_current_shares(case))
     after = case.agreed_on(requests=(*case.terms.requests, request), agreed=(), declined=())
     if case.proposal and quorum(after, Purpose.extend_paid).missing and is_larger(case, case.proposal):
         return Step(with_fields(after, proposal=None))
     return Step(after)
 
 
-def count_agreement(case: Case, event: events.Answered, _now: int) -> Step:
+def count_approval(case: Case, event: events.Answered, _now: int) -> Step:
     """Count the signature."""
     return Step(case.agreed_on(agreed=(*case.terms.agreed, event.answer)))
 
 
 def move_end(case: Case, event: events.Answered, _now: int) -> Step:
-    """The new end applies to the farmer's nodes, where spare capacity is released."""
-    return Step(extended(case.agreed_on(paid=(*case.terms.paid, event.answer)), event.answer.tid))
+    """Apply the new end to the farmer's nodes, and release the spare capacity there."""
+    paid = case.agreed_on(paid=(*case.terms.paid, event.answer))
+    return Step(apply_extension(paid, event.answer.tid))
 
 
-def extended(case: Case, farmer: int) -> Case:
+def apply_extension(case: Case, farmer: int) -> Case:
     """Return a case whose latest request applies to a farmer's nodes, with the capacity that it was priced for."""
     request = case.terms.requests[-1]
     changes = case.terms.changes

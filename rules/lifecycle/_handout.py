@@ -8,11 +8,11 @@ from ...errors import NotFound
 from ...models.documents import Container, Workload
 from ...schema import NOT_SET, Schema, to_dict
 from ...schema import SECRET_FIELDS as SECRETS
-from ..hosting._sites import routes_of
+from ..hosting._sites import build_routes
 from ..reservation._case import Case, Document, WorkloadRef, with_fields, workloads_of
 from ..reservation._enums import NextAction, WorkloadKind
-from ..reservation._formats import format_gwid, local_workload_id
-from ..reservation._reports import without_log
+from ..reservation._formats import format_gwid, read_local_id
+from ..reservation._reports import hide_logs
 from ..reservation._resources import container_resources
 
 _START_ORDER = ("network", "zdb", "volume", "container", "kubernetes")
@@ -34,8 +34,8 @@ def hand_out(case: Case, node_id: str, workload_schema: Schema) -> list[Workload
         return []
     wanted = {placement.workload_id for placement in case.not_yet_deleted() if node_id in ("", placement.node_id)}
     workloads = workloads_of(case.reservation.data_reservation, case.options)
-    found = [each for each in workloads if each.workload.workload_id in wanted]
-    envelopes = [_envelope(case, each, node_id, workload_schema, is_polled=node_id != "") for each in found]
+    refs = [ref for ref in workloads if ref.workload.workload_id in wanted]
+    envelopes = [_build_envelope(case, ref, node_id, workload_schema, is_polled=node_id != "") for ref in refs]
     return sorted(envelopes, key=turn_of) if len(envelopes) > 1 else envelopes
 
 
@@ -51,29 +51,34 @@ def envelope(case: Case, workload_id: int, workload_schema: Schema, *, node_id: 
     Raises:
         NotFound: the reservation has no such workload.
     """
-    for found in workloads_of(case.reservation.data_reservation, case.options):
-        if found.workload.workload_id == workload_id:
-            return _envelope(case, found, node_id, workload_schema)
+    for ref in workloads_of(case.reservation.data_reservation, case.options):
+        if ref.workload.workload_id == workload_id:
+            return _build_envelope(case, ref, node_id, workload_schema)
     raise NotFound(f"there is no workload {format_gwid(case.reservation.id, workload_id)}", next_step="workload list")
 
 
-def _envelope(
-    case: Case, found: WorkloadRef, node_id: str, workload_schema: Schema, *, is_polled: bool = False
+def _build_envelope(
+    case: Case, ref: WorkloadRef, node_id: str, workload_schema: Schema, *, is_polled: bool = False
 ) -> Workload:
+    """Wrap a workload in the envelope that nodes get. An empty ``node_id`` stands for all its nodes."""
     reservation = case.reservation
-    number = found.workload.workload_id
-    placements = [each for each in case.placements if each.workload_id == number and node_id in ("", each.node_id)]
-    to_delete = all(case.is_ending(*each.row) for each in placements)
+    workload_id = ref.workload.workload_id
+    placements = [
+        placement
+        for placement in case.placements
+        if placement.workload_id == workload_id and node_id in ("", placement.node_id)
+    ]
+    to_delete = all(case.is_ending(*placement.row) for placement in placements)
     duration = _POLLED_DURATION
     if not is_polled:
-        duration = case.end_of_workload(number, node_id) - reservation.epoch
+        duration = case.end_of_workload(workload_id, node_id) - reservation.epoch
     empty = cast("Workload", workload_schema.type())
     return with_fields(
         empty,
-        workload_id=format_gwid(reservation.id, number),
+        workload_id=format_gwid(reservation.id, workload_id),
         user=str(reservation.customer_tid),
-        type=type(empty.type)(found.kind),
-        content=_content(case, found, node_id),
+        type=type(empty.type)(ref.kind),
+        content=_build_content(case, ref, node_id),
         created=reservation.epoch,
         duration=1 if to_delete else max(1, duration),  # old nodes ignore to_delete, and delete expired workloads
         signature=reservation.customer_signature,
@@ -81,43 +86,64 @@ def _envelope(
     )
 
 
-def _content(case: Case, found: WorkloadRef, node_id: str) -> dict[str, Any]:
-    """Return the workload as plain data. Nodes know neither ids such as ``-3``, nor the number that means unset."""
-    reservation_id = case.reservation.id
-    content: dict[str, Any] = to_dict(found.workload)
-    content["reservation_id"] = reservation_id
-    if found.kind is WorkloadKind.network:
-        content["node_id"] = node_id or (found.node_ids[0] if len(found.node_ids) == 1 else "")
-        routes = routes_of(case.reservation.data_reservation, case.terms.sites)
-        if own := routes.get((content["node_id"], found.workload.workload_id)):
-            content["publish"] = msgspec.to_builtins(own)
-    if found.kind is WorkloadKind.container:
-        capacity = content["capacity"]
-        defaults = container_resources(content["capacity"])._asdict()
-        capacity |= {name: defaults[name] for name, amount in capacity.items() if amount == NOT_SET}
-        for mount in content["volumes"]:
-            if local := local_workload_id(mount["volume_id"]):
-                mount["volume_id"] = format_gwid(reservation_id, local)
-        if case.options:
-            content["hosts"] = _hosts(case, found.workload)
-    stamp = case.stamp_of(content["node_id"], found.workload.workload_id)
-    if found.options:
+def _build_content(case: Case, ref: WorkloadRef, node_id: str) -> dict[str, Any]:
+    """Return the ``content`` of an envelope: the workload as plain data, with its options and its revision."""
+    content: dict[str, Any] = to_dict(ref.workload)
+    content["reservation_id"] = case.reservation.id
+    if ref.kind is WorkloadKind.network:
+        _complete_network(content, case, ref, node_id)
+    elif ref.kind is WorkloadKind.container:
+        _complete_container(content, case, ref.workload)
+    stamp = case.stamp_of(content["node_id"], ref.workload.workload_id)
+    if ref.options:
         # Nodes without the feature ``change`` refuse the options that only revisions use.
-        options = with_fields(found.options, secrets={}, **({} if stamp.since else {"attempt": 0, "pull": 0}))
+        options = with_fields(ref.options, secrets={})
+        if not stamp.since:
+            options = with_fields(options, attempt=0, pull=0)
         content["options"] = msgspec.json.decode(msgspec.json.encode(options))
     if case.revision > 1:
         content["revision"] = {"number": stamp.number, "since": stamp.since, "current": case.revision}
     return content
 
 
-def _hosts(case: Case, container: Container) -> dict[str, list[str]]:
+def _complete_network(content: dict[str, Any], case: Case, ref: WorkloadRef, node_id: str) -> None:
+    """Add to the content of a network the node that it is for, and the names that this node publishes."""
+    if not node_id and len(ref.node_ids) == 1:
+        node_id = ref.node_ids[0]
+    content["node_id"] = node_id
+    routes = build_routes(case.reservation.data_reservation, case.terms.sites)
+    published = routes.get((node_id, ref.workload.workload_id))
+    if published:
+        content["publish"] = msgspec.to_builtins(published)
+
+
+def _complete_container(content: dict[str, Any], case: Case, container: Container) -> None:
+    """Add hosts to the content of a container, and resolve what nodes cannot: unset amounts, and ids such as ``-3``."""
+    capacity = content["capacity"]
+    defaults = container_resources(capacity)._asdict()
+    capacity.update({name: defaults[name] for name, amount in capacity.items() if amount == NOT_SET})
+    for mount in content["volumes"]:
+        local_id = read_local_id(mount["volume_id"])
+        if local_id:
+            mount["volume_id"] = format_gwid(case.reservation.id, local_id)
+    if case.options:
+        content["hosts"] = _collect_hosts(case, container)
+
+
+def _collect_hosts(case: Case, container: Container) -> dict[str, list[str]]:
     """Return the names of the containers that share a network with a container, by their addresses there."""
-    names = {each.workload_id: [*filter(None, [each.name]), *each.aliases] for each in case.options}
-    names |= {number: [] for number in case.removed}
-    networks = {each.network_id for each in container.network_connection}
-    hosts = dict[str, list[str]]()
+    names = {
+        options.workload_id: (options.name, *options.aliases) if options.name else options.aliases
+        for options in case.options
+    }
+    for workload_id in case.removed:
+        names.pop(workload_id, None)
+    networks = {connection.network_id for connection in container.network_connection}
+    hosts: dict[str, list[str]] = {}
     for other in case.reservation.data_reservation.containers:
-        for connection in other.network_connection if names.get(other.workload_id) else ():
+        if not names.get(other.workload_id):
+            continue
+        for connection in other.network_connection:
             if connection.network_id in networks:
                 hosts.setdefault(connection.ipaddress, []).extend(names[other.workload_id])
     return hosts
@@ -132,17 +158,22 @@ def without_secrets(document: Document) -> Document:
 
     The envelope's ``options`` and ``hosts`` are emptied too. Results are as in `without_logs`.
     """
-    cleared: Any = _cleared("", document)
+    cleared: Any = _clear_secrets("", document)
     if hasattr(cleared, "results"):
-        cleared.results = [without_log(each) for each in cleared.results]
+        cleared.results = [hide_logs(result) for result in cleared.results]
     return cast("Document", cleared)
 
 
-def _cleared(name: str, part: object) -> object:
+def _clear_secrets(name: str, part: object) -> object:
+    """Return a copy of the value of the field ``name``, with the secret fields emptied at any depth."""
     if name in SECRET_FIELDS or name in ("options", "hosts"):  # these two are in the content of an envelope
         return type(part)()
     if isinstance(part, msgspec.Struct):
-        return with_fields(part, **{each: _cleared(each, getattr(part, each)) for each in part.__struct_fields__})
+        return with_fields(
+            part, **{field: _clear_secrets(field, getattr(part, field)) for field in part.__struct_fields__}
+        )
     if isinstance(part, dict):
-        return {each: _cleared(each, value) for each, value in part.items()}
-    return [_cleared("", each) for each in part] if isinstance(part, list) else part
+        return {key: _clear_secrets(key, value) for key, value in part.items()}
+    if isinstance(part, list):
+        return [_clear_secrets("", item) for item in part]
+    return part

@@ -5,30 +5,30 @@ The first lines of the docstrings are printed on the page ``docs/states.md``.
 
 from ..money._bills import MAX_WAIT
 from ..money._due import awaited_farmers
-from ..money._refunds import repayments_of, with_waived
+from ..money._refunds import list_repayments, waive_refund
 from ..reservation._case import Case, Step, with_fields
 from ..reservation._enums import NextAction, Purpose
 from ..reservation._quorum import quorum
 from . import _events as events
 from ._accept_rules import with_acceptance
 from ._ending import drop_lost_nodes
-from ._refusals import check_signer, refusal
+from ._refusals import check_signer, make_conflict
 
 # Conditions
 
 
 def is_awaited(case: Case, event: events.Accepted, _now: int) -> bool:
-    """It waits for this farmer, whose rule accepts it."""
+    """The reservation waits for this farmer, whose rule accepts it."""
     return (event.acceptance.tid, event.acceptance.number) in awaited_farmers(case)
 
 
-def pays_credit(case: Case, event: events.Answered | events.FarmerSigned, _now: int) -> bool:
+def is_credit_payment(case: Case, event: events.Answered | events.FarmerSigned, _now: int) -> bool:
     """A farmer confirms a payment for what a rule started on credit."""
-    accepted = [(each.tid, each.number) for each in case.terms.accepted]
+    accepted = [(acceptance.tid, acceptance.number) for acceptance in case.terms.accepted]
     return (event.answer.tid, event.answer.number) in accepted and quorum(case, Purpose.farmer).reached
 
 
-def pays_too_late(case: Case, event: events.Answered | events.FarmerSigned, _now: int) -> bool:
+def is_late_payment(case: Case, event: events.Answered | events.FarmerSigned, _now: int) -> bool:
     """A farmer confirms a payment that no longer counts."""
     check_signer(case, event)
     return True
@@ -40,63 +40,66 @@ def is_declined(case: Case, event: events.Answered | events.RevisionAnswered, _n
     return event.answer.number == 0
 
 
-def has_payments(case: Case, event: events.PaymentReturned, now: int) -> bool:
+def is_refund_due(case: Case, event: events.PaymentReturned, now: int) -> bool:
     """The farmer was paid for time that did not run."""
-    if not repayments_of(case, event.farmer_tid, now):
-        raise refusal(case, f"has no payment that threebot {event.farmer_tid} has to return")
+    if not list_repayments(case, event.farmer_tid, now):
+        raise make_conflict(case, f"has no payment that threebot {event.farmer_tid} has to return")
     return True
 
 
-def hold_ends(case: Case, _event: object, now: int) -> bool:
-    """It has been unpaid for `unpaid_hold`, seven days by default."""
+def has_hold_expired(case: Case, _event: object, now: int) -> bool:
+    """The reservation has been unpaid for `unpaid_hold`, seven days by default."""
     return case.holds and 0 < case.terms.holds_until <= now
 
 
 # Effects
 
 
-def run_all(case: Case, event: events.FarmerSigned | events.Accepted, now: int) -> Step:
-    """Queue every workload; if it has a price and waited for over an hour, its end moves by that time."""
+def deploy_workloads(case: Case, event: events.FarmerSigned | events.Accepted, now: int) -> Step:
+    """Queue every workload; if the reservation has a price and waited for over an hour, move its end by that time."""
     terms = case.terms
-    now = events.priced_time(event, now, case.terms.lag)
-    if terms.prices and (waited := now - (terms.priced or case.reservation.epoch)) > MAX_WAIT:
+    priced_since = terms.priced or case.reservation.epoch
+    waited = events.compute_price_time(event, now, terms.lag) - priced_since
+    if terms.prices and waited > MAX_WAIT:
         case = case.agreed_on(delay=waited)
-    return Step(case, enqueue=tuple([each.row for each in case.placements]))
+    return Step(case, enqueue=tuple([placement.row for placement in case.placements]))
 
 
-def accept(case: Case, event: events.Accepted, _now: int) -> Step:
-    """The farmer need not sign; an extension applies to the farmer's nodes at once."""
+def record_acceptance(case: Case, event: events.Accepted, _now: int) -> Step:
+    """Record that the farmer need not sign; an extension applies to the farmer's nodes at once."""
     return Step(with_acceptance(case, event.acceptance))
 
 
 def settle_credit(case: Case, event: events.Answered | events.FarmerSigned, _now: int) -> Step:
-    """Keep the payment, less what would be refunded."""
+    """Record the payment, less what would be refunded."""
     if isinstance(event, events.FarmerSigned):
         signatures = [*case.reservation.signatures_farmer, with_fields(event.entry, tid=event.tid)]
         paid = case.holding(with_fields(case.reservation, signatures_farmer=signatures))
     else:
         paid = case.agreed_on(paid=(*case.terms.paid, event.answer))
-    return Step(with_waived(paid, event.answer.tid, event.answer.number))
+    return Step(waive_refund(paid, event.answer.tid, event.answer.number))
 
 
-def keep_late_payment(case: Case, event: events.Answered | events.FarmerSigned, _now: int) -> Step:
-    """Keep the payment, which has to be refunded."""
+def record_late_payment(case: Case, event: events.Answered | events.FarmerSigned, _now: int) -> Step:
+    """Record the payment, which has to be refunded."""
     return Step(case.agreed_on(paid=(*case.terms.paid, with_fields(event.answer, is_late=True))))
 
 
-def keep_reason(case: Case, event: events.Answered, _now: int) -> Step:
-    """Keep the reason."""
+def record_decline(case: Case, event: events.Answered, _now: int) -> Step:
+    """Record that the farmer declined, and why."""
     return Step(case.agreed_on(declined=(*case.terms.declined, event.answer)))
 
 
-def note_return(case: Case, event: events.PaymentReturned, now: int) -> Step:
-    """Keep the refund; delete everything on the farmer's lost nodes."""
+def record_refund(case: Case, event: events.PaymentReturned, now: int) -> Step:
+    """Record that the customer confirmed a refund, and delete the workloads on the farmer's lost nodes."""
     farmer = event.farmer_tid
-    after = case.agreed_on(repaid=(*case.terms.repaid, *repayments_of(case, farmer, event.epoch or now)))
-    is_running = case.state is NextAction.deploy and farmer in case.running_farmers()
-    return drop_lost_nodes(after, farmer, now) if is_running else Step(after)
+    repayments = list_repayments(case, farmer, event.epoch or now)
+    after = case.agreed_on(repaid=(*case.terms.repaid, *repayments))
+    if case.state is NextAction.deploy and farmer in case.running_farmers():
+        return drop_lost_nodes(after, farmer, now)
+    return Step(after)
 
 
-def release(case: Case, _event: object, _now: int) -> Step:
-    """Release its capacity, names and ports."""
+def release_hold(case: Case, _event: object, _now: int) -> Step:
+    """Release the capacity, names and ports of the reservation."""
     return Step(case.agreed_on(is_released=True))

@@ -20,10 +20,10 @@ def check_signer(
             path="tid",
         )
     if event.purpose is Purpose.extend and tid in quorum(case, Purpose.delete).signed:
-        raise refusal(case, f"is to be deleted, as threebot {tid} signed, who cannot ask for a later end as well")
+        raise make_conflict(case, f"is to be deleted, as threebot {tid} signed, who cannot ask for a later end as well")
 
 
-def refusal(case: Case, reason: str) -> Conflict:
+def make_conflict(case: Case, reason: str) -> Conflict:
     """Return the error for an event that comes at the wrong time."""
-    number = case.reservation.id
-    return Conflict(f"reservation {number} {reason}", next_step=f"reservation get {number}")
+    reservation_id = case.reservation.id
+    return Conflict(f"reservation {reservation_id} {reason}", next_step=f"reservation get {reservation_id}")

@@ -16,7 +16,7 @@ from ..reservation._case import GRACE, Case, Step, with_fields
 from ..reservation._enums import CATEGORY_OF, NextAction, Purpose, ResultState, WorkloadKind
 from ..reservation._formats import format_gwid
 from ..reservation._quorum import quorum
-from ..reservation._reports import since_of
+from ..reservation._reports import read_since
 from . import _ending as ending
 from . import _events as events
 from . import _extending as extend
@@ -35,27 +35,27 @@ Effect: TypeAlias = Callable[[Case, Any, int], Step]
 # Conditions
 
 
-def unsigned(_case: Case, event: events.Registered, _now: int) -> bool:
-    """Valid, without the customer's signature."""
+def is_unsigned(_case: Case, event: events.Registered, _now: int) -> bool:
+    """The reservation is valid, and lacks the customer's signature."""
     return not event.customer_signed
 
 
-def signed(_case: Case, event: events.Registered, _now: int) -> bool:
-    """Valid, with the customer's signature."""
+def is_signed(_case: Case, event: events.Registered, _now: int) -> bool:
+    """The reservation is valid, and has the customer's signature."""
     return event.customer_signed
 
 
-def verified(_case: Case, _event: object, _now: int) -> bool:
-    """The signature verifies, and the names and ports of its networks are still free."""
+def is_verified(_case: Case, _event: object, _now: int) -> bool:
+    """The signature verifies, and the names and ports of the reservation's networks are still free."""
     return True  # the caller checks both, as they need keys and other reservations
 
 
-def decided(_case: Case, _event: object, _now: int) -> bool:
+def is_operator_decision(_case: Case, _event: object, _now: int) -> bool:
     """The operator decides."""
     return True
 
 
-def may_sign(case: Case, event: events.Signed, _now: int) -> bool:
+def is_listed_signer(case: Case, event: events.Signed, _now: int) -> bool:
     """The signer is listed."""
     reservation = case.reservation
     if event.purpose is Purpose.provision and not reservation.data_reservation.signing_request_provision.signers:
@@ -68,84 +68,89 @@ def may_sign(case: Case, event: events.Signed, _now: int) -> bool:
     return True
 
 
-def enough_for_provision(case: Case, _event: object, _now: int) -> bool:
+def has_provision_quorum(case: Case, _event: object, _now: int) -> bool:
     """Enough have signed for provisioning."""
     return quorum(case, Purpose.provision).reached
 
 
-def all_farmers(case: Case, _event: object, _now: int) -> bool:
+def has_farmer_quorum(case: Case, _event: object, _now: int) -> bool:
     """Every farmer has signed."""
     return quorum(case, Purpose.farmer).reached
 
 
-def enough_for_delete(case: Case, _event: object, _now: int) -> bool:
+def has_delete_quorum(case: Case, _event: object, _now: int) -> bool:
     """Enough have signed for deletion."""
     # Every event checks this, and most reservations have no signature to count.
     return bool(case.reservation.signatures_delete) and quorum(case, Purpose.delete).reached
 
 
-def runs_there(case: Case, event: events.Reported, _now: int) -> bool:
-    """Its node reports ok or error for the current version, and was not told to delete it."""
-    return not (_deletes(case, event) or case.is_ending(event.node_id, event.workload_id)) and _is_current(case, event)
+def is_current_result(case: Case, event: events.Reported, _now: int) -> bool:
+    """The node reports ok or error for the current version of a workload, and was not told to delete it."""
+    if _is_deletion_report(case, event) or case.is_ending(event.node_id, event.workload_id):
+        return False
+    _check_version(case, event)
+    return True
 
 
-def deleted_to_retry(case: Case, event: events.Reported, _now: int) -> bool:
-    """Its node has deleted it for a retry."""
-    return _deletes(case, event) and (event.node_id, event.workload_id) in case.terms.retries
+def is_deletion_for_retry(case: Case, event: events.Reported, _now: int) -> bool:
+    """The node has deleted a workload for a retry."""
+    return _is_deletion_report(case, event) and (event.node_id, event.workload_id) in case.terms.retries
 
 
-def deleted_as_told(case: Case, event: events.Reported, _now: int) -> bool:
-    """Its node has deleted it as told."""
-    return _deletes(case, event) and case.is_ending(event.node_id, event.workload_id)
+def is_requested_deletion(case: Case, event: events.Reported, _now: int) -> bool:
+    """The node has deleted a workload as told."""
+    return _is_deletion_report(case, event) and case.is_ending(event.node_id, event.workload_id)
 
 
-def deleted_after_all(case: Case, event: events.Reported, _now: int) -> bool:
-    """A lost node has deleted it."""
-    return _deletes(case, event) and event.node_id in case.terms.lost
+def is_deletion_by_lost_node(case: Case, event: events.Reported, _now: int) -> bool:
+    """A lost node has deleted a workload."""
+    return _is_deletion_report(case, event) and event.node_id in case.terms.lost
 
 
-def deleted_untold(case: Case, event: events.Reported, _now: int) -> bool:
-    """Its node has deleted it without being told."""
-    return _deletes(case, event) and _is_current(case, event)
+def is_unrequested_deletion(case: Case, event: events.Reported, _now: int) -> bool:
+    """The node has deleted a workload without being told."""
+    if not _is_deletion_report(case, event):
+        return False
+    _check_version(case, event)
+    return True
 
 
-def _deletes(case: Case, event: events.Reported) -> bool:
+def _is_deletion_report(case: Case, event: events.Reported) -> bool:
     """Return whether a workload's own node says that it is deleted; refuse other nodes."""
     case.check_placed(event.workload_id, event.node_id, path="node_id")
     return event.is_deletion
 
 
-def _is_current(case: Case, event: events.Reported) -> bool:
+def _check_version(case: Case, event: events.Reported) -> None:
     """Refuse a result that is about an earlier version of its workload: it would empty the queue."""
     stamp = case.stamp_of(event.node_id, event.workload_id)
-    if stamp.since and since_of(event.result) != stamp.since:
+    if stamp.since and read_since(event.result) != stamp.since:
         gwid = format_gwid(case.reservation.id, event.workload_id)
         message = f"revision {stamp.number} has changed workload {gwid}, and this result does not repeat its since"
         raise Conflict(message, path="result.data_json")
-    return True
 
 
-def all_stopped(case: Case, _event: object, _now: int) -> bool:
+def is_all_stopped(case: Case, _event: object, _now: int) -> bool:
     """Everything is to be deleted."""
     return not case.running_farmers()
 
 
-def all_deleted(case: Case, _event: object, _now: int) -> bool:
+def is_all_deleted(case: Case, _event: object, _now: int) -> bool:
     """All nodes have deleted everything, or are lost."""
-    return all(each.node_id in case.terms.lost for each in case.not_yet_deleted())
+    return all(placement.node_id in case.terms.lost for placement in case.not_yet_deleted())
 
 
-def provisioning_ends(case: Case, _event: object, now: int) -> bool:
+def has_provisioning_expired(case: Case, _event: object, now: int) -> bool:
     """`expiration_provisioning` has come."""
     return now >= case.reservation.data_reservation.expiration_provisioning
 
 
-def reservation_ends(case: Case, _event: object, now: int) -> bool:
+def has_reservation_expired(case: Case, _event: object, now: int) -> bool:
     """`expiration_reservation` has come."""
     return now >= case.reservation.data_reservation.expiration_reservation
 
 
-def farmer_ends(case: Case, _event: object, now: int) -> bool:
+def has_paid_time_expired(case: Case, _event: object, now: int) -> bool:
     """`expiration_reservation` or a farmer's extended end has come; three days later if an extension awaits her."""
     return now >= next_deadline(case)
 
@@ -153,12 +158,13 @@ def farmer_ends(case: Case, _event: object, now: int) -> bool:
 # Effects
 
 
-def nothing(case: Case, _event: object, _now: int) -> Step:
+def do_nothing(case: Case, _event: object, _now: int) -> Step:
+    # No docstring, so that `Row.besides` is empty.
     return Step(case)
 
 
-def keep_signature(case: Case, event: events.CustomerSigned, _now: int) -> Step:
-    """Keep the signature."""
+def record_signature(case: Case, event: events.CustomerSigned, _now: int) -> Step:
+    """Record the customer's signature."""
     return Step(case.holding(with_fields(case.reservation, customer_signature=event.signature)))
 
 
@@ -170,40 +176,43 @@ def count_signature(case: Case, event: events.Signed, _now: int) -> Step:
 
 
 def delete_all(case: Case, _event: object, now: int) -> Step:
-    """Queue every workload."""
-    return ending.stop(case, case.running_farmers(), now)
+    """Queue the deletion of every workload."""
+    return ending.stop_farmers(case, case.running_farmers(), now)
 
 
-def delete_ended(case: Case, _event: object, now: int) -> Step:
-    """Queue the workloads at the farmer's nodes."""
-    return ending.stop(case, [farmer for farmer in case.running_farmers() if _stops_at(case, farmer) <= now], now)
+def delete_expired(case: Case, _event: object, now: int) -> Step:
+    """Queue the deletion of the workloads on the nodes of each farmer whose end has come."""
+    farmers = [farmer for farmer in case.running_farmers() if _compute_stop_time(case, farmer) <= now]
+    return ending.stop_farmers(case, farmers, now)
 
 
-def keep_result(case: Case, event: events.Reported, _now: int, **changes: object) -> Step:
-    """Keep the result, clear the queue."""
+def record_result(case: Case, event: events.Reported, _now: int, **changes: object) -> Step:
+    """Record the result, and remove the workload from the node's queue."""
     kind = next(placement.kind for placement in case.placements if placement.workload_id == event.workload_id)
     gwid = format_gwid(case.reservation.id, event.workload_id)
     # Real nodes sometimes send the id and the category of another workload.
     category = type(event.result.category)(CATEGORY_OF[WorkloadKind(kind)])
     result = with_fields(event.result, workload_id=gwid, category=category, **changes)
     results = case.results() | {(gwid, event.node_id): result}
-    progress = tuple([each for each in case.progress if each[:2] != (event.workload_id, event.node_id)])
+    row = (event.node_id, event.workload_id)
+    progress = tuple([entry for entry in case.progress if (entry.node_id, entry.workload_id) != row])
     after = with_fields(case.with_results(results), progress=progress)
-    row = event.node_id, event.workload_id
-    if case.terms.changes and (stamp := case.stamp_of(*row)).is_pending:
-        after = after.changed(stamps={**case.terms.changes.stamps, row: stamp._replace(is_pending=False)})
+    if case.terms.changes:
+        stamp = case.stamp_of(*row)
+        if stamp.is_pending:
+            after = after.changed(stamps={**case.terms.changes.stamps, row: stamp._replace(is_pending=False)})
     return Step(after, dequeue=(row,))
 
 
 def mark_deleted(case: Case, event: events.Reported, now: int) -> Step:
-    """Mark it deleted, clear the queue."""
-    return keep_result(case, event, now, state=type(event.result.state)(ResultState.deleted))
+    """Mark the workload as deleted, and remove it from the node's queue."""
+    return record_result(case, event, now, state=type(event.result.state)(ResultState.deleted))
 
 
 def mark_failed(case: Case, event: events.Reported, now: int) -> Step:
-    """Mark it failed, clear the queue."""
+    """Mark the workload as failed, and remove it from the node's queue."""
     state = type(event.result.state)(ResultState.error)
-    return keep_result(case, event, now, state=state, message="its node deleted it without being told")
+    return record_result(case, event, now, state=state, message="its node deleted it without being told")
 
 
 # The table
@@ -220,55 +229,55 @@ PAYMENT = "sign_farmer, sign_extend_paid"
 # fmt: off
 _LINES: tuple[tuple[tuple[NextAction | None, ...], str, Condition, NextAction | None, Effect], ...] = (
     # from             event                  condition                  to       besides
-    (NEW,              "register",            unsigned,                  create,  nothing),
-    (NEW,              "register",            signed,                    sign,    nothing),
-    ((create,),        "sign_customer",       verified,                  sign,    keep_signature),
-    ((create, sign),   "sign_provision",      may_sign,                  SAME,    count_signature),
-    ((sign,),          "at once",             enough_for_provision,      pay,     nothing),
-    ((pay,),           "sign_farmer",         may_sign,                  SAME,    count_signature),
-    ((pay, deploy),    "accept_rule",         money.is_awaited,          SAME,    money.accept),
-    ((pay,),           "at once",             all_farmers,               deploy,  money.run_all),
-    (EARLY,            "sign_decline",        money.is_declined,         invalid, money.keep_reason),
-    (EARLY,            "deadline",            provisioning_ends,         invalid, nothing),
-    (EARLY,            "deadline",            reservation_ends,          invalid, nothing),
-    (EARLY,            "deadline",            money.hold_ends,           SAME,    money.release),
-    ((deploy,),        "set_workload_result", runs_there,                SAME,    keep_result),
-    ((deploy,),        REPORT,                change.deleted_as_removed, SAME,    change.forget),
-    ((deploy,),        REPORT,                deleted_to_retry,          SAME,    retry.run_again),
-    ((deploy,),        REPORT,                deleted_as_told,           SAME,    mark_deleted),
-    ((deploy,),        "set_workload_result", deleted_untold,            SAME,    mark_failed),
-    ((deploy,),        "workload_retry",      retry.has_failed,          SAME,    retry.delete_first),
-    ((deploy,),        "sign_extend",         extend.is_requested,       SAME,    extend.keep_request),
-    ((deploy,),        "sign_extend",         extend.is_approved,        SAME,    extend.count_agreement),
+    (NEW,              "register",            is_unsigned,               create,  do_nothing),
+    (NEW,              "register",            is_signed,                 sign,    do_nothing),
+    ((create,),        "sign_customer",       is_verified,               sign,    record_signature),
+    ((create, sign),   "sign_provision",      is_listed_signer,          SAME,    count_signature),
+    ((sign,),          "at once",             has_provision_quorum,      pay,     do_nothing),
+    ((pay,),           "sign_farmer",         is_listed_signer,          SAME,    count_signature),
+    ((pay, deploy),    "accept_rule",         money.is_awaited,          SAME,    money.record_acceptance),
+    ((pay,),           "at once",             has_farmer_quorum,         deploy,  money.deploy_workloads),
+    (EARLY,            "sign_decline",        money.is_declined,         invalid, money.record_decline),
+    (EARLY,            "deadline",            has_provisioning_expired,  invalid, do_nothing),
+    (EARLY,            "deadline",            has_reservation_expired,   invalid, do_nothing),
+    (EARLY,            "deadline",            money.has_hold_expired,    SAME,    money.release_hold),
+    ((deploy,),        "set_workload_result", is_current_result,         SAME,    record_result),
+    ((deploy,),        REPORT,                change.is_removal,         SAME,    change.drop_workload),
+    ((deploy,),        REPORT,                is_deletion_for_retry,     SAME,    retry.queue_rerun),
+    ((deploy,),        REPORT,                is_requested_deletion,     SAME,    mark_deleted),
+    ((deploy,),        "set_workload_result", is_unrequested_deletion,   SAME,    mark_failed),
+    ((deploy,),        "workload_retry",      retry.can_retry,           SAME,    retry.queue_deletion),
+    ((deploy,),        "sign_extend",         extend.is_requested,       SAME,    extend.record_request),
+    ((deploy,),        "sign_extend",         extend.is_approved,        SAME,    extend.count_approval),
     ((deploy,),        "sign_extend_paid",    extend.is_paid,            SAME,    extend.move_end),
-    ((deploy,),        "sign_decline",        change.declines,           SAME,    change.drop_proposal),
-    ((deploy,),        "sign_decline",        extend.is_declined,        SAME,    money.keep_reason),
-    ((deploy,),        "reservation_change",  change.is_next,            SAME,    change.keep_proposal),
-    ((deploy,),        "sign_change",         change.agrees,             SAME,    change.count_consent),
-    ((deploy,),        "sign_change_paid",    change.pays,               SAME,    change.count_payment),
-    ((deploy,),        "at once",             change.is_signed,          SAME,    change.roll_out),
-    ((deploy,),        "at once",             all_stopped,               delete,  nothing),
-    ((*EARLY, deploy), "sign_delete",         may_sign,                  SAME,    count_signature),
-    (EARLY,            "at once",             enough_for_delete,         deleted, nothing),
-    ((deploy,),        "at once",             enough_for_delete,         delete,  delete_all),
-    (EARLY,            "operator_delete",     decided,                   deleted, nothing),
-    ((deploy,),        "operator_delete",     decided,                   delete,  delete_all),
-    ((delete,),        REPORT,                deleted_as_told,           SAME,    mark_deleted),
-    ((deleted,),       REPORT,                deleted_after_all,         SAME,    mark_deleted),
-    ((delete,),        "at once",             all_deleted,               deleted, nothing),
-    (PAID,             "sign_change_paid",    change.pays_later,         SAME,    change.count_payment),
-    (PAID,             PAYMENT,               money.pays_credit,         SAME,    money.settle_credit),
-    (PAID,             "sign_extend_paid",    money.pays_too_late,       SAME,    money.keep_late_payment),
-    (OVER,             "sign_farmer",         money.pays_too_late,       SAME,    money.keep_late_payment),
-    ((*PAID, invalid), "payment_returned",    money.has_payments,        SAME,    money.note_return),
+    ((deploy,),        "sign_decline",        change.is_declined,        SAME,    change.drop_proposal),
+    ((deploy,),        "sign_decline",        extend.is_declined,        SAME,    money.record_decline),
+    ((deploy,),        "reservation_change",  change.is_next_revision,   SAME,    change.record_proposal),
+    ((deploy,),        "sign_change",         change.is_approved,        SAME,    change.count_approval),
+    ((deploy,),        "sign_change_paid",    change.is_paid,            SAME,    change.record_payment),
+    ((deploy,),        "at once",             change.is_signed,          SAME,    change.apply_revision),
+    ((deploy,),        "at once",             is_all_stopped,            delete,  do_nothing),
+    ((*EARLY, deploy), "sign_delete",         is_listed_signer,          SAME,    count_signature),
+    (EARLY,            "at once",             has_delete_quorum,         deleted, do_nothing),
+    ((deploy,),        "at once",             has_delete_quorum,         delete,  delete_all),
+    (EARLY,            "operator_delete",     is_operator_decision,      deleted, do_nothing),
+    ((deploy,),        "operator_delete",     is_operator_decision,      delete,  delete_all),
+    ((delete,),        REPORT,                is_requested_deletion,     SAME,    mark_deleted),
+    ((deleted,),       REPORT,                is_deletion_by_lost_node,  SAME,    mark_deleted),
+    ((delete,),        "at once",             is_all_deleted,            deleted, do_nothing),
+    (PAID,             "sign_change_paid",    change.is_paid_later,      SAME,    change.record_payment),
+    (PAID,             PAYMENT,               money.is_credit_payment,   SAME,    money.settle_credit),
+    (PAID,             "sign_extend_paid",    money.is_late_payment,     SAME,    money.record_late_payment),
+    (OVER,             "sign_farmer",         money.is_late_payment,     SAME,    money.record_late_payment),
+    ((*PAID, invalid), "payment_returned",    money.is_refund_due,       SAME,    money.record_refund),
     (EARLY,            "node_lost",           ending.uses_node,          invalid, ending.mark_lost),
     ((deploy, delete), "node_lost",           ending.uses_node,          SAME,    ending.mark_lost),
     ((deploy, delete), "node_found",          ending.uses_node,          SAME,    ending.mark_found),
-    ((deploy,),        "deadline",            farmer_ends,               SAME,    delete_ended),
+    ((deploy,),        "deadline",            has_paid_time_expired,     SAME,    delete_expired),
 )
 # fmt: on
 
-_TRIGGERS = {event.replace(" ", "_"): event for line in _LINES for event in line[1].split(", ")}
+_TRIGGERS = {trigger.replace(" ", "_"): trigger for _, triggers, *_ in _LINES for trigger in triggers.split(", ")}
 Trigger = StrEnum("Trigger", _TRIGGERS)  # type: ignore[misc]  # its members come from the table
 Trigger.__doc__ = "The name of an event in the table of states; ``at once`` for rows that need none."
 
@@ -286,23 +295,23 @@ class Row(msgspec.Struct, frozen=True):
     @property
     def condition(self) -> str:
         """The condition, as a sentence."""
-        return _summary(self.when)
+        return _read_summary(self.when)
 
     @property
     def besides(self) -> str:
         """The further changes, as a sentence; empty if there are none."""
-        return _summary(self.does)
+        return _read_summary(self.does)
 
 
-def _summary(function: Callable[..., object]) -> str:
+def _read_summary(function: Callable[..., object]) -> str:
     """Return the first line of a function's docstring without its full stop."""
     return (function.__doc__ or "").partition("\n")[0].rstrip(".")
 
 
 TABLE = tuple(
-    Row(state, Trigger(event), when, cast("NextAction", state if target is SAME else target), does)
-    for states, events, when, target, does in _LINES
-    for event in events.split(", ")
+    Row(state, Trigger(trigger), when, cast("NextAction", state if target is SAME else target), does)
+    for states, triggers, when, target, does in _LINES
+    for trigger in triggers.split(", ")
     for state in states
 )
 """The table, with a row for each state."""
@@ -313,19 +322,25 @@ def next_deadline(case: Case) -> int:
     data = case.reservation.data_reservation
     if case.state in EARLY:
         return min(data.expiration_provisioning, data.expiration_reservation)
-    running = case.running_farmers() if case.state is deploy else ()
-    return min([_stops_at(case, farmer) for farmer in running], default=0)
+    if case.state is not deploy:
+        return 0
+    return min([_compute_stop_time(case, farmer) for farmer in case.running_farmers()], default=0)
 
 
 def next_due(case: Case) -> int:
     """Return the `next_deadline` of a reservation, or the end of its unpaid hold if that comes first."""
     deadline = next_deadline(case)
-    until = case.terms.holds_until
-    return min(deadline, until) if until and case.state in EARLY and case.holds else deadline
+    holds_until = case.terms.holds_until
+    if holds_until and case.state in EARLY and case.holds:
+        return min(deadline, holds_until)
+    return deadline
 
 
-def _stops_at(case: Case, farmer: int) -> int:
+def _compute_stop_time(case: Case, farmer: int) -> int:
     """Return when the workloads at a farmer's nodes are deleted, in Unix time."""
     end = case.end_of(farmer)
-    is_asked = case.terms.requests and farmer in quorum(case, Purpose.extend_paid).missing
-    return end + GRACE if is_asked and quorum(case, Purpose.extend).reached else end
+    if not case.terms.requests:
+        return end
+    if farmer in quorum(case, Purpose.extend_paid).missing and quorum(case, Purpose.extend).reached:
+        return end + GRACE
+    return end

@@ -53,24 +53,19 @@ def tasks_of(case: Case, since: Callable[[], int] = lambda: 0, *, now: int = 0) 
     only for `Task.urgent_from`.
     """
     if case.state in SIGNING:
-        return tuple(_signing_tasks(case))
+        return tuple(_list_signing_tasks(case))
     customer = str(case.reservation.customer_tid)
-    total = len(case.placements)
-    pending = [
-        (each.node_id, "workload_deleted" if case.is_ending(*each.row) else "set_workload_result")
-        for each, result in case.reports()
-        if case.is_pending(each, result) and each.node_id not in case.terms.lost
-    ]
-    late = since() + _REPORT_TIMEOUT if pending else 0
-    tasks = [Task(*each, 0, late, total - len(pending), total) for each in dict.fromkeys(pending)]
+    tasks = _list_node_tasks(case, since)
     if case.state is NextAction.deploy:
         if case.failed() or reverted(case):
-            tasks.append(Task(customer, "look", 0, 0))
-        tasks += _signing_tasks(case)
+            tasks.append(Task(customer, "look", until=0, urgent_from=0))
+        tasks += _list_signing_tasks(case)
         ending = ends_soon(case.reservation.customer_tid, case.reservation.epoch, next_deadline(case))
-        tasks += [ending] * (ending.begins <= now)
+        if ending.begins <= now:
+            tasks.append(ending)
     for refund in refunds_of(case):
-        tasks += [Task(customer, "payment_returned", 0, 0), Task(str(refund.farmer_tid), "refund", 0, 0)]
+        tasks.append(Task(customer, "payment_returned", until=0, urgent_from=0))
+        tasks.append(Task(str(refund.farmer_tid), "refund", until=0, urgent_from=0))
     return tuple(dict.fromkeys(tasks))
 
 
@@ -80,19 +75,41 @@ def ends_soon(customer_tid: int, epoch: int, end: int) -> Task:
     return Task(str(customer_tid), "end", end, end - _URGENT_WITHIN, begins=begins)
 
 
-def _signing_tasks(case: Case) -> list[Task]:
+def _list_node_tasks(case: Case, since: Callable[[], int]) -> list[Task]:
+    """Return the tasks of the nodes that still have to run or delete a workload. ``since`` is as in `tasks_of`."""
+    pending = []
+    for placement, result in case.reports():
+        if case.is_pending(placement, result) and placement.node_id not in case.terms.lost:
+            call = "workload_deleted" if case.is_ending(*placement.row) else "set_workload_result"
+            pending.append((placement.node_id, call))
+    if not pending:
+        return []
+    urgent_from = since() + _REPORT_TIMEOUT
+    total = len(case.placements)
+    return [
+        Task(node_id, call, until=0, urgent_from=urgent_from, done=total - len(pending), needed=total)
+        for node_id, call in dict.fromkeys(pending)
+    ]
+
+
+def _list_signing_tasks(case: Case) -> list[Task]:
     """Return the tasks of those who have to sign the reservation, an extension or a revision."""
     if case.state in SIGNING:
-        return _tasks_for(case, SIGNING[case.state])
-    tasks = list[Task]()
+        return _list_quorum_tasks(case, SIGNING[case.state])
+    tasks: list[Task] = []
     if case.terms.requests and quorum(case, Purpose.extend_paid).missing:
-        tasks += _tasks_for(case, Purpose.extend_paid if quorum(case, Purpose.extend).reached else Purpose.extend)
+        tasks += _list_quorum_tasks(
+            case, Purpose.extend_paid if quorum(case, Purpose.extend).reached else Purpose.extend
+        )
     if case.proposal:
-        tasks += _tasks_for(case, Purpose.change_paid if quorum(case, Purpose.change).reached else Purpose.change)
+        tasks += _list_quorum_tasks(
+            case, Purpose.change_paid if quorum(case, Purpose.change).reached else Purpose.change
+        )
     return tasks
 
 
-def _tasks_for(case: Case, purpose: Purpose) -> list[Task]:
+def _list_quorum_tasks(case: Case, purpose: Purpose) -> list[Task]:
+    """Return a task for each person whose signature for a purpose is missing."""
     counted = quorum(case, purpose)
     until = next_deadline(case)
     does = f"sign_{purpose.name}"
@@ -106,17 +123,23 @@ def _tasks_for(case: Case, purpose: Purpose) -> list[Task]:
 
 def who_signs(case: Case, name_of: Callable[[int], str]) -> str:
     """Return whose signatures a reservation waits for, as ``1 of alice, bob to sign``; empty for nobody's."""
-    return who_signs_for(case, name_of, tuple(Purpose))
+    return describe_signers(case, name_of, tuple(Purpose))
 
 
-def who_signs_for(case: Case, name_of: Callable[[int], str], purposes: Sequence[Purpose]) -> str:
-    """Return `who_signs` for some purposes only."""
-    for purpose in (PURPOSE_OF[task.does] for task in tasks_of(case) if PURPOSE_OF.get(task.does) in purposes):
+def describe_signers(case: Case, name_of: Callable[[int], str], purposes: Sequence[Purpose]) -> str:
+    """Return whose signatures a reservation waits for, like `who_signs`, but only for the given purposes."""
+    for task in tasks_of(case):
+        purpose = PURPOSE_OF.get(task.does)
+        if purpose is None or purpose not in purposes:
+            continue
         counted = quorum(case, purpose)
-        does = "sign"
-        if purpose in _PAID:
-            does = "accept" if all(is_free(case, tid) for tid in counted.missing) else "confirm payment"
-        return f"{counted.who(name_of)} to {does}"
+        if purpose not in _PAID:
+            action = "sign"
+        elif all(is_free(case, tid) for tid in counted.missing):
+            action = "accept"
+        else:
+            action = "confirm payment"
+        return f"{counted.who(name_of)} to {action}"
     return ""
 
 
@@ -135,11 +158,11 @@ def waits_for(case: Case) -> str:
             waiting = case.not_yet_deleted()
             return f"its nodes to report {len(waiting)} of {len(case.placements)} workloads as deleted"
         case NextAction.invalid:
-            return f"nothing: {what_ended(case)}"
+            return f"nothing: {explain_invalid_state(case)}"
     return "nothing: it is over"
 
 
-def what_ended(case: Case) -> str:
+def explain_invalid_state(case: Case) -> str:
     """Return a message that says why a reservation is invalid, and what to do."""
     reason = why_invalid(case, "threebot {}".format)
     message = f"it {reason}" if reason else "a deadline passed before it was deployed"
@@ -148,8 +171,11 @@ def what_ended(case: Case) -> str:
 
 def why_invalid(case: Case, name_of: Callable[[int], str]) -> str:
     """Return why a reservation became invalid before its deadline; empty if it did not."""
-    for answer in case.terms.declined:
-        return f"was declined by {name_of(answer.tid)}" + (f" ({answer.reason})" if answer.reason else "")
-    for node_id in case.terms.lost:
+    if case.terms.declined:
+        answer = case.terms.declined[0]
+        reason = f" ({answer.reason})" if answer.reason else ""
+        return f"was declined by {name_of(answer.tid)}{reason}"
+    if case.terms.lost:
+        node_id = next(iter(case.terms.lost))
         return f"was not deployed, as node {node_id} was given up"
     return ""

@@ -11,10 +11,10 @@ from typing import NamedTuple
 from ..reservation._case import Case
 from ..reservation._enums import Purpose
 from ..reservation._quorum import quorum
-from ..reservation._terms import Growth, Price
-from ._due import extension_bills
-from ._prices import node_rates
-from ._shares import rates_in
+from ..reservation._terms import Answer, Growth, Price
+from ._due import price_extension
+from ._prices import has_price, split_price_by_node
+from ._shares import sum_share_rates
 
 MAX_WAIT = 3600
 """The seconds that paid time can wait for its deployment. The customer is compensated for a longer wait."""
@@ -35,12 +35,12 @@ class Period(NamedTuple):
     """The time that a reservation, an extension or a revision buys from one farmer."""
 
     farmer: int
-    number: int
-    revision: int
+    number: int  # of the extension; 0 for the reservation itself, and for added capacity
+    revision: int  # that added the capacity; 0 for the reservation itself, and for an extension
     state: PaymentState
     begins: int
     ends: int
-    confirmed: int
+    confirmed: int  # when the farmer confirmed the payment; 0 if she has not
     void: str  # why it buys nothing; empty if it counts
     waited: int = 0  # the seconds at its beginning for which it did not run yet
 
@@ -53,71 +53,108 @@ class Bill(NamedTuple):
     rates: Mapping[str, Decimal]  # by node
 
 
-def bills_of(case: Case) -> list[Bill]:
+def list_bills(case: Case) -> list[Bill]:
     """Return the bills of a reservation and its extensions, oldest first, and then those of its revisions."""
-    bills = sorted(_time_bills(case), key=lambda each: each.period.number)
+    bills = sorted(_iter_time_bills(case), key=lambda bill: bill.period.number)
     for growth in case.growths:
-        bills += _growth_bills(case, growth)
+        bills += _iter_growth_bills(case, growth)
     return bills
 
 
-def _time_bills(case: Case) -> Iterator[Bill]:
+def _iter_time_bills(case: Case) -> Iterator[Bill]:
     """Yield the bills of the reservation itself and of its extensions."""
-    for period in _periods(case):
+    for period in _iter_periods(case):
         farmer = period.farmer
         nodes = case.nodes_of(period.farmer)
         if period.number:
             request = case.terms.requests[period.number - 1]
             seconds = period.ends - period.begins
-            priced = list(extension_bills(case, farmer, seconds, request.without, request.shares))
+            priced = list(price_extension(case, farmer, seconds, request.without, request.shares))
             nodes -= {*request.without}
         else:
-            priced = [(each, node_rates(case, each)) for each in case.terms.prices if each.farmer_tid == farmer]
-        yield from (Bill(period, price, rates) for price, rates in priced)
+            priced = [
+                (price, split_price_by_node(case, price)) for price in case.terms.prices if price.farmer_tid == farmer
+            ]
+        for price, rates in priced:
+            yield Bill(period, price, rates)
         if not priced:
-            has_prices = any(each.farmer_tid == farmer for each in case.terms.prices)
-            yield _without_price(period, nodes, is_free=has_prices or farmer in case.terms.free)
+            is_free = has_price(case.terms.prices, farmer) or farmer in case.terms.free
+            yield _make_unpriced_bill(period, nodes, is_free=is_free)
 
 
-def _periods(case: Case) -> Iterator[Period]:
+def _iter_periods(case: Case) -> Iterator[Period]:
+    """Yield the periods of the reservation and its extensions that are paid, on credit or due, farmer by farmer."""
     terms = case.terms
-    signed = {each.tid: each.epoch for each in case.reservation.signatures_farmer}
-    answers = {(each.tid, each.number): each for each in terms.paid}
-    accepted = {(each.tid, each.number) for each in terms.accepted}
+    signed_at = {signature.tid: signature.epoch for signature in case.reservation.signatures_farmer}
+    answers = {(answer.tid, answer.number): answer for answer in terms.paid}
+    accepted = {(acceptance.tid, acceptance.number) for acceptance in terms.accepted}
     never_ran = case.is_over and not quorum(case, Purpose.farmer).reached
     asked = quorum(case, Purpose.extend_paid).missing if terms.requests else ()
+    ends = [case.first_end, *[request.until for request in terms.requests]]
     for farmer in case.farmers:
         begins = (terms.priced or case.reservation.epoch) + terms.delay
-        for number, until in enumerate([case.first_end, *[each.until for each in terms.requests]]):
+        for number, until in enumerate(ends):
+            if number == 0:
+                confirmed = signed_at.get(farmer)
+                is_due = not case.is_over
+            else:
+                confirmed = None
+                is_due = farmer in asked and number == len(terms.requests)
             answer = answers.get((farmer, number))
+            if answer:
+                confirmed = answer.epoch
             is_accepted = (farmer, number) in accepted and not never_ran
-            confirmed = answer.epoch if answer else None if number else signed.get(farmer)
-            is_due = farmer in asked and number == len(terms.requests) if number else not case.is_over
-            if state := _state(is_paid=confirmed is not None, is_accepted=is_accepted, is_due=is_due):
-                void = "it was paid too late" if answer and answer.is_late else "it was never deployed" * never_ran
-                yield Period(farmer, number, 0, state, begins, max(until, begins), confirmed or 0, void)
-                begins = begins if void else until
+            state = _decide_state(is_paid=confirmed is not None, is_accepted=is_accepted, is_due=is_due)
+            if state is None:
+                continue
+            void = _explain_void_payment(answer, never_ran=never_ran)
+            yield Period(farmer, number, 0, state, begins, max(until, begins), confirmed or 0, void)
+            if not void:
+                begins = until
 
 
-def _growth_bills(case: Case, growth: Growth) -> Iterator[Bill]:
+def _explain_void_payment(answer: Answer | None, *, never_ran: bool) -> str:
+    """Return why the payment of a reservation or an extension buys nothing; empty if it counts."""
+    if answer and answer.is_late:
+        return "it was paid too late"
+    if never_ran:
+        return "it was never deployed"
+    return ""
+
+
+def _iter_growth_bills(case: Case, growth: Growth) -> Iterator[Bill]:
     """Yield the bills of the capacity that a revision adds. Its end cannot move, so the time it waited is refunded."""
     is_waiting = growth is case.growth
-    answers = {each.tid: each for each in growth.paid}
+    answers = {answer.tid: answer for answer in growth.paid}
     void = "" if growth.since or is_waiting else "its revision never counted"
-    waited = growth.since - growth.begins if growth.since - growth.begins > MAX_WAIT else 0
+    delay = growth.since - growth.begins
+    waited = delay if delay > MAX_WAIT else 0
     for farmer, end in growth.ends.items():
         answer = answers.get(farmer)
-        is_accepted = not void and any(each.tid == farmer for each in growth.accepted)
-        if state := _state(is_paid=answer is not None, is_accepted=is_accepted, is_due=is_waiting):
-            times = growth.begins, max(end, growth.begins), answer.epoch if answer else 0
-            period = Period(farmer, 0, growth.revision, state, *times, void, waited)
-            prices = [each for each in growth.prices if each.farmer_tid == farmer]
-            yield from (Bill(period, each, rates_in(growth.shares, each.farm_id)) for each in prices)
-            if not prices:
-                yield _without_price(period, case.nodes_of(farmer) & {*growth.shares}, is_free=farmer in growth.free)
+        is_accepted = not void and any(acceptance.tid == farmer for acceptance in growth.accepted)
+        state = _decide_state(is_paid=answer is not None, is_accepted=is_accepted, is_due=is_waiting)
+        if state is None:
+            continue
+        period = Period(
+            farmer=farmer,
+            number=0,
+            revision=growth.revision,
+            state=state,
+            begins=growth.begins,
+            ends=max(end, growth.begins),
+            confirmed=answer.epoch if answer else 0,
+            void=void,
+            waited=waited,
+        )
+        prices = [price for price in growth.prices if price.farmer_tid == farmer]
+        for price in prices:
+            yield Bill(period, price, sum_share_rates(growth.shares, price.farm_id))
+        if not prices:
+            nodes = case.nodes_of(farmer) & set(growth.shares)
+            yield _make_unpriced_bill(period, nodes, is_free=farmer in growth.free)
 
 
-def _state(*, is_paid: bool, is_accepted: bool, is_due: bool) -> PaymentState | None:
+def _decide_state(*, is_paid: bool, is_accepted: bool, is_due: bool) -> PaymentState | None:
     """Return the state of a payment; None if it was not made, and nobody asks for it any more."""
     if is_paid:
         return PaymentState.paid
@@ -126,6 +163,9 @@ def _state(*, is_paid: bool, is_accepted: bool, is_due: bool) -> PaymentState | 
     return PaymentState.due if is_due else None
 
 
-def _without_price(period: Period, nodes: Iterable[str], *, is_free: bool) -> Bill:
-    period = period._replace(state=PaymentState.free) if is_free else period
-    return Bill(period, Price(0, period.farmer, _WHOLE, "", "", ""), dict.fromkeys(nodes, Decimal(1)))
+def _make_unpriced_bill(period: Period, nodes: Iterable[str], *, is_free: bool) -> Bill:
+    """Return the bill of a period that is free, or whose price was agreed elsewhere. All nodes weigh the same."""
+    if is_free:
+        period = period._replace(state=PaymentState.free)
+    price = Price(farm_id=0, farmer_tid=period.farmer, amount=_WHOLE, currency="", account="", monthly="")
+    return Bill(period, price, dict.fromkeys(nodes, Decimal(1)))

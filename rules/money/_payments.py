@@ -4,7 +4,7 @@ import msgspec
 
 from ..reservation._case import Case
 from ..reservation._terms import Price
-from ._bills import Bill, PaymentState, bills_of
+from ._bills import Bill, PaymentState, list_bills
 from ._refunds import format_amount, split_bill
 
 
@@ -36,39 +36,61 @@ class Payment(msgspec.Struct, frozen=True, kw_only=True):
 
 def payments_of(case: Case, now: int) -> tuple[Payment, ...]:
     """Return the payments of a reservation, oldest first: those that were made, and those that are due."""
-    return tuple([_payment(case, bill, now) for bill in bills_of(case)])
+    return tuple([_build_payment(case, bill, now) for bill in list_bills(case)])
 
 
 def reference_of(case: Case, price: Price, number: int, revision: int = 0) -> str:
     """Return the unique reference of a payment; empty before the reservation has an id."""
-    first = [each.farm_id for each in case.terms.prices if each.farmer_tid == price.farmer_tid]
-    part = f" revision {revision}" if revision else f" extension {number}" if number else ""
-    farm = "" if not price.farm_id or first == [price.farm_id] else f" farm {price.farm_id}"
-    return f"order {case.reservation.id}{part}{farm}" if case.reservation.id else ""
+    if not case.reservation.id:
+        return ""
+    reference = f"order {case.reservation.id}"
+    if revision:
+        reference += f" revision {revision}"
+    elif number:
+        reference += f" extension {number}"
+    ordered_farms = [ordered.farm_id for ordered in case.terms.prices if ordered.farmer_tid == price.farmer_tid]
+    if price.farm_id and ordered_farms != [price.farm_id]:
+        reference += f" farm {price.farm_id}"
+    return reference
 
 
-def _payment(case: Case, bill: Bill, now: int) -> Payment:
+def _build_payment(case: Case, bill: Bill, now: int) -> Payment:
+    """Return the payment of a bill, as it stands at ``now``."""
     period = bill.period
     price = bill.price
-    amounts = {"amount": price.amount} if price.currency else {}
-    if price.currency and period.state is not PaymentState.due:
-        *units, _ = split = split_bill(case, bill, now)
-        if period.state is PaymentState.credit:  # nobody has to pay what would be owed
-            amounts = {"amount": format_amount(sum(units) - split.owed, price)}
-        else:
-            names = ("amount", "ran", "remaining", "forfeited", "owed", "returned")
-            amounts = {name: format_amount(each, price) for name, each in zip(names, (sum(units), *units), strict=True)}
+    is_free = period.state is PaymentState.free
     return Payment(
         farm_id=price.farm_id,
         farmer_tid=period.farmer,
         number=period.number,
         revision=period.revision,
         state=period.state,
-        reference="" if period.state is PaymentState.free else reference_of(case, price, *period[1:3]),
+        reference="" if is_free else reference_of(case, price, period.number, period.revision),
         account=price.account,
         currency=price.currency,
         begins=period.begins,
         ends=period.ends,
         confirmed=period.confirmed,
-        **amounts,
+        **_format_amounts(case, bill, now),
     )
+
+
+def _format_amounts(case: Case, bill: Bill, now: int) -> dict[str, str]:
+    """Return the amounts of a bill by their fields in `Payment`. Only a paid bill is split into parts."""
+    price = bill.price
+    if not price.currency:
+        return {}
+    if bill.period.state is PaymentState.due:
+        return {"amount": price.amount}
+    split = split_bill(case, bill, now)
+    total = split.ran + split.remaining + split.forfeited + split.owed + split.returned
+    if bill.period.state is PaymentState.credit:  # nobody has to pay what would be owed
+        return {"amount": format_amount(total - split.owed, price)}
+    return {
+        "amount": format_amount(total, price),
+        "ran": format_amount(split.ran, price),
+        "remaining": format_amount(split.remaining, price),
+        "forfeited": format_amount(split.forfeited, price),
+        "owed": format_amount(split.owed, price),
+        "returned": format_amount(split.returned, price),
+    }

@@ -41,7 +41,7 @@ class Tariff(NamedTuple):
 
 def names_by_node(sites: Sites) -> Counter[str]:
     """Return how many names each gateway publishes."""
-    return Counter(each.node_id for each in sites)
+    return Counter(site.node_id for site in sites)
 
 
 def prices_of(
@@ -52,38 +52,52 @@ def prices_of(
 ) -> tuple[Price, ...]:
     """Return what resources and public names cost at each farm, for some seconds. Free nodes have no tariff."""
     monthly = defaultdict[Tariff, Decimal](Decimal)
-    for node_id, month in _monthly(rooms, tariffs, names).items():
-        monthly[tariffs[node_id]._replace(name=Decimal(0))] += month
+    for node_id, rate in _sum_monthly_prices(rooms, tariffs, names).items():
+        farm_tariff = tariffs[node_id]._replace(name=Decimal(0))  # the same for all nodes of a farm
+        monthly[farm_tariff] += rate
     return tuple(
         Price(
-            one.farm_id, one.farmer_tid, _prorated(month, seconds, one.digits), one.currency, one.account, f"{month:f}"
+            farm_id=tariff.farm_id,
+            farmer_tid=tariff.farmer_tid,
+            amount=_prorate_price(rate, seconds, tariff.digits),
+            currency=tariff.currency,
+            account=tariff.account,
+            monthly=f"{rate:f}",
         )
-        for one, month in sorted(monthly.items())
+        for tariff, rate in sorted(monthly.items())
     )
 
 
-def rates_of(
+def has_price(prices: Iterable[Price], farmer: int) -> bool:
+    """Return whether any of the prices is paid to a farmer."""
+    return any(price.farmer_tid == farmer for price in prices)
+
+
+def compute_rates(
     reserved: Iterable[tuple[str, Resources]], tariffs: Mapping[str, Tariff], names: Mapping[str, int] = _NO_NAMES
 ) -> dict[str, tuple[int, str]]:
     """Return the farm and the price for 30 days of each node on which something has a price, for `Terms.rates`."""
-    monthly = _monthly(reserved, tariffs, names)
-    return {node_id: (tariffs[node_id].farm_id, f"{month:f}") for node_id, month in monthly.items()}
+    monthly = _sum_monthly_prices(reserved, tariffs, names)
+    return {node_id: (tariffs[node_id].farm_id, f"{rate:f}") for node_id, rate in monthly.items()}
 
 
-def _monthly(
+def _sum_monthly_prices(
     reserved: Iterable[tuple[str, Resources]], tariffs: Mapping[str, Tariff], names: Mapping[str, int]
 ) -> dict[str, Decimal]:
     """Return the price for 30 days of each node on which resources or names cost something."""
+    if not tariffs:
+        return {}
     monthly = defaultdict[str, Decimal](Decimal)
     for node_id in names.keys() & tariffs.keys():
         monthly[node_id] += tariffs[node_id].name * names[node_id]
-    for node_id, resources in reserved if tariffs else ():
-        if tariff := tariffs.get(node_id):
-            monthly[node_id] += sum(monthly_parts(resources, tariff.units))
-    return {node_id: month for node_id, month in monthly.items() if month}
+    for node_id, resources in reserved:
+        tariff = tariffs.get(node_id)
+        if tariff:
+            monthly[node_id] += sum(price_resources(resources, tariff.units))
+    return {node_id: rate for node_id, rate in monthly.items() if rate}
 
 
-def monthly_parts(resources: Resources, units: Sequence[Decimal]) -> list[Decimal]:
+def price_resources(resources: Resources, units: Sequence[Decimal]) -> list[Decimal]:
     """Return the price for 30 days of cores, memory, hard disk and SSD, given `Tariff.units`."""
     amounts = (
         Decimal(resources.millicores) / 1000,
@@ -94,17 +108,22 @@ def monthly_parts(resources: Resources, units: Sequence[Decimal]) -> list[Decima
     return [unit * amount for unit, amount in zip(units, amounts, strict=True)]
 
 
-def node_rates(case: Case, price: Price) -> dict[str, Decimal]:
-    """Return how the price for 30 days at a farm is divided among its nodes.
-
-    Reservations of version 0.3.0 or earlier can lack these rates. They are estimated from each node's share of the
-    cores, memory and disk, weighted equally.
-    """
-    if rates := {node_id: Decimal(rate) for node_id, (farm, rate) in case.terms.rates.items() if farm == price.farm_id}:
+def split_price_by_node(case: Case, price: Price) -> dict[str, Decimal]:
+    """Return how the price for 30 days at a farm is divided among its nodes."""
+    rates = {node_id: Decimal(rate) for node_id, (farm, rate) in case.terms.rates.items() if farm == price.farm_id}
+    if rates:
         return rates
+    return _estimate_node_rates(case, price)
+
+
+def _estimate_node_rates(case: Case, price: Price) -> dict[str, Decimal]:
+    """Divide a price among nodes by their shares of the cores, memory and disk, weighted equally.
+
+    Reservations of version 0.3.0 or earlier can lack the stored rates.
+    """
     nodes = case.nodes_of(price.farmer_tid)
     amounts = defaultdict[str, Resources](Resources)
-    for node_id, resources in current_resources(case):
+    for node_id, resources in iter_current_resources(case):
         if node_id in nodes:
             amounts[node_id] = amounts[node_id].plus(
                 Resources(resources.millicores, resources.memory, resources.hdd + resources.ssd)
@@ -119,28 +138,33 @@ def node_rates(case: Case, price: Price) -> dict[str, Decimal]:
 
 def recovered_rates(case: Case, tariffs: Mapping[str, Tariff]) -> dict[str, tuple[int, str]]:
     """Return the `Terms.rates` of a reservation that lacks them, at the farms whose prices have not changed."""
-    reserved = list(current_resources(case))
-    asked = {(each.farm_id, Decimal(each.monthly)) for each in prices_of(reserved, tariffs, 0)}
-    farms = {each.farm_id for each in case.terms.prices if (each.farm_id, Decimal(each.monthly)) in asked}
-    return {node_id: rate for node_id, rate in rates_of(reserved, tariffs).items() if rate[0] in farms}
+    reserved = list(iter_current_resources(case))
+    asked = {(price.farm_id, Decimal(price.monthly)) for price in prices_of(reserved, tariffs, 0)}
+    farms = {price.farm_id for price in case.terms.prices if (price.farm_id, Decimal(price.monthly)) in asked}
+    rates = compute_rates(reserved, tariffs)
+    return {node_id: (farm_id, rate) for node_id, (farm_id, rate) in rates.items() if farm_id in farms}
 
 
-def current_resources(case: Case) -> Iterator[tuple[str, Resources]]:
+def iter_current_resources(case: Case) -> Iterator[tuple[str, Resources]]:
     """Yield the node and the resources of each workload of the current revision."""
-    found = workloads_of(case.reservation.data_reservation, case.options)
-    return node_resources(each for each in found if each.workload.workload_id not in case.removed)
+    refs = workloads_of(case.reservation.data_reservation, case.options)
+    return node_resources(ref for ref in refs if ref.workload.workload_id not in case.removed)
 
 
-def priced_at(price: Price, month: Decimal, seconds: int) -> Price:
+def recompute_price(price: Price, monthly: Decimal, seconds: int) -> Price:
     """Return a copy of a price for another monthly rate and another duration."""
-    return with_fields(price, amount=_prorated(month, max(seconds, 0), digits_of(price)), monthly=f"{month:f}")
+    return with_fields(
+        price, amount=_prorate_price(monthly, max(seconds, 0), count_decimals(price)), monthly=f"{monthly:f}"
+    )
 
 
-def digits_of(price: Price) -> int:
+def count_decimals(price: Price) -> int:
     """Return the number of decimal places of a price's currency."""
     return len(price.amount.partition(".")[2])
 
 
-def _prorated(month: Decimal, seconds: int, digits: int) -> str:
-    """Return the price for some seconds, given that for 30 days."""
-    return f"{(month * seconds / MONTH).quantize(Decimal(1).scaleb(-digits), ROUND_CEILING, _PRECISION):f}"
+def _prorate_price(monthly: Decimal, seconds: int, digits: int) -> str:
+    """Return the price for some seconds, given that for 30 days. It is rounded up to ``digits`` decimal places."""
+    exact = monthly * seconds / MONTH
+    smallest_unit = Decimal(1).scaleb(-digits)
+    return f"{exact.quantize(smallest_unit, ROUND_CEILING, _PRECISION):f}"

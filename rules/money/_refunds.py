@@ -15,8 +15,8 @@ from ..reservation._case import Case
 from ..reservation._enums import NextAction, Purpose
 from ..reservation._quorum import quorum
 from ..reservation._terms import Price, Repayment
-from ._bills import Bill, PaymentState, Period, bills_of
-from ._prices import digits_of
+from ._bills import Bill, PaymentState, Period, list_bills
+from ._prices import count_decimals
 
 _WAITED = "the added capacity waited for signatures"
 
@@ -42,17 +42,26 @@ class Split(NamedTuple):
     reasons: tuple[str, ...]  # why something is owed
 
 
+class _Weights(NamedTuple):
+    """The parts of a bill that have not run, each as the sum of rate times seconds over its nodes."""
+
+    owed: Fraction
+    forfeited: Fraction
+    remaining: Fraction
+    reasons: tuple[str, ...]  # why something is owed
+
+
 def refunds_of(case: Case) -> tuple[Refund, ...]:
     """Return the refunds that are due: the price of paid time that did not run, unless the customer deleted it."""
-    found = dict[tuple[int, int, int], tuple[dict[str, None], list[str]]]()
-    for bill, split in _debts(case):
-        reasons, amounts = found.setdefault(bill.period[:3], ({}, []))
-        reasons.update(dict.fromkeys(split.reasons))
-        amounts += [f"{format_amount(split.owed, bill.price)} {bill.price.currency}"] * bool(bill.price.currency)
-    return tuple(
-        Refund(farmer, number, " and ".join(reasons), " and ".join(amounts), revision)
-        for (farmer, number, revision), (reasons, amounts) in found.items()
-    )
+    by_payment: dict[tuple[int, int, int], list[tuple[Price, Split]]] = {}  # a payment can be for several farms
+    for (period, price, _), split in _iter_debts(case):
+        by_payment.setdefault((period.farmer, period.number, period.revision), []).append((price, split))
+    refunds = []
+    for (farmer, number, revision), debts in by_payment.items():
+        reasons = dict.fromkeys(reason for _, split in debts for reason in split.reasons)
+        amounts = [f"{format_amount(split.owed, price)} {price.currency}" for price, split in debts if price.currency]
+        refunds.append(Refund(farmer, number, " and ".join(reasons), " and ".join(amounts), revision))
+    return tuple(refunds)
 
 
 def split_bill(case: Case, bill: Bill, now: int) -> Split:
@@ -62,106 +71,145 @@ def split_bill(case: Case, bill: Bill, now: int) -> Split:
     """
     period = bill.period
     price = bill.price
-    amount = _to_units(price.amount, price)
-    reasons = dict[str, None]()
-    settled, waived = _settled(case, bill)
+    amount = _parse_amount(price.amount, price)
+    settled, waived = _sum_repayments(case, bill)
     if period.void:
-        return Split(0, 0, 0, amount - settled, settled, (period.void,))
-    owed = forfeited = remaining = Fraction(0)
-    begins = min(period.begins + period.waited, period.ends)
-    is_waiting = case.state < NextAction.deploy or (case.growth and case.growth.revision == period.revision)
-    if period.waited:
-        owed = sum(map(Fraction, bill.rates.values()), owed) * (begins - period.begins)
-        reasons = {_WAITED: None}
-    for node_id, rate in sorted(bill.rates.items()):
-        cut, reason = _end_on_node(case, period, node_id)
-        cut = min(max(cut, begins), period.ends)
-        if period.farmer not in case.terms.stopped and node_id not in case.lost_nodes():
-            remaining += Fraction(rate) * (cut - (begins if is_waiting else min(max(now, begins), cut)))
-        if not reason:
-            forfeited += Fraction(rate) * (period.ends - cut)
-        elif cut < period.ends:
-            owed += Fraction(rate) * (period.ends - cut)
-            reasons[reason] = None
-    whole = sum(map(Fraction, bill.rates.values())) * (period.ends - period.begins) or 1
-    refund, with_forfeited, not_run = (
-        max(floor(amount * share / whole + Fraction(1, 2)), settled)
-        for share in (owed, owed + forfeited, owed + forfeited + remaining)
-    )
+        return Split(ran=0, remaining=0, forfeited=0, owed=amount - settled, returned=settled, reasons=(period.void,))
+    weights = _weigh_parts(case, bill, now)
+    whole = sum(map(Fraction, bill.rates.values())) * (period.ends - period.begins)
+    if not whole:
+        whole = 1  # a bill without time or rates; avoid the division by zero
+
+    def round_share(weight: Fraction) -> int:
+        """Return a weight's share of the amount, rounded half up; at least what is settled already."""
+        return max(floor(amount * weight / whole + Fraction(1, 2)), settled)
+
+    refund = round_share(weights.owed)
+    with_forfeited = round_share(weights.owed + weights.forfeited)
+    not_run = round_share(weights.owed + weights.forfeited + weights.remaining)
     return Split(
         ran=amount - not_run,
         remaining=not_run - with_forfeited,
         forfeited=with_forfeited - refund,
         owed=refund - settled,
         returned=settled - waived,
-        reasons=tuple(reasons),
+        reasons=weights.reasons,
     )
 
 
-def _settled(case: Case, bill: Bill) -> tuple[int, int]:
+def _weigh_parts(case: Case, bill: Bill, now: int) -> _Weights:
+    """Add up, node by node, the time of a bill that is owed, was forfeited, or is still to run."""
+    period = bill.period
+    owed = forfeited = remaining = Fraction(0)
+    reasons = []
+    begins = min(period.begins + period.waited, period.ends)
+    is_waiting_growth = case.growth is not None and case.growth.revision == period.revision
+    is_waiting = case.state < NextAction.deploy or is_waiting_growth
+    if period.waited:
+        owed += sum(map(Fraction, bill.rates.values())) * (begins - period.begins)
+        reasons.append(_WAITED)
+    for node_id, rate in sorted(bill.rates.items()):
+        end, reason = _find_end_on_node(case, period, node_id)
+        end = min(max(end, begins), period.ends)
+        if period.farmer not in case.terms.stopped and node_id not in case.lost_nodes():
+            ran_until = begins if is_waiting else min(max(now, begins), end)
+            remaining += Fraction(rate) * (end - ran_until)
+        if not reason:
+            forfeited += Fraction(rate) * (period.ends - end)
+        elif end < period.ends:
+            owed += Fraction(rate) * (period.ends - end)
+            reasons.append(reason)
+    return _Weights(owed, forfeited, remaining, tuple(dict.fromkeys(reasons)))
+
+
+def _sum_repayments(case: Case, bill: Bill) -> tuple[int, int]:
     """Return how much of a bill's refund is settled, and how much of that was waived instead of paid back."""
     period = bill.period
     price = bill.price
     key = period.farmer, period.number, period.revision, price.farm_id
-    own = [each for each in case.terms.repaid if (each.tid, each.number, each.revision, each.farm_id) == key]
-    waived = sum(_to_units(each.amount, price) for each in own if not each.epoch)  # `with_waived` gives them no time
+    settled = 0
+    waived = 0
+    for repayment in case.terms.repaid:
+        if (repayment.tid, repayment.number, repayment.revision, repayment.farm_id) == key:
+            units = _parse_amount(repayment.amount, price)
+            settled += units
+            if not repayment.epoch:  # `waive_refund` records no time
+                waived += units
     if (period.farmer, period.number) in case.terms.returned and not period.revision:  # all of it is back
-        return _to_units(price.amount, price), waived
-    return sum(_to_units(each.amount, price) for each in own), waived
+        settled = _parse_amount(price.amount, price)
+    return settled, waived
 
 
-def _end_on_node(case: Case, period: Period, node_id: str) -> tuple[int, str]:
+def _find_end_on_node(case: Case, period: Period, node_id: str) -> tuple[int, str]:
     """Return when a period ends on a node, and why the farmer owes the rest. No reason means it is forfeited."""
     terms = case.terms
     stopped = terms.stopped.get(period.farmer, period.ends)
     if node_id in terms.gone:
         return terms.gone[node_id], "a node was given up"
-    if node_id in terms.lost and terms.lost[node_id][0] < stopped:
-        return terms.lost[node_id][0], "a node was given up"
-    if _operator_ended(case, period.farmer):
+    if node_id in terms.lost:
+        lost_since, _ = terms.lost[node_id]
+        if lost_since < stopped:
+            return lost_since, "a node was given up"
+    if _is_ended_by_operator(case, period.farmer):
         return stopped, "the operator deleted it"
-    return stopped, "it ended before the added time began" if period.number and stopped <= period.begins else ""
+    if period.number and stopped <= period.begins:
+        return stopped, "it ended before the added time began"
+    return stopped, ""
 
 
-def _operator_ended(case: Case, farmer: int) -> bool:
+def _is_ended_by_operator(case: Case, farmer: int) -> bool:
     """Return whether a farmer's part was deleted before its end, though its signers did not ask for that."""
     end = case.end_of(farmer)
     return case.terms.stopped.get(farmer, end) < end and not quorum(case, Purpose.delete).reached
 
 
-def repayments_of(case: Case, farmer: int, now: int) -> list[Repayment]:
+def list_repayments(case: Case, farmer: int, now: int) -> list[Repayment]:
     """Return what a farmer owes, in the form that is stored when the customer confirms the refund."""
     return [
         Repayment(farmer, period.number, price.farm_id, format_amount(split.owed, price), now, period.revision)
-        for (period, price, _), split in _debts(case)
+        for (period, price, _), split in _iter_debts(case)
         if period.farmer == farmer
     ]
 
 
-def with_waived(case: Case, farmer: int, number: int, revision: int = 0) -> Case:
+def waive_refund(case: Case, farmer: int, number: int, revision: int = 0) -> Case:
     """Write off the refund of a payment on credit that was just confirmed: the customer never paid that part."""
-    waived = [each for each in repayments_of(case, farmer, 0) if (each.number, each.revision) == (number, revision)]
+    waived = [
+        repayment
+        for repayment in list_repayments(case, farmer, 0)
+        if (repayment.number, repayment.revision) == (number, revision)
+    ]
     return case.agreed_on(repaid=(*case.terms.repaid, *waived))
 
 
-def _debts(case: Case) -> Iterator[tuple[Bill, Split]]:
+def _iter_debts(case: Case) -> Iterator[tuple[Bill, Split]]:
     """Yield the paid bills that have a refund. What is owed does not depend on the present time."""
-    terms = case.terms
-    if case.state < NextAction.deploy:
+    if case.state < NextAction.deploy or not _may_have_debts(case):
         return
-    is_cut = any(_operator_ended(case, farmer) for farmer in terms.stopped)
-    if is_cut or terms.paid or terms.lost or terms.gone or terms.changes or not quorum(case, Purpose.farmer).reached:
-        for bill in bills_of(case):
-            if bill.period.state is PaymentState.paid and (split := split_bill(case, bill, now=0)).owed:
+    for bill in list_bills(case):
+        if bill.period.state is PaymentState.paid:
+            split = split_bill(case, bill, now=0)
+            if split.owed:
                 yield bill, split
 
 
-def _to_units(amount: str, price: Price) -> int:
+def _may_have_debts(case: Case) -> bool:
+    """Return whether anything has happened that can cause a refund. This spares most reservations their bills."""
+    terms = case.terms
+    if terms.paid or terms.lost or terms.gone or terms.changes:
+        return True
+    if any(_is_ended_by_operator(case, farmer) for farmer in terms.stopped):
+        return True
+    return not quorum(case, Purpose.farmer).reached
+
+
+def _parse_amount(amount: str, price: Price) -> int:
     """Return an amount in the smallest unit of the currency of a price."""
-    return int(Fraction(amount) * 10 ** digits_of(price))
+    return int(Fraction(amount) * 10 ** count_decimals(price))
 
 
 def format_amount(units: int, price: Price) -> str:
     """Format a number of the smallest currency unit as a decimal amount, such as ``12.50``."""
-    whole, part = divmod(units, 10 ** digits_of(price))
-    return f"{whole}.{part:0{digits_of(price)}}" if digits_of(price) else str(whole)
+    digits = count_decimals(price)
+    whole, fraction = divmod(units, 10**digits)
+    return f"{whole}.{fraction:0{digits}}" if digits else str(whole)

@@ -6,87 +6,108 @@ from operator import add, sub
 
 from ...errors import Conflict
 from ..reservation._case import Case, Proposal, workloads_of
-from ..reservation._resources import NOTHING, Resources, by_node, node_resources
+from ..reservation._resources import NOTHING, Resources, node_resources, sum_by_node
 from ..reservation._terms import Growth, Price, Share, Sites
-from ._prices import Tariff, current_resources, monthly_parts, names_by_node, node_rates, prices_of
+from ._prices import Tariff, iter_current_resources, names_by_node, price_resources, prices_of, split_price_by_node
 
 _Amounts = tuple[int, ...]  # as `Share.amounts`
 _NAMES = 4  # the index of the names
 _NOTHING = (0,) * 5  # all amounts zero
 
 
-def first_rates(case: Case) -> dict[str, tuple[int, str]]:
+def compute_initial_rates(case: Case) -> dict[str, tuple[int, str]]:
     """Return the `Terms.rates` of a reservation before its first revision, with estimates where it lacks them."""
-    rates = [(each.farm_id, node_rates(case, each)) for each in case.terms.prices]
-    return {node_id: (farm_id, f"{rate:f}") for farm_id, own in rates for node_id, rate in own.items()}
+    return {
+        node_id: (price.farm_id, f"{rate:f}")
+        for price in case.terms.prices
+        for node_id, rate in split_price_by_node(case, price).items()
+    }
 
 
-def first_shares(case: Case) -> dict[str, Share]:
+def compute_initial_shares(case: Case) -> dict[str, Share]:
     """Return the shares at registration. If the tariff was not stored, the rate is split equally among resources."""
-    rates = first_rates(case)
-    shares = dict[str, Share]()
-    for node_id, amounts in _used(case).items():
+    rates = compute_initial_rates(case)
+    shares: dict[str, Share] = {}
+    for node_id, amounts in _sum_current_amounts(case).items():
         farm_id, rate = rates.get(node_id, (0, "0"))
-        parts = [Decimal(rate) / sum(map(bool, amounts)) * bool(each) for each in amounts]
-        if units := case.terms.tariffs.get(farm_id):
-            parts = monthly_parts(_resources_in(amounts), [*map(Decimal, units)])
+        units = case.terms.tariffs.get(farm_id)
+        if units:
+            parts = price_resources(_extract_resources(amounts), [*map(Decimal, units)])
             parts.append(Decimal(rate) - sum(parts) if amounts[_NAMES] else Decimal(0))
-        shares[node_id] = _share(amounts, farm_id, parts)
+        else:
+            parts = _split_equally(Decimal(rate), amounts)
+        shares[node_id] = _build_share(amounts, farm_id, parts)
     return shares
 
 
-def present_shares(case: Case) -> dict[str, Share]:
+def _split_equally(rate: Decimal, amounts: _Amounts) -> list[Decimal]:
+    """Split a rate equally among the amounts that are not zero."""
+    used = [amount for amount in amounts if amount]
+    part = rate / len(used)
+    zero = part * 0  # with the decimal places of ``part``, as they are stored
+    return [part if amount else zero for amount in amounts]
+
+
+def compute_current_shares(case: Case) -> dict[str, Share]:
     """Return the confirmed shares, reduced to what the current revision uses, at the same unit prices."""
-    used = _used(case)
-    shares = dict[str, Share]()
-    for node_id, share in case.terms.changes.confirmed.items() if case.terms.changes else ():
+    if case.terms.changes is None:
+        return {}
+    used = _sum_current_amounts(case)
+    shares: dict[str, Share] = {}
+    for node_id, share in case.terms.changes.confirmed.items():
         amounts = used.get(node_id, _NOTHING)
-        sizes = zip(_parts_of(share), amounts, share.amounts, strict=True)
-        parts = [part if own >= whole else part * own / whole for part, own, whole in sizes]
-        shares[node_id] = _share(amounts, share.farm_id, parts)
+        sizes = zip(_parse_prices(share), amounts, share.amounts, strict=True)
+        parts = [part if amount >= confirmed else part * amount / confirmed for part, amount, confirmed in sizes]
+        shares[node_id] = _build_share(amounts, share.farm_id, parts)
     return shares
 
 
-def joined(shares: Mapping[str, Share], added: Mapping[str, Share]) -> dict[str, Share]:
+def add_shares(shares: Mapping[str, Share], added: Mapping[str, Share]) -> dict[str, Share]:
     """Return the sum of two shares for each node."""
     sums = dict(shares)
     for node_id, more in added.items():
         share = shares.get(node_id, Share(NOTHING.amounts))
         amounts = map(add, share.amounts, more.amounts)
-        parts = map(add, _parts_of(share), _parts_of(more))
-        sums[node_id] = _share(tuple(amounts), more.farm_id or share.farm_id, parts)
+        parts = map(add, _parse_prices(share), _parse_prices(more))
+        sums[node_id] = _build_share(tuple(amounts), more.farm_id or share.farm_id, parts)
     return sums
 
 
-def rates_in(shares: Mapping[str, Share], farm_id: int) -> dict[str, Decimal]:
+def sum_share_rates(shares: Mapping[str, Share], farm_id: int) -> dict[str, Decimal]:
     """Return the price for 30 days of each node of a farm on which a share costs something."""
-    rates = {node_id: sum(_parts_of(each), Decimal(0)) for node_id, each in shares.items() if each.farm_id == farm_id}
+    rates = {
+        node_id: sum(_parse_prices(share), Decimal(0)) for node_id, share in shares.items() if share.farm_id == farm_id
+    }
     return {node_id: rate for node_id, rate in rates.items() if rate}
 
 
-def farm_prices(case: Case) -> list[Price]:
+def list_farm_prices(case: Case) -> list[Price]:
     """Return one price for each farm that charges for a reservation, to look up farmer, currency and account."""
-    prices = [*case.terms.prices, *[each for growth in case.growths if growth.since for each in growth.prices]]
-    return list({each.farm_id: each for each in reversed(prices)}.values())[::-1]
+    prices = list(case.terms.prices)
+    for growth in case.growths:
+        if growth.since:
+            prices += growth.prices
+    earliest = {price.farm_id: price for price in reversed(prices)}
+    return list(reversed(earliest.values()))
 
 
 def is_larger(case: Case, proposal: Proposal) -> bool:
     """Return whether a revision needs more of anything on a node than the current one."""
-    return bool(_above(_wanted(proposal), _used(case)))
+    return bool(_compute_excess(_sum_proposed_amounts(proposal), _sum_current_amounts(case)))
 
 
-def exceeds(shares: Mapping[str, Share], others: Mapping[str, Share]) -> bool:
+def has_excess(shares: Mapping[str, Share], others: Mapping[str, Share]) -> bool:
     """Return whether shares have more of anything on a node than others."""
-    return bool(_above(_amounts_in(shares), _amounts_in(others)))
+    return bool(_compute_excess(_extract_amounts(shares), _extract_amounts(others)))
 
 
-def added_amounts(case: Case, proposal: Proposal) -> dict[str, _Amounts]:
+def compute_added_amounts(case: Case, proposal: Proposal) -> dict[str, _Amounts]:
     """Return what a revision needs beyond what farmers have confirmed, by node, as `Share.amounts`."""
-    confirmed = case.terms.changes.confirmed if case.terms.changes else first_shares(case)
-    return _above(_wanted(proposal), _amounts_in(confirmed))
+    confirmed = case.terms.changes.confirmed if case.terms.changes else compute_initial_shares(case)
+    return _compute_excess(_sum_proposed_amounts(proposal), _extract_amounts(confirmed))
 
 
-def growth_of(
+def price_growth(
     case: Case, proposal: Proposal, tariffs: Mapping[str, Tariff], free_nodes: Collection[str], now: int
 ) -> Growth | None:
     """Return the capacity that a revision adds, at today's prices until the end; None if it adds none.
@@ -94,7 +115,8 @@ def growth_of(
     Raises:
         Conflict: a farm has another currency now, or the end has come.
     """
-    if not (added := added_amounts(case, proposal)):
+    added = compute_added_amounts(case, proposal)
+    if not added:
         return None
     ends = {farmer: case.end_of(farmer) for farmer in sorted(set(map(case.owner_of, added)))}
     begins = max(now, proposal.epoch)
@@ -102,68 +124,90 @@ def growth_of(
         raise Conflict(
             f"reservation {case.reservation.id} cannot grow: by the clock, its end has come; extend it first"
         )
-    prices = list[Price]()
-    free = list[int]()
+    prices: list[Price] = []
+    free: list[int] = []
     for farmer, end in ends.items():
         own = {node_id: amounts for node_id, amounts in added.items() if case.owner_of(node_id) == farmer}
-        reserved = [(node_id, _resources_in(amounts)) for node_id, amounts in own.items()]
-        asked = prices_of(reserved, tariffs, end - begins, {node_id: each[_NAMES] for node_id, each in own.items()})
-        is_known = farmer in case.terms.free or all(each in tariffs or each in free_nodes for each in own)
-        prices = prices + list(asked)
-        free = free + [farmer] * (is_known and not asked)
-    currencies = {each.farm_id: each.currency for each in farm_prices(case)}
-    for each in prices:
-        if currencies.get(each.farm_id, each.currency) != each.currency:
-            message = f"farm {each.farm_id} asks for {each.currency} now, not for {currencies[each.farm_id]}"
+        reserved = [(node_id, _extract_resources(amounts)) for node_id, amounts in own.items()]
+        names = {node_id: amounts[_NAMES] for node_id, amounts in own.items()}
+        asked = prices_of(reserved, tariffs, end - begins, names)
+        if asked:
+            prices += asked
+        elif farmer in case.terms.free or all(node_id in tariffs or node_id in free_nodes for node_id in own):
+            free.append(farmer)
+    _check_currencies(case, prices)
+    shares = {node_id: _price_share(amounts, tariffs.get(node_id)) for node_id, amounts in added.items()}
+    return Growth(proposal.number, begins, ends, shares, tuple(prices), tuple(free), lag=begins - now)
+
+
+def _check_currencies(case: Case, prices: Iterable[Price]) -> None:
+    """Refuse new prices from a farm that has charged for the reservation in another currency."""
+    currencies = {price.farm_id: price.currency for price in list_farm_prices(case)}
+    for price in prices:
+        agreed = currencies.get(price.farm_id, price.currency)
+        if price.currency != agreed:
+            message = f"farm {price.farm_id} asks for {price.currency} now, not for {agreed}"
             raise Conflict(f"reservation {case.reservation.id} cannot grow: {message}; order it again")
-    shares = {node_id: _share(amounts, 0, ()) for node_id, amounts in added.items()}
-    for node_id in added.keys() & tariffs.keys():
-        tariff = tariffs[node_id]
-        amounts = added[node_id]
-        parts = (*monthly_parts(_resources_in(amounts), tariff.units), tariff.name * amounts[_NAMES])
-        shares[node_id] = _share(amounts, tariff.farm_id, parts)
-    return Growth(proposal.number, begins, ends, shares, tuple(prices), tuple(free), begins - now)
 
 
-def _used(case: Case) -> dict[str, _Amounts]:
-    return _by_node(current_resources(case), case.terms.sites)
+def _price_share(amounts: _Amounts, tariff: Tariff | None) -> Share:
+    """Return the share for some amounts on a node, at its tariff if it has one."""
+    if tariff is None:
+        return _build_share(amounts, farm_id=0, parts=())
+    parts = price_resources(_extract_resources(amounts), tariff.units)
+    parts.append(tariff.name * amounts[_NAMES])
+    return _build_share(amounts, tariff.farm_id, parts)
 
 
-def _wanted(proposal: Proposal) -> dict[str, _Amounts]:
-    return _by_node(node_resources(workloads_of(proposal.data, proposal.options)), proposal.sites)
+def _sum_current_amounts(case: Case) -> dict[str, _Amounts]:
+    """Return the amounts that the current revision uses, by node."""
+    return _sum_amounts(iter_current_resources(case), case.terms.sites)
 
 
-def _by_node(reserved: Iterable[tuple[str, Resources]], sites: Sites) -> dict[str, _Amounts]:
-    sums = by_node(reserved)
+def _sum_proposed_amounts(proposal: Proposal) -> dict[str, _Amounts]:
+    """Return the amounts that a proposed revision would use, by node."""
+    return _sum_amounts(node_resources(workloads_of(proposal.data, proposal.options)), proposal.sites)
+
+
+def _sum_amounts(reserved: Iterable[tuple[str, Resources]], sites: Sites) -> dict[str, _Amounts]:
+    """Add up the resources and count the public names of each node."""
+    sums = sum_by_node(reserved)
     names = names_by_node(sites)
     return {node_id: (*sums.get(node_id, NOTHING).amounts, names[node_id]) for node_id in {**sums, **names}}
 
 
-def _amounts_in(shares: Mapping[str, Share]) -> dict[str, _Amounts]:
+def _extract_amounts(shares: Mapping[str, Share]) -> dict[str, _Amounts]:
     return {node_id: share.amounts for node_id, share in shares.items()}
 
 
-def _above(amounts: Mapping[str, _Amounts], others: Mapping[str, _Amounts]) -> dict[str, _Amounts]:
+def _compute_excess(amounts: Mapping[str, _Amounts], others: Mapping[str, _Amounts]) -> dict[str, _Amounts]:
     """Return by how much amounts exceed others, for the nodes on which one does."""
-    excess = {
-        node_id: tuple([max(each, 0) for each in map(sub, own, others.get(node_id, _NOTHING))])
-        for node_id, own in amounts.items()
-    }
-    return {node_id: each for node_id, each in excess.items() if any(each)}
+    excess = {}
+    for node_id, own in amounts.items():
+        differences = map(sub, own, others.get(node_id, _NOTHING))
+        above = tuple([max(difference, 0) for difference in differences])
+        if any(above):
+            excess[node_id] = above
+    return excess
 
 
-def _resources_in(amounts: _Amounts) -> Resources:
+def _extract_resources(amounts: _Amounts) -> Resources:
     return Resources.of(amounts[:_NAMES])
 
 
-def _share(amounts: _Amounts, farm_id: int, parts: Iterable[Decimal]) -> Share:
-    resources = _resources_in(amounts).amounts
+def _build_share(amounts: _Amounts, farm_id: int, parts: Iterable[Decimal]) -> Share:
+    """Return a share as it is stored. ``parts`` has the price for 30 days of each amount."""
+    resources = _extract_resources(amounts).amounts
     names = amounts[_NAMES]
     prices = list(parts)
     if not any(prices):
         return Share(resources, names=names)
-    return Share(resources, farm_id, tuple([f"{each:f}" for each in prices[: _NAMES + bool(names)]]), names)
+    if not names:
+        prices = prices[:_NAMES]
+    return Share(resources, farm_id, tuple([f"{price:f}" for price in prices]), names)
 
 
-def _parts_of(share: Share) -> tuple[Decimal, ...]:
-    return *map(Decimal, share.monthly), *[Decimal(0)] * (len(_NOTHING) - len(share.monthly))
+def _parse_prices(share: Share) -> tuple[Decimal, ...]:
+    """Return the price for 30 days of each amount of a share; 0 where none is stored."""
+    padding = [Decimal(0)] * (len(_NOTHING) - len(share.monthly))
+    return (*map(Decimal, share.monthly), *padding)

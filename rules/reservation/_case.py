@@ -67,7 +67,7 @@ class WorkloadRef(msgspec.Struct, frozen=True):
 
     def __post_init__(self) -> None:
         located = self.workload.network_resources if self.kind is WorkloadKind.network else (self.workload,)
-        msgspec.structs.force_setattr(self, "node_ids", tuple([each.node_id for each in located]))
+        msgspec.structs.force_setattr(self, "node_ids", tuple([part.node_id for part in located]))
 
     def node_path(self, place: int) -> str:
         """Return the path of the field that holds ``node_ids[place]``."""
@@ -130,7 +130,9 @@ class Case(msgspec.Struct, frozen=True, gc=False):
     def growth(self) -> Growth | None:
         """The capacity that the waiting revision adds; None if no revision waits, or it adds none."""
         growths = self.growths
-        return growths[-1] if self.proposal and growths and growths[-1].revision == self.proposal.number else None
+        if self.proposal and growths and growths[-1].revision == self.proposal.number:
+            return growths[-1]
+        return None
 
     @property
     def removed(self) -> tuple[int, ...]:
@@ -139,7 +141,9 @@ class Case(msgspec.Struct, frozen=True, gc=False):
 
     def stamp_of(self, node_id: str, workload_id: int) -> Stamp:
         """Return which revision last changed a workload on a node."""
-        return self.terms.changes.stamps.get((node_id, workload_id), _UNCHANGED) if self.terms.changes else _UNCHANGED
+        if self.terms.changes is None:
+            return _UNCHANGED
+        return self.terms.changes.stamps.get((node_id, workload_id), _UNCHANGED)
 
     def changed(self, **changes: object) -> Self:
         """Return a copy with some fields of `Terms.changes` replaced. That must not be None."""
@@ -160,7 +164,7 @@ class Case(msgspec.Struct, frozen=True, gc=False):
 
     def check_placed(self, workload_id: int, node_id: str, *, path: str) -> None:
         """Raise `PermissionDenied`, with the given path, if a workload does not run on a node."""
-        if not any(each.row == (node_id, workload_id) for each in self.placements):
+        if not any(placement.row == (node_id, workload_id) for placement in self.placements):
             gwid = format_gwid(self.reservation.id, workload_id)
             raise PermissionDenied(f"workload {gwid} does not run on node {node_id!r}", path=path)
 
@@ -172,8 +176,11 @@ class Case(msgspec.Struct, frozen=True, gc=False):
     def reports(self) -> list[tuple[Placement, Result | None]]:
         """Return each placement with its node's last result; None if there is none yet."""
         results = self.results()
-        number = self.reservation.id
-        return [(each, results.get((format_gwid(number, each.workload_id), each.node_id))) for each in self.placements]
+        reservation_id = self.reservation.id
+        return [
+            (placement, results.get((format_gwid(reservation_id, placement.workload_id), placement.node_id)))
+            for placement in self.placements
+        ]
 
     def is_pending(self, placement: Placement, result: Result | None) -> bool:
         """Return whether a node still has to run or delete a workload, given its last report on it."""
@@ -191,13 +198,19 @@ class Case(msgspec.Struct, frozen=True, gc=False):
 
     def not_yet_deleted(self) -> list[Placement]:
         """Return the placements that their nodes have not reported as deleted."""
-        return [each for each, result in self.reports() if not is_deletion(result)]
+        return [placement for placement, result in self.reports() if not is_deletion(result)]
 
     def failed(self) -> list[Placement]:
         """Return the placements that failed, and can be retried."""
-        errors = [each for each, result in self.reports() if result is not None and result.state == ResultState.error]
-        errors = [each for each in errors if not self.stamp_of(*each.row).is_pending]
-        return [each for each in errors if not self.is_ending(*each.row) and each.node_id not in self.terms.lost]
+        return [
+            placement
+            for placement, result in self.reports()
+            if result is not None
+            and result.state == ResultState.error
+            and not self.stamp_of(*placement.row).is_pending
+            and not self.is_ending(*placement.row)
+            and placement.node_id not in self.terms.lost
+        ]
 
     # For each farmer
 
@@ -207,11 +220,12 @@ class Case(msgspec.Struct, frozen=True, gc=False):
 
     def running_farmers(self) -> list[int]:
         """Return the farmers whose nodes are not told to delete everything."""
-        return [farmer for farmer in self.farmers or (0,) if farmer not in self.terms.stopped]
+        farmers = self.farmers or (0,)  # without farmers, `owner_of` returns 0 for every node
+        return [farmer for farmer in farmers if farmer not in self.terms.stopped]
 
     def nodes_of(self, farmer: int) -> set[str]:
         """Return the nodes of a farmer that the reservation uses."""
-        return {each.node_id for each in self.placements if self.owner_of(each.node_id) == farmer}
+        return {placement.node_id for placement in self.placements if self.owner_of(placement.node_id) == farmer}
 
     def lost_nodes(self) -> set[str]:
         """Return the nodes that are marked as lost, and those that were when the customer confirmed their refund."""
@@ -225,8 +239,9 @@ class Case(msgspec.Struct, frozen=True, gc=False):
     @property
     def ends(self) -> int:
         """Until when it runs, in Unix time: the earliest of its farmers' ends; 0 if everything is deleted."""
-        farmers = self.running_farmers() if self.state <= NextAction.deploy else ()
-        return min(map(self.end_of, farmers), default=0)
+        if self.state > NextAction.deploy:
+            return 0
+        return min(map(self.end_of, self.running_farmers()), default=0)
 
     def end_of(self, farmer: int) -> int:
         """Return until when the workloads at a farmer's nodes are paid, in Unix time."""
@@ -234,8 +249,8 @@ class Case(msgspec.Struct, frozen=True, gc=False):
 
     def end_of_workload(self, workload_id: int, node_id: str = "") -> int:
         """Return until when a workload is paid on a node, or on the last of its nodes."""
-        nodes = [each.node_id for each in self.placements if each.workload_id == workload_id]
-        return max([self.end_of(self.owner_of(each)) for each in nodes if node_id in ("", each)], default=0)
+        nodes = [placement.node_id for placement in self.placements if placement.workload_id == workload_id]
+        return max([self.end_of(self.owner_of(node)) for node in nodes if node_id in ("", node)], default=0)
 
 
 class Step(msgspec.Struct, frozen=True):
@@ -260,20 +275,30 @@ def is_deletion(result: Result | None) -> bool:
     return result is not None and result.state == ResultState.deleted
 
 
+def find_growth(case: Case, revision: int) -> Growth | None:
+    """Return the capacity that a revision added or asked for; None if there is none."""
+    for growth in case.growths:
+        if growth.revision == revision:
+            return growth
+    return None
+
+
 def workloads_of(data: Data, options: Options = ()) -> list[WorkloadRef]:
     """Return every workload of a reservation's data with its options, in the order of the model."""
-    found = [
+    refs = [
         WorkloadRef(kind, f"data_reservation.{family}[{position}]", workload)
         for family, kind in _FAMILIES.items()
         for position, workload in enumerate(getattr(data, family))
     ]
     if not options:
-        return found
-    by_id = {each.workload_id: each for each in options}
-    return [with_fields(each, options=by_id.get(each.workload.workload_id)) for each in found]
+        return refs
+    by_id = {entry.workload_id: entry for entry in options}
+    return [with_fields(ref, options=by_id.get(ref.workload.workload_id)) for ref in refs]
 
 
 def placements_of(data: Data, workloads: Sequence[WorkloadRef] = ()) -> tuple[Placement, ...]:
     """Return each pair of a workload and its node, in the order of the model. Pass ``workloads`` if you have them."""
-    found = workloads or workloads_of(data)
-    return tuple([Placement(each.workload.workload_id, int(each.kind), on) for each in found for on in each.node_ids])
+    refs = workloads or workloads_of(data)
+    return tuple(
+        [Placement(ref.workload.workload_id, int(ref.kind), node_id) for ref in refs for node_id in ref.node_ids]
+    )

@@ -38,7 +38,8 @@ def read_cidr(text: str) -> Cidr | None:
 
     Bits after the prefix are dropped, as a node does.
     """
-    return ip_network(text, strict=False) if text.partition("/")[2].isdigit() else None
+    _, _, prefix_length = text.partition("/")
+    return ip_network(text, strict=False) if prefix_length.isdigit() else None
 
 
 def is_inside(subnet: Cidr, network: Cidr) -> bool:
@@ -62,7 +63,7 @@ def is_port(number: int) -> bool:
     return 1 <= number <= 65535
 
 
-def wrong_port(number: int, path: str) -> Problem:
+def make_port_problem(number: int, path: str) -> Problem:
     """Return the validation error for a number that is not a port."""
     return Problem(f"{describe_number(number)}; a port is 1 to 65535", path)
 
@@ -86,8 +87,10 @@ def is_wireguard_key(text: str) -> bool:
 
 def read_path(text: str) -> str | None:
     """Return the normalized form of an absolute path below ``/``; None for anything else."""
+    if not text.startswith("/") or "\0" in text:
+        return None
     path = posixpath.normpath(f"/{text.lstrip('/')}")
-    return path if text.startswith("/") and path != "/" and "\0" not in text else None
+    return None if path == "/" else path
 
 
 _MAX_ID = 2**63 - 1  # the highest id that the store can keep
@@ -110,9 +113,11 @@ def format_gwid(reservation_id: int, workload_id: int) -> str:
 
 def read_gwid(text: str) -> Gwid | None:
     """Read a global workload id; None for any other string."""
-    found = _GLOBAL.fullmatch(text)
-    gwid = Gwid(int(found[1]), int(found[2])) if found else None
-    return gwid if gwid and max(gwid) <= _MAX_ID else None
+    match = _GLOBAL.fullmatch(text)
+    if match is None:
+        return None
+    gwid = Gwid(int(match[1]), int(match[2]))
+    return gwid if max(gwid) <= _MAX_ID else None
 
 
 def parse_gwid(text: str, *, path: str = "gwid") -> Gwid:
@@ -124,10 +129,10 @@ def parse_gwid(text: str, *, path: str = "gwid") -> Gwid:
     return gwid
 
 
-def local_workload_id(text: str) -> int | None:
+def read_local_id(text: str) -> int | None:
     """Return the workload that ``-<workload id>`` names in its own reservation; None for any other string."""
-    found = _LOCAL.fullmatch(text)
-    return int(found[1]) if found else None
+    match = _LOCAL.fullmatch(text)
+    return int(match[1]) if match else None
 
 
 _PRIVATE_KEY = "PRIVATE KEY-----"
@@ -158,12 +163,12 @@ _PASSWORD = re.compile(r"\w+://[^\s/]+:[^\s/]*@(?!sha\d+:)|https?://[^\s/]+@")
 
 def check_image(container: Container, path: str) -> Iterator[Problem]:
     """Check that nodes can use the addresses of an image, and that there is no password in them."""
-    for field, (form, otherwise) in _ADDRESSES.items():
+    for field, (pattern, complaint) in _ADDRESSES.items():
         address = getattr(container, field)
         if _PASSWORD.match(address):
             yield Problem("has a password, which others could read; use an address without it", f"{path}.{field}")
-        elif address and not form.fullmatch(address):
-            yield Problem(f"is {otherwise}", f"{path}.{field}")
+        elif address and not pattern.fullmatch(address):
+            yield Problem(f"is {complaint}", f"{path}.{field}")
 
 
 def check_ssh_keys(keys: list[str], path: str) -> Iterator[Problem]:

@@ -5,7 +5,7 @@ from collections.abc import Callable
 import msgspec
 
 from ...models.documents import Data, SigningRequest
-from ._case import Case
+from ._case import Case, find_growth
 from ._enums import Purpose
 
 _REQUESTS = {
@@ -30,10 +30,12 @@ class Quorum(msgspec.Struct, frozen=True):
     def who(self, name_of: Callable[[int], str]) -> str:
         """Return whose signatures are missing, as ``1 of alice, bob`` or ``alice and bob``."""
         names = [name_of(tid) for tid in self.missing]
-        number = self.needed - len(self.signed)
-        if number < len(names):
-            return f"{number} of {', '.join(names)}"
-        return " and ".join(filter(None, (", ".join(names[:-1]), *names[-1:])))
+        shortfall = self.needed - len(self.signed)
+        if shortfall < len(names):
+            return f"{shortfall} of {', '.join(names)}"
+        last = names.pop() if names else ""
+        parts = (", ".join(names), last)
+        return " and ".join(part for part in parts if part)
 
     def __str__(self) -> str:
         """Return ``1 of 2, missing 7, 9``."""
@@ -47,7 +49,7 @@ def signers_of(case: Case, purpose: Purpose) -> tuple[int, ...]:
         return case.farmers
     if purpose is Purpose.change:
         return tuple(dict.fromkeys((*signers_of(case, Purpose.provision), *signers_of(case, Purpose.delete))))
-    request = _request(case, purpose)
+    request = _get_signing_request(case, purpose)
     return tuple(dict.fromkeys(request.signers)) if request else (case.reservation.customer_tid,)
 
 
@@ -68,76 +70,89 @@ def quorum(case: Case, purpose: Purpose) -> Quorum:
     """
     match purpose:
         case Purpose.extend:
-            return _extension_approvals(case)
+            return _count_extension_approvals(case)
         case Purpose.extend_paid:
-            return _extension_payments(case)
+            return _count_extension_payments(case)
         case Purpose.change:
-            return _revision_approvals(case)
+            return _count_revision_approvals(case)
         case Purpose.change_paid:
-            return _growth_payments(case)
+            return _count_growth_payments(case)
         case Purpose.decline:
-            return Quorum(1, tuple([each.tid for each in case.terms.declined]), ())
+            return Quorum(1, tuple([answer.tid for answer in case.terms.declined]), ())
+    return _count_signatures(case, purpose)
+
+
+def _count_signatures(case: Case, purpose: Purpose) -> Quorum:
+    """Count the signers whose signatures are fields of the reservation: customer, provision, farmer or delete."""
     reservation = case.reservation
-    request = _request(case, purpose)
+    request = _get_signing_request(case, purpose)
     allowed = signers_of(case, purpose)
     if request is None and purpose in (Purpose.customer, Purpose.provision):
         counted = allowed if reservation.customer_signature else ()
     else:
         counted = tuple(dict.fromkeys([entry.tid for entry in getattr(reservation, "signatures_" + purpose)]))
     if purpose is Purpose.farmer and case.terms.accepted:
-        accepted = {each.tid for each in case.terms.accepted if not each.number}
+        accepted = {acceptance.tid for acceptance in case.terms.accepted if not acceptance.number}
         allowed = tuple([tid for tid in allowed if tid in counted or tid not in accepted])
     needed = request.quorum_min if request else len(allowed)
     missing = () if len(counted) >= needed else tuple([tid for tid in allowed if tid not in counted])
     return Quorum(needed, counted, missing)
 
 
-def _extension_approvals(case: Case) -> Quorum:
-    """Count the co-signers of the latest request. The customer has signed it anyway."""
+def _count_extension_approvals(case: Case) -> Quorum:
+    """Count the co-signers of the latest extension. The customer's request counts as a signature."""
     allowed = signers_of(case, Purpose.extend)
-    request = _request(case, Purpose.extend)
-    asked = [case.reservation.customer_tid] if case.terms.requests else []
-    signed = tuple([tid for tid in (*asked, *[each.tid for each in case.terms.agreed]) if tid in allowed])
+    request = _get_signing_request(case, Purpose.extend)
+    requesting = [case.reservation.customer_tid] if case.terms.requests else []
+    approving = [answer.tid for answer in case.terms.agreed]
+    signed = tuple([tid for tid in requesting + approving if tid in allowed])
     needed = request.quorum_min if request else 1
-    refused = (*signed, *quorum(case, Purpose.delete).signed)  # signers of the deletion cannot approve
-    missing = () if len(signed) >= needed else tuple([tid for tid in allowed if tid not in refused])
+    excluded = (*signed, *quorum(case, Purpose.delete).signed)  # signers of the deletion cannot approve
+    missing = () if len(signed) >= needed else tuple([tid for tid in allowed if tid not in excluded])
     return Quorum(needed, signed, missing)
 
 
-def _extension_payments(case: Case) -> Quorum:
-    """Count the farmers who confirmed the payment of the latest request."""
+def _count_extension_payments(case: Case) -> Quorum:
+    """Count the farmers who confirmed the payment of the latest extension."""
     terms = case.terms
     number = len(terms.requests)
     until = terms.requests[-1].until if terms.requests else 0
-    paid = {each.tid for each in terms.paid if each.number == number and not each.is_late}
-    declined = {each.tid for each in terms.declined if each.number == number}
+    paid = {answer.tid for answer in terms.paid if answer.number == number and not answer.is_late}
+    declined = {answer.tid for answer in terms.declined if answer.number == number}
     asked = [farmer for farmer in case.running_farmers() if farmer in paid or can_extend(case, farmer, until)]
     signed = tuple([farmer for farmer in asked if farmer in paid])
-    return Quorum(len(asked), signed, tuple([farmer for farmer in asked if farmer not in paid | declined]))
+    missing = tuple([farmer for farmer in asked if farmer not in paid and farmer not in declined])
+    return Quorum(len(asked), signed, missing)
 
 
-def _revision_approvals(case: Case) -> Quorum:
+def _count_revision_approvals(case: Case) -> Quorum:
     """Count the signers of the waiting revision. It can erase a volume, so the deletion's quorum is needed, too."""
     if case.proposal is None:
         signed = case.terms.changes.signers if case.terms.changes else ()
         return Quorum(len(signed), signed, ())
-    signed = (case.reservation.customer_tid, *[each.tid for each in case.proposal.agreed])
-    missing = list[int]()
-    short = 0
-    for request in filter(None, (_request(case, Purpose.provision), _request(case, Purpose.delete))):
-        if (more := request.quorum_min - len({*request.signers} & {*signed})) > 0:
-            missing = missing + [tid for tid in request.signers if tid not in signed]
-            short = max(short, more)
-    return Quorum(len(signed) + short, signed, tuple(dict.fromkeys(missing)))
+    signed = (case.reservation.customer_tid, *[answer.tid for answer in case.proposal.agreed])
+    missing: list[int] = []
+    largest_shortfall = 0
+    for purpose in (Purpose.provision, Purpose.delete):
+        request = _get_signing_request(case, purpose)
+        if request is None:
+            continue
+        shortfall = request.quorum_min - len(set(request.signers) & set(signed))
+        if shortfall > 0:
+            missing += [tid for tid in request.signers if tid not in signed]
+            largest_shortfall = max(largest_shortfall, shortfall)
+    return Quorum(len(signed) + largest_shortfall, signed, tuple(dict.fromkeys(missing)))
 
 
-def _growth_payments(case: Case) -> Quorum:
+def _count_growth_payments(case: Case) -> Quorum:
     """Count the farmers who confirmed the payment of the capacity that a revision adds."""
-    number = case.proposal.number if case.proposal else case.revision
-    if (growth := next((each for each in case.growths if each.revision == number), None)) is None:
+    revision = case.proposal.number if case.proposal else case.revision
+    growth = find_growth(case, revision)
+    if growth is None:
         return Quorum(0, (), ())
-    signed = tuple([each.tid for each in growth.paid])
-    missing = tuple([tid for tid in growth.ends if tid not in {*signed, *[each.tid for each in growth.accepted]}])
+    signed = tuple([answer.tid for answer in growth.paid])
+    accepted = {acceptance.tid for acceptance in growth.accepted}
+    missing = tuple([tid for tid in growth.ends if tid not in signed and tid not in accepted])
     return Quorum(len(signed) + len(missing), signed, missing)
 
 
@@ -146,7 +161,7 @@ def can_extend(case: Case, farmer: int, until: int) -> bool:
     return case.end_of(farmer) < until and not case.nodes_of(farmer) <= case.lost_nodes()
 
 
-def _request(case: Case, purpose: Purpose) -> SigningRequest | None:
+def _get_signing_request(case: Case, purpose: Purpose) -> SigningRequest | None:
     """Return the signing request for a purpose; None if there is none, or it names nobody."""
     if purpose not in _REQUESTS:
         return None
@@ -156,6 +171,15 @@ def _request(case: Case, purpose: Purpose) -> SigningRequest | None:
 
 def gives_shell(data: Data, customer_tid: int, workload_id: int) -> bool:
     """Return whether a customer may run commands in a container. A shell must not bypass the co-signers."""
-    requests = (each for each in (data.signing_request_provision, data.signing_request_delete) if each.signers)
-    is_alone = all(each.quorum_min <= (customer_tid in each.signers) for each in requests)
-    return is_alone or any(each.interactive for each in data.containers if each.workload_id == workload_id)
+    requests = (data.signing_request_provision, data.signing_request_delete)
+    if not any(_needs_cosigners(request, customer_tid) for request in requests):
+        return True
+    return any(container.interactive for container in data.containers if container.workload_id == workload_id)
+
+
+def _needs_cosigners(request: SigningRequest, customer_tid: int) -> bool:
+    """Return whether the quorum of a signing request needs anybody besides the customer."""
+    if not request.signers:
+        return False
+    own_votes = 1 if customer_tid in request.signers else 0
+    return request.quorum_min > own_votes

@@ -23,7 +23,7 @@ _BETWEEN_LINES = " | "
 
 _MAX_QUOTED = 600  # characters of logs
 
-_decode = msgspec.json.Decoder(ContainerReport).decode
+_decode_report = msgspec.json.Decoder(ContainerReport).decode
 
 
 def report_of(result: Result | None) -> ContainerReport:
@@ -31,11 +31,13 @@ def report_of(result: Result | None) -> ContainerReport:
 
     For other workloads, only ``reverted`` is read.
     """
-    is_container = result is not None and result.category == CATEGORY_OF[WorkloadKind.container]
-    if result is None or not (is_container or "reverted" in result.data_json):
+    if result is None:
+        return _NO_REPORT
+    is_container = result.category == CATEGORY_OF[WorkloadKind.container]
+    if not is_container and "reverted" not in result.data_json:
         return _NO_REPORT
     try:
-        report = _decode(result.data_json or "{}")
+        report = _decode_report(result.data_json or "{}")
     except (ValueError, RecursionError):
         return _NO_REPORT
     if not is_container:
@@ -51,28 +53,34 @@ def report_of(result: Result | None) -> ContainerReport:
 
 
 class _Served(msgspec.Struct):
+    """The URLs in the ``data_json`` of a gateway's result."""
+
     urls: frozenset[str] | None = None
 
 
 _decode_served = msgspec.json.Decoder(_Served).decode
 
 
-def urls_of(result: Result | None) -> frozenset[str] | None:
+def read_served_urls(result: Result | None) -> frozenset[str] | None:
     """Return the URLs that a gateway serves, from its result of a network; None if the result lists none."""
+    if result is None:
+        return None
     try:
-        return _decode_served(result.data_json or "{}").urls if result else None
+        return _decode_served(result.data_json or "{}").urls
     except (ValueError, RecursionError):
         return None
 
 
 class _Echo(msgspec.Struct):
+    """The `Stamp.since` that a node repeats in the ``data_json`` of a result."""
+
     since: int = 0
 
 
 _decode_echo = msgspec.json.Decoder(_Echo).decode
 
 
-def since_of(result: Result) -> int:
+def read_since(result: Result) -> int:
     """Return the `Stamp.since` of the version that a result is about; 0 if it names none."""
     try:
         return _decode_echo(result.data_json or "{}").since
@@ -82,30 +90,43 @@ def since_of(result: Result) -> int:
 
 def reverted(case: Case) -> list[Placement]:
     """Return the workloads whose revision failed, and which run an earlier version."""
-    reports = case.reports() if case.terms.changes else ()
-    ok = [(each, result) for each, result in reports if result and result.state == ResultState.ok]
-    settled = [each for each, result in ok if not case.is_pending(each, result) and report_of(result).reverted]
-    return [each for each in settled if each.node_id not in case.terms.lost]
+    if case.terms.changes is None:
+        return []
+    return [
+        placement
+        for placement, result in case.reports()
+        if result is not None
+        and result.state == ResultState.ok
+        and not case.is_pending(placement, result)
+        and report_of(result).reverted
+        and placement.node_id not in case.terms.lost
+    ]
 
 
 def with_log_lines(reason: str, lines: Sequence[str]) -> str:
     """Return the message of a failed container's result: the reason, and the end of its logs."""
-    return f"{reason}{_BEFORE_LOGS}{_BETWEEN_LINES.join(lines)[-_MAX_QUOTED:]}" if lines else reason
+    if not lines:
+        return reason
+    logs = _BETWEEN_LINES.join(lines)
+    return f"{reason}{_BEFORE_LOGS}{logs[-_MAX_QUOTED:]}"
 
 
 def split_log_lines(message: str) -> tuple[str, list[str]]:
     """Return the reason and the log lines in the message of a result. It is the inverse of `with_log_lines`."""
-    reason, found, logs = message.partition(_BEFORE_LOGS)
-    return reason, logs.split(_BETWEEN_LINES) if found else []
+    reason, separator, logs = message.partition(_BEFORE_LOGS)
+    lines = logs.split(_BETWEEN_LINES) if separator else []
+    return reason, lines
 
 
 def without_logs(case: Case) -> Case:
     """Return a case without the messages and data that can quote the logs of its containers."""
-    results = [without_log(each) for each in case.reservation.results]
-    return case if results == case.reservation.results else case.holding(with_fields(case.reservation, results=results))
+    results = [hide_logs(result) for result in case.reservation.results]
+    if results == case.reservation.results:
+        return case
+    return case.holding(with_fields(case.reservation, results=results))
 
 
-def without_log(result: Result) -> Result:
+def hide_logs(result: Result) -> Result:
     """Return a result without message and data if they can quote logs: that of a container that is not ok.
 
     A reverted container is ok, but its message is hidden too, as it says why the revision failed.
@@ -125,13 +146,13 @@ class _Reported(msgspec.Struct):
     public_ip6: str = ""  # of a container
 
 
-_read_reported = msgspec.json.Decoder(_Reported).decode
+_decode_reported = msgspec.json.Decoder(_Reported).decode
 
 
-def reported_address(result: Result) -> str:
+def read_reported_address(result: Result) -> str:
     """Return the address that a node reported for a zdb, or a container with a public address; empty for none."""
     try:
-        reported = _read_reported(result.data_json or "{}")
+        reported = _decode_reported(result.data_json or "{}")
     except (msgspec.MsgspecError, ValueError, RecursionError):
         return ""
     if read_address(reported.public_ip6):

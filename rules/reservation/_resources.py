@@ -44,7 +44,7 @@ class Resources(NamedTuple):
 
     @property
     def amounts(self) -> Amounts:
-        """The same in whole numbers, as it is stored."""
+        """The resources as they are stored: whole numbers, with the cores in thousandths."""
         return self.millicores, self.memory, self.hdd, self.ssd
 
     @classmethod
@@ -54,7 +54,7 @@ class Resources(NamedTuple):
 
     def above(self, other: Resources) -> Resources:
         """Return by how much each amount exceeds that of ``other``; 0 where it does not."""
-        return Resources.of([max(each, 0) for each in self.minus(other).amounts])
+        return Resources.of([max(amount, 0) for amount in self.minus(other).amounts])
 
     def plus(self, other: Resources, times: int = 1) -> Resources:
         """Return the sum with ``times`` times ``other``."""
@@ -90,36 +90,40 @@ def container_resources(capacity: Mapping[str, int], millicores: int = 0) -> Res
 
     ``capacity`` is the field of that name, as plain data. The option ``millicores``, if set, replaces its cores.
     """
-    cores = cores_of(millicores) if 0 < millicores < NOT_SET else _set(capacity["cpu"]) or _CORES_BY_DEFAULT
-    return Resources(cores, _set(capacity["memory"]) or _MEMORY_BY_DEFAULT)
+    cores: int | float = _read_amount(capacity["cpu"]) or _CORES_BY_DEFAULT
+    if 0 < millicores < NOT_SET:
+        cores = cores_of(millicores)
+    memory = _read_amount(capacity["memory"]) or _MEMORY_BY_DEFAULT
+    return Resources(cores, memory)
 
 
-def resources_of(found: WorkloadRef) -> Resources:
+def compute_resources(ref: WorkloadRef) -> Resources:
     """Return what a workload reserves on its node, and pays for.
 
     A container reserves its `container_resources`. A kubernetes machine of size n has n cores, n times 2 GiB
     of memory and n times 50 GiB on a solid-state disk. A network reserves nothing.
     """
-    workload = found.workload
-    match found.kind:
+    workload = ref.workload
+    match ref.kind:
         case WorkloadKind.container:
             capacity = {"cpu": workload.capacity.cpu, "memory": workload.capacity.memory}
-            return container_resources(capacity, found.options.millicores if found.options else 0)
+            return container_resources(capacity, ref.options.millicores if ref.options else 0)
         case WorkloadKind.volume:
-            return _on_disk(workload.type, workload.size)
+            return _make_disk_resources(workload.type, workload.size)
         case WorkloadKind.zdb:
-            return _on_disk(workload.disk_type, workload.size)
+            return _make_disk_resources(workload.disk_type, workload.size)
         case WorkloadKind.kubernetes:
-            size = _set(workload.size)
+            size = _read_amount(workload.size)
             return Resources(size, size * _MEMORY_OF_SIZE, 0, size * _DISK_OF_SIZE)
     return NOTHING
 
 
 def node_resources(workloads: Iterable[WorkloadRef]) -> Iterator[tuple[str, Resources]]:
     """Yield the nodes on which workloads reserve something, with what each reserves there."""
-    for found in workloads:
-        if any(resources := resources_of(found)):
-            yield found.workload.node_id, resources
+    for ref in workloads:
+        resources = compute_resources(ref)
+        if any(resources):
+            yield ref.workload.node_id, resources
 
 
 def reserved_by(case: Case) -> Mapping[str, Resources]:
@@ -128,10 +132,10 @@ def reserved_by(case: Case) -> Mapping[str, Resources]:
     It reserves capacity while `Case.holds` is true. A workload that its node reported as deleted reserves nothing; a
     failed one does, as it can be retried.
     """
-    return by_node([*node_resources(reserving(case)), *spare_resources(case).items()])
+    return sum_by_node([*node_resources(reserving(case)), *spare_resources(case).items()])
 
 
-def by_node(reserved: Iterable[tuple[str, Resources]]) -> dict[str, Resources]:
+def sum_by_node(reserved: Iterable[tuple[str, Resources]]) -> dict[str, Resources]:
     """Return the sum of the resources on each node."""
     sums: dict[str, Resources] = {}
     for node_id, resources in reserved:
@@ -143,14 +147,16 @@ def spare_resources(case: Case) -> dict[str, Resources]:
     """Return the capacity that is confirmed but unused since a revision shrank, by node. It stays reserved."""
     if case.terms.changes is None or case.state is not NextAction.deploy:
         return {}
-    used = by_node(node_resources(reserving(case)))
+    used = sum_by_node(node_resources(reserving(case)))
     running = case.running_farmers()
-    return {
-        node_id: spare
-        for node_id, share in case.terms.changes.confirmed.items()
-        if case.owner_of(node_id) in running and node_id not in case.terms.dropped
-        if any(spare := Resources.of(share.resources).above(used.get(node_id, NOTHING)))
-    }
+    spare = {}
+    for node_id, share in case.terms.changes.confirmed.items():
+        if case.owner_of(node_id) not in running or node_id in case.terms.dropped:
+            continue
+        unused = Resources.of(share.resources).above(used.get(node_id, NOTHING))
+        if any(unused):
+            spare[node_id] = unused
+    return spare
 
 
 def reserving(case: Case) -> list[WorkloadRef]:
@@ -161,7 +167,7 @@ def reserving(case: Case) -> list[WorkloadRef]:
     # The id of the workload is enough: only networks are on several nodes, and they reserve nothing.
     ended = {result.workload_id for result in reservation.results if result.state == ResultState.deleted}
     workloads = workloads_of(reservation.data_reservation, case.options)
-    return [each for each in workloads if format_gwid(reservation.id, each.workload.workload_id) not in ended]
+    return [ref for ref in workloads if format_gwid(reservation.id, ref.workload.workload_id) not in ended]
 
 
 def total_of(hardware: Hardware) -> Resources:
@@ -184,15 +190,16 @@ def check_capacity(
         roots: what the root of each container takes, by node.
     """
     needed: dict[str, Resources] = {}
-    for found in workloads:
-        node_id = getattr(found.workload, "node_id", "")  # a network has none, and reserves nothing
+    for ref in workloads:
+        node_id = getattr(ref.workload, "node_id", "")  # a network has none, and reserves nothing
         if node_id not in there:
             continue
-        resources = resources_of(found)
-        is_container = found.kind is WorkloadKind.container
+        resources = compute_resources(ref)
+        is_container = ref.kind is WorkloadKind.container
         if is_container and node_id in roots:
             resources = resources.plus(roots[node_id])
-        needed[node_id] = together = needed.get(node_id, NOTHING).plus(resources)
+        together = needed.get(node_id, NOTHING).plus(resources)
+        needed[node_id] = together
         for name, own, wanted, available in zip(Resources._fields, resources, together, there[node_id], strict=True):
             if own and wanted > available:
                 others = " with the workloads before it" if wanted > own else ""
@@ -203,7 +210,7 @@ def check_capacity(
                 elif others and getattr(roots.get(node_id, NOTHING), name):
                     others += " and the roots of its containers"
                 reason = tell(_format_amount(name, max(available, 0)), together)
-                yield Problem(f"needs {_format_amount(name, wanted)}{others}, {reason}", f"{found.path}.{field}")
+                yield Problem(f"needs {_format_amount(name, wanted)}{others}, {reason}", f"{ref.path}.{field}")
 
 
 def _format_amount(resource: str, amount: float) -> str:
@@ -211,10 +218,13 @@ def _format_amount(resource: str, amount: float) -> str:
     return "1 core" if (resource, amount) == ("cpu", 1) else f"{amount} {_UNITS[resource]}"
 
 
-def _on_disk(kind: int, size: int) -> Resources:
-    return Resources(0, 0, 0, _set(size)) if kind else Resources(0, 0, _set(size), 0)
+def _make_disk_resources(disk_type: int, size: int) -> Resources:
+    """Return the resources for ``size`` GiB on a type of disk: 0 is a hard disk, 1 an SSD."""
+    if disk_type:
+        return Resources(ssd=_read_amount(size))
+    return Resources(hdd=_read_amount(size))
 
 
-def _set(amount: int) -> int:
+def _read_amount(amount: int) -> int:
     """Return an amount, or 0 if it is not set."""
     return amount if 0 < amount < NOT_SET else 0

@@ -35,12 +35,14 @@ class Settings:
 
     def __post_init__(self) -> None:
         """Raise one `InputError` for all invalid settings, with their names as paths."""
-        InputError.raise_if_any(filter(None, (_check(each, getattr(self, each.name)) for each in fields(self))))
+        problems = [_check_setting(field, getattr(self, field.name)) for field in fields(self)]
+        InputError.raise_if_any(problem for problem in problems if problem)
 
 
-def _check(field: Field[Any], value: object) -> Problem | None:
+def _check_setting(field: Field[Any], value: object) -> Problem | None:
     """Return what is wrong with the value of a setting; None if it is valid."""
-    if choices := get_args(field.type):
+    choices = get_args(field.type)
+    if choices:
         is_valid = value in choices
         wanted = f"one of {', '.join(choices)}"
     elif field.type is bool:

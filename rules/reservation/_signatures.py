@@ -85,10 +85,17 @@ def signed_bytes(
         raise InputError(f"the form must be one of {', '.join(FORMS)}, not {form!r}", path="form")
     if not json.startswith("{"):
         raise InputError("a reservation's json begins with {", path="json")
-    head = str(reservation_id) if form == "id-bound" else ""
     if form == "bound":
-        asked = f" {number} {until}" if purpose in _WITH_END else f" {number}" if purpose in _ONLY_BOUND else ""
-        head = f"tfgrid.workloads/2 {Purpose(purpose)} {reservation_id} {tid}{asked}\n"
+        head = f"tfgrid.workloads/2 {Purpose(purpose)} {reservation_id} {tid}"
+        if purpose in _WITH_END:
+            head += f" {number} {until}"
+        elif purpose in _ONLY_BOUND:
+            head += f" {number}"
+        head += "\n"
+    elif form == "id-bound":
+        head = str(reservation_id)
+    else:
+        head = ""
     try:
         return (head + json).encode()
     except UnicodeEncodeError as error:
@@ -157,8 +164,8 @@ def node_key(node_id: str) -> bytes | None:
         key = base58.b58decode(node_id)
     except ValueError:
         return None
-    is_spelling = len(key) == KEY_BYTES and base58.b58encode(key).decode() == node_id  # each key has one spelling
-    return key if is_spelling else None
+    is_canonical = len(key) == KEY_BYTES and base58.b58encode(key).decode() == node_id  # each key has one spelling
+    return key if is_canonical else None
 
 
 def login_bytes(role: str, challenge: str, origin: str = "") -> bytes:
@@ -246,10 +253,12 @@ def verify_result(public_key: bytes, *, state: int, message: str, data_json: str
         with_state = result_bytes(state=state, message=message, data_json=data_json)
     except ValueError:
         return False
-    without = with_state[1:]
     if verifies(public_key, with_state, signature):
         return True
-    return not without.startswith((*_STATE_BYTES, OWN_TEXTS)) and verifies(public_key, without, signature)
+    without_state = with_state[1:]
+    if without_state.startswith((*_STATE_BYTES, OWN_TEXTS)):
+        return False
+    return verifies(public_key, without_state, signature)
 
 
 def reporter_of(
@@ -281,21 +290,21 @@ def reporter_of(
         case.check_placed(workload_id, node_id, path="node_id")
     candidates = [node_id] if node_id else nodes
     if report is not None:
-        for name in candidates:
-            key = node_keys[name]
+        for candidate in candidates:
+            key = node_keys[candidate]
             if key and report.signature and verify_result(key, **msgspec.structs.asdict(report)):
-                return name
-        keyless = [name for name in candidates if node_keys[name] is None]
+                return candidate
+        keyless = [candidate for candidate in candidates if node_keys[candidate] is None]
         if not keyless or not unsigned:
-            raise _refusal(report, node_id, keyless=keyless == candidates)
+            raise _make_report_error(report, node_id, keyless=keyless == candidates)
         candidates = keyless
-    chosen = candidates if len(candidates) == 1 else [name for name in candidates if name in likely]
+    chosen = candidates if len(candidates) == 1 else [candidate for candidate in candidates if candidate in likely]
     if len(chosen) != 1:
         raise InputError(f"workload {gwid} runs on {len(candidates)} nodes; name the one that reports", path="node_id")
     return chosen[0]
 
 
-def _refusal(report: Report, node_id: str, *, keyless: bool) -> PermissionDenied:
+def _make_report_error(report: Report, node_id: str, *, keyless: bool) -> PermissionDenied:
     """Return the error for a refused report. It does not name the workload's node, as anybody can send one."""
     node = f"node {node_id!r}" if node_id else "the node that it runs on"
     path = "result.signature"

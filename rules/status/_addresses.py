@@ -6,7 +6,7 @@ from typing import NamedTuple
 
 from ...models.documents import Data
 from ..reservation._formats import is_private, parse_gwid, read_address
-from ._workloads import WorkloadStatus, addresses_of
+from ._workloads import WorkloadStatus, collect_addresses
 
 
 class Answers(NamedTuple):
@@ -22,25 +22,31 @@ def answers_at(data: Data, workloads: Iterable[WorkloadStatus]) -> Answers:
     A container has an entry for each port: with ``http://`` where its node saw HTTP answer. If no port is known, it has
     its address alone. A job that is done has none.
     """
-    ordered = addresses_of(data)
-    found = Answers([], [])
-    for each in workloads:
-        if each.status == "ok" and not each.done:
-            number = parse_gwid(each.workload_id).workload_id
-            for address in dict.fromkeys(filter(None, (ordered.get(number), each.address))):
-                part = found.inside if _is_inside(address) else found.outside
-                part += _endpoints(address, each)
-    return found
+    assigned = collect_addresses(data)
+    answers = Answers(inside=[], outside=[])
+    for workload in workloads:
+        if workload.status != "ok" or workload.done:
+            continue
+        workload_id = parse_gwid(workload.workload_id).workload_id
+        for address in dict.fromkeys((assigned.get(workload_id), workload.address)):
+            if address:
+                endpoints = answers.inside if _is_private_address(address) else answers.outside
+                endpoints.extend(_list_endpoints(address, workload))
+    return answers
 
 
-def _endpoints(address: str, status: WorkloadStatus) -> list[str]:
-    host = f"[{address}]" if address.count(":") > 1 and "]" not in address else address
+def _list_endpoints(address: str, status: WorkloadStatus) -> list[str]:
+    """Return a URL or ``host:port`` for each port of a workload, HTTP first; the host alone if no port is known."""
+    is_bare_ipv6 = address.count(":") > 1 and "]" not in address
+    host = f"[{address}]" if is_bare_ipv6 else address
+    if not status.http_ports and not status.ports:
+        return [host]
     http = {f"{port}/tcp": f"http://{host}" if port == 80 else f"http://{host}:{port}" for port in status.http_ports}
     others = [f"{host}:{port.removesuffix('/tcp')}" for port in status.ports if port not in http]
-    return [*http.values(), *others] or [host]
+    return [*http.values(), *others]
 
 
-def _is_inside(text: str) -> bool:
+def _is_private_address(text: str) -> bool:
     """Return whether an address, perhaps with a port, is a private one."""
     address = read_address(text) or read_address(text.rpartition(":")[0].strip("[]"))
     return address is not None and is_private(ip_network(address))

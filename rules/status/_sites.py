@@ -5,10 +5,10 @@ from collections.abc import Mapping, Sequence
 import msgspec
 
 from ..hosting._offers import AVAILABLE, Availability
-from ..hosting._sites import is_below, proof_of, target_of
+from ..hosting._sites import find_target, is_below, proof_of
 from ..reservation._case import Case
 from ..reservation._formats import format_gwid
-from ..reservation._reports import urls_of
+from ..reservation._reports import read_served_urls
 from ._workloads import WorkloadStatus
 
 
@@ -31,18 +31,19 @@ def site_statuses(
     """Return the status of each name, given that of the workloads and the offers of the gateways."""
     reservation = case.reservation
     results = case.results()
-    found = []
-    networks = {(each.workload_id, each.node_id): each for each in workloads}
+    statuses = []
+    networks = {(workload.workload_id, workload.node_id): workload for workload in workloads}
     for site in case.terms.sites:
-        number, _ = target_of(site, reservation.data_reservation) or (0, "")
-        key = format_gwid(reservation.id, number), site.node_id
+        network_id, _ = find_target(site, reservation.data_reservation) or (0, "")
+        key = format_gwid(reservation.id, network_id), site.node_id
         network = networks[key]
         url = f"https://{site.name}"
         domain = nodes.get(site.node_id, AVAILABLE).gateway
         status = network.status
         message = network.message
-        if status in ("ok", "error", "pending") and not case.is_ending(site.node_id, number):
-            if url in (urls_of(results.get(key)) or ()):
+        if status in ("ok", "error", "pending") and not case.is_ending(site.node_id, network_id):
+            served = read_served_urls(results.get(key))
+            if served and url in served:
                 status = "ok"
                 message = ""
             elif status == "ok":
@@ -50,5 +51,5 @@ def site_statuses(
                 message = message or "its gateway does not serve it"
         cname = proof_of(reservation.customer_tid, domain) if domain and not is_below(site.name, domain) else ""
         gwid = format_gwid(reservation.id, site.workload_id) if reservation.id else str(site.workload_id)
-        found.append(SiteStatus(site.name, url, site.port, gwid, site.node_id, status, message, cname))
-    return found
+        statuses.append(SiteStatus(site.name, url, site.port, gwid, site.node_id, status, message, cname))
+    return statuses

@@ -6,14 +6,14 @@ from collections.abc import Callable, Sequence
 import msgspec
 
 from ...errors import Conflict
-from ...models.documents import Data
+from ...models.documents import Data, Result
 from ...words import time_left
 from ..lifecycle._states import next_deadline
-from ..lifecycle._tasks import SIGNING, tasks_of, who_signs, who_signs_for, why_invalid
-from ..reservation._case import Case, Progress, is_deletion, with_fields
+from ..lifecycle._tasks import SIGNING, describe_signers, tasks_of, who_signs, why_invalid
+from ..reservation._case import Case, Placement, Progress, is_deletion, with_fields
 from ..reservation._enums import NextAction, Purpose, ResultState
 from ..reservation._formats import format_gwid
-from ..reservation._reports import report_of, reported_address
+from ..reservation._reports import read_reported_address, report_of
 
 _CHANGING = (Purpose.change, Purpose.change_paid)
 
@@ -37,33 +37,50 @@ class WorkloadStatus(msgspec.Struct, frozen=True):
 
 def statuses_of(case: Case) -> tuple[WorkloadStatus, ...]:
     """Return the status of each workload on each of its nodes, in the order of the model."""
-    state = case.state
-    found = []
-    addresses = addresses_of(case.reservation.data_reservation)
+    statuses = []
+    addresses = collect_addresses(case.reservation.data_reservation)
     progress = {(workload_id, node_id): message for workload_id, node_id, message in case.progress}
-    names = {each.workload_id: each.name for each in case.options}
+    names = {options.workload_id: options.name for options in case.options}
     for placement, result in case.reports():
         workload_id, _, node_id = placement
-        if node_id in case.terms.lost and not is_deletion(result):
-            status = "lost"
-        elif case.is_over:
-            status = "deleted"
-        elif state in SIGNING:
-            status = "waiting"
-        elif result is None or case.is_pending(placement, result):
-            status = "pending"
-        else:
-            status = ResultState(result.state).name
-        is_current = result is not None and not case.stamp_of(node_id, workload_id).is_pending
-        message = progress.get((workload_id, node_id)) or (result.message if result and is_current else "")
-        address = (status == "ok" and result and reported_address(result)) or addresses.get(workload_id, "")
-        gwid = format_gwid(case.reservation.id, workload_id)
+        status = _decide_status(case, placement, result)
+        is_ok = status == "ok"
+        stamp = case.stamp_of(node_id, workload_id)
+        message = progress.get((workload_id, node_id), "")
+        if not message and result and not stamp.is_pending:
+            message = result.message
+        reported = read_reported_address(result) if is_ok and result else ""
         report = report_of(result)
-        reported = (report.ports, report.http_ports, report.image_digest, report.done and status == "ok")
-        version = case.stamp_of(node_id, workload_id).number, report.reverted and status == "ok"
-        name = names.get(workload_id, "")
-        found.append(WorkloadStatus(gwid, node_id, status, message, address, name, *reported, *version))
-    return tuple(found)
+        statuses.append(
+            WorkloadStatus(
+                workload_id=format_gwid(case.reservation.id, workload_id),
+                node_id=node_id,
+                status=status,
+                message=message,
+                address=reported or addresses.get(workload_id, ""),
+                name=names.get(workload_id, ""),
+                ports=report.ports,
+                http_ports=report.http_ports,
+                image_digest=report.image_digest,
+                done=is_ok and report.done,
+                revision=stamp.number,
+                reverted=is_ok and report.reverted,
+            )
+        )
+    return tuple(statuses)
+
+
+def _decide_status(case: Case, placement: Placement, result: Result | None) -> str:
+    """Return the `WorkloadStatus.status` of a workload on a node, given that node's last result."""
+    if placement.node_id in case.terms.lost and not is_deletion(result):
+        return "lost"
+    if case.is_over:
+        return "deleted"
+    if case.state in SIGNING:
+        return "waiting"
+    if result is None or case.is_pending(placement, result):
+        return "pending"
+    return ResultState(result.state).name
 
 
 def outcome_of(case: Case) -> str:
@@ -71,10 +88,14 @@ def outcome_of(case: Case) -> str:
     if case.state > NextAction.deploy:
         return "ended"
     statuses = statuses_of(case)
-    present = {each.status for each in statuses}
+    present = {workload.status for workload in statuses}
     if present & {"waiting", "pending"}:
         return "starting"
-    return "failed" if "error" in present else "reverted" if any(each.reverted for each in statuses) else "ok"
+    if "error" in present:
+        return "failed"
+    if any(workload.reverted for workload in statuses):
+        return "reverted"
+    return "ok"
 
 
 def with_progress(case: Case, progress: Progress) -> Case:
@@ -85,22 +106,23 @@ def with_progress(case: Case, progress: Progress) -> Case:
     """
     if progress in case.progress:
         return case
-    key = progress[:2]
+    row = (progress.node_id, progress.workload_id)
     gwid = format_gwid(case.reservation.id, progress.workload_id)
-    pending = [each.row for each, result in case.reports() if case.is_pending(each, result)]
-    if (progress.node_id, progress.workload_id) not in pending:
+    pending = [placement.row for placement, result in case.reports() if case.is_pending(placement, result)]
+    if row not in pending:
         message = f"workload {gwid} is not pending on node {progress.node_id!r}, so there is no progress to report"
         raise Conflict(message)
-    others = [each for each in case.progress if each[:2] != key]
+    others = [entry for entry in case.progress if (entry.node_id, entry.workload_id) != row]
     return with_fields(case, progress=(*others, progress))
 
 
-def addresses_of(data: Data) -> dict[int, str]:
+def collect_addresses(data: Data) -> dict[int, str]:
     """Return the addresses that a reservation assigns to its containers and machines, by workload id."""
-    found = {each.workload_id: each.ipaddress for each in data.kubernetes}
-    return found | {
-        each.workload_id: each.network_connection[0].ipaddress for each in data.containers if each.network_connection
-    }
+    addresses = {machine.workload_id: machine.ipaddress for machine in data.kubernetes}
+    for container in data.containers:
+        if container.network_connection:
+            addresses[container.workload_id] = container.network_connection[0].ipaddress
+    return addresses
 
 
 def summary_of(
@@ -115,15 +137,17 @@ def summary_of(
         return f"waits for {who_signs(case, name_of)}, {time_left(next_deadline(case) - now)} left"
     if state is NextAction.invalid:
         return why_invalid(case, name_of) or "was not deployed in time"
-    counted = Counter(each.status for each in statuses)
-    first = "ok" if state is NextAction.deploy else "deleted"
-    others = [f"{number} {status}" for status, number in sorted(counted.items()) if status != first]
-    if went_back := sum(each.reverted for each in statuses):
-        others.append(f"{went_back} reverted")
+    counted = Counter(workload.status for workload in statuses)
+    goal = "ok" if state is NextAction.deploy else "deleted"
+    others = [f"{number} {status}" for status, number in sorted(counted.items()) if status != goal]
+    reverted = [workload for workload in statuses if workload.reverted]
+    if reverted:
+        others.append(f"{len(reverted)} reverted")
     if case.proposal:
-        others.append(f"revision {case.proposal.number} waits for {who_signs_for(case, name_of, _CHANGING)}")
+        others.append(f"revision {case.proposal.number} waits for {describe_signers(case, name_of, _CHANGING)}")
     if offline:
-        others.append(f"{offline} node{'s' * (offline > 1)} offline")
+        noun = "nodes" if offline > 1 else "node"
+        others.append(f"{offline} {noun} offline")
     if any(task.does == "end" for task in tasks_of(case, now=now)):
         others.append(f"ends in {time_left(case.ends - now)}")
-    return ", ".join([f"{counted[first]} of {len(statuses)} {first}", *others])
+    return ", ".join([f"{counted[goal]} of {len(statuses)} {goal}", *others])

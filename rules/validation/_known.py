@@ -8,10 +8,10 @@ from ...errors import InputError, Problem
 from ...models.documents import Container, Data, Reservation
 from ...released import warn
 from ...schema import NOT_SET
-from ..hosting._networks import Member, in_subnet, members_of
+from ..hosting._networks import Member, explain_bad_address, members_of
 from ..hosting._offers import Availability
 from ..lifecycle._accept_rules import AcceptRule
-from ..money._prices import Tariff, names_by_node, rates_of
+from ..money._prices import Tariff, compute_rates, names_by_node
 from ..reservation._case import WorkloadRef, placements_of, workloads_of
 from ..reservation._formats import Address, Cidr, Gwid, format_gwid, read_address, read_cidr, read_gwid
 from ..reservation._options import Options
@@ -65,16 +65,16 @@ class KnownEntries(msgspec.Struct, frozen=True):
 def needs(reservation: Reservation, options: Options = (), sites: Sites = ()) -> Lookups:
     """Return what has to be looked up to check a reservation with the options and names of its signed text."""
     data = reservation.data_reservation
-    found = workloads_of(data, options)
+    refs = workloads_of(data, options)
     tids = {reservation.customer_tid, *data.signing_request_provision.signers, *data.signing_request_delete.signers}
-    tids.update([each.workload.farmer_tid for each in found])
-    node_ids = {node_id for each in found for node_id in each.node_ids}
+    tids.update([ref.workload.farmer_tid for ref in refs])
+    node_ids = {node_id for ref in refs for node_id in ref.node_ids}
     return Lookups(
-        workloads=found,
+        workloads=refs,
         tids=frozenset(tids - {NOT_SET}),
         node_ids=frozenset(node_ids - {""}),
-        reservation_ids=frozenset(gwid.reservation_id for _, _, gwid in mounted_gwids(data)),
-        network_nodes=frozenset(member.node_id for member in foreign_members(data)),
+        reservation_ids=frozenset(gwid.reservation_id for _, _, gwid in iter_foreign_mounts(data)),
+        network_nodes=frozenset(member.node_id for member in list_foreign_members(data)),
         options=options,
         sites=sites,
     )
@@ -87,18 +87,19 @@ def farmers_of(data: Data, surroundings: KnownEntries, settings: Settings) -> tu
     know. A node without a farmer is an `InputError`; `check_registration` finds it before.
     """
     known = surroundings  # the parameter's name is released
-    wanted = known.needs.node_ids or {each.node_id for each in placements_of(data)}
+    wanted = known.needs.node_ids or {placement.node_id for placement in placements_of(data)}
     farmers = {known.farmers[node_id] for node_id in wanted if node_id in known.farmers}
-    if unknown := wanted - known.farmers.keys():
+    unknown = wanted - known.farmers.keys()
+    if unknown:
         if settings.unknown_nodes != "declared":
             raise InputError(f"{', '.join(sorted(unknown))}: not in the directory", path="data_reservation")
-        farmers |= {each.workload.farmer_tid for each in workloads_of(data) if not unknown.isdisjoint(each.node_ids)}
+        farmers |= {ref.workload.farmer_tid for ref in workloads_of(data) if not unknown.isdisjoint(ref.node_ids)}
     return tuple(sorted(farmers))
 
 
 def owners_of(data: Data, known: KnownEntries) -> dict[str, int]:
     """Return the threebot id of the farmer of each node: the declared one if the directory does not know the node."""
-    declared = {node_id: each.workload.farmer_tid for each in workloads_of(data) for node_id in each.node_ids}
+    declared = {node_id: ref.workload.farmer_tid for ref in workloads_of(data) for node_id in ref.node_ids}
     return {node_id: known.farmers.get(node_id, farmer) for node_id, farmer in declared.items()}
 
 
@@ -109,19 +110,19 @@ def first_terms(
     holds_until = now + settings.unpaid_hold
     if min(data.expiration_provisioning, data.expiration_reservation) <= holds_until:
         holds_until = 0
-    is_of_one_farmer = len(farmers) == 1
-    if is_of_one_farmer and not (known.tariffs or known.free_nodes):
+    has_one_farmer = len(farmers) == 1
+    if has_one_farmer and not (known.tariffs or known.free_nodes):
         return Terms(holds_until=holds_until, sites=known.needs.sites)
     owners = owners_of(data, known)
     by_agreement = {owners[node_id] for node_id in owners.keys() - {*known.tariffs, *known.free_nodes}}
     return Terms(
-        owners={} if is_of_one_farmer else owners,
+        owners={} if has_one_farmer else owners,
         prices=prices,
-        rates=rates_of(node_resources(known.needs.workloads), known.tariffs, names_by_node(known.needs.sites)),
+        rates=compute_rates(node_resources(known.needs.workloads), known.tariffs, names_by_node(known.needs.sites)),
         priced=now if prices else 0,
-        free=tuple(sorted({*owners.values()} - by_agreement - {each.farmer_tid for each in prices})),
+        free=tuple(sorted({*owners.values()} - by_agreement - {price.farmer_tid for price in prices})),
         holds_until=holds_until,
-        tariffs={each.farm_id: tuple([f"{unit:f}" for unit in each.units]) for each in known.tariffs.values()},
+        tariffs={tariff.farm_id: tuple([f"{unit:f}" for unit in tariff.units]) for tariff in known.tariffs.values()},
         sites=known.needs.sites,
     )
 
@@ -131,7 +132,7 @@ def check_other_reservations(data: Data, others: Mapping[int, Data]) -> list[Pro
 
     ``others`` has the customer's reservations that are not over, by id: at least those that it `needs`.
     """
-    return [*_volumes(data, others), *_networks(data, others)]
+    return [*_check_foreign_volumes(data, others), *_check_foreign_networks(data, others)]
 
 
 def continued_networks(data: Data, other: Data, node_id: str) -> set[str]:
@@ -139,37 +140,43 @@ def continued_networks(data: Data, other: Data, node_id: str) -> set[str]:
 
     Both have the same key, port and subnet there, and different addresses for their workloads.
     """
-    taken = {(each.network_id, each.node_id, each.ipaddress) for each in members_of(other)}
-    shared = {each.network_id for each in members_of(data) if (each.network_id, each.node_id, each.ipaddress) in taken}
-    return {name for name, *_ in _ends_on(node_id, data) & _ends_on(node_id, other)} - shared
+    taken = {(member.network_id, member.node_id, member.ipaddress) for member in members_of(other)}
+    shared = {
+        member.network_id
+        for member in members_of(data)
+        if (member.network_id, member.node_id, member.ipaddress) in taken
+    }
+    return {name for name, *_ in _collect_tunnel_ends(node_id, data) & _collect_tunnel_ends(node_id, other)} - shared
 
 
-def _ends_on(node_id: str, data: Data) -> set[tuple[str, str, int, str]]:
+def _collect_tunnel_ends(node_id: str, data: Data) -> set[tuple[str, str, int, str]]:
     """Return the name, key, port and subnet of each network on a node, if it has a key."""
     return {
-        (network.name, each.wireguard_public_key, each.wireguard_listen_port, each.iprange)
+        (network.name, resource.wireguard_public_key, resource.wireguard_listen_port, resource.iprange)
         for network in data.networks
-        for each in network.network_resources
-        if each.node_id == node_id and each.wireguard_public_key
+        for resource in network.network_resources
+        if resource.node_id == node_id and resource.wireguard_public_key
     }
 
 
-def mounted_gwids(data: Data) -> Iterator[tuple[str, Container, Gwid]]:
+def iter_foreign_mounts(data: Data) -> Iterator[tuple[str, Container, Gwid]]:
     """Yield the volumes of other reservations that containers mount, with the path of the field."""
     for position, container in enumerate(data.containers):
         for index, mount in enumerate(container.volumes):
-            if gwid := read_gwid(mount.volume_id):
+            gwid = read_gwid(mount.volume_id)
+            if gwid:
                 yield f"data_reservation.containers[{position}].volumes[{index}].volume_id", container, gwid
 
 
-def foreign_members(data: Data) -> list[Member]:
+def list_foreign_members(data: Data) -> list[Member]:
     """Return the containers and machines that are in a network of another reservation."""
     own = {network.name for network in data.networks} | {""}
     return [member for member in members_of(data) if member.network_id not in own]
 
 
-def _volumes(data: Data, others: Mapping[int, Data]) -> Iterator[Problem]:
-    for path, container, gwid in mounted_gwids(data):
+def _check_foreign_volumes(data: Data, others: Mapping[int, Data]) -> Iterator[Problem]:
+    """Check that each mounted volume of another reservation exists, and is on the node of its container."""
+    for path, container, gwid in iter_foreign_mounts(data):
         volumes = others[gwid.reservation_id].volumes if gwid.reservation_id in others else []
         nodes = [volume.node_id for volume in volumes if volume.workload_id == gwid.workload_id]
         volume_id = format_gwid(*gwid)
@@ -180,13 +187,15 @@ def _volumes(data: Data, others: Mapping[int, Data]) -> Iterator[Problem]:
             yield Problem(message, path)
 
 
-def _networks(data: Data, others: Mapping[int, Data]) -> Iterator[Problem]:
+def _check_foreign_networks(data: Data, others: Mapping[int, Data]) -> Iterator[Problem]:
     """Check that each address is in the subnet of its node in a network with that name, and unused.
 
     A customer can have several networks with the same name, for example after ordering the same twice.
     """
-    foreign = foreign_members(data)
-    subnets, owners = _taken(others) if foreign else ({}, {})
+    foreign = list_foreign_members(data)
+    if not foreign:
+        return
+    subnets, owners = _index_networks(others)
     for member in foreign:
         key = (member.network_id, member.node_id)
         address = read_address(member.ipaddress)
@@ -194,15 +203,16 @@ def _networks(data: Data, others: Mapping[int, Data]) -> Iterator[Problem]:
             message = f"this customer has no network {member.network_id!r} on node {member.node_id!r}"
             yield Problem(message, f"{member.path}.network_id")
         elif address is not None:
-            reasons = [in_subnet(address, subnet) for subnet in subnets[key]]
+            reasons = [explain_bad_address(address, subnet) for subnet in subnets[key]]
+            owner = owners.get((*key, address))
             if all(reasons):
                 yield Problem(reasons[0], f"{member.path}.ipaddress")
-            elif owner := owners.get((*key, address)):
+            elif owner:
                 message = f"{address} is the address of a workload of reservation {owner} already"
                 yield Problem(message, f"{member.path}.ipaddress")
 
 
-def _taken(
+def _index_networks(
     others: Mapping[int, Data],
 ) -> tuple[dict[tuple[str, str], list[Cidr]], dict[tuple[str, str, Address | None], int]]:
     """Return the subnets by network and node, and the reservations by network, node and address."""
@@ -211,7 +221,8 @@ def _taken(
     for reservation_id, other in others.items():
         for network in other.networks:
             for resource in network.network_resources:
-                if subnet := read_cidr(resource.iprange):
+                subnet = read_cidr(resource.iprange)
+                if subnet:
                     subnets.setdefault((network.name, resource.node_id), []).append(subnet)
         for member in members_of(other):
             owners[member.network_id, member.node_id, read_address(member.ipaddress)] = reservation_id

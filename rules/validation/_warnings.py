@@ -8,9 +8,9 @@ from ...words import moment
 from ..hosting._offers import AVAILABLE, Availability
 from ..reservation._case import Case, is_deletion
 from ..reservation._enums import NextAction
-from ..reservation._formats import Gwid, format_gwid, local_workload_id, read_gwid
+from ..reservation._formats import Gwid, format_gwid, read_gwid, read_local_id
 from ..reservation._reports import report_of
-from ._known import foreign_members, mounted_gwids
+from ._known import iter_foreign_mounts, list_foreign_members
 
 
 class Wording:
@@ -63,36 +63,42 @@ def warnings_of(
     if case.state > NextAction.deploy:
         return []
     others = list(others)
-    found = [*_shared_volumes(case, others, wording), *_borrowed(case, others, wording)]
-    found += [*_image_volumes(case, wording), *_terminals(case, nodes, wording)]
+    warnings = [
+        *_warn_of_shared_volumes(case, others, wording),
+        *_warn_of_borrowing(case, others, wording),
+        *_warn_of_image_volumes(case, wording),
+        *_warn_of_terminals(case, nodes, wording),
+    ]
     for answer in case.terms.declined:
         reason = f" ({answer.reason})" if answer.reason else ""
-        found.append(f"{wording.person(answer.tid)} declined the extension{reason}")
+        warnings.append(f"{wording.person(answer.tid)} declined the extension{reason}")
     for node, seen in offline.items():
         which = f"{wording.noun('node')} {node}"
-        found.append(f"{which} has been offline since {wording.time(seen)}; its farmer has to look after it")
+        warnings.append(f"{which} has been offline since {wording.time(seen)}; its farmer has to look after it")
     if not case.holds:
-        found.append(
+        warnings.append(
             f"it has held no capacity, names or ports since {wording.time(case.terms.holds_until)}, as it is unpaid: "
             "it can be signed only while they are free"
         )
     if ran_before:
         first_end = wording.time(case.reservation.data_reservation.expiration_reservation)
-        found.append(f"a {wording.noun('node')} of 2019 or 2020 deletes it at {first_end}, even if it is extended")
-    return list(dict.fromkeys(found))
+        warnings.append(f"a {wording.noun('node')} of 2019 or 2020 deletes it at {first_end}, even if it is extended")
+    return list(dict.fromkeys(warnings))
 
 
 def label_of(case: Case, workload_id: int) -> str:
     """Return the id of a workload with its name, as ``7-2 (db)``; as ``2 (db)`` before the registration."""
     number = format_gwid(case.reservation.id, workload_id) if case.reservation.id else str(workload_id)
-    name = next((each.name for each in case.options if each.workload_id == workload_id), "")
+    name = next((options.name for options in case.options if options.workload_id == workload_id), "")
     return f"{number} ({name})" if name else number
 
 
-def _shared_volumes(case: Case, others: Sequence[Case], wording: Wording) -> Iterator[str]:
+def _warn_of_shared_volumes(case: Case, others: Sequence[Case], wording: Wording) -> Iterator[str]:
     """Yield a warning for each container that mounts a volume which a container of another reservation mounts."""
-    theirs = {volume: (other, workload_id) for other in others for volume, workload_id in _writers(other)}
-    for volume, workload_id in _writers(case) if theirs else ():
+    theirs = {volume: (other, workload_id) for other in others for volume, workload_id in _iter_writers(other)}
+    if not theirs:
+        return
+    for volume, workload_id in _iter_writers(case):
         if volume in theirs:
             labels = f"{wording.label(case, workload_id)} and {wording.label(*theirs[volume])}"
             both = f"{wording.noun('container')}s {labels}"
@@ -100,20 +106,27 @@ def _shared_volumes(case: Case, others: Sequence[Case], wording: Wording) -> Ite
             yield f"{both} both write to {noun} {wording.disk(volume)}; two databases on one {noun} lose data"
 
 
-def _writers(case: Case) -> Iterator[tuple[Gwid, int]]:
+def _iter_writers(case: Case) -> Iterator[tuple[Gwid, int]]:
     """Yield the volumes that containers mount, each with the id of the container, unless it is done or deleted."""
-    ended = {each.workload_id for each, result in case.reports() if is_deletion(result) or report_of(result).done}
+    ended = {
+        placement.workload_id for placement, result in case.reports() if is_deletion(result) or report_of(result).done
+    }
     for container in case.reservation.data_reservation.containers:
-        for mount in container.volumes if container.workload_id not in ended else ():
-            local = local_workload_id(mount.volume_id)
-            if volume := Gwid(case.reservation.id, local) if local else read_gwid(mount.volume_id):
+        if container.workload_id in ended:
+            continue
+        for mount in container.volumes:
+            local_id = read_local_id(mount.volume_id)
+            volume = Gwid(case.reservation.id, local_id) if local_id else read_gwid(mount.volume_id)
+            if volume:
                 yield volume, container.workload_id
 
 
-def _image_volumes(case: Case, wording: Wording) -> Iterator[str]:
+def _warn_of_image_volumes(case: Case, wording: Wording) -> Iterator[str]:
+    """Yield a warning for each container whose image keeps data in a folder without a volume."""
     noun = wording.noun("container")
     for placement, result in case.reports():
-        if folders := report_of(result).image_volumes:
+        folders = report_of(result).image_volumes
+        if folders:
             who = wording.label(case, placement.workload_id)
             where = brief(", ".join(folders), 200)
             yield (
@@ -122,54 +135,59 @@ def _image_volumes(case: Case, wording: Wording) -> Iterator[str]:
             )
 
 
-def _terminals(case: Case, nodes: Mapping[str, Availability], wording: Wording) -> Iterator[str]:
+def _warn_of_terminals(case: Case, nodes: Mapping[str, Availability], wording: Wording) -> Iterator[str]:
     """Yield one warning for the containers that ask for a terminal, as the model does by default, and get none."""
     labels = [
-        wording.label(case, each.workload_id)
-        for each in case.reservation.data_reservation.containers
-        if each.interactive and nodes.get(each.node_id, AVAILABLE).images == ("docker",)
-        if "ssh" not in nodes[each.node_id].features
+        wording.label(case, container.workload_id)
+        for container in case.reservation.data_reservation.containers
+        if container.interactive and nodes.get(container.node_id, AVAILABLE).images == ("docker",)
+        if "ssh" not in nodes[container.node_id].features
     ]
     if labels:
-        who = f"{wording.noun('container')}{'s' * (len(labels) > 1)} {brief(', '.join(labels), 200)}"
+        noun = wording.noun("container")
+        if len(labels) > 1:
+            noun += "s"
+        who = f"{noun} {brief(', '.join(labels), 200)}"
         field = wording.noun("interactive")
         yield f"{field} gives {who} no terminal: the image's program runs as usual, and you can read its logs"
 
 
-def _borrowed(case: Case, others: Sequence[Case], wording: Wording) -> Iterator[str]:
+def _warn_of_borrowing(case: Case, others: Sequence[Case], wording: Wording) -> Iterator[str]:
     """Yield who uses a reservation's volumes and networks, and which borrowed ones end before it does."""
-    lent = set(_lends(case))
-    ends = dict[tuple[_Lent, str], int]()
+    lent = set(_iter_lendable(case))
+    ends: dict[tuple[_Lent, str], int] = {}
     for other in others:
-        for kind, number, what, node_id in _uses(other):
+        for kind, number, what, node_id in _iter_borrowed(other):
             if (what, node_id) in lent:
-                yield f"{wording.noun(kind)} {wording.label(other, number)} uses its {_named(what, wording)}"
-        for what, node_id in _lends(other):
+                yield f"{wording.noun(kind)} {wording.label(other, number)} uses its {_format_lent(what, wording)}"
+        for what, node_id in _iter_lendable(other):
             ends[what, node_id] = max(ends.get((what, node_id), 0), other.end_of(other.owner_of(node_id)))
-    for kind, number, what, node_id in _uses(case):
+    for kind, number, what, node_id in _iter_borrowed(case):
         end = ends.get((what, node_id), 0)
         if end < case.end_of(case.owner_of(node_id)):
             fate = f"ends before it, at {wording.time(end)}" if end else "is deleted"
-            yield f"{wording.noun(kind)} {wording.label(case, number)} uses {_named(what, wording)}, which {fate}"
+            yield f"{wording.noun(kind)} {wording.label(case, number)} uses {_format_lent(what, wording)}, which {fate}"
 
 
-def _named(lent: _Lent, wording: Wording) -> str:
+def _format_lent(lent: _Lent, wording: Wording) -> str:
+    """Return what a warning calls a network or a volume."""
     return f"network {lent}" if isinstance(lent, str) else f"{wording.noun('volume')} {wording.disk(lent)}"
 
 
-def _lends(case: Case) -> Iterator[tuple[_Lent, str]]:
+def _iter_lendable(case: Case) -> Iterator[tuple[_Lent, str]]:
     """Yield the volumes and networks of a reservation, each with its node."""
     data = case.reservation.data_reservation
     for volume in data.volumes:
         yield Gwid(case.reservation.id, volume.workload_id), volume.node_id
     for network in data.networks:
-        yield from ((network.name, resource.node_id) for resource in network.network_resources)
+        for resource in network.network_resources:
+            yield network.name, resource.node_id
 
 
-def _uses(case: Case) -> Iterator[tuple[str, int, _Lent, str]]:
+def _iter_borrowed(case: Case) -> Iterator[tuple[str, int, _Lent, str]]:
     """Yield each use of another reservation's volume or network: the user's kind and id, what it uses, the node."""
     data = case.reservation.data_reservation
-    for _, container, gwid in mounted_gwids(data):
+    for _, container, gwid in iter_foreign_mounts(data):
         yield "container", container.workload_id, gwid, container.node_id
-    for member in foreign_members(data):
+    for member in list_foreign_members(data):
         yield member.kind, member.workload_id, member.network_id, member.node_id
