@@ -45,16 +45,28 @@ class Change(NamedTuple):
     code: CodeType
 
 
-def changes_of(path):
+def name_module(path):
+    """Return the name of a module below ``rules/``, as ``money/_bills``."""
+    return path.relative_to(RULES).with_suffix("").as_posix()
+
+
+def is_selected(path, names):
+    """Return whether ``names`` has a module, with or without its folder, or has its folder. No names select all."""
+    return not names or any(name in names for name in (name_module(path), path.stem, path.parent.name))
+
+
+def iter_changes(path):
     """Yield the changes of the functions of a module."""
+    module = name_module(path)
     tree = ast.parse(path.read_text(encoding="utf-8"))
     functions = [node for node in ast.walk(tree) if isinstance(node, ast.FunctionDef)]
     for node in dict.fromkeys(node for function in functions for part in function.body for node in ast.walk(part)):
         for field, other in alternatives(node):
-            usual, was = getattr(node, field), ast.unparse(node)
+            usual = getattr(node, field)
+            was = ast.unparse(node)
             setattr(node, field, other)
             code = compile(ast.fix_missing_locations(tree), path, "exec")
-            yield Change(path.stem, node.lineno, was.partition("\n")[0], ast.unparse(node).partition("\n")[0], code)
+            yield Change(module, node.lineno, was.partition("\n")[0], ast.unparse(node).partition("\n")[0], code)
             setattr(node, field, usual)
 
 
@@ -75,10 +87,10 @@ def alternatives(node):
 
 def put(change):
     """Put the changed code into the functions of the imported module."""
-    module = sys.modules[f"workloadmanager.rules.{change.module}"]
+    module = sys.modules[f"workloadmanager.rules.{change.module.replace('/', '.')}"]
     waiting = [change.code]
     for code in waiting:
-        inner = [each for each in code.co_consts if isinstance(each, CodeType) and "<" not in each.co_qualname]
+        inner = [const for const in code.co_consts if isinstance(const, CodeType) and "<" not in const.co_qualname]
         waiting += inner
         function = find(module, code.co_qualname)
         if function is not None and function.__code__.co_freevars == code.co_freevars:
@@ -117,7 +129,7 @@ class Judge:
             return True
         data = CoverageData(self._lines.config.data_file)
         data.read()
-        tests = {path.stem: data.contexts_by_lineno(str(path)) for path in RULES.glob("*.py")}
+        tests = {name_module(path): data.contexts_by_lineno(str(path)) for path in RULES.rglob("*.py")}
         for change in self._changes:
             if len(self._running) == self._jobs:
                 self._wait()
@@ -180,13 +192,13 @@ class Judge:
 def main():
     """Test the changes, and return the exit status."""
     parser = argparse.ArgumentParser(description="Change the rules, and see whether the tests notice.")
-    parser.add_argument("modules", nargs="*", help="only these, as _gwid (default: all)")
+    parser.add_argument("modules", nargs="*", help="only these, as money or money/_bills (default: all)")
     parser.add_argument("--sample", type=int, default=0, help="how many changes, chosen at random (default: all)")
     parser.add_argument("--seed", type=int, default=int(time.time()), help="chooses the sample")
     parser.add_argument("--jobs", type=int, default=os.cpu_count() or 1, help="how many at a time")
     options = parser.parse_args()
-    paths = [path for path in sorted(RULES.glob("*.py")) if path.stem in (options.modules or [path.stem])]
-    changes = [change for path in paths for change in changes_of(path)]
+    paths = [path for path in sorted(RULES.rglob("*.py")) if is_selected(path, options.modules)]
+    changes = [change for path in paths for change in iter_changes(path)]
     if options.sample:
         changes = random.Random(options.seed).sample(changes, min(options.sample, len(changes)))  # noqa: S311
     settings.register_profile("mutants", derandomize=True, database=None, deadline=None, phases=[Phase.generate])
