@@ -242,7 +242,7 @@ class ReservationRevisions(CallActor):
         caller = self._caller
         with reading(context) as reader:
             case = context.documents.case(record_of(reader, reservation_id))
-            changes = rules.changes_of(case)
+            changes = rules.get_changes(case)
             number = case.revision if current else number
             is_its_node = caller.role is Role.node and any(each.node_id == caller.node_id for each in case.placements)
             if not (sees_secrets(caller, case) or (is_its_node and number == case.revision)):

@@ -11,7 +11,7 @@ from typing import Any, TypedDict, Unpack
 from ..errors import Conflict, InputError, Problem, WorkloadManagerError
 from ..models.documents import Reservation
 from ..models.manager import Manager
-from ..rules import LIVE, extras_of, is_name
+from ..rules import LIVE, is_name, parse_extras
 from .finishing._build import Sources, finish, refuse_old_server
 from .finishing._images import image_ports
 from .finishing._sealing import Secrets
@@ -186,7 +186,7 @@ class Order:
             return self._register(dry_run=True), ""
 
     def _read_prices(self, dry_run: Reservation) -> None:
-        self.prices = [] if self.is_signed else extras_of(dry_run.json).prices or []
+        self.prices = [] if self.is_signed else parse_extras(dry_run.json).prices or []
 
     def _moments(self) -> dict[str, Any]:
         return {name: self._file.fields[DATA].get(name) for name in MOMENTS}

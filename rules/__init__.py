@@ -34,7 +34,7 @@ from ..models.documents import (
 )
 from ..released import Plain, VolumeFact, plainly_right
 from .hosting._networks import client_peers, node_address, node_address_beside
-from .hosting._networks import members_of as members_of
+from .hosting._networks import iter_network_members as iter_network_members
 from .hosting._offers import AVAILABLE, IMAGES, Availability, image_form
 from .hosting._option_checks import MAX_ALIAS, MAX_FILES_BYTES, MAX_NAME, name_problem
 from .hosting._option_labels import describe_options
@@ -54,19 +54,19 @@ from .hosting._signed_text import (
     options_of,
     sites_of,
 )
+from .hosting._signed_text import append_extras as append_extras
+from .hosting._signed_text import append_prices as append_prices
 from .hosting._signed_text import check_name as check_name
 from .hosting._signed_text import check_unknown_workloads as check_unknown_workloads
-from .hosting._signed_text import device_labels as device_labels
-from .hosting._signed_text import extras_of as extras_of
+from .hosting._signed_text import parse_extras as parse_extras
+from .hosting._signed_text import read_device_labels as read_device_labels
 from .hosting._signed_text import read_extras as read_extras
 from .hosting._signed_text import split_extras as split_extras
-from .hosting._signed_text import with_extras as with_extras
-from .hosting._signed_text import with_prices as with_prices
 from .hosting._sites import MAX_SITES, RESERVED_PREFIX, Route, is_below, is_host_name, proof_of, read_sites, routes_in
 from .hosting._sites import SITES_PATH as SITES_PATH
 from .lifecycle._accept_rules import ACCEPTED, AcceptRule
-from .lifecycle._accept_rules import acceptance_of as acceptance_of  # for the actors alone
-from .lifecycle._accept_rules import with_acceptance as with_acceptance
+from .lifecycle._accept_rules import add_acceptance as add_acceptance
+from .lifecycle._accept_rules import decide_acceptance as decide_acceptance  # for the actors alone
 from .lifecycle._engine import apply, as_deleted, can_sign, open_case, still_needed, with_signature
 from .lifecycle._events import (
     Accepted,
@@ -88,17 +88,17 @@ from .lifecycle._events import (
     WorkloadDeleted,
 )
 from .lifecycle._handout import SECRET_FIELDS, envelope, hand_out, turn_of, without_secrets
-from .lifecycle._revising import changes_of as changes_of
-from .lifecycle._revising import without_workloads as without_workloads
+from .lifecycle._revising import get_changes as get_changes
+from .lifecycle._revising import remove_workloads as remove_workloads
 from .lifecycle._states import TABLE, Row, Trigger, next_deadline, next_due
 from .lifecycle._tasks import SIGNING, Task, ends_soon, tasks_of, waits_for, who_signs, why_invalid
 from .money._bills import MAX_WAIT, PaymentState
 from .money._due import added_prices, awaited_farmers, is_free
-from .money._due import monthly_prices as monthly_prices
-from .money._due import unpaid as unpaid
+from .money._due import compute_monthly_prices as compute_monthly_prices
+from .money._due import find_unpaid as find_unpaid
 from .money._payments import Payment, payments_of, reference_of
 from .money._prices import Tariff, names_by_node, prices_of
-from .money._prices import recovered_rates as recovered_rates  # for the actors alone
+from .money._prices import recover_rates as recover_rates  # for the actors alone
 from .money._refunds import Refund, refunds_of
 from .reservation._case import (
     Case,
@@ -128,10 +128,10 @@ from .reservation._options import (
 )
 from .reservation._options import Options as Options
 from .reservation._quorum import Quorum, can_extend, quorum, signers_of
-from .reservation._quorum import gives_shell as gives_shell
+from .reservation._quorum import is_shell_allowed as is_shell_allowed
+from .reservation._reports import append_log_lines as append_log_lines
 from .reservation._reports import report_of, reverted, without_logs
 from .reservation._reports import split_log_lines as split_log_lines
-from .reservation._reports import with_log_lines as with_log_lines
 from .reservation._resources import (
     NOTHING,
     Hardware,
@@ -145,7 +145,7 @@ from .reservation._resources import (
     root_resources,
     total_of,
 )
-from .reservation._resources import spare_resources as spare_resources
+from .reservation._resources import compute_spare_resources as compute_spare_resources
 from .reservation._settings import Settings
 from .reservation._signatures import (
     FORMS,
@@ -179,15 +179,15 @@ from .validation._known import (
     needs,
     owners_of,
 )
-from .validation._known import first_terms as first_terms  # for the actors alone
+from .validation._known import build_initial_terms as build_initial_terms  # for the actors alone
 from .validation._registration import (
     check_document_size,
     check_json,
     check_registration,
     same_data,
 )
-from .validation._registration import check_nodes_take as check_nodes_take
 from .validation._registration import check_revision as check_revision
+from .validation._registration import check_revision_nodes as check_revision_nodes
 from .validation._warnings import Wording, label_of, warnings_of
 
 # States and events:

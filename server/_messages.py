@@ -15,7 +15,7 @@ from ..rules import (
     PaymentState,
     Proposal,
     Task,
-    changes_of,
+    get_changes,
     is_free,
     plan_of,
     refunds_of,
@@ -166,7 +166,7 @@ def news_part(context: Context, case: Case, news: News) -> Part:
 def revision_part(context: Context, case: Case, news: News) -> Part | None:
     """Return what happened to a revision; None if that no longer matters."""
     number = int(news.who)
-    changes = changes_of(case)
+    changes = get_changes(case)
     facts = list[str]()
     details = list[str]()
     if news.kind == CHANGED and (number != case.revision or case.state is not NextAction.deploy):

@@ -9,7 +9,7 @@ from msgspec.structs import replace
 from ..actors import Context
 from ..bcdb import Filter, Reader, Record, Transaction
 from ..directory import Preferences
-from ..rules import SIGNING, Case, NextAction, changes_of, outcome_of, statuses_of
+from ..rules import SIGNING, Case, NextAction, get_changes, outcome_of, statuses_of
 from ..web import revisions_in
 from ..words import HOUR
 from ._delivery import News, put_delivery, read_deliveries
@@ -130,7 +130,7 @@ def _kind_of(entry: Any, customer_tid: int) -> str:  # noqa: ANN401 - an object 
 def _revision_news(case: Case, entries: Sequence[Any], since: int) -> Iterator[tuple[int, News]]:
     """Yield the news of revisions, as `_news_of` does. A revision that needs no signer and is free makes none."""
     reservation_id = case.reservation.id
-    changes = changes_of(case)
+    changes = get_changes(case)
     signed = list[int]()
     growths = {each.revision: each for each in changes.growths}
     for index, (entry, number) in enumerate(zip(entries, revisions_in(case, entries), strict=True)):

@@ -20,9 +20,9 @@ from ...rules import (
     Resources,
     WorkloadKind,
     check_capacity,
+    compute_spare_resources,
     node_resources,
     reserving,
-    spare_resources,
     total_of,
 )
 from ..runtime._context import Context
@@ -71,7 +71,7 @@ def _count(sums: defaultdict[str, Reserved], case: Case, times: int = 1) -> None
     for found in reserving(case):
         for node_id, resources in node_resources([found]):
             sums[node_id] = sums[node_id].plus(Reserved(resources, int(found.kind is WorkloadKind.container)), times)
-    for node_id, resources in spare_resources(case).items():
+    for node_id, resources in compute_spare_resources(case).items():
         sums[node_id] = sums[node_id].plus(Reserved(resources), times)
 
 

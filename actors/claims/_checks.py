@@ -75,4 +75,4 @@ def revision_problems(
         problems += check_used(context, reader, revised, wanted, now)
     if proposal.sites != case.terms.sites:
         problems += check_names(reader, revised.customer_tid, proposal.sites, known.availability, now)
-    return [*problems, *rules.check_nodes_take(case, proposal, known)]
+    return [*problems, *rules.check_revision_nodes(case, proposal, known)]

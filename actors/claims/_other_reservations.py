@@ -64,5 +64,5 @@ def _on_nodes(context: Context, reader: Reader, case: Case, node_ids: Collection
 
 def _addresses(data: rules.Data) -> Iterator[tuple[tuple[str, str, str], str, int]]:
     """Yield the network, node and address of everything in a network, with the path of that field and its workload."""
-    for each in rules.members_of(data):
+    for each in rules.iter_network_members(data):
         yield (each.network_id, each.node_id, each.ipaddress), f"{each.path}.ipaddress", each.workload_id

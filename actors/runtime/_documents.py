@@ -22,8 +22,8 @@ from ...rules import (
     Sites,
     Terms,
     next_due,
+    remove_workloads,
     with_fields,
-    without_workloads,
 )
 from ...schema import Registry, Schema
 from ._access import add_replies
@@ -165,7 +165,7 @@ class Documents:
         With ``current``, it has the data of the current revision instead. Do not apply rules to the result.
         """
         if case.revision == 1 or current:
-            return without_workloads(case, case.removed) if case.removed else case
+            return remove_workloads(case, case.removed) if case.removed else case
         signed = json.loads(case.reservation.json)
         first = self.data.convert(signed, unknown="ignore", relative_dates=False, parsed=True)
         return case.holding(with_fields(case.reservation, data_reservation=first))

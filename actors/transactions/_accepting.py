@@ -39,14 +39,14 @@ def with_accepted(context: Context, case: Case) -> Case:
 
     The reservation need not be stored. Nothing is stored, and its state stays.
     """
-    farmers = rules.unpaid(case)[0]
+    farmers = rules.find_unpaid(case)[0]
     known = rules_for(context, {each.node_id for each in case.placements})
     if case.state > NextAction.deploy or not (farmers and known.accept_rules):
         return case
     with reading(context, sums=True) as reader:
         for farmer in farmers:
             if acceptance := _acceptance(context, reader, case, known, farmer, context.deadline_time()):
-                case = rules.with_acceptance(case, acceptance)
+                case = rules.add_acceptance(case, acceptance)
     return case
 
 
@@ -82,7 +82,7 @@ def _acceptance(
     own = {node_id: rule for node_id, rule in known.accept_rules.items() if known.farmers[node_id] == farmer}
     others = partial(_others, context, reader, case)
     fits = partial(_fits, context, reader, case, known)
-    return rules.acceptance_of(case, farmer, now, rules=own, others=others, fits=fits)
+    return rules.decide_acceptance(case, farmer, now, rules=own, others=others, fits=fits)
 
 
 def _others(context: Context, reader: Reader, case: Case) -> Iterator[Case]:

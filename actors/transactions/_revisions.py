@@ -41,7 +41,7 @@ def store_revision(transaction: Transaction, case: Case, revision: Revision) -> 
 
 def note_outcomes(transaction: Transaction, before: Case, after: Case) -> None:
     """Store the outcome of each revision that stopped waiting, or stopped being the current one."""
-    changes = rules.changes_of(after)
+    changes = rules.get_changes(after)
     waiting = before.proposal
     if after.revision != before.revision:
         outcome = rules.outcome_of(before).replace("starting", "unfinished")

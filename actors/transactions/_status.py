@@ -125,7 +125,7 @@ class Statuses:
             asked=requests[-1].until if requests else 0,
             asked_ends=[each.until for each in requests],
             requests=len(requests),
-            prices=self.prices(case, rules.monthly_prices(case)),
+            prices=self.prices(case, rules.compute_monthly_prices(case)),
             added=self.prices(case, rules.added_prices(case, until), _number_of_request(case, until)),
             name=case.terms.name,
             revision=case.revision,

@@ -78,7 +78,9 @@ def read_submission(context: Context, sent: object, text: str) -> Submission:
 
 def text_of(context: Context, submission: Submission) -> str:
     """Return the text for the customer to sign, if the client sent none."""
-    return rules.with_extras(context.documents.data.to_json(cast("msgspec.Struct", submission.data)), submission.extras)
+    return rules.append_extras(
+        context.documents.data.to_json(cast("msgspec.Struct", submission.data)), submission.extras
+    )
 
 
 def _read_data(context: Context, sent: object, text: str) -> tuple[Data, list[Problem], Mapping[str, Any] | None]:

@@ -59,7 +59,7 @@ def _change_for(context: Context, case: Case) -> Change[None] | None:
         added["holds_until"] = holds_until
     if terms.prices and not terms.rates:
         known = context.parties((), nodes)
-        added["rates"] = rules.recovered_rates(case, known.tariffs)
+        added["rates"] = rules.recover_rates(case, known.tariffs)
         farms = {node_id: tariff.farm_id for node_id, tariff in known.tariffs.items()}
         for price in terms.prices:
             if price.farm_id not in farms.values():  # its nodes may have left it, and earnings are found by nodes

@@ -11,7 +11,7 @@ import msgspec
 from ...models.documents import Data
 from ...models.manager import Manager
 from ...models.replies import ReservationWithStatus, Revision
-from ...rules import OPEN, Site, digest_of, extras_of, members_of, parse_gwid
+from ...rules import OPEN, Site, digest_of, iter_network_members, parse_extras, parse_gwid
 from ...schema import to_dict
 from ...signing import Key, verify
 from ..finishing._secret_digests import Entry
@@ -56,7 +56,7 @@ class Version:
     @classmethod
     def read(cls, manager: Manager, text: str, number: int = 0) -> Self:
         """Parse signed JSON."""
-        extras = extras_of(text)
+        extras = parse_extras(text)
         options = {each.workload_id: msgspec.to_builtins(each) for each in extras.options}
         deleted = extras.heading.delete_data if extras.heading else ()
         data = data_in(manager, text)
@@ -170,7 +170,9 @@ def is_signed_by(customer: Customer, reservation_id: int, revision: Revision) ->
 def _addresses(manager: Manager, reply: ReservationWithStatus, current: Version) -> Iterator[tuple[str, str]]:
     tid = reply.reservation.customer_tid
     for reservation in manager.reservation_list(customer_tid=tid, state=list(OPEN), current=True).reservations:
-        yield from ((member.network_id, member.ipaddress) for member in members_of(reservation.data_reservation))
+        yield from (
+            (member.network_id, member.ipaddress) for member in iter_network_members(reservation.data_reservation)
+        )
     connections = (
         connection for container in current.data["containers"] for connection in container["network_connection"]
     )

@@ -9,7 +9,7 @@ from ipaddress import ip_network
 from typing import NamedTuple
 
 from ...models.documents import Data
-from ...rules import client_peers, device_labels
+from ...rules import client_peers, read_device_labels
 from ..inputs._types import Fields
 
 
@@ -30,7 +30,7 @@ class Device(NamedTuple):
 def devices_in(data: Data, text: str) -> tuple[Device, ...]:
     """Return the devices in ``data``, with the names that the signed JSON ``text`` gives them."""
     peers = client_peers(data)
-    labels = device_labels(text)
+    labels = read_device_labels(text)
     subnets = [ip_network(each.iprange, strict=False) for one in data.networks for each in one.network_resources]
     numbers = Counter(each for peer in peers for each in peer.allowed_iprange)
     alone = {each for each, number in numbers.items() if number == 1}

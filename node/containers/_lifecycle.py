@@ -12,7 +12,7 @@ from dataclasses import dataclass, field
 from functools import partial
 from pathlib import Path
 
-from ...rules import WorkloadOptions, unseal_options, with_log_lines
+from ...rules import WorkloadOptions, append_log_lines, unseal_options
 from ..network._networks import NetworkManager
 from ..system._logs import Logs
 from ..system._loop_disks import mount_disk, remove_folder
@@ -228,7 +228,7 @@ class ContainerLifecycle:
         return self._with_last_logs(describe_end(workload, state), workload, record)
 
     def _with_last_logs(self, reason: str, workload: LocalWorkload, record: Record) -> str:
-        return with_log_lines(reason, self.logs.last_lines(workload.gwid, record.log_offset))
+        return append_log_lines(reason, self.logs.last_lines(workload.gwid, record.log_offset))
 
     def _state_after_end(self, workload: LocalWorkload, record: Record) -> ContainerState:
         podman = self.podman_of(record)

@@ -55,7 +55,9 @@ class Keys:
             text = self._store.text(origin)
         if text is None or not text.json:
             return False
-        return rules.gives_shell(data_in(self._manager.registry, text), origin.tid, rules.parse_gwid(gwid).workload_id)
+        return rules.is_shell_allowed(
+            data_in(self._manager.registry, text), origin.tid, rules.parse_gwid(gwid).workload_id
+        )
 
     def look_up(self, origin: Origin, line: socket.socket | None = None) -> None:
         """Queue a lookup of a customer's key rotations at the server. ``line`` is closed when it is done."""

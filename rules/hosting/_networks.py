@@ -31,7 +31,7 @@ class _Subnet(msgspec.Struct, frozen=True, gc=False):
     position: int
 
 
-def members_of(data: Data) -> Iterator[Member]:
+def iter_network_members(data: Data) -> Iterator[Member]:
     """Yield each address that a container or a kubernetes machine has in a network."""
     for position, container in enumerate(data.containers):
         for index, connection in enumerate(container.network_connection):
@@ -164,7 +164,7 @@ def _check_addresses(data: Data) -> Iterator[Problem]:
     """Check that each address is used once, and is in its node's subnet if the network is in this reservation."""
     networks = {network.name: network for network in data.networks}
     taken: dict[tuple[str, Address], str] = {}
-    for member in members_of(data):
+    for member in iter_network_members(data):
         if not member.network_id:
             yield Problem("is empty; it is the name of a network", f"{member.path}.network_id")
         address = read_address(member.ipaddress)

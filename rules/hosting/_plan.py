@@ -14,7 +14,7 @@ from ..reservation._formats import format_gwid, read_local_id
 from ..reservation._options import WorkloadOptions
 from ..reservation._reports import report_of, reverted
 from ..reservation._resources import compute_resources
-from ._networks import members_of
+from ._networks import iter_network_members
 from ._sites import Route, Routes, build_routes
 
 _FIXED = ("signing_request_provision", "signing_request_delete", "expiration_provisioning", "expiration_reservation")
@@ -298,9 +298,9 @@ def _check_addresses(case: Case, proposal: Proposal) -> Iterator[Problem]:
     """Check that no new container has the address of one that its node has not deleted yet."""
     taken = {
         (member.network_id, member.ipaddress): member.workload_id
-        for member in members_of(case.reservation.data_reservation)
+        for member in iter_network_members(case.reservation.data_reservation)
     }
-    for member in members_of(proposal.data):
+    for member in iter_network_members(proposal.data):
         owner = taken.get((member.network_id, member.ipaddress))
         if owner is not None and owner != member.workload_id:
             gwid = format_gwid(case.reservation.id, owner)

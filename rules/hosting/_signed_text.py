@@ -57,13 +57,13 @@ class Extras(msgspec.Struct, frozen=True):
     options: Options = ()
     sites: Sites = ()  # the field ``publish``
     prices: Any = None  # as signed, for `check_prices`; None if the text has none
-    heading: Heading | None = None  # only `extras_of` sets it, and only for a revision
+    heading: Heading | None = None  # only `parse_extras` sets it, and only for a revision
 
 
 # A text that was registered
 
 
-def extras_of(json: str) -> Extras:
+def parse_extras(json: str) -> Extras:
     """Return the extra fields of a signed text. An empty string has none. Sealed options stay sealed.
 
     Raises:
@@ -105,7 +105,7 @@ def _parse_list(field: str, json: str) -> Any:  # noqa: ANN401 - of `_LISTS`
     return entries
 
 
-def device_labels(json: str) -> dict[str, tuple[str, int]]:
+def read_device_labels(json: str) -> dict[str, tuple[str, int]]:
     """Return the name of each device in a signed text, and when it was added, by its public key.
 
     The server does not validate ``devices``. So malformed entries are left out, and a malformed time is 0.
@@ -246,14 +246,14 @@ def _parse_amount(amount: object) -> Decimal:
 # A text that the server writes for the customer to sign
 
 
-def with_extras(text: str, extras: Extras) -> str:
+def append_extras(text: str, extras: Extras) -> str:
     """Add options, public names and the reservation's name to the JSON text of its data."""
     for field, value in (("options", extras.options), ("publish", extras.sites), ("name", extras.name)):
         text = _append_field(text, field, value)
     return text
 
 
-def with_prices(text: str, prices: Sequence[Price]) -> str:
+def append_prices(text: str, prices: Sequence[Price]) -> str:
     """Add prices to the JSON text of a reservation."""
     listed = [
         {"farm": price.farm_id, "amount": price.amount, "currency": price.currency, "account": price.account}

@@ -39,7 +39,7 @@ class AcceptRule(msgspec.Struct, frozen=True, omit_defaults=True):
         return all(not limit or amount <= limit for amount, limit in zip(wanted, limits, strict=True))
 
 
-def acceptance_of(
+def decide_acceptance(
     case: Case,
     farmer: int,
     now: int,
@@ -107,7 +107,7 @@ def _list_free_resources(case: Case, farmer: int) -> list[Resources]:
     return [resources for node_id, resources in reserved.items() if case.owner_of(node_id) == farmer]
 
 
-def with_acceptance(case: Case, acceptance: Acceptance) -> Case:
+def add_acceptance(case: Case, acceptance: Acceptance) -> Case:
     """Return a case with an acceptance added to its terms. The state does not change."""
     terms = case.terms
     farmer = acceptance.tid

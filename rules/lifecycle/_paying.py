@@ -10,7 +10,7 @@ from ..reservation._case import Case, Step, with_fields
 from ..reservation._enums import NextAction, Purpose
 from ..reservation._quorum import quorum
 from . import _events as events
-from ._accept_rules import with_acceptance
+from ._accept_rules import add_acceptance
 from ._ending import drop_lost_nodes
 from ._refusals import check_signer, make_conflict
 
@@ -67,7 +67,7 @@ def deploy_workloads(case: Case, event: events.FarmerSigned | events.Accepted, n
 
 def record_acceptance(case: Case, event: events.Accepted, _now: int) -> Step:
     """Record that the farmer need not sign; an extension applies to the farmer's nodes at once."""
-    return Step(with_acceptance(case, event.acceptance))
+    return Step(add_acceptance(case, event.acceptance))
 
 
 def settle_credit(case: Case, event: events.Answered | events.FarmerSigned, _now: int) -> Step:

@@ -50,9 +50,8 @@ def queue_rerun(case: Case, event: events.Reported, _now: int) -> Step:
 
 def is_being_retried(case: Case, workload_id: int) -> bool:
     """Return whether a retry is under way on all nodes on which a workload failed."""
-    return any(retried_id == workload_id for _, retried_id in case.terms.retries) and not _find_failures(
-        case, workload_id
-    )
+    retried_ids = {retried_id for _, retried_id in case.terms.retries}
+    return workload_id in retried_ids and not _find_failures(case, workload_id)
 
 
 def _find_failures(case: Case, workload_id: int) -> list[Placement]:

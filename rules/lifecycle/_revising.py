@@ -25,7 +25,7 @@ _MAX_UNPAID = 16  # growths that never took effect are kept, in case their payme
 
 def is_next_revision(case: Case, event: events.Proposed, _now: int) -> bool:
     """The customer signs the successor of the current revision; it cannot grow while an extension waits."""
-    changes = changes_of(case)
+    changes = get_changes(case)
     proposal = event.proposal
     if proposal.number != changes.latest + 1 or event.base != changes.digest:
         number = case.reservation.id
@@ -123,7 +123,7 @@ def _check_waiting(case: Case, event: events.RevisionAnswered) -> None:
 
 def record_proposal(case: Case, event: events.Proposed, now: int) -> Step:
     """Record the revision; it replaces a waiting one and its signatures."""
-    changes = changes_of(case)
+    changes = get_changes(case)
     proposal = event.proposal
     growth = price_growth(case, proposal, event.tariffs, event.free_nodes, now)
     growths = _drop_oldest_unpaid(changes.growths)
@@ -161,7 +161,7 @@ def drop_proposal(case: Case, event: events.RevisionAnswered, _now: int) -> Step
 
 def apply_revision(case: Case, event: events.Event, now: int) -> Step:
     """Put the revision into effect, and queue the workloads that it touches."""
-    changes = changes_of(case)
+    changes = get_changes(case)
     proposal = case.proposal
     growth = case.growth
     if proposal is None:
@@ -196,19 +196,19 @@ def apply_revision(case: Case, event: events.Event, now: int) -> Step:
 
 def drop_workload(case: Case, event: events.Reported, _now: int) -> Step:
     """Drop the workload from the reservation and from the node's queue."""
-    changes = changes_of(case)
+    changes = get_changes(case)
     row: QueueRow = (event.node_id, event.workload_id)
     removed = tuple([workload_id for workload_id in changes.removed if workload_id != event.workload_id])
     stamps = {stamped: stamp for stamped, stamp in changes.stamps.items() if stamped != row}
     retries = tuple([retry for retry in case.terms.retries if retry != row])
-    after = without_workloads(case, {event.workload_id}).changed(removed=removed, stamps=stamps)
+    after = remove_workloads(case, {event.workload_id}).changed(removed=removed, stamps=stamps)
     return Step(after.agreed_on(retries=retries), dequeue=(row,))
 
 
 # Helpers
 
 
-def changes_of(case: Case) -> Changes:
+def get_changes(case: Case) -> Changes:
     """Return the `Changes` of a reservation; the initial ones if it has no revision."""
     return case.terms.changes or Changes(
         digest_of(case.reservation.json), find_highest_id(case), compute_initial_shares(case)
@@ -235,7 +235,7 @@ def is_repeated_revision(case: Case, event: events.Proposed | events.RevisionAns
     return number == changes.current and tid in signers_of(case, Purpose.change)
 
 
-def without_workloads(case: Case, workload_ids: Collection[int]) -> Case:
+def remove_workloads(case: Case, workload_ids: Collection[int]) -> Case:
     """Return a case without some containers and volumes, and without their results, options and progress."""
     data = case.reservation.data_reservation
     remaining = with_fields(

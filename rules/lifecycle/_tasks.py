@@ -98,13 +98,11 @@ def _list_signing_tasks(case: Case) -> list[Task]:
         return _list_quorum_tasks(case, SIGNING[case.state])
     tasks: list[Task] = []
     if case.terms.requests and quorum(case, Purpose.extend_paid).missing:
-        tasks += _list_quorum_tasks(
-            case, Purpose.extend_paid if quorum(case, Purpose.extend).reached else Purpose.extend
-        )
+        purpose = Purpose.extend_paid if quorum(case, Purpose.extend).reached else Purpose.extend
+        tasks += _list_quorum_tasks(case, purpose)
     if case.proposal:
-        tasks += _list_quorum_tasks(
-            case, Purpose.change_paid if quorum(case, Purpose.change).reached else Purpose.change
-        )
+        purpose = Purpose.change_paid if quorum(case, Purpose.change).reached else Purpose.change
+        tasks += _list_quorum_tasks(case, purpose)
     return tasks
 
 

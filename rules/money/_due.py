@@ -53,7 +53,7 @@ def added_prices(case: Case, until: int = 0) -> tuple[Price, ...]:
     return tuple(sorted(prices, key=lambda price: price.farm_id))
 
 
-def monthly_prices(case: Case) -> tuple[Price, ...]:
+def compute_monthly_prices(case: Case) -> tuple[Price, ...]:
     """Return the original prices, with ``monthly`` updated to the capacity that is confirmed now."""
     if case.terms.changes is None:
         return case.terms.prices
@@ -69,7 +69,7 @@ def monthly_prices(case: Case) -> tuple[Price, ...]:
     return tuple(prices)
 
 
-def unpaid(case: Case) -> tuple[tuple[int, ...], tuple[Price, ...]]:
+def find_unpaid(case: Case) -> tuple[tuple[int, ...], tuple[Price, ...]]:
     """Return the farmers who have not confirmed the reservation, an extension or added capacity, and the prices."""
     growth = case.growth
     if case.state < NextAction.deploy:
@@ -96,7 +96,7 @@ def awaited_farmers(case: Case) -> list[tuple[int, int]]:
         is_signed = case.state is NextAction.pay
     if not is_signed:
         return []
-    farmers, _ = unpaid(case)
+    farmers, _ = find_unpaid(case)
     return [(farmer, get_asked_number(case)) for farmer in farmers]
 
 

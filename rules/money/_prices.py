@@ -136,7 +136,7 @@ def _estimate_node_rates(case: Case, price: Price) -> dict[str, Decimal]:
     return {node_id: Decimal(price.monthly) * share / sum(shares.values()) for node_id, share in shares.items()}
 
 
-def recovered_rates(case: Case, tariffs: Mapping[str, Tariff]) -> dict[str, tuple[int, str]]:
+def recover_rates(case: Case, tariffs: Mapping[str, Tariff]) -> dict[str, tuple[int, str]]:
     """Return the `Terms.rates` of a reservation that lacks them, at the farms whose prices have not changed."""
     reserved = list(iter_current_resources(case))
     asked = {(price.farm_id, Decimal(price.monthly)) for price in prices_of(reserved, tariffs, 0)}

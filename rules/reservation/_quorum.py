@@ -169,7 +169,7 @@ def _get_signing_request(case: Case, purpose: Purpose) -> SigningRequest | None:
     return request if request.signers else None
 
 
-def gives_shell(data: Data, customer_tid: int, workload_id: int) -> bool:
+def is_shell_allowed(data: Data, customer_tid: int, workload_id: int) -> bool:
     """Return whether a customer may run commands in a container. A shell must not bypass the co-signers."""
     requests = (data.signing_request_provision, data.signing_request_delete)
     if not any(_needs_cosigners(request, customer_tid) for request in requests):

@@ -103,7 +103,7 @@ def reverted(case: Case) -> list[Placement]:
     ]
 
 
-def with_log_lines(reason: str, lines: Sequence[str]) -> str:
+def append_log_lines(reason: str, lines: Sequence[str]) -> str:
     """Return the message of a failed container's result: the reason, and the end of its logs."""
     if not lines:
         return reason
@@ -112,7 +112,7 @@ def with_log_lines(reason: str, lines: Sequence[str]) -> str:
 
 
 def split_log_lines(message: str) -> tuple[str, list[str]]:
-    """Return the reason and the log lines in the message of a result. It is the inverse of `with_log_lines`."""
+    """Return the reason and the log lines in the message of a result. It is the inverse of `append_log_lines`."""
     reason, separator, logs = message.partition(_BEFORE_LOGS)
     lines = logs.split(_BETWEEN_LINES) if separator else []
     return reason, lines

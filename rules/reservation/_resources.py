@@ -132,7 +132,7 @@ def reserved_by(case: Case) -> Mapping[str, Resources]:
     It reserves capacity while `Case.holds` is true. A workload that its node reported as deleted reserves nothing; a
     failed one does, as it can be retried.
     """
-    return sum_by_node([*node_resources(reserving(case)), *spare_resources(case).items()])
+    return sum_by_node([*node_resources(reserving(case)), *compute_spare_resources(case).items()])
 
 
 def sum_by_node(reserved: Iterable[tuple[str, Resources]]) -> dict[str, Resources]:
@@ -143,7 +143,7 @@ def sum_by_node(reserved: Iterable[tuple[str, Resources]]) -> dict[str, Resource
     return sums
 
 
-def spare_resources(case: Case) -> dict[str, Resources]:
+def compute_spare_resources(case: Case) -> dict[str, Resources]:
     """Return the capacity that is confirmed but unused since a revision shrank, by node. It stays reserved."""
     if case.terms.changes is None or case.state is not NextAction.deploy:
         return {}

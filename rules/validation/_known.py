@@ -8,7 +8,7 @@ from ...errors import InputError, Problem
 from ...models.documents import Container, Data, Reservation
 from ...released import warn
 from ...schema import NOT_SET
-from ..hosting._networks import Member, explain_bad_address, members_of
+from ..hosting._networks import Member, explain_bad_address, iter_network_members
 from ..hosting._offers import Availability
 from ..lifecycle._accept_rules import AcceptRule
 from ..money._prices import Tariff, compute_rates, names_by_node
@@ -103,7 +103,7 @@ def owners_of(data: Data, known: KnownEntries) -> dict[str, int]:
     return {node_id: known.farmers.get(node_id, farmer) for node_id, farmer in declared.items()}
 
 
-def first_terms(
+def build_initial_terms(
     data: Data, known: KnownEntries, settings: Settings, farmers: Sequence[int], prices: tuple[Price, ...], now: int
 ) -> Terms:
     """Return the terms of a new reservation with the prices that count from ``now``."""
@@ -140,10 +140,10 @@ def continued_networks(data: Data, other: Data, node_id: str) -> set[str]:
 
     Both have the same key, port and subnet there, and different addresses for their workloads.
     """
-    taken = {(member.network_id, member.node_id, member.ipaddress) for member in members_of(other)}
+    taken = {(member.network_id, member.node_id, member.ipaddress) for member in iter_network_members(other)}
     shared = {
         member.network_id
-        for member in members_of(data)
+        for member in iter_network_members(data)
         if (member.network_id, member.node_id, member.ipaddress) in taken
     }
     return {name for name, *_ in _collect_tunnel_ends(node_id, data) & _collect_tunnel_ends(node_id, other)} - shared
@@ -171,7 +171,7 @@ def iter_foreign_mounts(data: Data) -> Iterator[tuple[str, Container, Gwid]]:
 def list_foreign_members(data: Data) -> list[Member]:
     """Return the containers and machines that are in a network of another reservation."""
     own = {network.name for network in data.networks} | {""}
-    return [member for member in members_of(data) if member.network_id not in own]
+    return [member for member in iter_network_members(data) if member.network_id not in own]
 
 
 def _check_foreign_volumes(data: Data, others: Mapping[int, Data]) -> Iterator[Problem]:
@@ -224,6 +224,6 @@ def _index_networks(
                 subnet = read_cidr(resource.iprange)
                 if subnet:
                     subnets.setdefault((network.name, resource.node_id), []).append(subnet)
-        for member in members_of(other):
+        for member in iter_network_members(other):
             owners[member.network_id, member.node_id, read_address(member.ipaddress)] = reservation_id
     return subnets, owners

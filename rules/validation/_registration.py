@@ -92,7 +92,7 @@ def check_revision(case: Case, proposal: Proposal, text: str, known: KnownEntrie
     return problems
 
 
-def check_nodes_take(case: Case, proposal: Proposal, known: KnownEntries) -> Iterator[Problem]:
+def check_revision_nodes(case: Case, proposal: Proposal, known: KnownEntries) -> Iterator[Problem]:
     """Check that the nodes of a revision support changes, and can give the capacity that it adds."""
     touched = {node_id for difference in plan_of(case, proposal) for node_id in difference.node_ids} - case.lost_nodes()
     added = compute_added_amounts(case, proposal)

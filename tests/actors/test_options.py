@@ -153,11 +153,11 @@ def test_the_extra_fields_of_a_signed_text_are_read_at_once():
     """A client's own fields with the same names are ignored."""
     prices = [{"farm": 1, "amount": "0.50", "currency": "EUR"}]
     signed = {"name": "shop", "options": [{"workload_id": 2, "name": "db"}], "prices": prices}
-    extras = rules.extras_of(json.dumps(signed | {"revision": 2, "base": "ab" * 32, "delete_data": [3]}))
+    extras = rules.parse_extras(json.dumps(signed | {"revision": 2, "base": "ab" * 32, "delete_data": [3]}))
     assert (extras.name, extras.options[0].name, extras.prices, extras.heading.delete_data) == (
         "shop",
         "db",
         prices,
         (3,),
     )
-    assert rules.extras_of('{"name": 7, "options": true, "publish": [1], "revision": "a"}') == rules.extras_of("")
+    assert rules.parse_extras('{"name": 7, "options": true, "publish": [1], "revision": "a"}') == rules.parse_extras("")

@@ -3,7 +3,8 @@
 import pytest
 
 from workloadmanager.actors import Caller, Request, Role
-from workloadmanager.drafts import Requirements, _network, draft_of
+from workloadmanager.drafts import Requirements, draft_of
+from workloadmanager.drafts.placement import _network
 from workloadmanager.errors import Conflict
 
 from .conftest import NODE, container_with

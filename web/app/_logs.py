@@ -44,7 +44,7 @@ def log_data(page: PageRequest, case: Case, items: Sequence[Item]) -> PageData:
     has_shell = has_ssh and chosen.state.word == RUNNING
     reservation = case.reservation
     number = chosen.ref.workload.workload_id
-    is_open = rules.gives_shell(reservation.data_reservation, reservation.customer_tid, number)
+    is_open = rules.is_shell_allowed(reservation.data_reservation, reservation.customer_tid, number)
     return {
         "frames": frames,
         "logged": logged,

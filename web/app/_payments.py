@@ -77,7 +77,7 @@ def _acceptances(case: Case, revision: int) -> Sequence[Acceptance]:
     """Return the acceptances by rule of a revision; for 0, those of the order and its extensions."""
     if not revision:
         return case.terms.accepted
-    return [one for each in rules.changes_of(case).growths if each.revision == revision for one in each.accepted]
+    return [one for each in rules.get_changes(case).growths if each.revision == revision for one in each.accepted]
 
 
 def _confirm_path(page: PageRequest, case: Case, payment: Payment) -> str:

@@ -150,7 +150,7 @@ def _review(
 
 
 def _growth(case: Case, number: int) -> Growth | None:
-    return next((each for each in rules.changes_of(case).growths if each.revision == number), None)
+    return next((each for each in rules.get_changes(case).growths if each.revision == number), None)
 
 
 def _asked(page: PageRequest, case: Case, purpose: Purpose) -> tuple[int, int, Case]:
@@ -210,7 +210,7 @@ def _remarks(page: PageRequest, purpose: Purpose, number: int) -> list[str]:
     if 1 < (was := page.number("was")) < number:
         return [f"Version {was} no longer waits. This page is about version {number}."]
     if purpose is Purpose.change_paid and page.case.growth and page.case.growth.revision == number:
-        earlier = [each for each in rules.changes_of(page.case).growths[-2:-1] if each.prices and not each.since]
+        earlier = [each for each in rules.get_changes(page.case).growths[-2:-1] if each.prices and not each.since]
         return [f"Version {each.revision} asked for room before. Check the reference." for each in earlier]
     return []
 

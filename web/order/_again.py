@@ -19,9 +19,9 @@ from ...rules import (
     WorkloadKind,
     WorkloadRef,
     container_resources,
-    extras_of,
     format_gwid,
     options_of,
+    parse_extras,
     sites_of,
     workloads_of,
 )
@@ -66,7 +66,7 @@ class Earlier:
         workloads = workloads_of(self._data, options_of(text))
         self._sites = sites_of(text)
         self.id = reservation_id
-        self.name = self._data.description or extras_of(text).name
+        self.name = self._data.description or parse_extras(text).name
         self._refs = {str(ref.workload.workload_id): ref for ref in workloads}
         self._volumes = {
             name: str(volume.workload_id)

@@ -16,7 +16,7 @@ from ...rules import (
     WorkloadStatus,
     describe_options,
     label_of,
-    without_workloads,
+    remove_workloads,
     workloads_of,
 )
 from ...words import as_sentence, count
@@ -82,7 +82,7 @@ def one_line(text: str, max_length: int) -> str:
 
 def present(case: Case) -> Case:
     """Return a reservation without the workloads that revisions removed, even if nodes still have them."""
-    return without_workloads(case, case.removed) if case.removed else case
+    return remove_workloads(case, case.removed) if case.removed else case
 
 
 def kinds_of(case: Case) -> str:
