@@ -62,7 +62,7 @@ def time_left(seconds: int) -> str:
     return f"{max(seconds, 0)} seconds"
 
 
-def size(amount: int, unit: str) -> str:
+def size(amount: float, unit: str) -> str:
     """Return an amount in the largest fitting unit, as ``1.5 TiB``."""
     units = ("MiB", "GiB", "TiB", "PiB")
     index = units.index(unit) if unit else 0

@@ -6,6 +6,8 @@ from decimal import MAX_PREC, Decimal, localcontext
 from operator import attrgetter
 from typing import Any, NamedTuple
 
+from ..models.calls import CallMethods
+from ..models.replies import EarningsMonth, EarningsPayment
 from ..schema import NOT_SET
 from ..words import date
 
@@ -16,12 +18,12 @@ def _minute(seconds: int) -> str:
     return date(seconds).removesuffix(" UTC") if 0 < seconds < NOT_SET else ""
 
 
-_MONTH: Mapping[str, Callable[[Any], str]] = {
+_MONTH: Mapping[str, Callable[[EarningsMonth], str]] = {
     "month": attrgetter("month"),
     "payments": lambda month: str(month.payments),
     **{name: attrgetter(name) for name in ("currency", *_SUMS)},
 }
-_PAYMENT: Mapping[str, Callable[[Any], str]] = {
+_PAYMENT: Mapping[str, Callable[[EarningsPayment], str]] = {
     "confirmed (UTC)": lambda payment: _minute(payment.confirmed),
     "reference": attrgetter("reference"),
     "customer": lambda payment: payment.customer or str(payment.customer_tid),
@@ -35,18 +37,21 @@ _PAYMENT: Mapping[str, Callable[[Any], str]] = {
 class Earnings(NamedTuple):
     """What `farms_earnings` returns, from all its pages."""
 
-    months: Sequence[Any]
-    payments: Sequence[Any]  # sorted by when they were confirmed, or began on credit
+    months: Sequence[EarningsMonth]
+    payments: Sequence[EarningsPayment]  # sorted by when they were confirmed, or began on credit
 
     @classmethod
-    def read(cls, call: Callable[..., Any], *, with_payments: bool, **asked: int) -> "Earnings":
-        """Read the months, and the payments if they are wanted. ``call`` is `farms_earnings` with these arguments."""
-        page = call(**asked, limit=0 if with_payments else 1)
+    def read(
+        cls, calls: CallMethods, farm_id: int, *, with_payments: bool, since: int = 0, until: int = 0
+    ) -> "Earnings":
+        """Read the months, and the payments if they are wanted. A time of 0 leaves the period open at that end."""
+        page = calls.farms_earnings(farm_id=farm_id, since=since, until=until, limit=0 if with_payments else 1)
         months = page.months
-        payments = list[Any]()
+        payments = list[EarningsPayment]()
         while with_payments and page.payments:
             payments += page.payments
-            page = call(**asked, cursor=payments[-1].reservation_id + 1)
+            cursor = payments[-1].reservation_id + 1
+            page = calls.farms_earnings(farm_id=farm_id, since=since, until=until, cursor=cursor)
         return cls(months, sorted(payments, key=lambda payment: payment.confirmed or payment.begins))
 
     def table(self, *, by_payment: bool) -> tuple[Mapping[str, Callable[[Any], str]], Sequence[Any]]:
@@ -55,7 +60,7 @@ class Earnings(NamedTuple):
 
     def sums(self, year: str = "") -> list[dict[str, Any]]:
         """Return the sums of all months, or of those of a year: one for each currency."""
-        by_currency = defaultdict[str, list[Any]](list)
+        by_currency = defaultdict[str, list[EarningsMonth]](list)
         for month in self.months:
             if month.month.startswith(year):
                 by_currency[month.currency].append(month)

@@ -118,7 +118,7 @@ class Order:
                 return self._register(), 0  # a server of version 0.1.0 knows neither of these arguments
             while found is not None and found.next_action not in LIVE:  # an earlier one, which does not run again
                 if not key:
-                    state = "being deleted" if str(found.next_action) == "delete" else found.next_action
+                    state = "being deleted" if found.next_action == "delete" else found.next_action
                     message = f"reservation {found.id} has this signature, and is {state}"
                     raise Conflict(f"{message}; order again with --sign-with KEY")
                 key = _digest(f"{key} after {found.id}")

@@ -4,6 +4,8 @@ from typing import Any, Protocol
 
 import msgspec
 
+from ..schema import Enumeration
+
 class User(Protocol):
     """A threebot in the phonebook."""
 
@@ -65,11 +67,11 @@ class Signature(Protocol):
 class Result(Protocol):
     """What a node reported about a workload."""
 
-    category: int
+    category: Enumeration
     workload_id: str
     data_json: str
     signature: bytes
-    state: int
+    state: Enumeration
     message: str
     epoch: int
 
@@ -122,7 +124,7 @@ class Volume(Protocol):
     workload_id: int
     node_id: str
     size: int
-    type: int
+    type: Enumeration
     stats_aggregator: list[StatsAggregator]
     farmer_tid: int
 
@@ -132,9 +134,9 @@ class Zdb(Protocol):
     workload_id: int
     node_id: str
     size: int
-    mode: int
+    mode: Enumeration
     password: str
-    disk_type: int
+    disk_type: Enumeration
     public: bool
     stats_aggregator: list[StatsAggregator]
     farmer_tid: int
@@ -202,7 +204,7 @@ class Reservation(Protocol):
     data_reservation: Data
     customer_tid: int
     customer_signature: str
-    next_action: int
+    next_action: Enumeration
     signatures_provision: list[Signature]
     signatures_farmer: list[Signature]
     signatures_delete: list[Signature]
@@ -215,7 +217,7 @@ class Workload(Protocol):
 
     workload_id: str
     user: str
-    type: int
+    type: Enumeration
     content: dict[str, Any]
     created: int
     duration: int
@@ -237,7 +239,7 @@ class UserEntry(User, Protocol):
 class Price(Protocol):
     """A farmer's prices in one currency."""
 
-    currency: int
+    currency: Enumeration
     cru: float
     mru: float
     hru: float
@@ -255,7 +257,7 @@ class PublicInterface(Protocol):
     """The connection of a node to the internet."""
 
     master: str
-    type: int
+    type: Enumeration
     ipv4: str
     ipv6: str
     gw4: str

@@ -2,6 +2,7 @@
 
 from typing import Protocol
 
+from ..schema import Enumeration
 from . import documents
 
 class ReservationWithStatus(Protocol):
@@ -36,10 +37,10 @@ class ReservationKeys(Protocol):
     json: str
 
 class ReservationState(Protocol):
-    next_action: int
+    next_action: Enumeration
 
 class SigningProgress(Protocol):
-    next_action: int
+    next_action: Enumeration
     signed: list[int]
     needed: int
     missing: list[int]

@@ -22,7 +22,15 @@ from workloadmanager.schema import Property, Registry, Schema
 STUBS = Path(__file__).parent.parent / "models"
 CALLS = [call_of(actor) for actor in (*actors.CALLS.values(), *directory.CALLS.values())]
 
-TYPES = {"I": "int", "T": "int", "E": "int", "F": "float", "B": "bool", "bytes": "bytes", "dict": "dict[str, Any]"}
+TYPES = {
+    "I": "int",
+    "T": "int",
+    "E": "Enumeration",
+    "F": "float",
+    "B": "bool",
+    "bytes": "bytes",
+    "dict": "dict[str, Any]",
+}
 """The types of fields by the kinds of the schema language; all others are strings."""
 
 WIDER_ARGUMENTS = {
@@ -55,6 +63,7 @@ def render_documents(registry: Registry) -> Iterator[str]:
     yield '"""The fields of the types. `make stubs` writes this file from the models."""'
     yield "from typing import Any, Protocol"
     yield "import msgspec"
+    yield "from ..schema import Enumeration"
     yield from map(inspect.getsource, WRITTEN_CLASSES)
     for name, (url, description, *bases) in documents.MODELS.items():
         base_names = [base.__name__ for base in bases]
@@ -66,7 +75,7 @@ def render_replies(registry: Registry) -> Iterator[str]:
     """Yield the parts of ``replies.pyi``."""
     yield '"""The fields of replies. `make stubs` writes this file from the calls and ``_replies.toml``."""'
     yield "from typing import Protocol"
-    yield "from . import documents"
+    yield "from ..schema import Enumeration\nfrom . import documents"
     for name, url in replies.SCHEMAS.items():
         yield f"class {name}(Protocol):\n{render_fields(registry.get(url), ALL_TYPES | REPLY_TYPES)}"
 

@@ -12,7 +12,7 @@ from ipaddress import ip_address, ip_network
 from itertools import chain, count
 from pathlib import Path
 from shlex import quote
-from typing import TYPE_CHECKING, Annotated, cast
+from typing import TYPE_CHECKING, Annotated
 
 from typer import Option
 
@@ -130,7 +130,7 @@ def say_how_to_reach(session: Session, reply: ReservationWithStatus) -> None:
         return
     data = reply.reservation.data_reservation
     where = "at"
-    workloads = cast("list[rules.WorkloadStatus]", reply.status.workloads)  # the reply has the same fields
+    workloads = reply.status.workloads
     inner, outer = rules.answers_at(data, workloads)
     named = [workload for workload in workloads if workload.name]
     names = {address: workload.name for workload in named for address in chain(*rules.answers_at(data, [workload]))}

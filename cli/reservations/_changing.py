@@ -22,7 +22,7 @@ from ._sites import say_records
 from ._waiting import await_running, say_that_it_runs, say_warnings
 
 if TYPE_CHECKING:
-    from ...models.replies import ReservationWithStatus, Revision
+    from ...models.replies import ReservationWithStatus
 
 Yes = Annotated[bool, Option("--yes", "-y", help="Sign without asking.")]
 DryRun = Annotated[bool, Option("--dry-run", help="Only show the plan; sign and store nothing.")]
@@ -74,7 +74,7 @@ class Run:
         """Show the plan of a revision, what it costs, and who has to sign."""
         session = self.session
         present = change.present
-        dry_run: Revision | None = change.dry_run if change.text else None
+        dry_run = change.dry_run
         name = f" ({present.current.name})" if present.current.name else ""
         if dry_run is not None:
             say_plan(session, f"Revision {present.next} of reservation {present.id}{name}{what}:", dry_run)

@@ -14,7 +14,7 @@ from .._text import Column, indented_rows, table
 from ._money import costs
 
 if TYPE_CHECKING:
-    from ...models.documents import Container, Data, Kubernetes, Network, Reservation, Volume, Zdb
+    from ...models.documents import Data, Reservation
 
 
 def preview(session: Session, reservation: Reservation, prices: list[dict[str, Any]]) -> str:
@@ -25,10 +25,9 @@ def preview(session: Session, reservation: Reservation, prices: list[dict[str, A
     rows = list[tuple[str, str, str]]()
     owners = dict[str, int]()
     for found in rules.workloads_of(data, rules.options_of(reservation.json)):
-        workload: Container | Volume | Zdb | Network | Kubernetes = found.workload
         name = f" ({found.options.name})" if found.options and found.options.name else ""
         for index, node_id in enumerate(found.node_ids):
-            rows.append((node_id, f"{found.kind.name} {workload.workload_id}{name}", _describe_share(found, index)))
+            rows.append((node_id, f"{found.kind.name} {found.workload_id}{name}", _describe_share(found, index)))
             with suppress(WorkloadManagerError):  # the directory may not tell it
                 owners[node_id] = directory.get_farm(directory.get_node(node_id).farm_id).threebot_id
     known = rules.KnownEntries(farmers={node_id: tid for node_id, tid in owners.items() if tid})
@@ -61,13 +60,10 @@ def _make_row(found: rules.WorkloadRef) -> tuple[str, str, str]:
     """Return the kind and the name of a workload, and what it gets."""
     kind = found.kind.name
     if kind == "network":
-        network: Network = found.workload
-        return kind, network.name, network.iprange
-    workload: Container | Volume | Zdb | Kubernetes = found.workload
-    name = found.options.name if found.options and found.options.name else str(workload.workload_id)
+        return kind, found.network.name, found.network.iprange
+    name = found.options.name if found.options and found.options.name else str(found.workload_id)
     if kind == "container":
-        container: Container = found.workload
-        return kind, name, f"{container.flist.removeprefix('docker://')}, {_describe_share(found)}"
+        return kind, name, f"{found.container.flist.removeprefix('docker://')}, {_describe_share(found)}"
     return kind, name, _describe_share(found)
 
 
@@ -78,14 +74,10 @@ def _describe_share(found: rules.WorkloadRef, node_index: int = 0) -> str:
             ((_, resources),) = rules.node_resources([found])
             return f"{count(resources.cpu, 'core')}, {resources.memory} MiB of memory"
         case "network":
-            network: Network = found.workload
-            return f"the subnet {network.network_resources[node_index].iprange}"
+            return f"the subnet {found.network.network_resources[node_index].iprange}"
         case "volume":
-            volume: Volume = found.workload
-            return f"{volume.size} GiB {volume.type}"
+            return f"{found.volume.size} GiB {found.volume.type}"
         case "zdb":
-            zdb: Zdb = found.workload
-            return f"{zdb.size} GiB {str(zdb.disk_type).upper()}"
+            return f"{found.zdb.size} GiB {str(found.zdb.disk_type).upper()}"
         case _:
-            machine: Kubernetes = found.workload
-            return f"a machine of size {machine.size}"
+            return f"a machine of size {found.kubernetes.size}"

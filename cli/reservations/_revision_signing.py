@@ -22,7 +22,6 @@ from ._containers import say_containers
 from ._money import as_payment, cost_of, payments_in, revision_of, say_costs, total_of
 
 if TYPE_CHECKING:
-    from ...models.documents import Data
     from ...models.replies import ReservationWithStatus, Revision, RevisionList, SigningProgress
 
 REVISION = "Sign only the revision with this number; by default the one that waits."
@@ -141,7 +140,7 @@ def _show(session: Session, reservation_id: int, revision: Revision, asked: Aske
     say_plan(session, f"Revision {revision.number} of reservation {reservation_id}:", revision)
     if not as_farmer:  # who agrees to what runs
         touched = {step.workload_id for step in revision.plan}
-        data: Data = drafts.data_in(session.manager, revision.json)
+        data = drafts.data_in(session.manager, revision.json)
         say_containers(
             session, [container for container in data.containers if container.workload_id in touched], revision.json
         )

@@ -4,7 +4,7 @@ from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field
 from typing import Any, Protocol, cast
 
-from ...schema import brief
+from ...schema import Enumeration, brief
 
 MAX_MESSAGE_LENGTH = 1000  # characters in the message of a result
 
@@ -14,7 +14,7 @@ class Workload(Protocol):
 
     workload_id: str
     user: str
-    type: Any
+    type: Enumeration
     content: Any
     created: int
     duration: int

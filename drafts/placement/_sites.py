@@ -12,7 +12,7 @@ from typing import Any, NamedTuple
 from ...errors import InputError, Problem
 from ...models.manager import Manager
 from ...models.replies import StatusSite
-from ...rules import MAX_SITES, Site, is_below
+from ...rules import MAX_SITES, Site, SiteStatus, is_below
 from ..inputs._site_syntax import TOO_MANY, Publication, label_from
 from ..inputs._types import Fields
 from ._gateways import Gateways
@@ -102,7 +102,7 @@ def keep(containers: Iterable[Fields], sites: Sequence[Site]) -> None:
             container.setdefault("publish", []).append(kept)
 
 
-def dns_records(manager: Manager, site: StatusSite) -> list[DnsRecord]:
+def dns_records(manager: Manager, site: StatusSite | SiteStatus) -> list[DnsRecord]:
     """Return the records that an entry of ``status.sites`` needs; none for a name below the gateway's domain."""
     if not site.cname:
         return []

@@ -1,12 +1,12 @@
 """A reservation with what the server knows about it, and where its workloads run."""
 
 from collections.abc import Mapping, Sequence
-from typing import Any, NamedTuple, Self, TypeVar
+from typing import Any, NamedTuple, Self, TypeVar, cast
 
 import msgspec
 
 from ...errors import PermissionDenied
-from ...models.documents import Data, Reservation, Result
+from ...models.documents import Container, Data, Kubernetes, Network, Reservation, Result, Volume, Zdb
 from ...released import with_released
 from ._enums import NextAction, ResultState, WorkloadKind
 from ._formats import format_gwid
@@ -61,13 +61,43 @@ class WorkloadRef(msgspec.Struct, frozen=True):
 
     kind: WorkloadKind
     path: str  # its path, such as ``data_reservation.zdbs[0]``
-    workload: Any
+    workload: Any  # its type depends on ``kind``; the properties below have it
     node_ids: tuple[str, ...] = ()  # the nodes that it runs on; only networks have several
     options: WorkloadOptions | None = None  # its entry in the options, if it has one
 
     def __post_init__(self) -> None:
         located = self.workload.network_resources if self.kind is WorkloadKind.network else (self.workload,)
         msgspec.structs.force_setattr(self, "node_ids", tuple([part.node_id for part in located]))
+
+    @property
+    def workload_id(self) -> int:
+        """The number of the workload in its reservation."""
+        return cast("int", self.workload.workload_id)
+
+    @property
+    def container(self) -> Container:
+        """The workload with its type, if it is a container."""
+        return cast("Container", self.workload)
+
+    @property
+    def volume(self) -> Volume:
+        """The workload with its type, if it is a volume."""
+        return cast("Volume", self.workload)
+
+    @property
+    def zdb(self) -> Zdb:
+        """The workload with its type, if it is a zdb."""
+        return cast("Zdb", self.workload)
+
+    @property
+    def network(self) -> Network:
+        """The workload with its type, if it is a network."""
+        return cast("Network", self.workload)
+
+    @property
+    def kubernetes(self) -> Kubernetes:
+        """The workload with its type, if it is a kubernetes machine."""
+        return cast("Kubernetes", self.workload)
 
     def node_path(self, place: int) -> str:
         """Return the path of the field that holds ``node_ids[place]``."""

@@ -5,6 +5,7 @@ from ipaddress import ip_network
 from typing import NamedTuple
 
 from ...models.documents import Data
+from ...models.replies import StatusWorkload
 from ..reservation._formats import is_private, parse_gwid, read_address
 from ._workloads import WorkloadStatus, collect_addresses
 
@@ -16,7 +17,7 @@ class Answers(NamedTuple):
     outside: list[str]  # from the internet
 
 
-def answers_at(data: Data, workloads: Iterable[WorkloadStatus]) -> Answers:
+def answers_at(data: Data, workloads: Iterable[WorkloadStatus | StatusWorkload]) -> Answers:
     """Return where the workloads that run can be reached. One with a public address has both.
 
     A container has an entry for each port: with ``http://`` where its node saw HTTP answer. If no port is known, it has
@@ -35,7 +36,7 @@ def answers_at(data: Data, workloads: Iterable[WorkloadStatus]) -> Answers:
     return answers
 
 
-def _list_endpoints(address: str, status: WorkloadStatus) -> list[str]:
+def _list_endpoints(address: str, status: WorkloadStatus | StatusWorkload) -> list[str]:
     """Return a URL or ``host:port`` for each port of a workload, HTTP first; the host alone if no port is known."""
     is_bare_ipv6 = address.count(":") > 1 and "]" not in address
     host = f"[{address}]" if is_bare_ipv6 else address

@@ -160,7 +160,7 @@ def test_a_refusal_says_what_is_in_the_way(cli, command, said):
 @pytest.mark.slow
 def test_a_simulated_node_is_seen_as_long_as_it_runs(grid, served):
     """Also by other processes, which do not see its polls."""
-    often = "import sys; from workloadmanager.cli import main; from workloadmanager.cli.commands import _node"
+    often = "import sys; from workloadmanager.cli import main; from workloadmanager.cli.commands.farmer import _node"
     often += "; _node.UPTIME_INTERVAL = 0.01; sys.exit(main())"
     with subprocess.Popen([sys.executable, "-c", often, "node", "simulate", "--farm", "green"], cwd=grid) as process:
         while all(node.uptime in (0, NOT_SET) for node in served.directory.list_nodes()):

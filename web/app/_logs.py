@@ -43,7 +43,7 @@ def log_data(page: PageRequest, case: Case, items: Sequence[Item]) -> PageData:
     follow = page.command(f"workload logs {chosen.id} --follow{' --key KEY' * has_ssh}", tid)
     has_shell = has_ssh and chosen.state.word == RUNNING
     reservation = case.reservation
-    number = chosen.ref.workload.workload_id
+    number = chosen.ref.workload_id
     is_open = rules.is_shell_allowed(reservation.data_reservation, reservation.customer_tid, number)
     return {
         "frames": frames,
@@ -70,7 +70,7 @@ def _chosen(page: PageRequest, case: Case, logged: Sequence[Item]) -> Item:
 
 def _origin(page: PageRequest, case: Case, container: Item) -> str:
     """Return where a container's node serves logs, as ``http://10.20.1.1``; empty if it is in no network."""
-    for connection in container.ref.workload.network_connection[:1]:
+    for connection in container.ref.container.network_connection[:1]:
         for data in _orders_on(page, case, container.node_id):
             if address := rules.node_address_beside(data, container.node_id, connection.ipaddress):
                 return f"http://[{address}]" if ":" in address else f"http://{address}"

@@ -142,7 +142,7 @@ def _network_changes(
 
 
 def _peers(network: WorkloadRef) -> list[Peer]:
-    return [each for resource in network.workload.network_resources for each in resource.peers]
+    return [each for resource in network.network.network_resources for each in resource.peers]
 
 
 def _other_peers(network: WorkloadRef, devices: Sequence[Device]) -> dict[str, list[str]]:
@@ -156,7 +156,7 @@ def _other_peers(network: WorkloadRef, devices: Sequence[Device]) -> dict[str, l
             for each in resource.peers
             if each.endpoint or each.public_key not in keys
         ]
-        for resource in network.workload.network_resources
+        for resource in network.network.network_resources
     }
 
 
@@ -179,7 +179,7 @@ def what_stays(case: Case, proposal: Proposal, changes: Sequence[Change]) -> str
     refs = [
         each for each in rules.workloads_of(proposal.data, proposal.options) if each.kind is not WorkloadKind.network
     ]
-    parts = [name_of(case, each.workload.workload_id) for each in refs if each.workload.workload_id not in touched]
+    parts = [name_of(case, each.workload_id) for each in refs if each.workload_id not in touched]
     parts = parts if len(parts) <= _MAX_STAYING else [f"{len(parts)} other parts"]
     names = {each.name for each in changes if each.icon == "network"}
     if proposal.sites and _ADDRESSES not in names:
@@ -235,7 +235,7 @@ def _memory(size: int) -> str:
 
 
 def _by_id(workloads: Sequence[WorkloadRef]) -> dict[int, WorkloadRef]:
-    return {each.workload.workload_id: each for each in workloads}
+    return {each.workload_id: each for each in workloads}
 
 
 def _label(case: Case, step: Difference) -> str:
@@ -244,7 +244,7 @@ def _label(case: Case, step: Difference) -> str:
 
 
 def _name_of(case: Case, ref: WorkloadRef) -> str:
-    gwid = rules.format_gwid(case.reservation.id, ref.workload.workload_id)
+    gwid = rules.format_gwid(case.reservation.id, ref.workload_id)
     return f"{gwid} ({ref.options.name})" if ref.options and ref.options.name else gwid
 
 
@@ -277,20 +277,19 @@ def _differing(field: str, was: _Field | None, becomes: _Field | None, old: Work
 def _other_secrets(old: WorkloadRef, new: WorkloadRef) -> list[str]:
     """Return the names of the sealed options that changed, according to the customer's digests."""
     before, after = (each.options.secrets if each.options else {} for each in (old, new))
-    variables = {*old.workload.secret_environment, *new.workload.secret_environment}
+    variables = {*old.container.secret_environment, *new.container.secret_environment}
     names = [name for name in {**before, **after} if before.get(name) != after.get(name)]
     return [printable(name) for name in names if name.removeprefix("environment.") not in variables]
 
 
 def _fields_of(ref: WorkloadRef, disks: dict[str, str]) -> dict[str, _Field]:
     """Return the fields of a workload that are set, by the names that `Difference.fields` has."""
-    workload = ref.workload
     options = ref.options or WorkloadOptions()
-    fields: list[tuple[str, str, Sequence[str]]] = [("name", "name", [options.name] * bool(options.name))]
+    fields: list[tuple[str, str, Sequence[str]]] = [("name", "name", [options.name] if options.name else [])]
     if ref.kind is WorkloadKind.container:
         fields += [*_container(ref, options, disks), *_options(ref, options)]
     else:
-        fields.append(("size", "size", [f"{workload.size:,} GiB"]))
+        fields.append(("size", "size", [f"{ref.volume.size:,} GiB"]))
     return {field: _Field(label, [*map(printable, lines)]) for field, label, lines in fields if lines}
 
 
@@ -298,17 +297,20 @@ def _container(
     ref: WorkloadRef, options: WorkloadOptions, disks: dict[str, str]
 ) -> Iterator[tuple[str, str, list[str]]]:
     """Yield the name, the label and the lines of each field of a container's model."""
-    container = ref.workload
+    container = ref.container
     resources = rules.container_resources(to_dict(container.capacity), options.millicores)
     yield "flist", "image", [as_typed(container.flist)]
-    yield "hub_url", "hub", [container.hub_url] * bool(container.hub_url)
+    yield "hub_url", "hub", [container.hub_url] if container.hub_url else []
     yield "cpu", "cores", [f"{resources.cpu:g}"]
     yield "memory", "memory", [_memory(resources.memory)]
     mounts = [f"disk {disks.get(each.volume_id, each.volume_id)} at {each.mountpoint}" for each in container.volumes]
     yield "volumes", "mounts", mounts
-    addresses = [each.ipaddress + ", and a public one" * each.public_ip6 for each in container.network_connection]
+    addresses = [
+        f"{connection.ipaddress}, and a public one" if connection.public_ip6 else connection.ipaddress
+        for connection in container.network_connection
+    ]
     yield "network_connection", "address", addresses
-    yield "interactive", "shell", ["its customer can open one alone"] * container.interactive
+    yield "interactive", "shell", ["its customer can open one alone"] if container.interactive else []
     yield "stats_aggregator", "statistics to", [f"{each.addr}:{each.port}" for each in container.stats_aggregator]
     for name, value in container.environment.items():
         yield f"environment.{name}", "setting", [f"{name}={value if isinstance(value, str) else json.dumps(value)}"]
@@ -322,5 +324,6 @@ def _options(ref: WorkloadRef, options: WorkloadOptions) -> Iterator[tuple[str, 
     alone |= {field: WorkloadOptions(**{field: getattr(options, field)}) for field in _OPTIONS}
     alone |= {f"files.{path}": WorkloadOptions(files={path: file}) for path, file in options.files.items()}
     for field, option in alone.items():
-        if lines := option_lines(option, ref.workload.entrypoint * (field == "entrypoint")):
+        entrypoint = ref.container.entrypoint if field == "entrypoint" else ""
+        if lines := option_lines(option, entrypoint):
             yield field, lines[0][0], [text for _, text in lines]

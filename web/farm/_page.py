@@ -98,14 +98,14 @@ def _is_small(page: PageRequest, nodes: Sequence[NodeCapacity]) -> bool:
 
 
 def _read_earnings(page: PageRequest, farm: FarmEntry, *, with_payments: bool = False) -> Earnings:
-    return Earnings.read(page.calls.farms_earnings, farm_id=farm.id, with_payments=with_payments)
+    return Earnings.read(page.calls, farm.id, with_payments=with_payments)
 
 
 def _earnings(page: PageRequest, earnings: Earnings) -> PageData:
     """Return the last months, newest first, and the sums."""
     today = datetime.fromtimestamp(page.now, UTC)
     this = f"{today:%Y-%m}"
-    months: list[tuple[datetime, EarningsMonth]] = [(_first_day(month), month) for month in earnings.months]
+    months = [(_first_day(month), month) for month in earnings.months]
     return {
         "month": f"{today:%B}",
         "earned": " and ".join(f"{month.earned} {month.currency}" for _, month in months if month.month == this),
@@ -130,8 +130,7 @@ def _first_day(month: EarningsMonth) -> datetime:
 
 def _on_credit(page: PageRequest, farm: FarmEntry, earnings: Earnings) -> Iterator[Task]:
     """Yield a task for each of the oldest unconfirmed payments on credit. Their apps run already."""
-    months: Sequence[EarningsMonth] = earnings.months
-    oldest = next((month for month in months if Decimal(month.credit)), None)
+    oldest = next((month for month in earnings.months if Decimal(month.credit)), None)
     if oldest is None:
         return
     payments = page.calls.farms_earnings(farm_id=farm.id, since=int(_first_day(oldest).timestamp())).payments

@@ -67,7 +67,7 @@ class Earlier:
         self._sites = sites_of(text)
         self.id = reservation_id
         self.name = self._data.description or parse_extras(text).name
-        self._refs = {str(ref.workload.workload_id): ref for ref in workloads}
+        self._refs = {str(ref.workload_id): ref for ref in workloads}
         self._volumes = {
             name: str(volume.workload_id)
             for volume in self._data.volumes
@@ -166,7 +166,7 @@ class Earlier:
         if not (ref := self._container(like)):
             return []
         options = ref.options
-        container = ref.workload
+        container = ref.container
         lines = [("name", options.name)] if options and options.name else []
         lines += option_lines(options, container.entrypoint)
         lines += [("setting", name) for name, value in container.environment.items() if not _fits_a_line(value)]
@@ -184,19 +184,18 @@ class Earlier:
         own = {network.name for network in self._data.networks}
         is_pinned = bool(self._pinned())
         for ref in self._refs.values():
-            workload = ref.workload
             lacks = list[str]()
             if ref.kind is WorkloadKind.container:
-                mounts = [mount.volume_id for mount in workload.volumes]
-                names = [connection.network_id for connection in workload.network_connection]
+                mounts = [mount.volume_id for mount in ref.container.volumes]
+                names = [connection.network_id for connection in ref.container.network_connection]
                 lacks += [
                     f"disk {volume_id} of another order" for volume_id in mounts if volume_id not in self._volumes
                 ]
                 lacks += [f"network {name}" for index, name in enumerate(names) if index or name not in own]
                 if _has_sealed(ref) and not is_pinned:
                     lacks.append("what is sealed for its machine, which takes no orders")
-            elif ref.kind is WorkloadKind.kubernetes and workload.size != 1:
-                lacks.append(f"size {workload.size}; it gets size 1")
+            elif ref.kind is WorkloadKind.kubernetes and ref.kubernetes.size != 1:
+                lacks.append(f"size {ref.kubernetes.size}; it gets size 1")
             if lacks:
                 yield f"{_title(ref)}: {', '.join(lacks)}"
         for tid in dict.fromkeys(tid for request in self._requests() for tid in request.signers):
@@ -215,7 +214,7 @@ class Earlier:
 
     def secrets(self, like: str) -> list[str]:
         """Return the names of the sealed variables of a container."""
-        return list(ref.workload.secret_environment) if (ref := self._container(like)) else []
+        return list(ref.container.secret_environment) if (ref := self._container(like)) else []
 
     def copy(self, data: _Fields, copies: Mapping[str, Sequence[Copy]], customer_tid: int) -> list[str]:
         """Add to a draft's data what the form has no fields for. Return remarks on what could not be copied.
@@ -236,7 +235,7 @@ class Earlier:
         remarks = list[str]()
         problems = list[Problem]()
         for kind, index, new, copy, ref in pairs:
-            old = to_dict(ref.workload)
+            old = to_dict(ref.container)
             options = msgspec.to_builtins(ref.options) or {}
             new |= {name: old[name] for name in _COPIED[kind]}
             if kind == "containers":
@@ -256,7 +255,7 @@ class Earlier:
 
     def _copy_container(self, new: _Fields, ref: WorkloadRef, volumes: Mapping[str, _Fields]) -> list[str]:
         """Copy the fields that depend on other parts of the draft. Return remarks on what is missing."""
-        old = ref.workload
+        old = ref.container
         lacks = []
         unlisted = {name: text for name, text in old.environment.items() if not _fits_a_line(text)}
         new["environment"] = unlisted | new["environment"]
@@ -289,7 +288,7 @@ def _fit(options: _Fields, neighbours: Sequence[str], *, is_same: bool) -> list[
 
 def _title(ref: WorkloadRef) -> str:
     name = ref.options.name if ref.options else ""
-    return f"{noun_of(ref.kind.name)} {name or ref.workload.workload_id}"
+    return f"{noun_of(ref.kind.name)} {name or ref.workload_id}"
 
 
 def _fits_a_line(value: object) -> bool:
@@ -300,8 +299,8 @@ def _fits_a_line(value: object) -> bool:
 def _has_sealed(ref: WorkloadRef) -> bool:
     """Return whether a workload has sealed secrets that a draft cannot generate again."""
     is_container = ref.kind is WorkloadKind.container
-    return is_container and bool(ref.workload.secret_environment or (ref.options and ref.options.sealed))
+    return is_container and bool(ref.container.secret_environment or (ref.options and ref.options.sealed))
 
 
 def _is_public(ref: WorkloadRef) -> bool:
-    return any(each.public_ip6 for each in ref.workload.network_connection)
+    return any(each.public_ip6 for each in ref.container.network_connection)

@@ -94,7 +94,7 @@ def kinds_of(case: Case) -> str:
 
 def image_of(ref: WorkloadRef) -> str:
     """Return the image of a container, as people write it."""
-    return as_typed(ref.workload.flist)
+    return as_typed(ref.container.flist)
 
 
 def as_typed(image: str) -> str:
@@ -111,8 +111,8 @@ def as_typed(image: str) -> str:
 
 def variables_of(ref: WorkloadRef) -> list[str]:
     """Return the environment of a container, a line for each variable."""
-    plain = [f"{name}={value}" for name, value in ref.workload.environment.items()]
-    return plain + [f"{name}, which only its machine can read" for name in ref.workload.secret_environment]
+    plain = [f"{name}={value}" for name, value in ref.container.environment.items()]
+    return plain + [f"{name}, which only its machine can read" for name in ref.container.secret_environment]
 
 
 def option_lines(options: WorkloadOptions | None, entrypoint: str) -> list[tuple[str, str]]:
@@ -126,7 +126,7 @@ def contents_of(ref: WorkloadRef, digest: str = "") -> list[tuple[str, str]]:
     return [
         ("image", image_of(ref)),
         *([("digest", digest)] if digest else []),
-        *option_lines(ref.options, ref.workload.entrypoint),
+        *option_lines(ref.options, ref.container.entrypoint),
         *[("setting", each) for each in variables_of(ref)],
     ]
 

@@ -32,7 +32,7 @@ class Item(NamedTuple):
     @property
     def number(self) -> int:
         """Its id within the reservation."""
-        return int(self.ref.workload.workload_id)
+        return self.ref.workload_id
 
     @property
     def kind(self) -> str:
@@ -67,17 +67,19 @@ class Item(NamedTuple):
     @property
     def what(self) -> str:
         """Its size; for a network, its subnet on this node."""
-        workload = self.ref.workload
-        kind = self.ref.kind
-        if kind is WorkloadKind.network:
-            return str(next(each.iprange for each in workload.network_resources if each.node_id == self.node_id))
-        if kind is WorkloadKind.kubernetes:
-            return f"{'worker' if workload.master_ips else 'master'}, size {workload.size}"
-        if kind is not WorkloadKind.container:
-            return f"{workload.size:,} GiB"
-        cpu = rules.cores_of(self.ref.options.millicores if self.ref.options else 0) or workload.capacity.cpu
+        ref = self.ref
+        if ref.kind is WorkloadKind.network:
+            return next(part.iprange for part in ref.network.network_resources if part.node_id == self.node_id)
+        if ref.kind is WorkloadKind.kubernetes:
+            return f"{'worker' if ref.kubernetes.master_ips else 'master'}, size {ref.kubernetes.size}"
+        if ref.kind is WorkloadKind.volume:
+            return f"{ref.volume.size:,} GiB"
+        if ref.kind is WorkloadKind.zdb:
+            return f"{ref.zdb.size:,} GiB"
+        capacity = ref.container.capacity
+        cpu = rules.cores_of(ref.options.millicores if ref.options else 0) or capacity.cpu
         cores = count(cpu, "core") if 0 < cpu < NOT_SET else ""
-        memory = _memory(workload.capacity.memory) if 0 < workload.capacity.memory < NOT_SET else ""
+        memory = _memory(capacity.memory) if 0 < capacity.memory < NOT_SET else ""
         return ", ".join(filter(None, (cores, memory)))
 
 
@@ -88,7 +90,7 @@ def _memory(mebibytes: int) -> str:
 def items_of(page: PageRequest, case: Case) -> list[Item]:
     """Return every workload on each of its nodes, with its status there."""
     workloads = rules.workloads_of(case.reservation.data_reservation, case.options)
-    found = {each.workload.workload_id: each for each in workloads}
+    found = {each.workload_id: each for each in workloads}
     items = [
         Item(
             found[placement.workload_id],
@@ -124,7 +126,7 @@ def part_data(page: PageRequest, case: Case, items: Sequence[Item]) -> PageData:
 
 
 def _kind_of_disk(disk: Item) -> str:
-    return "SSD" if str(disk.ref.workload.type) == "SSD" else "hard disk"
+    return "SSD" if str(disk.ref.volume.type) == "SSD" else "hard disk"
 
 
 def _mounts(case: Case, disk: Item, containers: Iterable[Item]) -> list[tuple[str, str]]:

@@ -107,11 +107,11 @@ def _contents(case: Case, node_ids: Collection[str]) -> Iterator[tuple[str, Iter
     """Yield the images and options of the containers on some nodes. Those without options share two rows."""
     plain = []
     for ref in rules.workloads_of(case.reservation.data_reservation, case.options):
-        if ref.kind is not WorkloadKind.container or ref.workload.node_id not in node_ids:
+        if ref.kind is not WorkloadKind.container or ref.container.node_id not in node_ids:
             continue
-        if ref.options or ref.workload.entrypoint:
+        if ref.options or ref.container.entrypoint:
             lines = [f"{label}: {text}" for label, text in contents_of(ref)]
-            yield f"Service {part_label(case, ref.workload.workload_id)}", lines
+            yield f"Service {part_label(case, ref.workload_id)}", lines
         else:
             plain.append(ref)
     variables = [line for each in plain for line in variables_of(each)]

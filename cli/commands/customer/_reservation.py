@@ -303,7 +303,7 @@ def sign(
     after = _read_again(session, reservation)
     say_end(session, after)
     say_how_to_pay(session, after)
-    then = f"watch {reservation} --until running" if str(reply.next_action) == "deploy" else f"get {reservation}"
+    then = f"watch {reservation} --until running" if reply.next_action == "deploy" else f"get {reservation}"
     session.next_step(next_signature(session, after) or f"reservation {then}")
 
 

@@ -32,7 +32,7 @@ from ._farm_accept import (
     limit_arguments,
     rule_notes,
 )
-from ._farm_earnings import columns_of, describe_sum, period_of
+from ._farm_earnings import columns_of, describe_sum, parse_period
 from ._farm_prices import FarmChanges, costs_something, describe_price, left_out, price_arguments
 
 if TYPE_CHECKING:
@@ -170,8 +170,10 @@ def show_earnings(
     """
     from ....directory import Earnings  # slow to load
 
-    asked = period_of(period, first, last) | {"farm_id": drafts.farm_of(session.manager, farm)}
-    earnings = Earnings.read(session.manager.farms_earnings, with_payments=by is By.payment or session.as_json, **asked)
+    since, until = parse_period(period, first, last)
+    farm_id = drafts.farm_of(session.manager, farm)
+    with_payments = by is By.payment or session.as_json
+    earnings = Earnings.read(session.manager, farm_id, with_payments=with_payments, since=since, until=until)
     texts, rows = earnings.table(by_payment=by is By.payment)
     sums = earnings.sums()
     session.rows(

@@ -25,15 +25,15 @@ def columns_of(texts: Mapping[str, Callable[[Row], str]], *, as_csv: bool) -> li
     return [Column(title, text, right=title in _NUMBERS, folds=title == "customer") for title, text in shown]
 
 
-def period_of(period: str, first: str, last: str) -> dict[str, int]:
-    """Return the arguments of `farms_earnings` for ``--period``, ``--from`` and ``--to``."""
+def parse_period(period: str, first: str, last: str) -> tuple[int, int]:
+    """Return ``since`` and ``until`` of `farms_earnings` for ``--period``, ``--from`` and ``--to``."""
     if period and (first or last):
         raise InputError("give either this, or --from and --to", path="--period")
     since = _span(period or first, "--period" if period else "--from")[0] if period or first else 0
     until = _span(period or last, "--period" if period else "--to")[1] if period or last else 0
     if until and until <= since:
         raise InputError("is before --from", path="--to")
-    return {"since": min(since, NOT_SET - 1), "until": until if until < NOT_SET else 0}
+    return min(since, NOT_SET - 1), until if until < NOT_SET else 0
 
 
 def _span(text: str, option: str) -> tuple[int, int]:

@@ -89,18 +89,14 @@ def _count_cores(resources: NodeResources) -> float:
 
 def _describe_capacity(node: FoundNode, get_amount: Callable[[NodeResources], float], unit: str = "") -> str:
     """Return how much of a resource is free on a node, and how much of it there is."""
-
-    def format_amount(amount: float) -> str:
-        return size(amount, unit)  # type: ignore[arg-type]  # it also takes fractions of a core
-
     free = get_amount(node.free)
     total = get_amount(node.total)
     reserved = get_amount(node.reserved)
     if not node.known:
-        return f"? ({format_amount(reserved)} reserved)" if reserved else "?"
-    overbooked = f" ({format_amount(reserved)} reserved)" if reserved > total else ""
-    left = format_amount(free)
-    there = format_amount(total)
+        return f"? ({size(reserved, unit)} reserved)" if reserved else "?"
+    overbooked = f" ({size(reserved, unit)} reserved)" if reserved > total else ""
+    left = size(free, unit)
+    there = size(total, unit)
     return f"{left.removesuffix(there.lstrip('0123456789.'))} of {there}{overbooked}"
 
 
