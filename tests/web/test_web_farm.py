@@ -225,6 +225,12 @@ def test_a_large_farm_has_pages_of_machines_with_those_first_that_need_a_look(ne
     assert "attic Online" in read(link(page, "/farm?page=2"))
 
 
+def test_pausing_a_machine_leads_back_to_the_same_page_of_its_farm(new_world, read, send):
+    for number in range(50):
+        new_world.manager.directory.add_node(node_id=f"zz-{number}", farm_id=1)
+    assert "page 2 of 2" in send(link(read("/farm?page=2"), "/pause"))
+
+
 @pytest.mark.slow
 def test_the_earnings_of_a_farm_of_two_hundred_machines_are_added_up_on_request(new_world, read):
     paid(new_world)

@@ -91,7 +91,7 @@ def pause_page(page: PageRequest, *, paused: bool) -> PageData:
     page_number = page.number("page")
     if not page_number:
         raise Redirect(node_path(node.node_id))
-    query = f"?page_number={page_number}" if page_number > 1 else ""
+    query = f"?page={page_number}" if page_number > 1 else ""
     raise Redirect(f"/farms/{node.farm_id}{query}")
 
 
