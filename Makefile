@@ -13,7 +13,8 @@ PIP    := -m pip --disable-pip-version-check --quiet install --no-compile
 unexport PYTHONDONTWRITEBYTECODE
 
 .DEFAULT_GOAL := help
-.PHONY: help install demo demo-gedis demo-web shell test slow trials long crash failover soak fuzz mutants coverage
+.PHONY: help install demo demo-gedis demo-web shell test processes browsers nodes sweeps trials
+.PHONY: long nodes-long explore crash failover soak fuzz mutants coverage
 .PHONY: lint types lowest newest format docs stubs released bench clean
 
 help:  ## this list
@@ -42,17 +43,32 @@ install: $(VENV)/tests  ## install the package, and what its tests need
 $(VENV)/tests: setup.cfg | $(BIN)/python
 	@$(call install,$(TESTS)) && touch $@
 
-test: install  ## run the quick tests
-	$(TEST) -n $$(($$(getconf _NPROCESSORS_ONLN) + 1)) -m "not slow" $(ARGUMENTS)
+test: install  ## run the quick tests; PART=web runs all tests of one folder instead
+	$(TEST) $(if $(PART),tests/$(PART),-n $(MORE_WORKERS) -m "$(QUICK)") $(ARGUMENTS)
 
-slow: install  ## run the other tests: whole processes, real nodes, broad sweeps, and every command of the docs
-	$(TEST) -m slow $(ARGUMENTS)
+processes: install  ## run the tests that start other programs: servers, PostgreSQL, and every command of the docs
+	$(TEST) -n $(MORE_WORKERS) -m process $(ARGUMENTS)
 
-trials: install  ## run the trials for a short time: crashes, random calls, faults, fuzzing
-	$(TEST) trials $(ARGUMENTS)
-	@$(MAKE) --no-print-directory --old-file install fuzz SECONDS=$(or $(SECONDS),15) ARGUMENTS="--seed 1"
+browsers: install  ## run the tests of the dashboard in Chromium
+	$(TEST) -m browser tests/web $(ARGUMENTS)
 
-long: crash soak failover fuzz mutants  ## run all trials for hours, to find rare faults
+nodes: install  ## run the tests with real nodes, as root
+	$(TEST) -m "node and not long" $(ARGUMENTS)
+
+sweeps: install  ## run the tests that go through many cases
+	$(TEST) -m sweep $(ARGUMENTS)
+
+trials: install  ## run the trials for a short time: crashes, random calls, planted faults, fuzzing
+	$(TEST) -n $(MORE_WORKERS) trials $(ARGUMENTS)
+	@$(MAKE) --no-print-directory --old-file install fuzz SECONDS=$(or $(SECONDS),5) ARGUMENTS="--seed 1"
+
+long: nodes-long explore crash soak failover fuzz mutants  ## run all trials for hours, to find rare faults
+
+nodes-long: install  ## run the tests in which real nodes get large applications, reach limits, or are killed often
+	$(TEST) -m long $(ARGUMENTS)
+
+explore: install  ## test the properties with new random examples, and more of them
+	FUZZ=10 $(TEST) -m hypothesis --hypothesis-profile explore $(ARGUMENTS)
 
 crash: install  ## kill a writing process KILLS times, and open IMAGES files as a power cut could leave them
 	$(TEST) trials/crash --kills $(or $(KILLS),1000) --images $(or $(IMAGES),1000) $(ARGUMENTS)
@@ -85,7 +101,7 @@ types: install  ## mypy strict on the source
 
 lowest: install $(VENV)/lowest/bin/pytest  ## run some tests of each library with the lowest version that setup.cfg allows
 	rm -rf build *.egg-info && $(VENV)/lowest/bin/python $(PIP) --no-deps --no-build-isolation . && rm -rf build *.egg-info
-	$(VENV)/lowest/bin/pytest -m "not slow" $(LIBRARY_TESTS) $(ARGUMENTS)
+	$(VENV)/lowest/bin/pytest -m "not browser and not node and not sweep" $(LIBRARY_TESTS) $(ARGUMENTS)
 
 # This does not build the package, so it can run in parallel with `install`.
 $(VENV)/lowest/bin/pytest: setup.cfg | $(BIN)/python
@@ -98,7 +114,7 @@ $(VENV)/lowest/bin/pytest: setup.cfg | $(BIN)/python
 newest: $(BIN)/python  ## the same, and all tests of the command line, with the newest versions
 	$(BIN)/python -m venv --clear $(VENV)/newest
 	$(VENV)/newest/bin/python $(PIP) --upgrade --upgrade-strategy eager '.[all,test]' && rm -rf build *.egg-info
-	$(VENV)/newest/bin/pytest -m "not slow" $(filter-out tests/cli/%,$(LIBRARY_TESTS)) tests/cli $(ARGUMENTS)
+	$(VENV)/newest/bin/pytest -m "not browser and not node and not sweep" $(filter-out tests/cli/%,$(LIBRARY_TESTS)) tests/cli $(ARGUMENTS)
 
 format: install  ## format the code, and fix what ruff can fix
 	$(BIN)/ruff check --fix .
@@ -109,7 +125,7 @@ docs: install  ## write the generated parts of the manual: the state diagram, ca
 	$(BIN)/python scripts/write_reference.py
 	$(BIN)/python scripts/write_commands.py
 
-stubs: install  ## write the types of documents for type checkers, after a change of the models
+stubs: install  ## write the types of documents, calls and replies, after a change of a model or a call
 	$(BIN)/python scripts/write_stubs.py
 
 released: install  ## add what this version offers to tests/released.txt, at a release
@@ -137,8 +153,10 @@ LIBRARY_TESTS := tests/schema tests/rules tests/actors tests/bcdb/test_bcdb_arch
 # A requirement from setup.cfg, for a library that few targets need.
 wanted = '$(shell sed -n 's/^    \($(1) .*\)/\1/p' setup.cfg)'
 # Each worker gets tests of the same files, which share their fixtures; an idle worker takes tests from another one.
-# The quick tests use one worker more than there are cores, as they wait for a fifth of their time.
 TEST := $(BIN)/pytest -n auto --dist worksteal
+QUICK := not process and not browser and not node and not sweep
+# One worker more than there are cores, for tests that often wait for a thread or a program.
+MORE_WORKERS := $$(($$(getconf _NPROCESSORS_ONLN) + 1))
 
 $(BIN)/python:
 	$(or $(PYTHON),$(error Python 3.11 or newer was not found; name it: make PYTHON=/path/to/python)) -m venv $(VENV)

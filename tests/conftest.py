@@ -25,26 +25,21 @@ REPOSITORY = Path(__file__).resolve().parent.parent
 # No test asks a real registry, or reads the logins of whoever runs it.
 os.environ |= {"WORKLOADMANAGER_CHECK_IMAGES": "no", "REGISTRY_AUTH_FILE": os.devnull}
 
-# However busy a machine is, and whatever a module shares, properties hold.
+# However busy a machine is, and whatever a module shares, properties hold. Each run tries the same examples.
 settings.register_profile(
     "tests",
     max_examples=30,
     deadline=None,
+    derandomize=True,
     suppress_health_check=[HealthCheck.too_slow, HealthCheck.function_scoped_fixture],
 )
+settings.register_profile("explore", settings.get_profile("tests"), max_examples=1000, derandomize=False)
 settings.load_profile("tests")
 
 
 def pytest_configure():
     """Collect garbage less often: with Python's default, the collector walks all tests again and again."""
     gc.set_threshold(50_000)
-
-
-def pytest_ignore_collect(collection_path, config):
-    """Let the quick tests import no module whose tests are all slow: each worker would load its libraries."""
-    if config.getoption("markexpr") == "not slow" and collection_path.match("test_*.py"):
-        return "\npytestmark = pytest.mark.slow\n" in collection_path.read_text("utf-8") or None
-    return None
 
 
 def pytest_collection_finish():

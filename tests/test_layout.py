@@ -9,6 +9,7 @@ import subprocess
 import sys
 import tomllib
 import zipfile
+from collections import Counter
 from graphlib import CycleError, TopologicalSorter
 from pathlib import Path
 
@@ -49,6 +50,7 @@ LAYERS = {
 COPIED_TO_USERS = Path("cli/shop/test_shop.py")  # it imports as their programs do
 MAX_FUNCTION_LINES = 60
 MAX_MODULE_LINES = 400
+MAX_FOLDER_MODULES = 20
 
 
 def package_modules():
@@ -136,7 +138,7 @@ def wheel(tmp_path_factory):
     return built
 
 
-@pytest.mark.slow
+@pytest.mark.process
 def test_the_wheel_holds_exactly_what_the_repository_ships(wheel):
     """A folder that is missing from the package list imports in a checkout and is absent from the wheel."""
     with zipfile.ZipFile(wheel) as archive:
@@ -146,7 +148,8 @@ def test_the_wheel_holds_exactly_what_the_repository_ships(wheel):
     shipped |= {f"workloadmanager/models/{name}.pyi" for name in ("calls", "documents", "replies")}
     shipped |= {f"workloadmanager/server/http/{path.name}" for path in (REPOSITORY / "server/http").glob("rapidoc-*")}
     shipped |= {f"workloadmanager/cli/shop/{name}" for name in ("README.md", "item.toml", "package.toml")}
-    shipped |= {f"workloadmanager/{path.relative_to(REPOSITORY)}" for path in (REPOSITORY / "web").glob("[!_]*/*")}
+    for folder in ("web/static", "web/templates"):
+        shipped |= {f"workloadmanager/{folder}/{path.name}" for path in (REPOSITORY / folder).iterdir()}
     shipped |= {f"workloadmanager/cli/{name}" for name in ("demo/demo.toml", "commands/customer/explain.yaml")}
     shipped |= {"workloadmanager/package.toml", "workloadmanager/py.typed"}
     share = f"{wheel.stem.rpartition('-py3')[0]}.data/data/share/workloadmanager/examples"
@@ -212,7 +215,6 @@ def test_a_planted_circle_is_seen(text):
     assert "rules/_top.py → rules/_bottom.py" in circle
 
 
-@pytest.mark.slow
 def test_no_modules_import_each_other_in_a_circle():
     """So each file can be read after those that it imports, inside of a folder, too."""
     assert circles({module: (REPOSITORY / module).read_text("utf-8") for module in package_modules()}) == []
@@ -231,7 +233,6 @@ def test_private_modules_have_no_second_list_of_their_names():
     assert [str(module) for module in private if "__all__" in (REPOSITORY / module).read_text("utf-8")] == []
 
 
-@pytest.mark.slow
 def test_modules_stay_small_and_import_one_way_through_doorways():
     """No file becomes the place where everything goes, no function is longer than a screen, no layer knows the next."""
     wrong = []
@@ -243,6 +244,21 @@ def test_modules_stay_small_and_import_one_way_through_doorways():
         functions = (node for node in nodes if isinstance(node, ast.FunctionDef | ast.AsyncFunctionDef))
         wrong += [f"{module}: {each.name}" for each in functions if each.end_lineno - each.lineno >= MAX_FUNCTION_LINES]
     assert wrong == []
+
+
+def test_no_folder_has_more_modules_than_a_reader_can_survey():
+    sizes = Counter(module.parent for module in package_modules())
+    assert {str(folder): size for folder, size in sizes.items() if size > MAX_FOLDER_MODULES} == {}
+
+
+def test_the_tree_for_contributors_shows_every_folder():
+    page = (REPOSITORY / "CONTRIBUTING.md").read_text(encoding="utf-8")
+    shown = set()
+    path = []
+    for indent, name in re.findall(r"(?m)^( *)(\w+)/  ", page.partition("## The folders")[2].split("```")[1]):
+        path = [*path[: len(indent) // 2], name]
+        shown.add(".".join(["workloadmanager", *path]))
+    assert shown == package_folders() - {"workloadmanager"}
 
 
 def test_every_source_folder_has_its_folder_of_tests():

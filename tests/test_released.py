@@ -48,7 +48,7 @@ def test_a_release_adds_to_the_list_and_takes_nothing_from_it():
     ("offered", "prefix"),
     [
         (names, "workloadmanager"),
-        pytest.param(commands, "$", marks=pytest.mark.slow),
+        (commands, "$"),
         (calls, ("tfgrid", "auth", "system")),
         (routes, ("GET", "POST", "PUT", "PATCH", "DELETE")),
     ],

@@ -21,7 +21,6 @@ def states(new_world, reservation):
     return [(each.state, each.amount) for each in new_world.status(reservation).payments]
 
 
-@pytest.mark.slow
 def test_a_free_reservation_of_a_trusted_customer_runs_at_once_and_the_history_says_why(new_world):
     accept(new_world, add=[new_world.alice.tid], caller=user(new_world.frank))
     one = order(new_world)

@@ -76,7 +76,6 @@ def test_a_node_is_late_ten_minutes_after_it_could_begin(world):
         assert waiting(world) == [(world.named.node_id, "set_workload_result", [one.id], urgent)]
 
 
-@pytest.mark.slow
 def test_a_deadline_is_urgent_from_three_hours_before_it(world):
     world.register(world.order(**in_days(1)))
     for seconds, urgent in ((10_801, False), (10_800, True)):
@@ -182,7 +181,7 @@ def read(monkeypatch):
     return ids
 
 
-@pytest.mark.slow
+@pytest.mark.process
 def test_a_change_by_another_server_counts_at_once_and_nothing_else_is_read(new_database, read):
     with World(path=new_database()) as world, workloadmanager.start(world.path, clock=world.clock) as other:
         ids = [world.register(world.order(**in_days(number))).id for number in (2, 3, 4)]
@@ -193,7 +192,6 @@ def test_a_change_by_another_server_counts_at_once_and_nothing_else_is_read(new_
         assert read == [ids[1]]
 
 
-@pytest.mark.slow
 def test_after_catching_up_a_page_has_nothing_left_to_read_or_write(world, read):
     context = world.context()
     for _ in range(251):  # the capacity totals wait for more than 250

@@ -7,7 +7,7 @@ from support.world import World
 from workloadmanager.errors import Internal
 
 
-@pytest.mark.parametrize("kind", ["memory", "lmdb", pytest.param("postgres", marks=pytest.mark.slow)])
+@pytest.mark.parametrize("kind", ["memory", "lmdb", pytest.param("postgres", marks=pytest.mark.process)])
 def test_a_reservation_of_every_kind_lives_from_register_to_deleted(kind, tmp_path, request):
     """Each accepted event is in its history: when, which call, who, from which state to which."""
     address = request.getfixturevalue("new_database")() if kind == "postgres" else ""

@@ -348,7 +348,6 @@ def test_an_environment_is_one_that_a_program_can_have(world, field):
     assert len(second) < 400
 
 
-@pytest.mark.slow
 def test_a_workload_is_no_larger_than_what_its_node_has(new_world):
     for has, found in (
         ({}, []),
@@ -422,7 +421,6 @@ def test_a_container_can_be_in_a_network_of_another_reservation(new_world):
     assert new_world.register(new_world.every_kind()).id, "addresses in a reservation's own network are its own"
 
 
-@pytest.mark.slow
 def test_a_network_that_the_customer_does_not_have_is_refused(new_world):
     order = new_world.every_kind()
     name = order["networks"][0]["name"]
@@ -443,7 +441,6 @@ def test_a_network_that_the_customer_does_not_have_is_refused(new_world):
     assert found(new_world.alice) == missing
 
 
-@pytest.mark.slow
 def test_a_volume_of_another_reservation_can_be_mounted(new_world):
     """While it is there, by its customer, on its node."""
 
@@ -520,7 +517,6 @@ def test_a_json_text_that_says_something_else_is_refused(world):
     assert paths(refused(world, reservation)) == ["json.volumes[0].size"]
 
 
-@pytest.mark.slow
 def test_a_json_text_has_dates_in_any_form_that_is_absolute(world):
     """A signature over one that counts from now would be valid for ever."""
     for when in ("+4h", "+ 30 d", "-1m", "12/24", "12/24 10:30"):
@@ -682,7 +678,6 @@ def test_a_dry_run_checks_everything_and_stores_nothing(new_world):
     assert new_world.call("reservation_register", **request).id is msgspec.UNSET
 
 
-@pytest.mark.slow
 def test_a_key_is_known_after_a_restart(tmp_path):
     own = World(path=str(tmp_path))
     order = own.order()
@@ -693,7 +688,6 @@ def test_a_key_is_known_after_a_restart(tmp_path):
         assert again.reservation_register(reservation=reservation, idempotency_key="order-7").id == first.id
 
 
-@pytest.mark.slow
 def test_a_key_is_forgotten_after_thirty_days(new_world):
     for number in range(150):
         new_world.register(new_world.order(), idempotency_key=f"order-{number}")
@@ -746,7 +740,6 @@ def test_a_signature_that_was_used_for_something_else_cannot_register(world):
     assert caught.value.path == "customer_signature"
 
 
-@pytest.mark.slow
 def test_metadata_is_kept_beside_the_reservation(world):
     """The customer's own notes, as real clients send them: for the parties alone, and returned with the history."""
     noted, plain = world.register(metadata="my shop: äöü"), world.register(metadata=None)

@@ -44,7 +44,6 @@ def paths(error):
     return [each.path.removeprefix("data_reservation.") for each in error.errors] or [error.path]
 
 
-@pytest.mark.slow
 def test_only_what_changed_is_touched(app):
     reply = app.change(app.edited(4, flist=NEW, environment={"MODE": "a secret", "MORE": "x"}))
     (step,) = reply.plan
@@ -61,7 +60,7 @@ def test_only_what_changed_is_touched(app):
     assert (app.queued(), outcomes(app), app.status().summary) == ({}, ["ok", "ok"], "4 of 4 ok")
 
 
-@pytest.mark.slow
+@pytest.mark.process
 def test_revisions_are_the_same_in_a_database(new_database):
     with World(path=new_database()) as own:
         app = App(own)
@@ -72,7 +71,6 @@ def test_revisions_are_the_same_in_a_database(new_database):
         assert ([*app.queued()], outcomes(app), own.manager.store.check()) == ([2], ["ok", "ok", "starting"], [])
 
 
-@pytest.mark.slow
 def test_replies_keep_the_first_text_so_that_earlier_clients_can_extend_and_delete(new_world, app):
     app.change(app.edited(4, flist=NEW))
     stored = new_world.call("reservation_get", reservation_id=app.id)
@@ -88,14 +86,12 @@ def test_replies_keep_the_first_text_so_that_earlier_clients_can_extend_and_dele
     assert new_world.sign(stored, "delete", new_world.alice).next_action == "delete"
 
 
-@pytest.mark.slow
 def test_another_encoding_of_the_same_reservation_touches_nothing(app):
     draft = app.edited(4, hub_url="", farmer_tid=0)
     draft["containers"].reverse()
     assert (app.change(dict(reversed(draft.items()))).plan, app.queued()) == ([], {})
 
 
-@pytest.mark.slow
 def test_a_dry_run_needs_no_signature_and_stores_nothing_but_is_only_for_its_parties(new_world, app):
     arguments, before = app.signed(app.edited(4, flist=NEW)) | {"signature": "", "dry_run": True}, new_world.content()
     assert len(new_world.call("reservation_change", caller=user(new_world.alice), **arguments).plan) == 1
@@ -120,7 +116,6 @@ def test_of_two_changes_of_one_text_the_second_is_a_conflict_and_a_repeated_one_
         assert app.refused(stale).kind == Conflict.kind
 
 
-@pytest.mark.slow
 def test_both_quorums_sign_and_a_new_revision_replaces_the_one_that_waits(new_world, guarded):
     reply = guarded.change(guarded.edited(4, flist=NEW))
     assert (reply.outcome, reply.signers) == ("waiting", [new_world.bob.tid, new_world.carol.tid, new_world.dave.tid])
@@ -144,14 +139,12 @@ def test_both_quorums_sign_and_a_new_revision_replaces_the_one_that_waits(new_wo
     assert ([*guarded.queued()], outcomes(guarded)) == ([3], ["ok", "replaced", "starting"])
 
 
-@pytest.mark.slow
 def test_a_revision_without_a_change_takes_back_the_one_that_waits(guarded):
     guarded.change(guarded.edited(4, flist=NEW))
     guarded.change(guarded.draft())
     assert (outcomes(guarded), guarded.status().tasks) == (["ok", "replaced", "ok"], [])
 
 
-@pytest.mark.slow
 def test_only_a_running_reservation_changes(new_world, guarded):
     guarded.change(guarded.edited(4, flist=NEW))
     new_world.sign(guarded.reservation, "delete", new_world.dave)
@@ -199,7 +192,6 @@ def test_the_peers_of_a_network_can_change(app):
     assert ([each.text for each in app.change(draft).plan], [*app.queued()]) == (["change network app: peers"], [1])
 
 
-@pytest.mark.slow
 def test_a_removed_container_is_deleted_and_forgotten_and_its_id_is_never_used_again(new_world, app):
     app.change(app.without(4))
     assert [(number, each.to_delete) for number, each in app.queued().items()] == [(4, True)]
@@ -219,21 +211,18 @@ def test_a_new_container_is_on_a_node_of_the_reservation(new_world, app):
     assert "containers[2].node_id" in paths(app.refused(draft))
 
 
-@pytest.mark.slow
 def test_a_volume_goes_only_if_the_revision_names_it(app):
     assert paths(app.refused(app.without(2, 3))) == ["json.delete_data"]
     app.change(app.without(2, 3, delete_data=[2]))
     assert [(number, each.to_delete) for number, each in app.queued().items()] == [(3, True), (2, True)]
 
 
-@pytest.mark.slow
 def test_a_container_with_data_in_its_root_goes_only_if_the_revision_names_it(new_world, app):
     new_world.report(f"{app.id}-4", new_world.north, data_json=json.dumps({"image_volumes": ["/uploads"]}))
     assert paths(app.refused(app.without(4))) == ["json.delete_data"]
     assert app.change(app.without(4, delete_data=[4])).number == 2
 
 
-@pytest.mark.slow
 def test_a_volume_stays_while_a_version_that_mounts_it_may_run(app):
     at_once = app.without(2, delete_data=[2])
     at_once["containers"][0]["volumes"] = []
@@ -247,7 +236,6 @@ def test_a_volume_stays_while_a_version_that_mounts_it_may_run(app):
     assert app.change(app.without(2, delete_data=[2])).number == 4
 
 
-@pytest.mark.slow
 def test_a_volume_stays_while_another_reservation_mounts_it_also_one_that_came_while_the_revision_waited(
     new_world, guarded
 ):
@@ -282,7 +270,6 @@ def test_a_failed_container_can_get_another_image(new_world, app):
     assert outcomes(app) == ["failed", "ok"]
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("state", ["ok", "error", "deleted"])
 def test_a_late_result_of_an_earlier_version_does_not_count(new_world, app, state):
     first = app.change(app.edited(4, flist=NEW))
@@ -294,7 +281,6 @@ def test_a_late_result_of_an_earlier_version_does_not_count(new_world, app, stat
     assert ([*app.queued()], outcomes(app)) == ([4], ["ok", "unfinished", "starting"])
 
 
-@pytest.mark.slow
 def test_a_version_that_went_back_is_ok_and_its_customer_reads_why(new_world, app):
     new_world.report(f"{app.id}-4", new_world.north, data_json=json.dumps({"image_digest": DIGEST}))
     app.change(app.edited(4, flist=NEW))
@@ -337,7 +323,6 @@ def test_a_node_reads_only_the_text_that_counts_and_other_users_none(new_world, 
             app.history(caller=caller, **wanted)
 
 
-@pytest.mark.slow
 def test_the_first_revision_and_the_last_hundred_are_kept(app):
     for number in range(103):
         app.change(app.edited(4, environment={"RUN": str(number)}))

@@ -37,7 +37,6 @@ def both_write(first, second, volume):
     return f"containers {first} and {second} both write to volume {volume}; two databases on one volume lose data"
 
 
-@pytest.mark.slow
 def test_the_status_has_what_the_node_says_of_the_image(world):
     reservation = world.bring("deploy", order(world))
     report(world, reservation, ports=["80/tcp", "53/udp"], http_ports=[80], image_digest=DIGEST)

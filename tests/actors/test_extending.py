@@ -38,7 +38,6 @@ def deleting(new_world, reservation):
     return [[each.to_delete for each in workloads] == [True] for workloads in polled]
 
 
-@pytest.mark.slow
 def test_an_extended_reservation_runs_past_its_first_end(new_world, running):
     until = end_of(running) + DAY
     new_world.extend(running, until, new_world.frank, new_world.grace)
@@ -50,7 +49,6 @@ def test_an_extended_reservation_runs_past_its_first_end(new_world, running):
     assert new_world.state(running) == "delete"
 
 
-@pytest.mark.slow
 def test_each_farmer_who_confirms_the_payment_moves_the_end_at_their_own_nodes(new_world, running):
     until = end_of(running) + 10 * DAY
     new_world.extend(running, until, new_world.frank)
@@ -95,7 +93,6 @@ def test_without_the_co_signers_it_ends_as_ordered(new_world, running):
     assert deleting(new_world, running) == [True, True]
 
 
-@pytest.mark.slow
 def test_a_new_request_asks_everybody_again(new_world, running):
     first, second = end_of(running) + DAY, end_of(running) + 2 * DAY
     new_world.extend(running, first)
@@ -107,7 +104,6 @@ def test_a_new_request_asks_everybody_again(new_world, running):
     ]
 
 
-@pytest.mark.slow
 def test_the_present_end_withdraws_a_request(new_world, running):
     end = end_of(running)
     new_world.extend(running, end + DAY)
@@ -124,7 +120,6 @@ def test_a_repeated_request_adds_nothing(new_world, running):
     assert (new_world.status(running).requests, len(new_world.get(running).history)) == (1, 9)
 
 
-@pytest.mark.slow
 def test_a_farmer_who_answers_twice_has_answered_once(new_world, running):
     until = end_of(running) + DAY
     new_world.extend(running, until, new_world.frank)
@@ -143,7 +138,6 @@ def test_the_signature_of_a_withdrawn_request_never_counts_again(new_world, runn
         new_world.answer("extend", running, new_world.alice, until=end + DAY, number=1)
 
 
-@pytest.mark.slow
 def test_an_end_before_the_present_one_or_too_far_away_is_refused(new_world, running):
     with pytest.raises(Conflict, match="cannot end earlier; delete it instead"):
         new_world.answer("extend", running, new_world.alice, until=end_of(running) - 1)
@@ -189,7 +183,6 @@ def test_signatures_of_older_programs_say_nothing_about_an_extension(new_world, 
         assert (refusal.kind, refusal.path) == ("permission", "signature")
 
 
-@pytest.mark.slow
 def test_the_signed_reservation_keeps_its_first_end_and_each_workload_has_its_own(new_world, running):
     until = end_of(running) + DAY
     new_world.extend(running, until, new_world.frank)
@@ -244,7 +237,6 @@ def test_who_deletes_a_reservation_that_ran_gets_no_money_back(new_world, runnin
     assert refunds(new_world, running) == []
 
 
-@pytest.mark.slow
 def test_a_payment_after_the_three_days_brings_nothing_back_and_is_named(new_world, running):
     until = end_of(running) + 10 * DAY
     new_world.extend(running, until, new_world.frank)
@@ -254,7 +246,6 @@ def test_a_payment_after_the_three_days_brings_nothing_back_and_is_named(new_wor
     assert refunds(new_world, running) == [(new_world.grace.tid, 1)]
 
 
-@pytest.mark.slow
 def test_a_payment_for_a_request_that_was_replaced_moves_no_end_and_is_named(new_world, running):
     first, second = end_of(running) + DAY, end_of(running) + 2 * DAY
     new_world.extend(running, first)
@@ -268,7 +259,6 @@ def test_a_payment_for_a_request_that_was_replaced_moves_no_end_and_is_named(new
     assert (new_world.status(running).ends, refunds(new_world, running)) == (second, [(new_world.frank.tid, 1)])
 
 
-@pytest.mark.slow
 def test_a_farmer_who_was_paid_cannot_decline_and_one_who_declined_can_still_be_paid(new_world, running):
     until = end_of(running) + DAY
     new_world.extend(running, until, new_world.frank)
@@ -298,7 +288,6 @@ def waiting(new_world):
     return {(each.name.partition(".")[0], each.does) for each in new_world.call("reservations_attention").actors}
 
 
-@pytest.mark.slow
 def test_who_has_to_answer_a_request_is_named(new_world, running):
     """Though everything runs."""
     until = end_of(running) + DAY
@@ -308,14 +297,12 @@ def test_who_has_to_answer_a_request_is_named(new_world, running):
     assert waiting(new_world) == {("grace", "sign_extend_paid")}
 
 
-@pytest.mark.slow
 def test_who_signed_the_deletion_is_not_asked_to_agree(new_world, running):
     new_world.sign(running, "delete", new_world.bob)
     new_world.answer("extend", running, new_world.alice, until=end_of(running) + DAY)
     assert [task.who for task in new_world.status(running).tasks] == [str(new_world.carol.tid), str(new_world.dave.tid)]
 
 
-@pytest.mark.slow
 def test_money_that_arrives_after_a_declined_extension_ended_is_named(new_world, running):
     until = end_of(running) + DAY
     new_world.extend(running, until, new_world.frank)
@@ -326,7 +313,6 @@ def test_money_that_arrives_after_a_declined_extension_ended_is_named(new_world,
     assert refunds(new_world, running) == [(new_world.grace.tid, 1)]
 
 
-@pytest.mark.slow
 def test_a_new_request_ends_nothing_that_still_waits_for_its_payment(new_world, running):
     """After the old end, only the co-signers' agreement keeps it running."""
     end = end_of(running)
@@ -339,7 +325,6 @@ def test_a_new_request_ends_nothing_that_still_waits_for_its_payment(new_world, 
     assert deleting(new_world, running) == [True, True]
 
 
-@pytest.mark.slow
 def test_a_reservation_of_an_earlier_version_ends_on_nodes_that_were_sold_since(new_world, running, tmp_path):
     """Such an order does not say whose each node was. That is found out at the first start."""
     farm = new_world.manager.directory.add_farm(name="buyer", farmer_tid=new_world.mallory.tid)

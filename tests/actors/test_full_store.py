@@ -34,7 +34,6 @@ def _fill(store):
             raise AssertionError("the store does not get full")
 
 
-@pytest.mark.slow
 def test_deadlines_that_have_passed_count_for_everybody_who_reads(full):
     world, made = full
     expired, ended = made["create"], made["deploy"]

@@ -67,7 +67,6 @@ def test_a_farmer_confirms_more_capacity_also_without_prices(new_world):
     assert app.change(app.edited(2, size=11)).farmers == [new_world.frank.tid]
 
 
-@pytest.mark.slow
 def test_shrinking_returns_no_money_and_keeps_the_capacity_so_going_back_is_free(new_world, app):
     grow(app, 3)
     app.change(with_cores(app, 1))
@@ -77,7 +76,6 @@ def test_shrinking_returns_no_money_and_keeps_the_capacity_so_going_back_is_free
     assert (reply.outcome, reply.prices) == ("starting", [])
 
 
-@pytest.mark.slow
 def test_an_extension_prices_the_present_size_and_gives_up_spare_capacity_once_it_is_paid(new_world, app):
     grow(app, 3)
     app.change(with_cores(app, 2))
@@ -89,7 +87,6 @@ def test_an_extension_prices_the_present_size_and_gives_up_spare_capacity_once_i
     assert [each.amount for each in app.change(with_cores(app, 3)).prices] == ["6.00"]
 
 
-@pytest.mark.slow
 def test_asking_for_an_extension_withdraws_a_growth_and_its_money_goes_back(new_world, app):
     app.change(with_cores(app, 3))
     ask_for_later(app)
@@ -103,7 +100,6 @@ def test_asking_for_an_extension_withdraws_a_growth_and_its_money_goes_back(new_
     assert books(new_world, app.reservation)[-1] == {"returned": "6.00"}
 
 
-@pytest.mark.slow
 def test_an_extension_that_was_declined_is_not_paid_at_the_price_of_a_smaller_size(new_world, app):
     until = ask_for_later(app)
     new_world.answer("decline", app.reservation, new_world.frank)
@@ -131,7 +127,6 @@ def test_days_for_which_added_capacity_waited_are_owed(new_world, app):
     assert books(new_world, app.reservation)[1] == {"remaining": "5.00", "owed": "1.00"}
 
 
-@pytest.mark.slow
 def test_added_capacity_is_paid_back_like_the_rest(new_world, app):
     grow(app, 3)
     new_world.clock.now += 15 * DAY
@@ -141,7 +136,6 @@ def test_added_capacity_is_paid_back_like_the_rest(new_world, app):
     assert reserved_cores(new_world) == 0
 
 
-@pytest.mark.slow
 def test_a_trusted_customer_grows_on_credit(new_world, app):
     new_world.call("farms_accept", farm_id=1, add=[new_world.alice.tid])
     assert app.change(with_cores(app, 3), dry_run=True).farmers == []
@@ -186,7 +180,6 @@ def test_a_paused_node_takes_changes_and_no_growth(new_world, app):
     assert app.change(app.edited(4, environment={})).outcome == "starting"
 
 
-@pytest.mark.slow
 def test_a_revision_needs_free_capacity_when_it_is_signed_and_when_it_begins_to_count():
     with World({"overbooking": "refuse"}) as own:
         own.call("nodes_update_total_capacity", node_id=own.north.node_id, resource={"cru": 2, "mru": 2, "hru": 30})
@@ -207,7 +200,6 @@ def test_a_trusted_customer_adds_capacity_on_credit_where_the_price_is_agreed_el
     assert [each.state for each in app.status().payments] == ["paid", "credit"]
 
 
-@pytest.mark.slow
 def test_nothing_grows_once_the_clock_shows_the_end_as_it_would_cost_nothing(new_world, app):
     """After an outage, deadlines are behind the clock, and the order runs on."""
     context, now = (

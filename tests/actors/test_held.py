@@ -56,7 +56,6 @@ def test_the_first_who_signs_has_it(new_world):
     assert new_world.sign(first, "customer", new_world.alice).next_action == "sign"
 
 
-@pytest.mark.slow
 def test_it_is_free_when_every_node_has_deleted_the_network(new_world):
     one = new_world.bring("delete", network(new_world, others=[new_world.south]))
     new_world.gone(f"{one.id}-1", new_world.north)
@@ -89,7 +88,6 @@ def test_a_port_that_the_node_reports_is_taken(new_world):
     assert new_world.register_signed(network(new_world, port=6002)).id
 
 
-@pytest.mark.slow
 def test_reservations_of_earlier_versions_that_share_a_name_go_on(new_world):
     documents = new_world.context().documents
     made = [new_world.bring("deploy", network(new_world, port=port, name=str(port))) for port in (6001, 6002)]
@@ -110,7 +108,6 @@ def test_reservations_of_earlier_versions_that_share_a_name_go_on(new_world):
     assert new_world.register_signed(network(new_world)).id
 
 
-@pytest.mark.slow
 def test_a_later_reservation_adds_a_node_to_a_network(new_world):
     """It has the same key, port and subnet on the first node, and other addresses."""
 

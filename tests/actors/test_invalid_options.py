@@ -174,7 +174,6 @@ ANYTHING = st.recursive(
 )
 
 
-@pytest.mark.slow
 @settings(max_examples=150)
 @given(fields=st.dictionaries(NAMES, ANYTHING, max_size=2), key=st.booleans())
 def test_any_options_are_refused_in_words_or_stored_as_they_are_signed(world, fields, key):

@@ -32,7 +32,6 @@ def ids(world, **filters):
     return [one.id for one in world.call("reservation_list", **filters).reservations]
 
 
-@pytest.mark.slow
 def test_each_filter_keeps_what_fits(alone, life):
     create, sign, pay, deploy, delete, invalid, deleted = (one.id for one in life)
     first, everything = invalid, sorted(one.id for one in life)
@@ -265,3 +264,14 @@ def test_one_bad_document_never_breaks_a_list(world, caplog):
     caplog.clear()
     assert ids(world, cursor=before.id, state="delete") == [before.id, after.id]
     assert caplog.text == ""
+
+
+def test_a_reservation_leaves_the_list_of_its_old_state(new_world):
+    def list_ids(state):
+        return [reservation.id for reservation in new_world.call("reservation_list", state=state).reservations]
+
+    reservation = new_world.register()
+    assert list_ids("create") == [reservation.id]
+    new_world.sign(reservation, "customer", new_world.alice)
+    assert list_ids("sign") == [reservation.id]
+    assert list_ids("create") == [], "it is still listed"

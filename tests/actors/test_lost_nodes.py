@@ -72,7 +72,6 @@ def test_what_a_lost_node_ran_is_over_at_its_end_though_nobody_reports_it(new_wo
     assert new_world.polled(new_world.north, running) == []
 
 
-@pytest.mark.slow
 def test_the_payment_of_added_time_at_a_lost_node_is_named_too(new_world):
     """That of the order is not, if its time is over."""
     running = new_world.bring("deploy")
@@ -89,7 +88,6 @@ def test_a_reservation_that_waits_only_for_a_lost_node_is_deleted(new_world):
     assert new_world.state(deleting) == "deleted"
 
 
-@pytest.mark.slow
 def test_a_lost_node_that_polls_again_goes_on(new_world):
     """Many reservations are changed in several parts."""
     running = [new_world.register(new_world.order(signing_request_provision={})) for _ in range(70)]
@@ -104,7 +102,6 @@ def test_a_lost_node_that_polls_again_goes_on(new_world):
     assert new_world.get(running[0]).history[-1].who == new_world.north.node_id
 
 
-@pytest.mark.slow
 def test_a_node_can_come_back_after_a_restart_of_the_server(tmp_path):
     settings = {"path": str(tmp_path / "store")}
     with World(**settings) as own:
@@ -151,7 +148,6 @@ def test_money_that_is_back_for_a_reservation_that_never_ran_leaves_nodes_in_pea
         assert list(reader.pending(new_world.north.node_id)) == []
 
 
-@pytest.mark.slow
 def test_other_nodes_of_a_farmer_with_a_lost_one_go_on(new_world):
     """Also when the money is back, and with an extension, which is paid for them alone."""
     west = new_world.machine("west", new_world.frank)
@@ -169,7 +165,6 @@ def test_other_nodes_of_a_farmer_with_a_lost_one_go_on(new_world):
     assert [each.to_delete for each in new_world.polled(new_world.north, running)] == [True]
 
 
-@pytest.mark.slow
 def test_a_farmer_whose_nodes_are_all_lost_is_not_asked_for_an_extension(new_world, on_both):
     running = new_world.bring("deploy", on_both())
     lose(new_world, new_world.north)

@@ -131,7 +131,6 @@ def test_an_idempotency_key_does_not_return_a_reservation_with_other_options(wor
         world.register({**data, "options": NAMED[:1]}, idempotency_key="options")
 
 
-@pytest.mark.slow
 def test_options_outlast_changes_and_a_restart(tmp_path):
     with World(path=str(tmp_path / "store")) as first:
         offer(first, first.north)

@@ -16,7 +16,6 @@ def asked(new_world, reservation):
     return [(each.state, each.amount, each.reference, each.account) for each in new_world.status(reservation).payments]
 
 
-@pytest.mark.slow
 def test_each_payment_has_a_reference_of_its_own(new_world):
     set_prices(new_world, farm_id=3, account="second bank")
     one = new_world.bring("deploy", disks(new_world, {new_world.north: 100, new_world.named: 10}))
@@ -96,7 +95,6 @@ def test_at_a_farm_without_prices_the_price_is_agreed_elsewhere(new_world):
     ]
 
 
-@pytest.mark.slow
 def test_a_currency_without_cents_has_whole_amounts(new_world):
     new_world.call("farms_edit", farm_id=1, resource_prices=[{"currency": "JPY", "hru": 10}])
     one = new_world.bring("deploy", disks(new_world, {new_world.north: 10}, days=10))
@@ -112,7 +110,6 @@ def months(new_world, **arguments):
     return [(each.month, each.payments, each.received, each.returned, each.earned, each.owed) for each in found]
 
 
-@pytest.mark.slow
 def test_a_month_earns_what_was_confirmed_in_it_minus_what_went_back_in_it(new_world):
     """The clock of tests begins on 15 January 2027."""
     first, second = (

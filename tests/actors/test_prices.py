@@ -116,7 +116,6 @@ def test_a_repeated_reservation_is_found_after_the_price_has_risen(priced):
     assert amounts(priced.status(one).prices) == ["0.50 EUR"]
 
 
-@pytest.mark.slow
 def test_an_extension_costs_the_same_for_each_day(priced):
     one = priced.bring("deploy", order(priced, priced.north, priced.south))
     until = one.data_reservation.expiration_reservation + 60 * DAY
@@ -139,7 +138,6 @@ def test_added_time_is_not_rounded_twice(priced):
     assert amounts(priced.status(one).added) == ["0.50 EUR"]
 
 
-@pytest.mark.slow
 def test_a_payment_to_return_has_its_amount(priced):
     """A farmer is paid for the order, and for an extension of an order that is deleted before its first end."""
     one = priced.bring("deploy", order(priced, priced.north))

@@ -81,7 +81,6 @@ def test_only_the_node_of_a_pending_workload_speaks(world, running):
     assert isinstance(world.refused("workload_progress", gwid=f"{waiting.id}-1", message="x"), Conflict)
 
 
-@pytest.mark.slow
 def test_it_survives_a_restart(tmp_path):
     with World(path=str(tmp_path)) as first:
         running = first.bring("deploy")

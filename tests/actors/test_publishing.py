@@ -178,7 +178,6 @@ def test_nobody_holds_an_own_domain_and_the_status_names_its_record(world):
     assert [each.cname for each in app.status().sites] == [f"customer-{world.alice.tid}.gw.example", ""]
 
 
-@pytest.mark.slow
 def test_the_status_says_which_names_are_served(world):
     app = Website(world)
     app.change(app.publishing(site(world), site(world, "band")))
@@ -199,7 +198,6 @@ def test_a_name_that_fails_is_no_reason_to_make_its_network_again(world):
     assert world.refused("workload_retry", gwid=f"{app.id}-1").kind == "conflict"
 
 
-@pytest.mark.slow
 def test_another_name_touches_only_the_gateway_and_needs_no_farmer(world):
     app = Website(world, site(world))
     (step,) = app.change(app.publishing(site(world, "band"))).plan
@@ -209,14 +207,12 @@ def test_another_name_touches_only_the_gateway_and_needs_no_farmer(world):
     assert (is_free(world, "band"), is_free(world, "choir")) == (False, False)
 
 
-@pytest.mark.slow
 def test_a_new_image_does_not_touch_the_gateway(world):
     app = Website(world, site(world))
     app.change(app.edited(4, flist="docker://registry.example/web:2"))
     assert (list(app.queued()), app.at_gateway(), names(app)) == ([4], [], {"choir": "ok"})
 
 
-@pytest.mark.slow
 def test_a_revision_cannot_take_the_name_of_another_or_leave_a_name_without_its_container(world):
     app = Website(world, site(world))
     world.register_signed(website(world, site(world, "band")), world.bob)
@@ -224,7 +220,6 @@ def test_a_revision_cannot_take_the_name_of_another_or_leave_a_name_without_its_
     assert app.refused(app.without(4)).path == "data_reservation.publish[0].workload_id"
 
 
-@pytest.mark.slow
 def test_a_revision_that_waits_is_refused_at_its_last_signature_if_its_name_is_gone(world):
     app = Website(world)
     app.change(app.publishing(site(world)))
@@ -240,14 +235,12 @@ def test_containers_change_also_when_the_node_of_their_names_is_no_gateway_any_m
     assert app.refused(app.publishing(site(world, "band"))).path == "data_reservation.publish[0].node_id"
 
 
-@pytest.mark.slow
 @pytest.mark.usefixtures("priced")
 def test_names_are_paid_to_the_farmer_of_the_gateway(world):
     app = Website(world, site(world), site(world, "band"))
     assert [(each.farmer_tid, each.amount) for each in app.status().prices] == [(world.grace.tid, "6.00")]
 
 
-@pytest.mark.slow
 @pytest.mark.usefixtures("priced")
 def test_an_added_name_costs_until_the_end_and_an_extension_only_the_names_that_are_left(world):
     app = Website(world, site(world))

@@ -78,7 +78,6 @@ def test_one_signature_for_the_deletion_does_not_make_it_the_customers(new_world
     assert owed(new_world, running) == ["30.00 EUR"]
 
 
-@pytest.mark.slow
 def test_a_customer_who_deletes_gives_up_the_time_that_has_begun(new_world, running):
     new_world.extend(running, new_world.status(running).ends + 10 * DAY, new_world.frank)
     after(new_world, 12)
@@ -93,7 +92,6 @@ def test_a_lost_node_costs_the_farmer_its_own_share_of_the_rest(new_world, runni
     assert owed(new_world, running) == [amount]
 
 
-@pytest.mark.slow
 def test_a_payment_can_be_paid_back_in_several_parts(new_world, running, west):
     after(new_world, 15)
     lose(new_world, west)
@@ -134,7 +132,6 @@ def test_an_extension_does_not_charge_for_a_lost_node(new_world, running, west):
     assert books(new_world, running)[1] == {"remaining": "10.00"}
 
 
-@pytest.mark.slow
 def test_a_node_that_is_lost_after_the_request_changes_the_refund_and_not_the_price(new_world, running, west):
     """The customer may have sent the money already."""
     until = new_world.status(running).ends + 30 * DAY
@@ -167,7 +164,6 @@ def test_a_reservation_with_only_lost_nodes_cannot_be_extended(new_world, runnin
         new_world.extend(running, new_world.status(running).ends + DAY)
 
 
-@pytest.mark.slow
 def test_money_for_a_replaced_request_is_owed_as_it_was_asked_for(new_world, running):
     end = new_world.status(running).ends
     new_world.extend(running, end + 10 * DAY)
@@ -184,7 +180,6 @@ def test_nothing_is_owed_for_what_is_free(new_world):
     assert owed(new_world, running) == []
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("who", ["guest", "operator", "farmer"])
 def test_a_poll_of_somebody_else_does_not_bring_a_lost_node_back(new_world, running, west, who):
     lose(new_world, west)
@@ -226,7 +221,6 @@ def test_a_reservation_says_that_its_node_is_offline_until_it_polls_again(new_wo
     assert (new_world.status(running).summary, new_world.status(running).warnings) == ("1 of 1 ok", [])
 
 
-@pytest.mark.slow
 @settings(max_examples=25)
 @given(
     sizes=st.tuples(st.integers(1, 2000), st.integers(1, 2000)),

@@ -60,7 +60,6 @@ def test_what_the_operator_deleted_is_owed_and_counts_in_the_earnings(manager):
     assert [(each.received, each.returned) for each in manager.farms_earnings(farm_id=1).months] == [("90.00", "30.00")]
 
 
-@pytest.mark.slow
 def test_an_unpaid_reservation_holds_its_capacity_for_seven_days_from_the_first_start(store, clock):
     def reserved_after(days):
         clock.now += days * DAY

@@ -26,7 +26,7 @@ def version(request):
     return request.param
 
 
-@pytest.fixture(params=["lmdb", pytest.param("postgres", marks=pytest.mark.slow)])
+@pytest.fixture(params=["lmdb", pytest.param("postgres", marks=pytest.mark.process)])
 def stored(request, version, start_postgres):
     """The path of a store that a released version wrote. A database is upgraded by its operator, a folder by itself."""
     with TemporaryDirectory(prefix="workloadmanager-") as name:
@@ -53,6 +53,7 @@ def running(manager):
     return [each.id for each in manager.reservation_list(state="deploy").reservations]
 
 
+@pytest.mark.process
 def test_its_reservations_are_there_and_one_that_is_extended_outlives_the_others(stored, version):
     clock, later = Clock(), [46] if version == "711fa72" else []
     with workloadmanager.start(stored, clock=clock, packages=None) as manager:

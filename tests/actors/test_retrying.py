@@ -26,7 +26,6 @@ def statuses(new_world, reservation):
     return {each.workload_id.partition("-")[2]: each.status for each in new_world.status(reservation).workloads}
 
 
-@pytest.mark.slow
 def test_a_failed_container_is_deleted_and_runs_again(new_world, order):
     gwid = f"{order.id}-2"
     new_world.report(gwid, new_world.north, "error", message="no such image")
@@ -39,7 +38,6 @@ def test_a_failed_container_is_deleted_and_runs_again(new_world, order):
     assert set(statuses(new_world, order).values()) == {"ok"}
 
 
-@pytest.mark.slow
 def test_a_failed_volume_needs_a_word_and_takes_its_container_along(new_world, order):
     gwid = f"{order.id}-3"
     new_world.report(gwid, new_world.north, "error")
@@ -64,7 +62,6 @@ def test_what_runs_cannot_be_retried(new_world, order):
         new_world.call("workload_retry", gwid=f"{order.id}-2")
 
 
-@pytest.mark.slow
 def test_only_the_customer_and_the_operator_can_ask(new_world, order):
     gwid = f"{order.id}-2"
     new_world.report(gwid, new_world.north, "error")
@@ -74,7 +71,6 @@ def test_only_the_customer_and_the_operator_can_ask(new_world, order):
     new_world.call("workload_retry", caller=user(new_world.alice), gwid=gwid)
 
 
-@pytest.mark.slow
 def test_a_node_that_deletes_what_should_run_makes_it_an_error(new_world, order):
     """Then it can be tried again."""
     with pytest.raises(Conflict):  # as its report is not signed
@@ -100,7 +96,6 @@ def test_a_network_that_fails_on_one_node_after_another_is_retried_on_both(new_w
         assert ("1", "delete") in node_tasks(new_world, machine, order)
 
 
-@pytest.mark.slow
 def test_what_ended_while_it_was_retried_does_not_run_again(new_world, order):
     """The other farmer's part goes on."""
     until = order.data_reservation.expiration_reservation + 86400

@@ -98,7 +98,7 @@ def test_a_full_inbox_refuses_all_but_the_stop(ref, gate):
     waiting = [ref.ask(number, block=False) for number in range(2)]
     with pytest.raises(pykka.Timeout):
         ref.ask("it waits, and nobody for it", timeout=0)
-    for ask in (ref.ask, ref.tell, ref.proxy().double):
+    for ask in (ref.tell, ref.ask, ref.proxy().double):
         with pytest.raises(Overloaded, match="3 messages wait"):
             ask("one too many")
     assert ref.actor_inbox.meter.refused["overloaded"] == 3

@@ -32,7 +32,7 @@ def network(new_world, *ports):
     return disks(new_world, {}, days=YEARS, wait=YEARS, networks=networks, signing_request_provision={})
 
 
-@pytest.fixture(params=["memory", pytest.param("postgres", marks=pytest.mark.slow)])
+@pytest.fixture(params=["memory", pytest.param("postgres", marks=pytest.mark.process)])
 def strict(request):
     """A world that refuses overbooking, in which north has 500 GiB."""
     path = ":memory:" if request.param == "memory" else request.getfixturevalue("new_database")()
@@ -59,7 +59,6 @@ def test_it_takes_its_capacity_again_when_it_is_deployed(strict):
     assert (strict.sign(one, "farmer", strict.frank).next_action, free_disk(strict)) == ("deploy", 0)
 
 
-@pytest.mark.slow
 def test_money_for_a_reservation_whose_capacity_is_taken_goes_back(strict):
     set_prices(strict)
     late = strict.bring("pay", disks(strict, {strict.north: 500}, wait=30))

@@ -47,7 +47,6 @@ def test_who_deletes_a_reservation_is_told_who_uses_it(new_world, lender):
     assert new_world.status(lender).warnings == []
 
 
-@pytest.mark.slow
 def test_a_reservation_says_what_ends_before_it(new_world, lender):
     lasting = using(new_world, lender, 7200)
     end = "2027-01-15 09:00:00 UTC"

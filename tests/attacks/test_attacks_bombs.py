@@ -212,7 +212,6 @@ BROKEN = {
 """What breaks a package at each stage of loading, by a name for it."""
 
 
-@pytest.mark.slow
 def test_packages_that_fail_at_any_stage_leave_nothing_behind(write_package):
     """No thread, no actor, no schema, no module, and nothing in the store."""
     packages = [

@@ -8,13 +8,13 @@ TARGETS = import_module("fuzz.targets").TARGETS
 
 
 def inputs():
-    """Return each stored input, with its target. The first of each folder is a quick test, the others are slow."""
+    """Return each stored input, with its target. The first of each folder is a quick test, the others are a sweep."""
     return [
         pytest.param(
             target,
             file,
             id=f"{target.name}-{folder.parent.name}-{file.name[:40]}",
-            marks=[pytest.mark.slow] if index else [],
+            marks=[pytest.mark.sweep] if index else [],
         )
         for target in TARGETS.values()
         for folder in (target.corpus, target.found)

@@ -9,7 +9,7 @@ from support.world import Clock, World
 
 from workloadmanager.errors import Conflict
 
-pytestmark = pytest.mark.slow
+pytestmark = pytest.mark.process
 
 ROUNDS = 8
 OTHER = """

@@ -108,7 +108,7 @@ def test_what_was_made_of_a_good_signature_registers_nothing(world):
 
 @pytest.mark.parametrize(
     "point",
-    [*SMALL_ORDER[:2], *[pytest.param(each, marks=pytest.mark.slow) for each in SMALL_ORDER[2:]]],
+    [*SMALL_ORDER[:2], *[pytest.param(each, marks=pytest.mark.sweep) for each in SMALL_ORDER[2:]]],
     ids=lambda point: point.hex()[:8] + point.hex()[-2:],
 )
 def test_a_key_of_small_order_signs_nothing(world, monkeypatch, point):
@@ -123,7 +123,6 @@ def test_a_key_of_small_order_signs_nothing(world, monkeypatch, point):
         assert error.kind in ("permission", "input")
 
 
-@pytest.mark.slow
 def test_what_was_used_stays_used_in_a_store_that_was_made_of_this_one(world):
     """An archive has the uses as well: a signature that was seen before is a replay there too."""
     one = world.register()

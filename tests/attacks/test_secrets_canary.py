@@ -66,7 +66,6 @@ def made(manager):
     return manager.reservation_register(reservation=with_canaries())
 
 
-@pytest.mark.slow
 def test_who_asks_for_the_data_gets_it(made):
     """Attributes, plain data and JSON are complete: masks are for the eye, and change nothing."""
     assert made.data_reservation.zdbs[0].password == f"{SEALED}03"

@@ -57,7 +57,6 @@ def make_store(folder):
     assert main(["bcdb", "compact", *store]) == 0
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("make", [make_store, lambda folder: agent(folder / "journal")])
 def test_what_is_made_is_for_its_owner_alone(make, tmp_path):
     """Folders have mode 0700 and files 0600: the rights are those of the making, not of a later change."""
@@ -86,7 +85,6 @@ def test_a_link_in_a_store_is_not_followed(name, tmp_path):
     assert victim.read_text(encoding="ascii") == "precious"
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("name", ["journal.lock", "journal.new"])
 def test_a_link_beside_a_journal_is_not_followed(name, tmp_path):
     """Somebody who waits for the agent of another user gets no file of that one written over."""

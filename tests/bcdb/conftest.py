@@ -10,7 +10,7 @@ import pytest
 from workloadmanager.bcdb import open_store
 
 
-@pytest.fixture(params=["memory", "postgres"])
+@pytest.fixture(params=["memory", pytest.param("postgres", marks=pytest.mark.process)])
 def kind(request):
     """Where the contract is tested: a store in memory is one on disk in a file without a name."""
     return request.param

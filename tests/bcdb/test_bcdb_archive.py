@@ -190,7 +190,6 @@ def test_an_archive_ends_with_its_end(filled):
 
 
 @IN_MEMORY
-@pytest.mark.slow
 def test_a_large_archive_is_streamed(store, other, tmp_path):
     """Through a file, entries longer than any buffer too; who interrupts the loading finds nothing stored."""
     store.write(insert(*range(1, 1200), body=b"x" * 300))

@@ -12,7 +12,7 @@ import msgspec
 import pytest
 
 from workloadmanager.bcdb import Filter, SignatureUse, is_index_problem, open_store
-from workloadmanager.bcdb import _keys as keys
+from workloadmanager.bcdb.tables import _keys as keys
 from workloadmanager.bcdb.tables._check import check_sample
 from workloadmanager.bcdb.tables._records import Document, encode
 from workloadmanager.errors import Conflict, Internal

@@ -91,7 +91,6 @@ def test_without_reservations_that_can_end_there_is_nothing_to_protect(keep, tim
 
 @pytest.mark.parametrize("kind", ["memory"])
 @pytest.mark.parametrize("is_off", [False, True])
-@pytest.mark.slow
 def test_whatever_the_clock_showed_before_deadlines_are_never_early_once_it_is_right(keep, times, store, is_off):
     """It is wrong from the first poll on, and is set twice more, while the server runs or is off."""
     for errors in product((-50, -2, 0, 3, 48), repeat=3):

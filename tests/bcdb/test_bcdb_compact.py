@@ -68,7 +68,7 @@ def test_root_takes_no_file_from_the_service_if_the_folder_is_of_root(loose):
     assert [(path.stat().st_uid, path.stat().st_gid) for path in loose.iterdir()] == 2 * [(65534, 12)]
 
 
-@pytest.mark.slow
+@pytest.mark.process
 def test_a_store_that_is_open_is_refused(loose, python):
     """It would go on with the old file. The sentence names the process."""
     with open_store(loose), pytest.raises(Conflict, match="open in this process already"):

@@ -43,7 +43,7 @@ def contents(store):
         return [entry for _, entry in entries]
 
 
-@pytest.mark.parametrize("kind", ["memory", pytest.param("postgres", marks=pytest.mark.slow)])
+@pytest.mark.parametrize("kind", ["memory", pytest.param("postgres", marks=pytest.mark.process)])
 def test_what_changed_is_copied_and_nothing_else(source, store):
     """A change, an addition, and what is gone. Without any, nothing is left to write."""
 
@@ -64,7 +64,7 @@ def test_what_changed_is_copied_and_nothing_else(source, store):
     assert contents(store) == contents(source)
 
 
-@pytest.mark.parametrize("kind", ["memory", pytest.param("postgres", marks=pytest.mark.slow)])
+@pytest.mark.parametrize("kind", ["memory", pytest.param("postgres", marks=pytest.mark.process)])
 def test_a_copy_that_was_interrupted_goes_on(source, store):
     """What was stored stays."""
 

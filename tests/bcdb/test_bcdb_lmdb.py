@@ -53,7 +53,6 @@ def test_commits_are_durable(directory):
     assert [flags[name] for name in ("sync", "metasync", "writemap", "map_async")] == [True, True, False, False]
 
 
-@pytest.mark.slow
 def test_a_store_is_opened_once_in_a_process(directory, tmp_path):
     """By whatever path, until it is closed or forgotten; what was submitted is stored first. Others are apart."""
     link = tmp_path / "link"

@@ -187,7 +187,11 @@ class Model(RuleBasedStateMachine):
 
 @pytest.mark.parametrize(
     ("kind", "examples"),
-    [("memory", 3), *(pytest.param(*each, marks=pytest.mark.slow) for each in (("memory", 20), ("postgres", 3)))],
+    [
+        ("memory", 3),
+        pytest.param("memory", 20, marks=pytest.mark.sweep),
+        pytest.param("postgres", 3, marks=pytest.mark.process),
+    ],
 )
 def test_the_store_agrees_with_a_model(new_path, examples):
     run_state_machine_as_test(

@@ -21,7 +21,7 @@ RELEASED = lzma.decompress((LAYOUTS / "postgres-2.sql.xz").read_bytes()).decode(
 """A database as the released version made it."""
 
 
-@pytest.fixture(scope="module", params=["read committed", pytest.param("serializable", marks=pytest.mark.slow)])
+@pytest.fixture(scope="module", params=["read committed", "serializable"])
 def servers(new_database, request):
     """The stores of two servers in one database, whatever the isolation is by default."""
     address = f"{new_database()}%20-cdefault_transaction_isolation%3D{request.param.replace(' ', '%5C%20')}"
@@ -54,7 +54,7 @@ def execute(database, statement):
         connection.execute(statement)
 
 
-@pytest.mark.slow
+@pytest.mark.process
 def test_a_server_sees_what_another_changes(two):
     """Also that it did, by a number that rises."""
     one, other = two
@@ -69,7 +69,7 @@ def test_a_server_sees_what_another_changes(two):
     assert one.changes_elsewhere() > before
 
 
-@pytest.mark.slow
+@pytest.mark.process
 def test_ids_of_all_servers_rise_and_are_seen_in_their_order(two):
     given, seen = [], []
 
@@ -88,6 +88,7 @@ def test_ids_of_all_servers_rise_and_are_seen_in_their_order(two):
     assert seen
 
 
+@pytest.mark.process
 def test_no_change_is_lost_between_servers(two):
     """They count in a document, and in two reservations, which they lock in different orders."""
     two[0].write(insert(1, 2, body=b"0"))
@@ -108,6 +109,7 @@ def test_no_change_is_lost_between_servers(two):
         assert [found.body for found in reader.find()] == [b"20", b"20"]
 
 
+@pytest.mark.process
 def test_servers_write_in_turns(two):
     """So no two wait for each other, in whatever order they read."""
     steps = []
@@ -126,6 +128,7 @@ def test_servers_write_in_turns(two):
     assert steps == ["begins", "ends"] * 20
 
 
+@pytest.mark.process
 def test_two_servers_cannot_use_one_signature(two):
     digest, behind = b"d" * 32, []
 
@@ -143,6 +146,7 @@ def test_two_servers_cannot_use_one_signature(two):
         behind[0].result(30)
 
 
+@pytest.mark.process
 def test_what_a_change_searches_for_is_not_registered_meanwhile(two):
     """So an address in a network that is free when it is looked up is still free when it is taken."""
     behind = []
@@ -157,6 +161,7 @@ def test_what_a_change_searches_for_is_not_registered_meanwhile(two):
     assert behind[0].result(30) == 2
 
 
+@pytest.mark.process
 def test_a_server_that_stands_still_in_a_change_lets_others_go_on(two, monkeypatch):
     monkeypatch.setattr(_transaction, "_BEGIN", _transaction._BEGIN.replace("10000", "100"))
     others = []
@@ -170,6 +175,7 @@ def test_a_server_that_stands_still_in_a_change_lets_others_go_on(two, monkeypat
     assert others == [1]
 
 
+@pytest.mark.process
 def test_a_rebuild_waits_for_servers_and_they_wait_for_it(two):
     two[0].write(register)
     during = []
@@ -183,6 +189,7 @@ def test_a_rebuild_waits_for_servers_and_they_wait_for_it(two):
     assert two[1].write(register) == 2 + len(during)
 
 
+@pytest.mark.process
 def test_a_database_of_another_program_is_refused(new_database):
     database = new_database()
     execute(database, "CREATE TABLE reservation (guest text)")
@@ -190,7 +197,7 @@ def test_a_database_of_another_program_is_refused(new_database):
         open_store(database)
 
 
-@pytest.mark.slow
+@pytest.mark.process
 def test_servers_that_start_together_make_one_store(new_database):
     opened, database = [], new_database()
     at_once(*[lambda: opened.append(open_store(database))] * 4)
@@ -219,7 +226,7 @@ LOST = {
 }
 
 
-@pytest.mark.slow
+@pytest.mark.process
 def test_damage_is_named_and_that_to_what_is_searched_is_healed(new_database):
     database = new_database()
     with open_store(database) as store:
@@ -237,7 +244,7 @@ def test_damage_is_named_and_that_to_what_is_searched_is_healed(new_database):
             assert sentence in " | ".join(store.check())
 
 
-@pytest.mark.slow
+@pytest.mark.process
 def test_a_database_of_the_released_version_opens_whole(new_database):
     """After an upgrade, it has the tables that a new one gets."""
     released, made = new_database(), new_database()
@@ -265,6 +272,7 @@ def described(database):
     return found[0], sorted(re.sub(r"INDEX \w+_pkey", "", each[0]) for each in found[1])
 
 
+@pytest.mark.process
 def test_a_server_that_was_forgotten_in_an_upgrade_stores_nothing(new_database, caplog):
     """A store of a newer layout is refused. One whose settings can lose changes is opened with a warning."""
     database = new_database()

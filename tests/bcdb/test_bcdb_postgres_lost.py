@@ -44,7 +44,7 @@ def counted(store):
         return reader.number("counted")
 
 
-@pytest.mark.slow
+@pytest.mark.process
 def test_a_change_is_stored_once_when_the_connection_breaks(store, way):
     """Whether the answer to the commit was lost, or the commit was never sent. Reading goes on, too."""
     store.write(register)
@@ -62,7 +62,7 @@ def test_a_change_is_stored_once_when_the_connection_breaks(store, way):
     assert way.cuts == 8
 
 
-@pytest.mark.slow
+@pytest.mark.process
 def test_changes_are_refused_together_when_the_database_stays_away(store, way, monkeypatch):
     """None waits as long again as the one before it; and the figures, which are asked for now, wait for nothing."""
     assert store.vitals().writes
@@ -80,7 +80,7 @@ def test_changes_are_refused_together_when_the_database_stays_away(store, way, m
         counted(store)
 
 
-@pytest.mark.slow
+@pytest.mark.process
 def test_an_outage_is_two_lines_of_the_log(store, database, way, caplog):
     assert store.write(count) == 1
     caplog.clear()
@@ -110,6 +110,7 @@ CREATE CONSTRAINT TRIGGER warns AFTER INSERT OR UPDATE ON counter DEFERRABLE INI
 """
 
 
+@pytest.mark.process
 def test_a_commit_with_a_warning_is_looked_up(database, caplog):
     """That is how a database says that it gave up waiting for its standbys. No setting of a role can silence it."""
     address = f"{database}%20-cclient_min_messages%3Derror"
@@ -120,6 +121,7 @@ def test_a_commit_with_a_warning_is_looked_up(database, caplog):
     assert "it is not known whether a commit was stored; looking it up" in caplog.text
 
 
+@pytest.mark.process
 def test_an_error_that_a_change_overlooks_stores_nothing(database):
 
     def overlook(transaction):
@@ -147,7 +149,7 @@ def frozen(folder):
             os.kill(int(process), signal.SIGCONT)
 
 
-@pytest.mark.slow
+@pytest.mark.process
 def test_a_server_that_hangs_is_given_up(start_postgres, monkeypatch):
     monkeypatch.setattr(_connections, "QUERY_TIMEOUT", 0.5)
     monkeypatch.setattr(_connections, "FIRST_QUERY_TIMEOUT", 0.5)

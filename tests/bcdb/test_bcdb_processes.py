@@ -9,7 +9,7 @@ from workloadmanager.bcdb import open_store
 
 from .stores import count, register
 
-pytestmark = pytest.mark.slow
+pytestmark = pytest.mark.process
 
 BEGIN = """
 import os, sys, threading, warnings

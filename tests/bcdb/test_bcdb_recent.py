@@ -47,7 +47,6 @@ def test_changes_that_share_a_commit_are_named_unless_they_are_refused(store, he
 
 
 @pytest.mark.parametrize("kind", ["memory"])
-@pytest.mark.slow
 def test_it_knows_the_last_4096_commits(store):
     store.write(register)
     store.write(register)

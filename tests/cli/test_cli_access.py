@@ -30,7 +30,6 @@ def shop(cli, grid, served):
     return order
 
 
-@pytest.mark.slow
 def test_a_running_reservation_says_how_to_reach_it(cli, grid, shop):
     shop()
     state, connect, where, *_ = cli("reservation", "get", "1").out.splitlines()
@@ -39,7 +38,6 @@ def test_a_running_reservation_says_how_to_reach_it(cli, grid, shop):
     assert where.startswith("It answers in its network, at 10.")
 
 
-@pytest.mark.slow
 def test_a_public_address_needs_no_tunnel(cli, grid, shop):
     """The container also answers in its network, where the others are."""
     shop()
@@ -50,13 +48,11 @@ def test_a_public_address_needs_no_tunnel(cli, grid, shop):
     assert where.startswith("It answers in its network, at 10.")
 
 
-@pytest.mark.slow
 def test_a_file_that_was_put_elsewhere_is_named_without_its_place(cli, shop):
     shop("--access", "laptop.conf")
     assert "with the file that you got when you ordered" in cli("reservation", "get", "1").out
 
 
-@pytest.mark.slow
 def test_logs_are_only_read_inside_the_network(cli, grid, shop):
     """Nothing is sent anywhere else, as another computer could have the same address there."""
     shop()
@@ -66,7 +62,6 @@ def test_logs_are_only_read_inside_the_network(cli, grid, shop):
     assert "has no workload 1-3" in cli("workload", "logs", "1-3").err
 
 
-@pytest.mark.slow
 def test_who_is_no_peer_is_told_so(cli, shop):
     shop("--no-access")
     assert "wg-quick" not in cli("reservation", "get", "1").out
@@ -86,7 +81,6 @@ def files(cli, grid, served):
     return lambda: sorted(path.name for path in grid.rglob("*.conf"))
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("command", ["list", "get 1", "watch 1"])
 def test_the_file_that_register_made_goes_when_its_reservation_is_over(cli, grid, files, command):
     assert cli(*REGISTER, "--access", "laptop.conf", stdin=SHOP).status == 0
@@ -97,7 +91,6 @@ def test_the_file_that_register_made_goes_when_its_reservation_is_over(cli, grid
     assert files() == ["laptop.conf"]
 
 
-@pytest.mark.slow
 def test_it_stays_while_another_reservation_or_the_interface_needs_it(cli, files, monkeypatch):
     same = cli("reservation", "get", "1", "--json").out
     assert cli("reservation", "delete", "1", "--yes", "--json").status == 0
@@ -108,7 +101,6 @@ def test_it_stays_while_another_reservation_or_the_interface_needs_it(cli, files
     assert ("wg-quick down" in cli("reservation", "list").out, files()) == (True, ["network.conf"])
 
 
-@pytest.mark.slow
 def test_it_stays_if_the_reservation_with_its_id_is_that_of_another_grid(cli, files, deployed_elsewhere):
     for line in ("delete 1 --yes", "list", "get 1"):
         assert cli("reservation", *line.split(), "--store", deployed_elsewhere).status == 0
@@ -120,7 +112,6 @@ def deployed_elsewhere(stores, folder):
     return str(shutil.copytree(stores / "registered", folder / "elsewhere"))
 
 
-@pytest.mark.slow
 def test_the_file_of_an_order_file_is_only_named_as_that_can_be_registered_again(cli, grid, shop):
     shop()
     for line in ("reservation delete 1 --yes", "workload deleted 1-1", "workload deleted 1-2"):

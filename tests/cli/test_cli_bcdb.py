@@ -26,7 +26,6 @@ def test_a_store_that_is_not_sound_is_found_and_made_so(cli, deployed):
     assert cli("bcdb", "check", "--json").document == {"sound": True, "problems": []}
 
 
-@pytest.mark.slow
 def test_an_archive_makes_the_same_store_again(cli, deployed):
     before = cli("reservation", "get", "1", "--history", "--json").out
     count = cli("bcdb", "export", "all.bcdb", "--json").document["entries"]
@@ -39,7 +38,7 @@ def test_an_archive_makes_the_same_store_again(cli, deployed):
         assert cli("--store", store, "reservation", "get", "1", "--history", "--json").out == before
 
 
-@pytest.mark.slow
+@pytest.mark.process
 def test_an_archive_goes_through_a_pipe(cli, deployed):
     exported = subprocess.run([*COMMAND, "bcdb", "export", "-"], capture_output=True, check=True, cwd=deployed)
     assert exported.stderr == b""
@@ -135,7 +134,6 @@ def test_a_store_that_is_not_there_is_not_made(cli, folder, line):
     assert list(folder.iterdir()) == []
 
 
-@pytest.mark.slow
 def test_what_fails_leaves_nothing(cli, deployed):
     with workloadmanager.start(path=deployed / "store"):
         assert cli("bcdb", "export", "all.bcdb").status == 1
@@ -167,7 +165,7 @@ def test_a_store_is_compacted(cli, deployed):
     assert cli("bcdb", "compact").out == "The store has no unused space.\n"
 
 
-@pytest.mark.slow
+@pytest.mark.process
 @pytest.mark.usefixtures("deployed")
 def test_a_store_that_is_served_is_backed_up_and_not_compacted(cli, serve):
     served = serve()
@@ -204,7 +202,7 @@ def test_what_works_on_a_folder_refuses_a_store_that_has_none(cli, line):
     assert "--store: this command needs the folder of a store on disk" in finished.err
 
 
-@pytest.mark.slow
+@pytest.mark.process
 @pytest.mark.usefixtures("deployed")
 def test_what_may_take_long_shows_how_far_it_is(on_a_terminal):
     status, seen = on_a_terminal("bcdb", "check", answers=[])

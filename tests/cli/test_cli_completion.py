@@ -66,7 +66,6 @@ def test_letters_of_any_script_stay_as_they_are(complete, keys):
     assert complete("key", "show", "J") == ["José\\ Ángel"]
 
 
-@pytest.mark.slow
 def test_the_newest_reservations_come_first(complete, registered, reservation):
     with workloadmanager.start(path=registered / "store") as manager:
         for _ in range(2):
@@ -88,7 +87,6 @@ def test_a_store_of_an_earlier_layout_is_left_alone(complete, folder, repository
     assert (folder / "store" / "data.mdb").read_bytes() == old
 
 
-@pytest.mark.slow
 def test_nodes_have_names_and_ids(complete, grid):
     with workloadmanager.start(path=grid / "store") as manager:
         manager.directory.add_node(node_id=NODE.node_id, farm_id=1, name="nordlys")
@@ -104,7 +102,7 @@ def ask_in_a_process(*argv):
     return finished.stdout + finished.stderr
 
 
-@pytest.mark.slow
+@pytest.mark.process
 @pytest.mark.usefixtures("keys")
 def test_a_server_is_asked(cli, running, monkeypatch):
     """States and numbers stand beside what it offers. With a locked key nobody is asked for the passphrase."""
@@ -118,7 +116,7 @@ def test_a_server_is_asked(cli, running, monkeypatch):
     assert ask_in_a_process("--role", "user:1", "--login", "locked", *at, "reservation", "get", "") == ""
 
 
-@pytest.mark.slow
+@pytest.mark.process
 @pytest.mark.usefixtures("folder")
 def test_a_server_that_does_not_answer_is_not_waited_for():
     with socket.create_server(("127.0.0.1", 0)) as silent:
@@ -138,7 +136,7 @@ FILES = {
 }
 
 
-@pytest.mark.slow
+@pytest.mark.process
 @pytest.mark.parametrize("shell", SHELLS)
 def test_a_name_is_completed_in_a_shell(grid, on_a_terminal, monkeypatch, shell):
     """The command gets the name as it is, whatever is in it and however it is begun, and nothing in it is run."""
@@ -160,6 +158,7 @@ def test_a_name_is_completed_in_a_shell(grid, on_a_terminal, monkeypatch, shell)
         assert {manager.directory.find_farm(farm).threebot_id for farm in farms} == {77}
 
 
+@pytest.mark.process
 def test_a_command_after_the_script_for_a_shell_is_run_as_usual(cli):
     assert "complete" in cli("completion", "bash").out
     assert cli("key", "list").out.startswith("There are no keys yet.")

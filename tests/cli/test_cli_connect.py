@@ -86,7 +86,6 @@ def test_only_who_has_the_store_is_advised_to_add_what_is_missing(cli, deployed,
     assert f"Next: workloadmanager {kind} list --connect" in cli(kind, "show", "zyx", "--connect", unchanged).err
 
 
-@pytest.mark.slow
 def test_a_reservation_lives_at_a_server(compare, cli, reservation, stores, tmp_path):
     shutil.copytree(stores / "deployed", tmp_path / "served")
     with answering(tmp_path / "served") as manager:
@@ -165,7 +164,6 @@ def test_who_may_not_do_something_is_told_the_option(cli, running, line, option)
     assert (refused.status, f" {option}" in refused.err) == (1, True), refused.err
 
 
-@pytest.mark.slow
 def test_a_closed_server_is_left_with_what_to_type(cli):
     with workloadmanager.start(":memory:", gedis=Gedis(listen="tcp://127.0.0.1:0", closed=True)) as manager:
         finished = cli("reservation", "list", "--connect", manager.addresses[0], "--json")

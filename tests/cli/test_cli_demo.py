@@ -83,7 +83,7 @@ def grid():
         yield made
 
 
-@pytest.mark.slow
+@pytest.mark.sweep
 def test_the_grid_of_the_dashboard_opens_on_prices_and_runs_what_a_visitor_orders(grid):
     manager, key = grid.manager, Key.generate()
     front = httpx.get(manager.addresses[0], trust_env=False).text
@@ -102,7 +102,7 @@ def test_the_grid_of_the_dashboard_opens_on_prices_and_runs_what_a_visitor_order
     ]
 
 
-@pytest.mark.slow
+@pytest.mark.sweep
 def test_the_grid_of_the_dashboard_does_not_fill_up_while_it_is_looked_at(grid):
     """Somebody leaves it open; it still shows what moves, and a few who have to act."""
     before = grid.manager.reservations_attention().counts
@@ -113,7 +113,7 @@ def test_the_grid_of_the_dashboard_does_not_fill_up_while_it_is_looked_at(grid):
         assert getattr(after, state) <= getattr(before, state) + 10
 
 
-@pytest.mark.slow
+@pytest.mark.process
 @pytest.mark.parametrize(
     ("command", "extra", "encoding"),
     [(BARE, ("+  node south    deploys ",), "ascii"), (DEMO, CRASH, "utf-8")],
@@ -129,7 +129,7 @@ def test_the_whole_story_is_told_in_order(tmp_path, command, extra, encoding):
     assert list(tmp_path.iterdir()) == []
 
 
-@pytest.mark.slow
+@pytest.mark.process
 def test_a_demo_that_fails_says_why(tmp_path):
     """The path of the server's socket would be too long here."""
     deep = tmp_path / ("d" * 100)
@@ -139,7 +139,7 @@ def test_a_demo_that_fails_says_why(tmp_path):
     assert status == 1
 
 
-@pytest.mark.slow
+@pytest.mark.process
 @pytest.mark.parametrize("number", [signal.SIGINT, signal.SIGTERM])
 def test_whoever_has_seen_enough_leaves_nothing_behind(tmp_path, number):
     """The server ends with the demo, also where the signal reaches the demo alone."""
@@ -157,7 +157,7 @@ def test_whoever_has_seen_enough_leaves_nothing_behind(tmp_path, number):
     assert list(tmp_path.iterdir()) == []
 
 
-@pytest.mark.slow
+@pytest.mark.node
 def test_containers_end_with_a_demo_that_is_stopped(real_grid):
     """Those of root really run. Afterwards, the fixture looks for what is left of them."""
     here = real_grid(0)

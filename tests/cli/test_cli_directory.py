@@ -16,7 +16,6 @@ KEY = Key(b"\x09" * 32)
 KEY_OF_NODE = {"public_key_hex": KEY.public_key}
 
 
-@pytest.mark.slow
 @pytest.mark.usefixtures("grid")
 def test_people_farms_and_nodes_are_added(cli):
     assert "workloadmanager farm edit 1 --farmer TID" in cli("user", "remove", "farmer").err
@@ -49,7 +48,6 @@ def test_a_user_is_shown_by_number_or_name(cli, who):
     assert cli("user", "show", who, "--json").document["name"] == "bob"
 
 
-@pytest.mark.slow
 @pytest.mark.usefixtures("served")
 def test_an_empty_list_says_how_to_begin(cli):
     for noun in ("user", "farm", "node", "reservation", "workload"):
@@ -59,7 +57,6 @@ def test_an_empty_list_says_how_to_begin(cli):
     assert "reservation new" not in cli("reservation", "list", "--state", "pay").out
 
 
-@pytest.mark.slow
 @pytest.mark.usefixtures("deployed", "served")
 @pytest.mark.parametrize(("fail", "status"), [([], "1 of 1 ok"), (["--fail", "volume"], "0 of 1 ok, 1 error")])
 def test_a_simulated_node_reports_what_it_pretends(cli, fail, status):
@@ -72,7 +69,6 @@ def test_a_simulated_node_reports_what_it_pretends(cli, fail, status):
     assert 'there is no farm "blue"' in cli("node", "simulate", "--farm", "blue").err
 
 
-@pytest.mark.slow
 @pytest.mark.usefixtures("grid", "served")
 def test_a_simulated_node_takes_everything(cli):
     """Also containers with public addresses. So there is nothing to say about its offer."""
@@ -98,7 +94,6 @@ CORRECTIONS = {
 """What was done wrong, or changed since; the one command that puts it right; and what is there then."""
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("case", CORRECTIONS)
 @pytest.mark.usefixtures("grid", "served")
 def test_an_error_is_put_right_by_one_command(cli, case):
@@ -157,7 +152,7 @@ def test_a_refusal_says_what_is_in_the_way(cli, command, said):
     assert (refused.status, said in refused.err) == (1, True), refused.err
 
 
-@pytest.mark.slow
+@pytest.mark.process
 def test_a_simulated_node_is_seen_as_long_as_it_runs(grid, served):
     """Also by other processes, which do not see its polls."""
     often = "import sys; from workloadmanager.cli import main; from workloadmanager.cli.commands.farmer import _node"
@@ -195,7 +190,6 @@ def nodes(cli, served):  # noqa: ARG001 - commands ask it
     return found
 
 
-@pytest.mark.slow
 def test_nodes_are_listed_with_what_is_free(cli, nodes):
     heading, *lines = cli("node", "list").out.splitlines()
     assert heading.split("  ")[0] == "node"
@@ -203,7 +197,6 @@ def test_nodes_are_listed_with_what_is_free(cli, nodes):
     assert any("512 of 512 GiB" in line and "8 of 8" in line and line.endswith(" ago") for line in lines)
 
 
-@pytest.mark.slow
 def test_a_node_is_found_by_the_sizes_that_people_type(cli, nodes):
     found = cli("node", "find", "--ssd", "1,5 TB", "--memory", "4g", "--json").document["nodes"]
     assert [(node["node_id"], node["free"]["ssd"]) for node in found] == [(nodes[0], 2048)]
@@ -224,7 +217,6 @@ def test_a_simulated_node_that_logs_in_says_what_it_waits_for(cli, served):
     ]
 
 
-@pytest.mark.slow
 @pytest.mark.usefixtures("grid", "served")
 def test_a_farmer_simulates_a_node_in_their_own_farm(cli):
     farmer = ("--role", "user:farmer", "--login", "farmer")
@@ -247,7 +239,6 @@ def test_a_farmer_sets_the_public_address_of_a_node(cli):
     assert not cli(*edit, "--public-address", "none").document["public_config"]["master"]
 
 
-@pytest.mark.slow
 def test_a_node_that_adds_itself_is_approved_and_shows_what_it_offers(cli, served):
     """Whoever can approve it learns what to type."""
     cli("user", "add", "bob", "--public-key", KEY.public_key)

@@ -211,6 +211,7 @@ def test_a_file_of_another_user_is_found(examine, store):
     assert [each.next for each in examine()] == [f"chown 0 {store / 'data.mdb'}"]
 
 
+@pytest.mark.process
 @pytest.mark.skipif(os.geteuid() != 0, reason="only root can mount")
 def test_a_volume_that_is_mounted_to_be_read_only_is_no_fault_of_the_user(examine, store):
     if subprocess.run(["mount", "--bind", store, store], capture_output=True, check=False).returncode:
@@ -246,7 +247,7 @@ def running(store, work, *, files=1024):
         process.kill()
 
 
-@pytest.mark.slow
+@pytest.mark.process
 def test_a_process_in_trouble_is_named(examine, store):
     with open_store(store) as opened:
         opened.write(lambda transaction: register(transaction, deadline=int(time.time()) - 600))
@@ -261,7 +262,7 @@ def test_a_process_in_trouble_is_named(examine, store):
     assert "are not applied" in found["deadlines"].sentence
 
 
-@pytest.mark.slow
+@pytest.mark.process
 @pytest.mark.usefixtures("store")
 def test_a_low_limit_of_open_files_is_found():
     command = f"ulimit -n 256 && exec {sys.executable} -c '{COMMAND[2]}' doctor"
@@ -269,7 +270,6 @@ def test_a_low_limit_of_open_files_is_found():
     assert "warning a server that is started here can open 256 files, but needs " in finished.stdout
 
 
-@pytest.mark.slow
 def test_a_server_is_looked_at(examine, nobody):
     assert [(each.severity, each.about) for each in examine("--connect", f"tcp://{nobody}")] == [("wrong", "server")]
     for ahead, limit, trouble in ((0, 100, []), (60, 1, [("warning", "clock"), ("warning", "connections")])):
@@ -283,7 +283,6 @@ def test_a_server_is_looked_at(examine, nobody):
                 assert {each.about for each in examine("--connect", address)} == {"actors"}
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     ("reported", "lacks", "release", "advice"),
     [
@@ -311,7 +310,6 @@ def test_releases_are_told_apart_even_if_they_give_one_version(examine, monkeypa
     assert found.next.startswith(advice)
 
 
-@pytest.mark.slow
 @pytest.mark.usefixtures("grid")
 def test_metrics_are_those_of_the_store_or_of_the_server(cli):
     def names(text):

@@ -9,6 +9,8 @@ import pytest
 from workloadmanager.bcdb import Record, _examine, open_store
 from workloadmanager.bcdb.postgres._layout import LAYOUT
 
+pytestmark = pytest.mark.process
+
 DAY = 24 * 3600
 
 
@@ -71,7 +73,6 @@ def test_what_does_not_agree_is_found(run_doctor, database):
     assert any("reservation 2 cannot be read" in sentence and "PostgreSQL" in then for _, sentence, then in found)
 
 
-@pytest.mark.slow
 def test_of_a_large_store_a_part_is_looked_at(run_doctor, database, monkeypatch):
     """Which says how much that was, and finds what is wrong with it."""
     monkeypatch.setattr(_examine, "_MAX_FULL_CHECK", 1)
@@ -85,7 +86,6 @@ def test_of_a_large_store_a_part_is_looked_at(run_doctor, database, monkeypatch)
     assert (severity, "columns" in sentence) == ("wrong", True)
 
 
-@pytest.mark.slow
 def test_a_deadline_that_no_server_applies_is_found(run_doctor, database):
     """Where one has the store open; else it is applied at the next start."""
     with open_store(database) as store:
@@ -104,7 +104,6 @@ def test_a_database_that_does_not_answer_is_said_to_be_away(run_doctor, nobody):
     assert "secret" not in sentence + following
 
 
-@pytest.mark.slow
 def test_a_database_without_a_store_is_upgraded_to_one(cli, run_doctor, new_database):
     address = new_database()
     for _ in range(2):

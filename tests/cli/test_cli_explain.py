@@ -33,7 +33,6 @@ def example_of(cli, name):
     return str(cli("explain", name).out.partition("Example\n\n")[2])
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("name", [*KINDS, *PARTS])
 def test_an_example_shows_its_part_and_registers_as_it_is(cli, named, name):
     example = example_of(cli, name)

@@ -73,7 +73,6 @@ def test_a_user_who_is_logged_in_is_the_farmer_of_her_new_farm(cli):
     assert (refused.status, "--farmer" in refused.err) == (2, True)
 
 
-@pytest.mark.slow
 @pytest.mark.usefixtures("grid")
 def test_a_farmer_trusts_customers_and_takes_it_back(cli):
     assert "on credit alice, bob" in text_of(cli("farm", "edit", "green", "--accept", "Alice", "--accept", "2"))
@@ -85,7 +84,6 @@ def test_a_farmer_trusts_customers_and_takes_it_back(cli):
     assert (only_alice["customers"], only_alice["everybody"]) == ([1], False)
 
 
-@pytest.mark.slow
 @pytest.mark.usefixtures("grid")
 def test_everybody_is_accepted_within_limits_as_people_write_them(cli):
     assert "one customer can take the whole farm" in cli("farm", "edit", "green", "--accept", "everybody").out
@@ -125,7 +123,6 @@ def test_a_rule_that_is_not_clear_changes_nothing(cli, options, path):
     assert cli("farm", "show", "green").status == 0
 
 
-@pytest.mark.slow
 @pytest.mark.usefixtures("registered", "served")
 def test_the_farmer_hears_which_reservations_her_rule_has_accepted(cli):
     for name in ("bob", "carol"):
@@ -134,7 +131,6 @@ def test_the_farmer_hears_which_reservations_her_rule_has_accepted(cli):
     assert "alice" not in cli("farm", "show", "green", *login("bob")).out
 
 
-@pytest.mark.slow
 @pytest.mark.usefixtures("grid")
 def test_a_node_is_made_free_to_use_and_back(cli):
     edit = ("node", "edit", NODE.node_id, "--json")
@@ -191,7 +187,6 @@ def paid(grid):
             manager.sign_farmer(reservation_id=made.id, tid=4, signature=sign(FARMER, "farmer", tid=4, **signed))
 
 
-@pytest.mark.slow
 @pytest.mark.usefixtures("paid", "served")
 def test_earnings_are_shown_by_month_and_by_payment_with_their_sum(cli):
     _, *months, total = cli("farm", "earnings", "green", *login("farmer")).out.splitlines()
@@ -211,7 +206,6 @@ def test_earnings_for_a_spreadsheet_have_no_sum_and_no_formula(cli):
     assert finished.err.startswith("Sum: 3.00 EUR")
 
 
-@pytest.mark.slow
 @pytest.mark.usefixtures("paid", "served")
 def test_a_period_is_a_year_a_month_or_a_day_and_includes_its_end(cli):
     periods = {

@@ -16,7 +16,7 @@ def test_a_user_gets_a_key_with_the_entry(cli, folder):
     assert (folder / "keys" / "alice.key").stat().st_mode & 0o777 == 0o600
 
 
-@pytest.mark.slow
+@pytest.mark.process
 def test_a_passphrase_is_chosen_for_the_key_of_a_new_user(on_a_terminal, cli):
     answers = [("Passphrase for the new key alice: ", "horse"), ("The same passphrase again: ", "horse")]
     status, seen = on_a_terminal("user", "add", "alice", answers=answers)
@@ -24,7 +24,6 @@ def test_a_passphrase_is_chosen_for_the_key_of_a_new_user(on_a_terminal, cli):
     assert "keep a copy of it" in seen
 
 
-@pytest.mark.slow
 def test_a_name_that_no_key_can_have_needs_a_key_of_another_name(cli, keys):
     refused = cli("user", "add", "Smith/Alice")
     advice = "create one with another name, and name it with --key"
@@ -40,7 +39,6 @@ def test_the_next_command_has_the_options_of_this_one(cli):
     assert added.out.splitlines()[-1] == "Next: workloadmanager node run --farm 'green valley' --store 'my grid'"
 
 
-@pytest.mark.slow
 @pytest.mark.usefixtures("grid", "served")
 def test_a_simulated_node_goes_on_where_it_ended(cli):
     assert cli("node", "simulate", "--farm", "green", "--once").status == 0

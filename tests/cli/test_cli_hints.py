@@ -42,7 +42,6 @@ def test_the_help_says_where_to_begin_and_then_lists_the_commands_by_role(cli):
         assert cli(*line.split(), "--help").status == 0
 
 
-@pytest.mark.slow
 @pytest.mark.usefixtures("deployed")
 def test_a_reservation_begins_with_how_it_is_doing(cli):
     def first_line():
@@ -91,7 +90,7 @@ def test_without_a_terminal_a_login_names_the_variable_of_the_secret(cli, runnin
     assert ("WORKLOADMANAGER_SECRET" in refused, "--key" in refused) == (True, True)
 
 
-@pytest.mark.slow
+@pytest.mark.process
 def test_at_a_terminal_the_operator_is_asked_for_her_secret(on_a_terminal, running):
     status, seen = on_a_terminal("login", running, "--operator", answers=[("secret: ", f'"{SECRET}" ')])
     assert (status, "as operator" in seen, SECRET in seen) == (0, True, False)

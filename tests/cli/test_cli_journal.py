@@ -43,7 +43,7 @@ def test_a_simulated_node_that_is_interrupted_stops_its_reports(monkeypatch):
         assert not thread.is_alive(), thread.name
 
 
-@pytest.mark.slow
+@pytest.mark.process
 @pytest.mark.usefixtures("folder")
 def test_a_server_gives_the_journal_only_its_addresses(monkeypatch):
     read_end, write_end = os.pipe()

@@ -41,11 +41,12 @@ def alice(locked, folder, monkeypatch):
 
 
 def test_a_new_key_is_for_its_owner_alone(cli, folder):
-    made = cli("key", "new", "alice", "--no-passphrase", "--json").document
+    done = cli("key", "new", "alice", "--no-passphrase", "--json")
     file = folder / "keys" / "alice.key"
+    assert [oct(path.stat().st_mode & 0o777) for path in (file, file.parent)] == ["0o600", "0o700"]
+    made = done.document
     key = Key.from_hex(json.loads(file.read_text())["seed"])
     assert (made["public_key"], made["node_id"]) == (key.public_key, key.node_id)
-    assert [path.stat().st_mode & 0o777 for path in (file, file.parent)] == [0o600, 0o700]
 
 
 def test_a_key_is_encrypted_with_its_passphrase(cli, alice):
@@ -144,7 +145,6 @@ def test_a_code_takes_a_key_to_a_phone(cli, keys):
     assert cli("key", "show", "alice", "--qr", "--json").document["link"] == f"workloadmanager:#key={seed}&name=alice"
 
 
-@pytest.mark.slow
 def test_a_file_is_signed_byte_for_byte(cli, alice):
     for name, data in (("alice", b""), (str(alice), b"one line\n"), ("alice", b"\xff\x00\r\n" * 40_000)):
         Path("message").write_bytes(data)
@@ -153,7 +153,6 @@ def test_a_file_is_signed_byte_for_byte(cli, alice):
     assert cli("key", "sign", "alice", "-", "--json", stdin="é\n").document == {"signature": signature}
 
 
-@pytest.mark.slow
 def test_nobody_signs_with_a_key_that_stays_locked(cli, alice, monkeypatch):
     monkeypatch.setenv("WORKLOADMANAGER_PASSPHRASE", "wrong horse")
     for file, said in ((str(alice), "wrong passphrase"), ("nothing", "there is no file")):
@@ -161,7 +160,6 @@ def test_nobody_signs_with_a_key_that_stays_locked(cli, alice, monkeypatch):
         assert (finished.status, finished.out, said in finished.err) == (1, "", True)
 
 
-@pytest.mark.slow
 def test_a_passphrase_is_exchanged_by_who_knows_it(cli, alice, monkeypatch):
     before = alice.read_bytes()
     for old, new in (("correct horse", ""), ("wrong horse", "another horse")):
@@ -177,7 +175,6 @@ def test_a_passphrase_is_exchanged_by_who_knows_it(cli, alice, monkeypatch):
     assert cli("key", "passphrase", "alice", "--no-passphrase", "--json").document["encrypted"] is False
 
 
-@pytest.mark.slow
 @pytest.mark.usefixtures("alice")
 def test_a_passphrase_is_in_a_file(cli, monkeypatch):
     monkeypatch.delenv("WORKLOADMANAGER_PASSPHRASE")
@@ -271,7 +268,7 @@ def test_a_key_is_named_by_the_path_of_its_file(cli, grid):
     assert "secret" not in finished.err
 
 
-@pytest.mark.slow
+@pytest.mark.process
 @pytest.mark.parametrize(
     ("second", "status", "said"), [("secret", 0, "public_key"), ("other", 1, "the two passphrases differ")]
 )
@@ -282,13 +279,13 @@ def test_a_passphrase_is_typed_twice(on_a_terminal, folder, second, status, said
     assert (folder / "keys" / "alice.key").exists() == (status == 0)
 
 
-@pytest.mark.slow
+@pytest.mark.process
 def test_ctrl_d_at_a_question_is_quiet(on_a_terminal, folder):
     ended, seen = on_a_terminal("key", "new", "alice", answers=[("new key alice: ", "\x04")])
     assert (ended, "workloadmanager" in seen, (folder / "keys").exists()) == (130, False, False)
 
 
-@pytest.mark.slow
+@pytest.mark.process
 def test_without_a_terminal_nobody_is_asked(folder):
     options = {"stdin": subprocess.DEVNULL, "start_new_session": True, "cwd": folder, "check": False}
     finished = subprocess.run([*COMMAND, "key", "new", "alice"], capture_output=True, text=True, **options)

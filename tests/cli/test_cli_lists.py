@@ -20,7 +20,6 @@ def rows(cli):
     return run
 
 
-@pytest.mark.slow
 def test_tables_show_names_instead_of_numbers(deployed, served, rows, cli):
     assert deployed.is_dir()
     served.nodes_edit(node_id=NODE.node_id, name="nordlys")

@@ -99,7 +99,6 @@ def test_options_and_variables_win_over_the_login(alice, running, folder, monkey
     assert "WORKLOADMANAGER_STORE is set, and wins" in alice("login", "home").out
 
 
-@pytest.mark.slow
 def test_whoami_says_if_the_server_refuses(deployed, keys, cli, monkeypatch):
     assert keys.is_dir()
     monkeypatch.delenv("WORKLOADMANAGER_STORE")
@@ -178,7 +177,6 @@ def test_a_login_keeps_its_user_under_another_name_and_with_another_key(alice, k
     assert alice("whoami", "--json").document["server"] == "user:1"
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("made_by", ["this version", "an earlier one"])
 def test_a_login_outlasts_the_name_of_its_user(grid, cli, monkeypatch, made_by):
     monkeypatch.delenv("WORKLOADMANAGER_STORE")

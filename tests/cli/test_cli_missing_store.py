@@ -31,7 +31,6 @@ def commands():
                 yield command_line, [word for value in values for word in value] + MORE.get(command_line, [])
 
 
-@pytest.mark.slow
 def test_no_other_command_creates_a_store_at_a_mistyped_place(cli, keys, folder):
     (folder / "compose.yaml").write_text("services: {web: {image: nginx}}")
     with tarfile.open(folder / "in.tar", "w") as archive:

@@ -69,7 +69,6 @@ def test_a_farmer_is_shown_amount_reference_and_end_before_she_signs(shop):
     assert f'It is for "order 1 extension 1", until {date(end + 10 * DAY)}.' in shop.run("extend 1 --key farmer")
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("command", ["extend 1", "sign extend-paid 1"])
 def test_a_replaced_request_is_not_confirmed_without_its_end_or_amount(swapped, command):
     ten_days = date(swapped.first + 10 * DAY)[:10]
@@ -81,14 +80,12 @@ def test_a_replaced_request_is_not_confirmed_without_its_end_or_amount(swapped, 
     assert swapped.status().ends == swapped.first + 3285 * DAY
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("form", ["%Y-%m-%d", "%d %B %Y %H:%M", "%Y-%m-%d %H:%M:%S"])
 def test_the_end_counts_as_exactly_as_it_is_typed(swapped, form):
     swapped.run(f"extend 1 --key farmer --until '{time.strftime(form, time.gmtime(swapped.status().asked))}'")
     assert swapped.status().ends == swapped.status().asked
 
 
-@pytest.mark.slow
 def test_money_for_a_replaced_request_is_confirmed_as_a_refund(swapped):
     refused = swapped.tries("extend 1 --key farmer --amount 10.00")
     said = swapped.run(command_after("extension 1, 10.00 EUR", refused))
@@ -97,7 +94,6 @@ def test_money_for_a_replaced_request_is_confirmed_as_a_refund(swapped):
     assert swapped.status().ends == swapped.first
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("answer", ["decline 1", "extend 1 --amount 3285"])
 def test_a_request_after_one_that_was_answered_needs_no_option(swapped, answer):
     swapped.run(f"{answer} --key farmer")
@@ -106,7 +102,7 @@ def test_a_request_after_one_that_was_answered_needs_no_option(swapped, answer):
     assert swapped.status().ends == swapped.status().asked
 
 
-@pytest.mark.slow
+@pytest.mark.process
 @pytest.mark.parametrize(("answer", "status", "days"), [("", 1, 0), ("yes", 0, 3285)])
 def test_at_a_terminal_the_farmer_is_asked(swapped, on_a_terminal, answer, status, days):
     answers = [("Sign it? [y/N]", answer)]
@@ -114,7 +110,6 @@ def test_at_a_terminal_the_farmer_is_asked(swapped, on_a_terminal, answer, statu
     assert swapped.status().ends == swapped.first + days * DAY
 
 
-@pytest.mark.slow
 def test_a_co_signer_agrees_only_to_the_price_that_he_saw(shop):
     assert "Pay" not in shop.order(CO_SIGNED)
     assert shop.tries("sign provision 1 --key bob --amount 3").status == 1
@@ -130,7 +125,6 @@ def test_a_co_signer_agrees_only_to_the_price_that_he_saw(shop):
     shop.run("extend 1 --key bob")  # he has answered the one before
 
 
-@pytest.mark.slow
 def test_payments_on_credit_are_confirmed_later(shop):
     shop.manager.farms_accept(farm_id=1, add=[1])
     assert "fred lets it run on credit" in shop.order()
@@ -144,7 +138,6 @@ def test_payments_on_credit_are_confirmed_later(shop):
     assert [each.state for each in shop.status().payments] == ["paid"] * 3
 
 
-@pytest.mark.slow
 def test_what_is_free_is_accepted_and_never_paid(shop):
     shop.manager.farms_edit(farm_id=1, resource_prices=[{"currency": "EUR"}])
     said = [shop.run("register - --sign-with alice --dry-run", stdin=ORDER), shop.order()]
@@ -155,7 +148,6 @@ def test_what_is_free_is_accepted_and_never_paid(shop):
         assert not [word for word in ("Pay ", "confirm", "paid", "costs") if word in text]
 
 
-@pytest.mark.slow
 def test_get_and_list_show_each_payment_with_its_state(swapped):
     shown = [line.split() for line in swapped.run("get 1").splitlines() if line.startswith("order 1")]
     assert [shown[0][:6], shown[1][2:8]] == [
@@ -167,7 +159,6 @@ def test_get_and_list_show_each_payment_with_its_state(swapped):
     assert row["payments"] == "30.00 EUR paid, 3285.00 EUR due"
 
 
-@pytest.mark.slow
 def test_the_end_of_a_reservation_that_waited_is_shown_as_it_counts(shop):
     shop.order()
     first, shop.ago = shop.status().ends, -1800
@@ -179,7 +170,6 @@ def test_the_end_of_a_reservation_that_waited_is_shown_as_it_counts(shop):
     assert (shop.status().ends - first >= 9000, end in shop.run("get 1"), end[:16] in shop.run("list")) == (True,) * 3
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     ("how", "said", "owed"),
     [
@@ -193,7 +183,6 @@ def test_a_deletion_says_first_what_happens_to_the_money(swapped, how, said, owe
     assert [each.amount for each in swapped.status().refunds] == owed
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("where", ["store", "open server"])
 def test_only_the_poll_of_a_lost_node_itself_ends_its_refund(deployed, cli, monkeypatch, where):
     def refunds():

@@ -71,7 +71,6 @@ def way(resources, sender, address):
         here = there
 
 
-@pytest.mark.slow
 @pytest.mark.usefixtures("nodes")
 def test_every_node_of_a_network_reaches_every_other(new):
     """Also two behind routers, which can only call, and one that IPv4 does not reach."""
@@ -88,7 +87,6 @@ def test_every_node_of_a_network_reaches_every_other(new):
     assert len(hops) == 16
 
 
-@pytest.mark.slow
 @pytest.mark.usefixtures("nodes")
 def test_only_the_node_gets_its_private_key(new):
     """It is sealed as the text that WireGuard reads, and belongs to the public half that the peers have."""
@@ -98,7 +96,6 @@ def test_only_the_node_gets_its_private_key(new):
     assert base64.b64encode(bytes(PrivateKey(private).public_key)).decode() == resource["wireguard_public_key"]
 
 
-@pytest.mark.slow
 @pytest.mark.usefixtures("grid")
 def test_a_port_is_taken_that_the_node_does_not_use(new, served, monkeypatch):
     """The node said which ones it uses; of the others any will do, here the lowest."""
@@ -108,7 +105,6 @@ def test_a_port_is_taken_that_the_node_does_not_use(new, served, monkeypatch):
     assert network["network_resources"][0]["wireguard_listen_port"] == 2999
 
 
-@pytest.mark.slow
 @pytest.mark.usefixtures("grid")
 def test_a_network_stays_apart_from_the_others_of_its_customer(new, served):
     """Its range overlaps none, and its name is a new one: on a node, a name means one network of a customer."""
@@ -195,7 +191,6 @@ def test_the_customers_own_computer_is_in_the_network(cli, nodes):
     assert set(known["allowed_iprange"]) < set(hub["allowed_iprange"])
 
 
-@pytest.mark.slow
 @pytest.mark.usefixtures("grid")
 def test_the_customers_computer_connects_to_each_node_that_it_can_reach(cli, folder, served):
     """In a local network, or on one machine, these are all nodes; where some are known everywhere, only those."""
@@ -276,7 +271,6 @@ def test_a_computer_that_can_call_no_node_is_refused(cli, nodes):
     assert not list(nodes.glob("shop*")) + list(nodes.glob("laptop*"))
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("ending", ["yaml", "toml", "json"])
 def test_a_new_file_is_registered_as_it_is(cli, nodes, ending):
     """With everything that can be in it, whatever its format; a person finds names in it, and no ids."""
@@ -301,7 +295,7 @@ def test_a_new_file_is_registered_as_it_is(cli, nodes, ending):
     assert data["expiration_reservation"] - registered.document["epoch"] in range(14 * 86400 - 60, 14 * 86400 + 1)
 
 
-@pytest.mark.slow
+@pytest.mark.process
 def test_a_person_is_asked_for_what_is_missing(on_a_terminal, grid):
     answers = [
         ("Customer [alice]", ""),
@@ -316,7 +310,7 @@ def test_a_person_is_asked_for_what_is_missing(on_a_terminal, grid):
     assert all(each in text for each in ("customer_tid: alice", "expiration_reservation: 2 weeks", f"flist: {FLIST}"))
 
 
-@pytest.mark.slow
+@pytest.mark.process
 @pytest.mark.usefixtures("grid")
 def test_who_is_logged_in_at_a_server_orders(cli, serve):
     login = ("--connect", serve("--closed").address, "--role", "user:2", "--login", "bob")
@@ -324,7 +318,7 @@ def test_who_is_logged_in_at_a_server_orders(cli, serve):
     assert (asked["customer_tid"], asked["containers"][0]["node_id"]) == ("bob", "home")
 
 
-@pytest.mark.slow
+@pytest.mark.process
 def test_who_breaks_off_leaves_no_file(on_a_terminal, nodes):
     status, _ = on_a_terminal("reservation", "new", "shop.yaml", answers=[("Customer", "\x03")])
     assert (status, list(nodes.glob("shop*"))) == (130, [])
@@ -336,7 +330,6 @@ def test_without_a_terminal_all_missing_options_are_named(cli):
     assert "give --customer, --container, --for, or use --yes" in finished.err
 
 
-@pytest.mark.slow
 @pytest.mark.usefixtures("grid")
 def test_nodes_are_found_by_what_is_free(new, served):
     for key, size in {HOME: 100, OFFICE: 200}.items():
@@ -351,7 +344,6 @@ IMAGES = {"kinds": ["container", "volume", "network"], "images": ["docker"]}
 """What a node offers that runs images."""
 
 
-@pytest.mark.slow
 @pytest.mark.usefixtures("grid")
 def test_the_node_is_one_that_offers_what_is_wanted(new, served):
     """The suggested image is one that the best node takes, and others are written out."""
@@ -384,7 +376,6 @@ def test_what_a_node_lacks_is_said_before_it_is_ordered(cli, folder, served, opt
     assert (finished.status, said in finished.err) == (1, True), finished.err
 
 
-@pytest.mark.slow
 @pytest.mark.usefixtures("grid")
 @pytest.mark.parametrize("named", [(), ("--node", "home")])
 def test_a_node_that_was_only_added_takes_an_image_with_a_warning(cli, named):
@@ -393,7 +384,6 @@ def test_a_node_that_was_only_added_takes_an_image_with_a_warning(cli, named):
     assert cli("reservation", "register", "shop.yaml").status == 0
 
 
-@pytest.mark.slow
 @pytest.mark.usefixtures("grid")
 def test_a_node_that_reports_no_offer_gets_an_image_only_by_name(cli, new, served):
     """It is probably one of 2019, which would fail after the payment."""
@@ -412,7 +402,6 @@ def test_what_fits_nowhere_is_said_with_the_numbers(cli, served):
     assert (finished.status, "9216 MiB" in finished.err, "8192 MiB" in finished.err) == (1, True, True)
 
 
-@pytest.mark.slow
 def test_a_node_that_is_offline_for_a_day_is_named_before_anybody_pays(cli, grid):
     """And only chosen if there is no other, however much capacity it has."""
     with workloadmanager.start(grid / "store", clock=lambda: time.time() - 40 * 86400) as manager:
@@ -429,7 +418,6 @@ def test_a_node_that_is_offline_for_a_day_is_named_before_anybody_pays(cli, grid
     assert "last seen" not in cli("reservation", "register", "shop.yaml").out, "its last poll is stored"
 
 
-@pytest.mark.slow
 def test_a_paused_node_is_not_chosen(cli, grid, served):
     nodes = {node.node_id: node.name or node.node_id for node in served.nodes_find().nodes}
     for node_id, name in nodes.items():
@@ -444,7 +432,6 @@ def test_a_paused_node_is_not_chosen(cli, grid, served):
     assert name in (grid / "shop.yaml").read_text()
 
 
-@pytest.mark.slow
 @pytest.mark.usefixtures("grid")
 def test_what_a_node_without_a_key_cannot_read_is_left_out(cli, served):
     served.directory.add_node(node_id="node-1", farm_id=1)

@@ -92,6 +92,7 @@ def machine(tmp_path, monkeypatch):
     return made
 
 
+@pytest.mark.process
 def test_a_machine_that_has_all_has_no_problems(machine):
     assert machine.problems() == []
 
@@ -108,6 +109,7 @@ def test_one_command_installs_all_programs_that_are_missing(machine):
     assert machine.problems() == [(sentence, "apt-get install podman wireguard-tools wireguard-go nftables")]
 
 
+@pytest.mark.process
 def test_a_kernel_with_wireguard_needs_no_program_for_it(machine):
     machine.remove("sbin/wireguard-go", "dev/net/tun")
     modules = f"lib/modules/{os.uname().release}"
@@ -122,6 +124,7 @@ def test_a_path_without_the_programs_of_root_is_told_from_missing_programs(machi
     assert machine.problems() == [("the PATH lacks the programs of root", "use sudo, or become root with su -")]
 
 
+@pytest.mark.process
 @pytest.mark.parametrize(
     ("script", "sentence"),
     [
@@ -139,6 +142,7 @@ def test_a_podman_that_is_too_old_or_does_not_work_is_a_problem(machine, script,
     assert advice == "install 4.3 or newer, which Debian 12 has"
 
 
+@pytest.mark.process
 def test_the_kernel_has_to_limit_containers(machine):
     machine.write("sys/fs/cgroup/cgroup.controllers", "cpuset cpu io pids\n")  # as on a Raspberry Pi
     ((sentence, advice),) = machine.problems()
@@ -146,6 +150,7 @@ def test_the_kernel_has_to_limit_containers(machine):
     assert "cgroup_enable=memory" in advice
 
 
+@pytest.mark.process
 def test_version_1_of_cgroups_will_do(machine):
     machine.remove("sys/fs/cgroup/cgroup.controllers")
     for name in ("cpu", "memory", "pids"):
@@ -153,6 +158,7 @@ def test_version_1_of_cgroups_will_do(machine):
     assert machine.problems() == []
 
 
+@pytest.mark.process
 @pytest.mark.parametrize("name", ["dev/loop-control", "dev/net/tun", "proc/sys/net/ipv4/ip_forward"])
 def test_what_the_kernel_lacks_is_told(machine, name):
     machine.remove(name)
@@ -161,6 +167,7 @@ def test_what_the_kernel_lacks_is_told(machine, name):
     assert advice
 
 
+@pytest.mark.process
 def test_ranges_of_users_that_overlap_those_of_customers_are_told(machine):
     machine.write("etc/subuid", "alice:100000:65536\ncontainers:2147483647:2147483648\n")  # as podman's manual has it
     state, sentence, advice = machine.find("users")
@@ -168,11 +175,13 @@ def test_ranges_of_users_that_overlap_those_of_customers_are_told(machine):
     assert advice == "keep the range of containers in /etc/subuid below 2147483648"
 
 
+@pytest.mark.process
 def test_blank_lines_and_comments_among_the_ranges_of_users_do_no_harm(machine):
     machine.write("etc/subuid", "# ranges\n\nalice:100000:65536\r\n\nbob:2147483648:65536\n")
     assert machine.find("users")[1].startswith("containers of bob ")
 
 
+@pytest.mark.process
 def test_a_folder_that_the_users_of_containers_cannot_reach_is_told(machine):
     machine.root.chmod(0o700)
     found = [
@@ -181,6 +190,7 @@ def test_a_folder_that_the_users_of_containers_cannot_reach_is_told(machine):
     assert found[0].sentence == f"the users of containers cannot pass through {machine.root}"
 
 
+@pytest.mark.process
 @needs_root
 @pytest.mark.parametrize(
     ("name", "beginning"),
@@ -214,7 +224,7 @@ def put_before_podman(folder, monkeypatch, script):
     monkeypatch.setenv("PATH", f"{folder}:{os.environ['PATH']}")
 
 
-@pytest.mark.slow
+@pytest.mark.process
 def test_a_real_container_starts_once_for_each_podman_and_leaves_nothing(real_podman, monkeypatch):
     folder = real_podman / "node"
     folder.mkdir()
@@ -225,7 +235,7 @@ def test_a_real_container_starts_once_for_each_podman_and_leaves_nothing(real_po
     assert check_containers_once(folder) == []
 
 
-@pytest.mark.slow
+@pytest.mark.process
 def test_the_words_of_podman_tell_why_no_container_starts(real_podman, monkeypatch):
     put_before_podman(real_podman, monkeypatch, '[ "$1" = create ] && echo "Error: no cgroups" >&2 && exit 126')
     (found,) = (check for check in examine(real_podman, as_root="") if check.name == "container")
@@ -233,7 +243,7 @@ def test_the_words_of_podman_tell_why_no_container_starts(real_podman, monkeypat
     assert found.next
 
 
-@pytest.mark.slow
+@pytest.mark.process
 def test_a_podman_that_does_not_keep_a_root_on_its_disk_is_refused(real_podman, monkeypatch):
     """This one keeps the upper layer somewhere else than it says."""
     elsewhere = f"{real_podman}/elsewhere"

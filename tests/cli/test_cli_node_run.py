@@ -12,7 +12,7 @@ from workloadmanager.server import Gedis
 __all__ = ["podman", "real_grid"]
 
 
-@pytest.mark.slow
+@pytest.mark.node
 @pytest.mark.parametrize(("person", "waits"), [("frank", False), ("alice", True)])
 def test_a_farmer_who_logs_in_approves_the_node_that_starts(real_grid, person, waits):
     """Somebody else cannot, and the node waits."""
@@ -36,7 +36,7 @@ def run_once(here, *options):
     return here.laptop.run("sh", "-c", '"$@" 2>&1', "-", *command, "--data-dir", here.folder / "node")
 
 
-@pytest.mark.slow
+@pytest.mark.node
 def test_a_node_behind_a_router_warns_its_farmer_and_offers_the_kind_of_disk_that_she_names(real_grid):
     here = real_grid(0)
     here.laptop.ip("address add 192.168.1.7/24 dev eth0", "route replace default via 192.168.1.1")

@@ -44,7 +44,6 @@ class Terminal(io.StringIO):
         return True
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(("answer", "status"), [("y", 0), ("n", 1), ("", 1)])
 def test_it_shows_both_keys_and_asks(is_refused, monkeypatch, capsys, answer, status):
     monkeypatch.setattr("sys.stdin", Terminal(f"{answer}\n"))
@@ -54,7 +53,6 @@ def test_it_shows_both_keys_and_asks(is_refused, monkeypatch, capsys, answer, st
     assert is_refused() == bool(status)
 
 
-@pytest.mark.slow
 def test_without_a_terminal_the_key_has_to_be_named(is_refused, cli):
     assert "--public-key" in cli("node", "trust", "1", "--folder", ".", stdin="y\n").err
     assert cli("node", "trust", "1", "--folder", ".", "--public-key", "abc", "--json").error["path"] == "--public-key"

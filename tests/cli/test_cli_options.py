@@ -47,7 +47,6 @@ def report(cli, name, state="ok", message="", **data):
     assert cli("workload", "result", f"1/{name}", *options).status == 0
 
 
-@pytest.mark.slow
 def test_a_hand_written_reservation_is_for_who_signs_it_and_gets_a_file_for_the_tunnel(cli, grid):
     assert cli(*REGISTER, "--dry-run").status == 0
     assert list(grid.glob("keys/*.conf")) == []
@@ -70,7 +69,6 @@ def test_an_option_that_would_change_nothing_in_the_reservation_is_refused(cli, 
     assert cli(*REGISTER, "--json", *option).error["path"] == option[0]
 
 
-@pytest.mark.slow
 def test_files_are_found_beside_the_order_file_and_own_variables_stay_here(cli, grid, shop):
     (grid / "project").mkdir()
     (grid / "project" / "a.conf").write_text("a")
@@ -80,7 +78,6 @@ def test_files_are_found_beside_the_order_file_and_own_variables_stay_here(cli, 
     assert "WORKLOADMANAGER_SECRET is not set" in cli(*REGISTER).err
 
 
-@pytest.mark.slow
 def test_everybody_who_signs_sees_the_options(cli):
     for command in (
         (*REGISTER, "--dry-run"),
@@ -92,7 +89,6 @@ def test_everybody_who_signs_sees_the_options(cli):
         assert {"container 1 (db)", "command serve --fast", "reserves 0.25 cores", "volume data at /data"} <= {*lines}
 
 
-@pytest.mark.slow
 def test_everybody_who_signs_sees_that_the_customer_may_open_a_terminal_alone(cli, shop):
     assert "terminal" not in cli(*REGISTER, "--dry-run").out
     shop.write_text(SHOP.replace("command: serve --fast", "interactive: yes"))
@@ -100,7 +96,6 @@ def test_everybody_who_signs_sees_that_the_customer_may_open_a_terminal_alone(cl
         assert "its customer may open a terminal in it alone, with workload exec" in cli(*command).out
 
 
-@pytest.mark.slow
 @pytest.mark.usefixtures("paid")
 def test_a_second_writer_of_a_volume_is_warned_before_anybody_signs(cli, shop):
     shop.write_text(SHOP.replace("[data:", "[1/data:").replace("volumes: [{name: data, size: 1}]", ""))
@@ -108,7 +103,6 @@ def test_a_second_writer_of_a_volume_is_warned_before_anybody_signs(cli, shop):
         assert "and 1-1 (db) both write to" in cli(*command).out
 
 
-@pytest.mark.slow
 @pytest.mark.usefixtures("paid")
 def test_every_command_takes_the_name_of_a_workload(cli):
     assert cli("workload", "get", "1/DB", "--json").document["workload_id"] == "1-1"
@@ -120,7 +114,6 @@ def test_every_command_takes_the_name_of_a_workload(cli):
     assert "examples: 7-2, 7/db" in cli("workload", "get", "shop/db").err
 
 
-@pytest.mark.slow
 @pytest.mark.usefixtures("paid")
 def test_names_of_workloads_are_completed(cli, monkeypatch):
     monkeypatch.setattr("signal.setitimer", lambda *_: None)  # which would end this process
@@ -131,7 +124,6 @@ def test_names_of_workloads_are_completed(cli, monkeypatch):
     assert sorted(cli().out.split()) == ["1/data", "1/db"]
 
 
-@pytest.mark.slow
 @pytest.mark.usefixtures("paid")
 def test_a_watch_prints_progress_once_and_ends_with_the_message_of_the_node(cli, served, monkeypatch):
     def progress(message):
@@ -153,7 +145,6 @@ def test_a_watch_prints_progress_once_and_ends_with_the_message_of_the_node(cli,
     assert "Next: workloadmanager workload logs 1/db -n 100" in finished.err
 
 
-@pytest.mark.slow
 @pytest.mark.usefixtures("paid")
 def test_only_a_port_that_speaks_http_is_named_as_a_url(cli):
     report(cli, "db", ports=["5432/tcp", "8000/tcp"], http_ports=[8000])
@@ -162,7 +153,6 @@ def test_only_a_port_that_speaks_http_is_named_as_a_url(cli):
     assert re.fullmatch(r"It answers in its network, at http://[0-9.]+:8000 \(db\), [0-9.]+:5432 \(db\)", said)
 
 
-@pytest.mark.slow
 def test_a_simulated_node_takes_options_and_finishes_jobs(cli, shop):
     assert cli("node", "simulate", "--farm", "green", "--key", "node", "--once").status == 0
     shop.write_text(SHOP.replace("command: serve --fast", "restart: no"))
@@ -171,7 +161,6 @@ def test_a_simulated_node_takes_options_and_finishes_jobs(cli, shop):
     assert cli("workload", "get", "1/db").out.endswith(": done\n")
 
 
-@pytest.mark.slow
 def test_a_new_file_takes_a_fraction_of_a_core(cli, grid):
     new = ("reservation", "new", "small.yaml", "--customer", "alice", "--yes", "--cpu")
     assert "--cpu" in cli(*new, "0").err
@@ -191,7 +180,6 @@ def login_of(finished):
     return unseal_options(options_of(finished.document["json"])[0], lambda box: unseal(NODE, box)).registry_login
 
 
-@pytest.mark.slow
 def test_a_password_comes_from_a_variable_and_never_from_the_command_line(cli, monkeypatch):
     refused = cli(*REGISTER, "--registry-login", "alice:hunter2@registry.example")
     assert (refused.status, "hunter2" in refused.err) == (1, False)
@@ -206,7 +194,7 @@ def auth(user):
     return {"auth": base64.b64encode(f"{user}:a:b".encode()).decode()}
 
 
-@pytest.mark.slow
+@pytest.mark.process
 @pytest.mark.parametrize(
     ("stored", "user"),
     [

@@ -297,7 +297,6 @@ def test_a_variable_of_json_that_is_null_is_refused(manager, tmp_path):
     assert refused.value.problems[0].path.endswith("PASSWORD")
 
 
-@pytest.mark.slow
 @settings(max_examples=25, deadline=None)
 @given(
     variables=st.dictionaries(
@@ -316,7 +315,6 @@ def test_every_text_stays_what_it_is(read, variables):
 UNITS = [("d", 86400), (" days", 86400), ("h", 3600), (" weeks", 604800)]
 
 
-@pytest.mark.slow
 @settings(max_examples=25, deadline=None)
 @given(
     parts=st.lists(

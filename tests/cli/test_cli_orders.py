@@ -104,7 +104,6 @@ def test_what_a_file_numbers_itself_stays(register):
     assert [data[kind][0]["workload_id"] for kind in ("volumes", "containers", "networks")] == [3, 1, 2]
 
 
-@pytest.mark.slow
 def test_a_json_file_is_registered_as_it_was_sent(cli, register, reservation):
     later = int(time.time()) + 86400
     data = reservation["data_reservation"] | {"expiration_provisioning": later, "expiration_reservation": later}
@@ -122,7 +121,6 @@ def test_a_signed_text_has_its_errors_at_its_own_fields(register, reservation):
     assert refused["errors"][0]["path"] == "expiration_provisioning"
 
 
-@pytest.mark.slow
 def test_every_error_has_its_line(register):
     text = YAML.replace("alice\n", "alicia\n").replace("size: 10 GiB", "size: ten").replace("cpu: 2", "cpu: 1.500")
     found = register(text.replace("flist:", "flits:"))["errors"]
@@ -224,7 +222,6 @@ def test_yaml_that_cannot_be_read_says_why(register, text, said):
     assert said in register(text)["message"]
 
 
-@pytest.mark.slow
 @pytest.mark.usefixtures("grid", "served")
 def test_a_dry_run_says_what_would_happen(cli, grid):
     (grid / "order.yaml").write_text(YAML)
@@ -238,7 +235,6 @@ def test_a_dry_run_says_what_would_happen(cli, grid):
     assert cli("reservation", "list", "--json").document == {"reservations": []}
 
 
-@pytest.mark.slow
 @pytest.mark.usefixtures("grid", "served")
 def test_a_file_is_ordered_once(cli, grid):
     (grid / "order.yaml").write_text(YAML)
@@ -257,7 +253,6 @@ def test_a_file_is_ordered_once(cli, grid):
     assert "The same was ordered before, as reservation 3: --once avoids a second reservation" in again
 
 
-@pytest.mark.slow
 @pytest.mark.usefixtures("grid", "served")
 def test_a_deleted_reservation_is_ordered_again(cli, grid):
     (grid / "order.toml").write_text(TOML)
@@ -267,7 +262,6 @@ def test_a_deleted_reservation_is_ordered_again(cli, grid):
         assert cli("reservation", "delete", str(number), "--yes").status == 0
 
 
-@pytest.mark.slow
 @pytest.mark.usefixtures("grid", "served")
 def test_a_signed_reservation_that_was_deleted_is_no_success(cli, grid):
     (grid / "order.toml").write_text(TOML)

@@ -9,7 +9,6 @@ import pytest
 import workloadmanager
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     ("typed", "package"),
     [
@@ -30,7 +29,6 @@ def test_a_name_as_people_type_it_gives_a_package_that_runs(cli, folder, typed, 
         assert getattr(manager, f"{package}_add_item")(name="tea").number == 1
 
 
-@pytest.mark.slow
 def test_another_model_can_refer_to_the_first_one(cli, folder):
     cli("package", "new", "shop")
     order = "[\"tfgrid.shop.order.1\"]\nitems = '(LO) !tfgrid.shop.item.1'\n"
@@ -65,7 +63,7 @@ def test_nothing_that_is_there_is_written_over(cli, folder):
     assert "cannot be written" in cli("package", "new", "shop", "--folder", "file/shop").err
 
 
-@pytest.mark.slow
+@pytest.mark.process
 def test_the_package_passes_its_test_and_answers_as_its_readme_says(cli, folder, serve):
     assert cli("package", "new", "my-shop").status == 0
     tested = subprocess.run([sys.executable, "-m", "pytest", "-q"], cwd=folder / "my_shop", check=False)

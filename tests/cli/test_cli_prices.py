@@ -62,7 +62,6 @@ def test_a_farm_has_prices_and_accounts_until_they_are_removed(cli):
     assert (farm["resource_prices"], farm["wallet_addresses"]) == ([], ["BE68", "cash"])
 
 
-@pytest.mark.slow
 @pytest.mark.usefixtures("grid")
 def test_the_customer_sees_what_a_reservation_costs_and_how_to_pay(cli, order):
     cli("farm", "edit", "green", "--price", PRICE, "--wallet", "BE68 5390 0754 7034")
@@ -86,7 +85,6 @@ def test_a_reservation_that_says_until_when_it_is_paid_keeps_that(cli, reservati
     assert made["data_reservation"]["expiration_provisioning"] - made["epoch"] == DAY
 
 
-@pytest.mark.slow
 @pytest.mark.usefixtures("grid", "served")
 def test_farmers_and_customers_see_the_price_of_an_extension(cli, order):
     cli("farm", "edit", "green", "--price", PRICE)

@@ -81,7 +81,6 @@ def test_up_ends_with_the_name_once_the_gateway_serves_it(shop):
     assert "https://choir.gw.example" in shop.run("reservation get 1").out
 
 
-@pytest.mark.slow
 def test_the_file_alone_says_it_and_programs_get_the_names(shop):
     shop.write(COMPOSE + "x-workloadmanager:\n  gateway: harbour\n  publish: [web, admin=Tools.GW.example.]\n")
     wanted = [("https://shop.gw.example", 80), ("https://tools.gw.example", 8080)]
@@ -90,7 +89,6 @@ def test_the_file_alone_says_it_and_programs_get_the_names(shop):
         assert [(each["url"], each["port"], each["status"]) for each in sites] == [(*each, status) for each in wanted]
 
 
-@pytest.mark.slow
 def test_later_runs_keep_add_change_and_remove_names(shop):
     assert "use up --publish web" in shop.up().out
     shop.up("--publish web=choir --publish admin")
@@ -108,7 +106,6 @@ def test_later_runs_keep_add_change_and_remove_names(shop):
     assert (shop.gateway.routes, shop.status().sites) == ({}, [])
 
 
-@pytest.mark.slow
 def test_a_rollback_keeps_the_present_names_of_containers_that_stay(shop):
     shop.up("--publish web=old")
     shop.write(COMPOSE.replace("1.27", "1.28") + "  blog: {image: ghost, ports: [2368]}\n")
@@ -118,7 +115,6 @@ def test_a_rollback_keeps_the_present_names_of_containers_that_stay(shop):
     assert shop.runs["web"]["flist"].endswith("1.27")
 
 
-@pytest.mark.slow
 def test_the_records_of_own_domains_come_before_the_question(shop):
     finished = shop.run("up --key alice --publish web=www.chöre.example --publish web=choir.example", 1)
     rows = [line.split()[:3] for line in finished.out.splitlines() if "customer-1" in line]
@@ -132,7 +128,6 @@ def test_the_records_of_own_domains_come_before_the_question(shop):
     assert "CNAME  customer-1.gw.example" in shop.up("--publish web=www.choir.example --dry-run").out
 
 
-@pytest.mark.slow
 def test_a_name_that_is_not_served_is_waited_for_and_then_reported_with_its_record(shop, monkeypatch):
     monkeypatch.setattr("workloadmanager.cli.reservations._waiting.NAME_TIMEOUT", 0.3)
     shop.gateway.lacking = {"www.choir.example"}
@@ -144,7 +139,6 @@ def test_a_name_that_is_not_served_is_waited_for_and_then_reported_with_its_reco
     assert shop.run("reservation watch 1 --until running --timeout 0.1 --json", 1).error["kind"] == "conflict"
 
 
-@pytest.mark.slow
 def test_without_a_gateway_the_customer_hears_it_before_she_pays_and_no_name_can_follow(alone):
     assert alone.up("--publish web --json", 1).error["path"] == "--publish"
     assert "nobody can reach it" in alone.up("--dry-run").out
@@ -155,7 +149,6 @@ def test_without_a_gateway_the_customer_hears_it_before_she_pays_and_no_name_can
         assert (error["path"], "order the same anew" in error["message"]) == (options.split()[0], True)
 
 
-@pytest.mark.slow
 def test_signers_and_farmers_see_the_names_that_they_sign_for(shop):
     shop.sell()
     shop.gateway.offer(gateway="gw.example", name_price="2.50")
@@ -174,7 +167,6 @@ def test_signers_and_farmers_see_the_names_that_they_sign_for(shop):
     assert shop.run("node show harbour --json").document["gateway"] == "gw.example"
 
 
-@pytest.mark.slow
 def test_a_new_file_has_the_names_of_its_first_container_and_registers(shop):
     command_line = "reservation new choir.yaml --customer alice --yes --container nginx --container redis"
     assert "as in choir:80" in shop.run(f"{command_line} --publish choir", 1).err
@@ -189,7 +181,6 @@ def test_a_new_file_has_the_names_of_its_first_container_and_registers(shop):
     assert out.endswith("It answers everybody at https://choir.gw.example\n")
 
 
-@pytest.mark.slow
 def test_a_name_of_another_customer_is_refused_with_what_to_type(shop):
     shop.up("--publish web")
     error = shop.run("up --yes --key bob --publish web --json", 1).error

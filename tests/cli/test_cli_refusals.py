@@ -168,7 +168,7 @@ def run_apart(*arguments, code="pass", **options):
     return subprocess.run(command, capture_output=True, text=True, check=False, timeout=60, **options)
 
 
-@pytest.mark.slow
+@pytest.mark.process
 @pytest.mark.parametrize("encoding", ["ascii", "latin-1"])
 def test_json_is_valid_in_any_encoding_of_a_terminal(folder, encoding):
     """What a terminal does not have is escaped as JSON escapes it, in results and in errors."""
@@ -180,7 +180,7 @@ def test_json_is_valid_in_any_encoding_of_a_terminal(folder, encoding):
     assert f"{name}!" in json.loads(refused.stderr)["message"]
 
 
-@pytest.mark.slow
+@pytest.mark.process
 def test_a_command_loads_what_it_needs(folder):
     """Imports are most of what a short command costs: neither the store nor the actors for a list of keys."""
     heavy = (
@@ -199,7 +199,7 @@ def test_a_command_loads_what_it_needs(folder):
         assert set(finished.stderr.split()) & set(heavy) <= needed
 
 
-@pytest.mark.slow
+@pytest.mark.process
 def test_a_command_loads_no_other_command_and_nothing_to_check_texts(grid):
     code = "import atexit; atexit.register(lambda: sys.stderr.write(' '.join(sys.modules)))"
     finished = run_apart("--store", "store", "user", "list", "--json", code=code, cwd=grid)
@@ -208,7 +208,7 @@ def test_a_command_loads_no_other_command_and_nothing_to_check_texts(grid):
     assert set(finished.stderr.split()) & needless == set()
 
 
-@pytest.mark.slow
+@pytest.mark.process
 def test_a_fault_of_the_program_is_one_line_with_the_way_to_its_traceback(folder):
     broken = "import platformdirs; platformdirs.user_data_path = None"
     environment = {name: value for name, value in os.environ.items() if name != "WORKLOADMANAGER_STORE"}
@@ -221,7 +221,7 @@ def test_a_fault_of_the_program_is_one_line_with_the_way_to_its_traceback(folder
     assert finished.stderr.startswith("Traceback")
 
 
-@pytest.mark.slow
+@pytest.mark.process
 @pytest.mark.parametrize("line", ["user list", "user list --json", "bcdb export -"])
 def test_a_closed_pipe_is_quiet(grid, line):
     """`workloadmanager … | head -0` ends without a word, with the status of a program that lost its reader."""
@@ -232,7 +232,7 @@ def test_a_closed_pipe_is_quiet(grid, line):
     assert (finished.returncode, finished.stderr) == (141, b"")
 
 
-@pytest.mark.slow
+@pytest.mark.process
 def test_a_closed_output_takes_what_is_said(folder):
     """As of a service whose supervisor gives it none: ``workloadmanager … >&-``."""
     for stream, line, status in ((1, "key list", 0), (2, "key lst", 2)):
@@ -241,7 +241,7 @@ def test_a_closed_output_takes_what_is_said(folder):
         assert (finished.returncode, finished.stdout + finished.stderr) == (status, b"")
 
 
-@pytest.mark.slow
+@pytest.mark.process
 def test_a_disk_that_takes_no_more_is_one_line(folder):
     limit = "import resource; resource.setrlimit(resource.RLIMIT_FSIZE, (0, 0)); sys.stdout = open('out', 'w')"
     finished = run_apart("key", "list", code=limit, cwd=folder)
@@ -249,7 +249,7 @@ def test_a_disk_that_takes_no_more_is_one_line(folder):
     assert finished.stderr == "workloadmanager: the output cannot be written: File too large\n"
 
 
-@pytest.mark.slow
+@pytest.mark.process
 def test_an_archive_that_the_disk_does_not_take_is_named_and_removed(registered):
     limit = "import resource; resource.setrlimit(resource.RLIMIT_FSIZE, (100, 100))"
     finished = run_apart("bcdb", "export", "grid.archive", code=limit, cwd=registered)
@@ -266,7 +266,7 @@ def test_a_path_that_the_system_refuses_is_named(cli, line):
     assert "File name too long" in finished.err
 
 
-@pytest.mark.slow
+@pytest.mark.process
 @pytest.mark.usefixtures("ctrl_c")
 def test_ctrl_c_is_quiet(registered):
     watch = [*COMMAND, "reservation", "watch", "1"]

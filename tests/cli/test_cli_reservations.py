@@ -22,7 +22,6 @@ def test_the_words_of_the_options_are_those_of_the_rules():
     assert {str(purpose) for purpose in Purpose} == {str(purpose) for purpose in RulesPurpose}
 
 
-@pytest.mark.slow
 def test_a_reservation_is_registered(cli, grid, reservation):
     (grid / "r.json").write_text(json.dumps(reservation), encoding="utf-8-sig")
     assert (
@@ -46,7 +45,6 @@ def test_every_error_of_a_reservation_is_a_line(cli, reservation):
     assert all(line.startswith("workloadmanager: data_reservation.volumes[0].") for line in lines)
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     ("text", "said"),
     [
@@ -91,7 +89,6 @@ def test_what_is_printed_can_be_registered_again(cli):
     assert (again["id"], again["next_action"]) == (2, int(NextAction.sign))
 
 
-@pytest.mark.slow
 def test_json_is_the_wire_form(cli, registered):
     """A program reads what a client would, with the status: numbers for enums, seconds for dates, nothing masked."""
     document = cli("reservation", "get", "1", "--json").document
@@ -117,7 +114,6 @@ def test_a_person_reads_names_and_what_is_missing(cli):
     assert (document["reservation"]["id"], document["history"][-1]["call"]) == (1, "sign_farmer")
 
 
-@pytest.mark.slow
 @pytest.mark.usefixtures("registered", "served")
 def test_a_signature_tells_who_is_missing(cli):
     sign = ("reservation", "sign", "provision", "1", "--key")
@@ -139,7 +135,6 @@ def test_a_signature_tells_who_is_missing(cli):
     assert "share this key" in cli(*sign, "bob").err
 
 
-@pytest.mark.slow
 @pytest.mark.usefixtures("registered", "served")
 def test_reservations_are_listed_by_filter(cli, reservation):
     cli(*REGISTER, stdin=json.dumps(reservation))
@@ -174,7 +169,7 @@ def test_a_full_page_tells_how_to_go_on(cli):
     assert len(cli("reservation", "list", "--limit", "1", "--json").out.splitlines()) == 1
 
 
-@pytest.mark.slow
+@pytest.mark.process
 def test_a_watch_sees_what_another_process_does(cli, registered):
     """Two processes share the store; the watch ends in the state that it waits for."""
     watch = [*COMMAND, "reservation", "watch", "1", "--until", "pay", "--every", "0.05", "--timeout", "60"]
@@ -186,7 +181,6 @@ def test_a_watch_sees_what_another_process_does(cli, registered):
     assert process.returncode == 0
 
 
-@pytest.mark.slow
 @pytest.mark.usefixtures("deployed", "served")
 def test_a_watch_ends_with_the_state_or_with_the_time(cli):
     assert cli("reservation", "watch", "1", "--until", "deploy", "--json").document["next_action"] == 3
@@ -197,7 +191,6 @@ def test_a_watch_ends_with_the_state_or_with_the_time(cli):
     assert "ended as deleted and cannot reach pay" in cli("reservation", "watch", "1", "--until", "pay").err
 
 
-@pytest.mark.slow
 @pytest.mark.usefixtures("grid", "served")
 def test_who_has_to_act_is_named(cli, reservation):
     assert cli("attention").out == "Nobody has to act.\n"
@@ -212,7 +205,6 @@ def test_who_has_to_act_is_named(cli, reservation):
     assert found["counts"]["create"] == 1
 
 
-@pytest.mark.slow
 @pytest.mark.usefixtures("deployed", "served")
 def test_who_deletes_a_reservation_reads_first_what_uses_it(cli, reservation):
     data = reservation["data_reservation"]
@@ -233,7 +225,6 @@ def test_who_deletes_a_reservation_reads_first_what_uses_it(cli, reservation):
     assert "Container 2-1 uses volume 1-1, which is deleted." in cli("reservation", "get", "2").out
 
 
-@pytest.mark.slow
 @pytest.mark.usefixtures("deployed", "served")
 @pytest.mark.parametrize("decides", [["--yes"], ["--key", "alice"]])
 def test_a_reservation_is_deleted_by_the_operator_or_with_a_key(cli, decides):

@@ -45,7 +45,6 @@ def outcomes(shop):
     return [each["outcome"] for each in shop.run("reservation history 1 --json").document["revisions"]]
 
 
-@pytest.mark.slow
 def test_a_co_signer_sees_the_plan_and_the_container(co_signed):
     assert "bob" in co_signed.run("attention").out
     out = co_signed.run("reservation sign change 1 --key bob").out
@@ -54,7 +53,6 @@ def test_a_co_signer_sees_the_plan_and_the_container(co_signed):
     assert co_signed.run("reservation sign change 1 --key bob --json", 1).error["kind"] == "conflict"
 
 
-@pytest.mark.slow
 def test_up_again_keeps_the_revision_that_waits_and_the_old_file_takes_it_back(co_signed, monkeypatch):
     monkeypatch.setenv("PASSWORD", "another one")
     co_signed.up("order.yaml", 3)
@@ -67,7 +65,6 @@ def test_up_again_keeps_the_revision_that_waits_and_the_old_file_takes_it_back(c
     assert (outcomes(co_signed), co_signed.did) == (["ok", "replaced", "replaced", "ok"], [])
 
 
-@pytest.mark.slow
 def test_a_revision_that_replaced_another_is_only_signed_by_its_number(co_signed):
     co_signed.edit("serve", "rm -r /data", "order.yaml")
     co_signed.up("order.yaml", 3)
@@ -88,7 +85,6 @@ def test_a_farmer_confirms_the_amount_that_she_names(grown):
     assert "8.00 EUR paid" in grown.run("reservation list").out
 
 
-@pytest.mark.slow
 def test_a_farmer_declines_a_revision_and_money_that_comes_later_is_a_refund(grown):
     grown.run("reservation decline 1 --key farmer --reason 'no disks left'")
     assert "declined (no disks left)" in grown.run("reservation history 1").out
@@ -97,7 +93,6 @@ def test_a_farmer_declines_a_revision_and_money_that_comes_later_is_a_refund(gro
     assert grown.status().revision == 1
 
 
-@pytest.mark.slow
 def test_a_changed_reservation_is_shown_as_it_is_now_and_can_be_extended(shop):
     shop.up()
     shop.edit("services:", "services:\n  cache: {image: redis, command: redis-server}")
@@ -112,7 +107,6 @@ def test_a_changed_reservation_is_shown_as_it_is_now_and_can_be_extended(shop):
     assert "Nothing differs" in shop.up().out
 
 
-@pytest.mark.slow
 def test_a_rollback_runs_the_images_that_ran_then_and_keeps_the_volumes(shop):
     image = "docker://docker.io/library/nginx"
     shop.digests[f"{image}:1.27"] = OLD
@@ -129,7 +123,6 @@ def test_a_rollback_runs_the_images_that_ran_then_and_keeps_the_volumes(shop):
     assert outcomes(shop) == ["ok", "ok", "reverted", "ok", "ok"]
 
 
-@pytest.mark.slow
 def test_a_rollback_brings_a_removed_container_back_with_its_secrets(shop, monkeypatch):
     shop.up()
     text = (shop.folder / "compose.yaml").read_text()
@@ -145,7 +138,6 @@ def test_a_rollback_brings_a_removed_container_back_with_its_secrets(shop, monke
     assert "which is deleted" in shop.run("reservation rollback 1 --to 1 --yes", 1).err
 
 
-@pytest.mark.slow
 def test_a_deletion_of_data_that_waits_is_neither_replaced_nor_taken_back_by_the_same_file(shop):
     mounting = ORDER.replace("serve", "serve, volumes: ['data:/data']")
     shop.write(mounting + "volumes: [{name: data, size: 1 GiB}]\n", "order.yaml")

@@ -13,7 +13,6 @@ def status(cli):
     return lambda: cli("reservation", "get", "1", "--json").document["status"]
 
 
-@pytest.mark.slow
 @pytest.mark.usefixtures("deployed")
 def test_a_running_reservation_ends_later_once_everybody_agreed(cli, status):
     """Asking for the same again by mistake adds nothing."""
@@ -28,7 +27,6 @@ def test_a_running_reservation_ends_later_once_everybody_agreed(cli, status):
     assert (status()["ends"] - first, status()["requests"]) == (10 * DAY, 1)
 
 
-@pytest.mark.slow
 @pytest.mark.usefixtures("deployed")
 def test_the_next_command_asks_for_the_signature_that_is_missing(cli):
     cli("reservation", "extend", "1", "--until", "2035-01-01", "--key", "alice")
@@ -53,7 +51,6 @@ def test_an_end_that_cannot_be_is_refused_with_the_way_out(cli, line, fragment):
     assert fragment in cli("reservation", "extend", "1", *line.split()).err
 
 
-@pytest.mark.slow
 @pytest.mark.usefixtures("registered")
 def test_a_declined_reservation_says_why_and_who_has_to_return_money(cli):
     for name in ("bob", "carol"):
@@ -70,7 +67,6 @@ def test_a_declined_reservation_says_why_and_who_has_to_return_money(cli):
     assert (refused.status, "threebot 2" in refused.err) == (1, True)
 
 
-@pytest.mark.slow
 @pytest.mark.usefixtures("deployed")
 def test_the_customer_reads_why_an_extension_was_declined_until_the_next_request(cli, status):
     cli("reservation", "extend", "1", "--for", "10 days", "--key", "alice")
@@ -82,7 +78,6 @@ def test_the_customer_reads_why_an_extension_was_declined_until_the_next_request
     assert status()["warnings"] == []
 
 
-@pytest.mark.slow
 @pytest.mark.usefixtures("deployed")
 def test_a_failed_workload_is_retried(cli):
     cli("workload", "result", "1-1", "--state", "error", "--key", "node", "--message", "disk full")
@@ -94,7 +89,6 @@ def test_a_failed_workload_is_retried(cli):
     )
 
 
-@pytest.mark.slow
 @pytest.mark.usefixtures("deployed")
 def test_a_node_that_burned_down_is_given_up_and_its_payments_are_returned(cli, status):
     refused = cli("node", "remove", NODE.node_id)

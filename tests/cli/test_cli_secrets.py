@@ -46,20 +46,17 @@ def kept(cli, grid):
 
 
 @pytest.mark.usefixtures("kept")
-@pytest.mark.slow
 def test_no_command_for_people_shows_a_secret(cli):
     finished = {" ".join(command): cli(*command) for command in FOR_PEOPLE}
     assert [command for command, each in finished.items() if CANARY in each.out + each.err] == []
 
 
-@pytest.mark.slow
 @pytest.mark.usefixtures("kept")
 def test_the_prompt_keeps_what_it_does_not_show(cli):
     asked = "wm.reservation_get(reservation_id=1).data_reservation.zdbs[0].password"
     assert cli("shell", "-c", asked).out == f"'{SEALED}03'\n"
 
 
-@pytest.mark.slow
 @pytest.mark.usefixtures("kept")
 def test_a_program_gets_everything(cli):
     data = cli("reservation", "get", "1", "--json").document["data_reservation"]
@@ -87,7 +84,7 @@ def test_no_refusal_of_a_file_quotes_a_secret(cli, path):
     assert CANARY not in cli("reservation", "register", "-", stdin=text[:-1]).err
 
 
-@pytest.mark.slow
+@pytest.mark.process
 @pytest.mark.parametrize("form", ["text", "json"])
 @pytest.mark.usefixtures("grid")
 def test_no_line_of_the_log_of_a_service_shows_a_secret(cli, serve, form):

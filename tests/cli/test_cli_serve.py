@@ -30,7 +30,7 @@ def command(*argv):
     return b"".join((f"*{len(argv)}\r\n".encode(), *(f"${len(word)}\r\n{word}\r\n".encode() for word in argv)))
 
 
-@pytest.mark.slow
+@pytest.mark.process
 def test_it_says_where_it_answers_and_stops_in_order_at_sigterm(serve, folder):
     service = serve()
     assert re.fullmatch(r"tcp://127\.0\.0\.1:[1-9]\d+", service.address)
@@ -49,7 +49,7 @@ def test_it_says_where_it_answers_and_stops_in_order_at_sigterm(serve, folder):
     assert all(TEXT.fullmatch(line) for line in service.lines())
 
 
-@pytest.mark.slow
+@pytest.mark.process
 def test_it_serves_http_beside_the_redis_protocol(serve):
     """With metrics at an address of their own; all of it ends at SIGTERM."""
     service = serve("--http", "127.0.0.1:0", "--metrics-listen", "http://127.0.0.1:0")
@@ -64,7 +64,7 @@ def test_it_serves_http_beside_the_redis_protocol(serve):
     assert not any("Traceback" in line for line in service.lines())
 
 
-@pytest.mark.slow
+@pytest.mark.process
 @pytest.mark.usefixtures("ctrl_c")
 def test_sigint_stops_it_in_the_same_way(serve):
     service = serve("--log-format", "json", "--log-level", "debug")
@@ -75,7 +75,7 @@ def test_sigint_stops_it_in_the_same_way(serve):
     assert any(each.get("addresses") == [service.address] for each in records)
 
 
-@pytest.mark.slow
+@pytest.mark.process
 def test_what_was_answered_is_there_after_a_restart(serve, cli, grid, monkeypatch):
     secrets = grid / "secrets.toml"
     secrets.touch(mode=0o600)
@@ -157,7 +157,7 @@ def until_refused(port):
             return
 
 
-@pytest.mark.slow
+@pytest.mark.process
 def test_what_is_in_flight_is_answered_before_it_stops(in_flight, waiting):
     service, connection = in_flight
     until_refused(service.port)
@@ -167,14 +167,14 @@ def test_what_is_in_flight_is_answered_before_it_stops(in_flight, waiting):
     assert service.process.wait(timeout=60) == 0
 
 
-@pytest.mark.slow
+@pytest.mark.process
 def test_a_second_signal_ends_it_on_the_spot(in_flight):
     service, _ = in_flight
     until_refused(service.port)
     assert service.stop(signal.SIGTERM) == -signal.SIGTERM
 
 
-@pytest.mark.slow
+@pytest.mark.process
 def test_it_tells_systemd_when_it_answers_and_when_it_stops(serve, folder):
     with socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as manager:
         manager.bind(str(folder / "notify"))
@@ -185,7 +185,7 @@ def test_it_tells_systemd_when_it_answers_and_when_it_stops(serve, folder):
         assert manager.recv(4096) == b"STOPPING=1"
 
 
-@pytest.mark.slow
+@pytest.mark.process
 @pytest.mark.usefixtures("ctrl_c")
 def test_a_person_reads_what_to_type_next(on_a_terminal):
     arguments = ("serve", "--store", ":memory:", "--listen", "tcp://127.0.0.1:0", "--listen", "tcp://0.0.0.0:0")
@@ -201,7 +201,6 @@ def test_a_person_reads_what_to_type_next(on_a_terminal):
     assert (status, "stopping after SIGINT" in seen) == (0, True)
 
 
-@pytest.mark.slow
 def test_an_address_that_is_taken_is_one_line(cli):
     with socket.create_server(("127.0.0.1", 0)) as taken:
         address = f"tcp://127.0.0.1:{taken.getsockname()[1]}"
@@ -270,7 +269,7 @@ def closed_server(folder, *options):
             server.terminate()
 
 
-@pytest.mark.slow
+@pytest.mark.process
 @pytest.mark.usefixtures("ctrl_c")
 def test_what_to_type_next_works_at_a_closed_server(cli, folder, monkeypatch):
     with closed_server(folder) as said:
@@ -282,7 +281,7 @@ def test_what_to_type_next_works_at_a_closed_server(cli, folder, monkeypatch):
         assert (login.split()[0], "redis-cli" in said) == ("login", False)
 
 
-@pytest.mark.slow
+@pytest.mark.process
 @pytest.mark.usefixtures("ctrl_c")
 def test_a_closed_server_names_the_address_to_hand_out_and_the_login_of_its_operator(cli, folder, monkeypatch):
     secret = cli("key", "secret").out.strip()

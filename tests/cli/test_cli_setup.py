@@ -51,7 +51,7 @@ def read(root, name):
     return tomllib.loads((root / "etc/workloadmanager" / name).read_text())
 
 
-@pytest.mark.slow
+@pytest.mark.process
 def test_a_server_with_these_files_is_closed_speaks_tls_and_knows_its_operator(setup, root, serve):
     assert setup("--operator", ' Grüne "Wolke" ', "--title", "Polaris").status == 0
     live = root / "etc/letsencrypt/live/grid.example"
@@ -65,7 +65,7 @@ def test_a_server_with_these_files_is_closed_speaks_tls_and_knows_its_operator(s
     assert read(root, "serve.toml")["web"]["operator"] == 'Grüne "Wolke"'
 
 
-@pytest.mark.slow
+@pytest.mark.process
 @pytest.mark.skipif(not shutil.which("systemd-analyze"), reason="systemd-analyze is not installed (systemd in Debian)")
 def test_systemd_finds_no_error_in_the_units_and_their_additions(setup, root):
     setup()
@@ -101,6 +101,7 @@ def test_the_service_can_read_its_configuration_and_only_root_the_secrets(setup,
     assert (said.document["url"], said.document["started"]) == ("https://grid.example", False)
 
 
+@pytest.mark.process
 def test_a_renewal_of_its_own_certificate_restarts_the_server(setup, root, folder):
     setup()
     (folder / "systemctl").symlink_to(shutil.which("echo"))
@@ -113,7 +114,6 @@ def test_a_renewal_of_its_own_certificate_restarts_the_server(setup, root, folde
     assert renew("other.grid.example") == ""
 
 
-@pytest.mark.slow
 @pytest.mark.filterwarnings("ignore:Session.login_data is deprecated")  # aiosmtpd uses it itself
 def test_a_second_run_adds_mail_and_keeps_the_secret_and_what_was_edited(setup, root, mail):
     assert "Nobody gets mail yet" in setup("--contact", "help@grid.example").out

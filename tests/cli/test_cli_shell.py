@@ -111,7 +111,6 @@ def test_the_value_of_the_last_expression_is_shown(cli, monkeypatch, code, out):
     assert (finished.status, finished.out.lower(), finished.err) == (0, out.lower(), "")
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     ("code", "status", "error"),
     [
@@ -137,7 +136,6 @@ def test_code_that_fails_says_where(cli, code, status, error):
     assert not any(record.status == "running" for record in package.list())
 
 
-@pytest.mark.slow
 @pytest.mark.usefixtures("grid")
 def test_a_script_runs_from_stdin(cli):
     finished = cli("shell", stdin="print(wm.phonebook.find('bob').id)\n42\nraise SystemExit(4)\n")
@@ -173,7 +171,7 @@ def prompt(names, keyboard, screen):
     return make_prompt(names, input=keyboard, output=output)
 
 
-@pytest.mark.slow
+@pytest.mark.sweep
 def test_calls_arguments_and_fields_are_completed(prompt, names, asked):
     """Completion knows calls, arguments, models and nested objects, and makes no call."""
     names["found"] = asked
@@ -193,7 +191,6 @@ def test_calls_arguments_and_fields_are_completed(prompt, names, asked):
     assert names["wm"].phonebook.list() == []
 
 
-@pytest.mark.slow
 def test_the_prompt_shows_values_and_refusals(prompt, names, keyboard, screen):
     """An error of ours is a line, and the prompt goes on; `_` keeps the object itself, and calls can be awaited."""
     lines = (
@@ -219,7 +216,7 @@ def test_what_is_typed_is_kept_in_a_file_of_ones_own(tmp_path, monkeypatch):
     assert file.stat().st_mode & 0o777 == 0o600
 
 
-@pytest.mark.slow
+@pytest.mark.process
 def test_a_terminal_gets_a_prompt(on_a_terminal, grid):
     answers = [("fields(Reservation)", "wm.phonebook.find('carol')"), ("pubkey", "exit")]
     status, seen = on_a_terminal("shell", "--store", str(grid / "store"), answers=answers)

@@ -49,7 +49,6 @@ def test_a_file_is_checked_without_a_server_a_key_or_a_store(cli, folder, monkey
     assert sorted(each.name for each in folder.iterdir()) == ["docker-compose.yml", "inner", "order.yaml"]
 
 
-@pytest.mark.slow
 def test_the_first_day_shows_the_plan_signs_for_both_and_says_how_to_reach_it(shop):
     out = shop.up('--for "10 days"').out
     for part in ("New reservation shop, on node north", "postgres:15, 0.25 cores", "5 GiB SSD", "variable PASSWORD"):
@@ -68,7 +67,7 @@ def test_nothing_is_stored_without_a_yes(shop):
     assert not list(shop.folder.parent.glob("keys/*.conf"))
 
 
-@pytest.mark.slow
+@pytest.mark.process
 def test_a_terminal_is_asked(shop, on_a_terminal):
     arguments = ("up", "shop", "--key", "alice")
     assert on_a_terminal(*arguments, answers=[("Order it?", "n")])[0] == 1
@@ -77,7 +76,6 @@ def test_a_terminal_is_asked(shop, on_a_terminal):
     assert (status, "Reservation 1 runs." in seen) == (0, True)
 
 
-@pytest.mark.slow
 def test_the_only_key_of_a_user_needs_no_option(shop, keys):
     assert shop.run("up --yes --json", 1).error["path"] == "--key"
     for name in NAMES.keys() - {"alice", "node"}:
@@ -85,7 +83,6 @@ def test_the_only_key_of_a_user_needs_no_option(shop, keys):
     assert shop.run("up --yes --json").document["outcome"] == "running"
 
 
-@pytest.mark.slow
 def test_a_login_names_the_key(shop, monkeypatch):
     monkeypatch.delenv("WORKLOADMANAGER_SECRET")
     shop.run("up --yes --role user:alice --login alice")
@@ -93,13 +90,11 @@ def test_a_login_names_the_key(shop, monkeypatch):
     assert shop.status().revision == 2
 
 
-@pytest.mark.slow
 def test_the_same_file_again_changes_nothing_and_asks_nothing(running):
     assert "Nothing differs" in running.run("up --key alice").out
     assert running.manager.reservation_revisions(reservation_id=1).next == 2
 
 
-@pytest.mark.slow
 def test_a_second_computer_needs_only_the_file_and_the_key(running, keys, monkeypatch):
     first = (keys / "shop.conf").read_text()
     (keys / "shop.conf").unlink()
@@ -111,7 +106,6 @@ def test_a_second_computer_needs_only_the_file_and_the_key(running, keys, monkey
     assert "Endpoint = 192.0.2.7:" in first
 
 
-@pytest.mark.slow
 def test_only_what_differs_is_touched_whatever_the_order_of_the_file(running):
     before = {each.name: (each.workload_id, each.address) for each in running.status().workloads}
     web, db = "  web:\n    image: nginx:1.27\n", "volumes:\n  data:\n"
@@ -122,7 +116,6 @@ def test_only_what_differs_is_touched_whatever_the_order_of_the_file(running):
     assert {each.name: (each.workload_id, each.address) for each in running.status().workloads} == before
 
 
-@pytest.mark.slow
 def test_what_options_said_stays(running):
     running.edit("image: nginx:1.27", "build: .")
     running.up("--image web=shop:2 --cpu web=1.5 --cpu db=1 --memory db=2GiB --volume-size data=7GiB")
@@ -131,7 +124,6 @@ def test_what_options_said_stays(running):
     assert running.up("--volume-size data=6GiB --json", 1).error["errors"][0]["line"] == 8
 
 
-@pytest.mark.slow
 def test_a_new_service_gets_an_id_and_an_address_that_were_never_or_are_not_in_use(running):
     old = {(each.workload_id, each.address) for each in running.status().workloads}
     running.is_on = False
@@ -148,7 +140,6 @@ def test_a_new_service_gets_an_id_and_an_address_that_were_never_or_are_not_in_u
     assert sorted(each.name for each in running.status().workloads) == ["", "cache", "data", "db", "front"]
 
 
-@pytest.mark.slow
 def test_a_volume_stays_until_it_is_named_and_then_goes_after_its_mount(running):
     assert running.up("--delete-data data --json", 1).error["path"] == "--delete-data"
     running.write(COMPOSE.partition("    volumes")[0])
@@ -160,7 +151,6 @@ def test_a_volume_stays_until_it_is_named_and_then_goes_after_its_mount(running)
     assert "delete_data" not in running.text()
 
 
-@pytest.mark.slow
 def test_a_volume_that_comes_back_is_the_one_that_was_kept(running):
     running.write(COMPOSE.partition("    volumes")[0])
     running.up()
@@ -169,7 +159,6 @@ def test_a_volume_that_comes_back_is_the_one_that_was_kept(running):
     assert (running.did, running.runs["db"]["volumes"][0]["volume_id"][-2:]) == (["changes db"], "-3")
 
 
-@pytest.mark.slow
 def test_a_version_that_fails_ends_with_1_and_the_next_up_tries_again(running):
     running.edit("nginx:1.27", "broken:1")
     assert "1/web went back to its earlier version: it ended with code 1" in running.up(status=1).err
@@ -182,20 +171,17 @@ def test_a_version_that_fails_ends_with_1_and_the_next_up_tries_again(running):
     assert "Nothing differs" in running.up().out
 
 
-@pytest.mark.slow
 def test_a_typo_on_the_first_day_is_mended_in_the_same_reservation(shop):
     shop.up("--image web=broken", 1)
     assert shop.up("--json").document["reservation_id"] == 1
 
 
-@pytest.mark.slow
 def test_pull_looks_up_the_tags_again_once(running):
     running.up("--pull")
     assert (sorted(running.did), running.options("web").pull) == (["changes db", "changes web"], 1)
     assert "Nothing differs" in running.up().out
 
 
-@pytest.mark.slow
 def test_a_new_value_of_a_variable_is_a_change_that_names_no_value(running, monkeypatch):
     monkeypatch.setenv("PASSWORD", "another one")
     out = running.up().out
@@ -203,7 +189,6 @@ def test_a_new_value_of_a_variable_is_a_change_that_names_no_value(running, monk
     assert running.variables("db") == {"PASSWORD": "another one"}
 
 
-@pytest.mark.slow
 def test_a_default_swallows_no_new_value_and_a_missing_variable_no_edit(shop, monkeypatch):
     shop.edit("${PASSWORD:?}", "db://${PASSWORD}@db:${DB_PORT:-5432}")
     shop.up()
@@ -219,7 +204,6 @@ def test_a_default_swallows_no_new_value_and_a_missing_variable_no_edit(shop, mo
     assert shop.up("--json", 1).error["path"] == "services.web.environment.NEW"
 
 
-@pytest.mark.slow
 def test_files_that_a_computer_lacks_stay_unless_what_is_sealed_with_them_changes(shop):
     shop.write("A=1\n", "web.env")
     shop.write("key", "tls.key")
@@ -238,7 +222,6 @@ def test_files_that_a_computer_lacks_stay_unless_what_is_sealed_with_them_change
     assert "files./etc/site.conf" in shop.up().out
 
 
-@pytest.mark.slow
 def test_a_login_stays_at_a_computer_that_has_none(shop, monkeypatch):
     monkeypatch.setenv("WORKLOADMANAGER_REGISTRY_PASSWORD", "token")
     shop.edit("nginx:1.27", "ghcr.io/alice/web:1")
@@ -251,7 +234,6 @@ def test_a_login_stays_at_a_computer_that_has_none(shop, monkeypatch):
     assert shop.options("web").registry_login is None
 
 
-@pytest.mark.slow
 def test_an_order_file_takes_the_same_way(shop, monkeypatch):
     shop.write(ORDER, "My Store.yaml")
     assert shop.up("'My Store.yaml' --json").document["status"]["name"] == "mystore"
@@ -265,7 +247,6 @@ def test_an_order_file_takes_the_same_way(shop, monkeypatch):
     shop.up("'My Store.yaml' --image db=redis", 1)
 
 
-@pytest.mark.slow
 def test_a_reservation_from_before_up_is_found_by_its_network_and_matched_by_addresses(shop):
     shop.run("reservation new old.yaml --customer alice --container a:1 --container b:1 --volume 1GiB:/data --yes")
     shop.run("reservation register old.yaml --sign-with alice")
@@ -276,7 +257,6 @@ def test_a_reservation_from_before_up_is_found_by_its_network_and_matched_by_add
     assert shop.did == ["changes 1-4"]
 
 
-@pytest.mark.slow
 def test_volumes_without_names_are_never_matched_by_position(shop):
     shop.write("name: disks\nvolumes: [{size: 1}, {size: 2}]\n", "order.yaml")
     shop.up("order.yaml")
@@ -286,7 +266,6 @@ def test_volumes_without_names_are_never_matched_by_position(shop):
     assert shop.did == ["changes 1-2"]
 
 
-@pytest.mark.slow
 def test_another_project_in_a_folder_of_the_same_name_is_refused(running):
     running.write("services: {wiki: {image: wiki}}")
     assert running.up("--json", 1).error["kind"] == "conflict"
@@ -294,7 +273,6 @@ def test_another_project_in_a_folder_of_the_same_name_is_refused(running):
     assert running.up("--name wiki --json").document["reservation_id"] == 2
 
 
-@pytest.mark.slow
 def test_a_reservation_that_waits_for_payment_ends_with_3_and_is_not_ordered_twice(shop):
     shop.sell()
     out = shop.up(status=3).out
@@ -306,7 +284,6 @@ def test_a_reservation_that_waits_for_payment_ends_with_3_and_is_not_ordered_twi
     assert shop.up("--image web=other --json", 3).document["reservation_id"] == 2
 
 
-@pytest.mark.slow
 def test_a_node_that_cannot_change_is_said_on_both_days(shop):
     shop.offer("options")
     assert "cannot change what runs" in shop.up().out
@@ -314,7 +291,6 @@ def test_a_node_that_cannot_change_is_said_on_both_days(shop):
     assert "upgrade" in shop.up("--image web=other", 1).err
 
 
-@pytest.mark.slow
 def test_down_shows_the_data_and_asks_and_up_can_follow_at_once(shop):
     shop.up("--volume-size data=90GiB")
     refused = shop.run("down --key alice", 1)
@@ -329,7 +305,6 @@ def test_down_shows_the_data_and_asks_and_up_can_follow_at_once(shop):
     assert shop.run("down --key alice --yes --name other --json", 1).error["kind"] == "not_found"
 
 
-@pytest.mark.slow
 def test_down_ends_with_3_if_others_have_to_sign(shop):
     shop.write(f"signing_request_delete: {{signers: [alice, bob]}}\n{ORDER}", "order.yaml")
     shop.up("order.yaml")

@@ -45,7 +45,6 @@ def test_the_goals_are_the_states_and_running():
     assert [str(goal) for goal in Goal] == ["running", *(state.name for state in NextAction)]
 
 
-@pytest.mark.slow
 def test_register_comes_back_when_everything_runs(cli, order, meanwhile, on_another_terminal):
     meanwhile(
         lambda: on_another_terminal("reservation", "sign", "farmer", "1", "--key", "farmer"),
@@ -59,7 +58,6 @@ def test_register_comes_back_when_everything_runs(cli, order, meanwhile, on_anot
     assert last == "Reservation 1 runs."
 
 
-@pytest.mark.slow
 def test_a_failure_ends_the_wait_with_the_message_of_the_node(cli, order, meanwhile, on_another_terminal):
     report = ("workload", "result", "1-1", "--state", "error", "--key", "node", "--message", "no room on the disk")
     meanwhile(
@@ -71,7 +69,6 @@ def test_a_failure_ends_the_wait_with_the_message_of_the_node(cli, order, meanwh
     assert "reservation 1 does not run: 1-1 failed: no room on the disk" in finished.err
 
 
-@pytest.mark.slow
 def test_who_waits_too_long_is_told_who_has_to_act(cli, order, meanwhile, monkeypatch):
     monkeypatch.setattr("workloadmanager.cli.reservations._waiting.POLL_INTERVAL", 200)
     meanwhile()
@@ -80,7 +77,6 @@ def test_who_waits_too_long_is_told_who_has_to_act(cli, order, meanwhile, monkey
     assert "is in pay after 600 s (waits for farmer to confirm payment, " in finished.err
 
 
-@pytest.mark.slow
 @pytest.mark.usefixtures("deployed", "served")
 def test_a_watch_that_looks_seldom_waits_until_its_timeout_and_looks_once_more(cli, meanwhile, on_another_terminal):
     watch = ("reservation", "watch", "1", "--until", "running", "--timeout", "30", "--interval", "60")
@@ -105,7 +101,6 @@ def test_a_watch_for_deploy_fails_after_an_error_of_a_node(cli):
     assert (finished.status, "1-1 failed: no disk" in finished.err) == (1, True)
 
 
-@pytest.mark.slow
 @pytest.mark.usefixtures("deployed", "served")
 def test_a_watch_waits_for_a_workload_that_is_retried(cli, meanwhile, on_another_terminal):
     cli("workload", "result", "1-1", "--state", "error", "--key", "node", "--message", "no disk")
@@ -130,7 +125,7 @@ def test_options_that_would_do_nothing_are_refused(cli, order, options):
     assert cli("reservation", "register", "-", *options, stdin=order).status == 1
 
 
-@pytest.mark.slow
+@pytest.mark.process
 def test_who_breaks_off_has_still_ordered(cli, order, on_a_terminal, folder):
     """The terminal shows whom the order waits for."""
     (folder / "order.json").write_text(order)

@@ -31,7 +31,6 @@ def archive():
     return content.getvalue()
 
 
-@pytest.mark.slow
 @pytest.mark.usefixtures("shop")
 @pytest.mark.parametrize(
     ("name", "said"),
@@ -49,7 +48,6 @@ def test_a_container_is_found_by_the_names_that_its_customer_knows(cli, name, sa
     assert (refused.status, said in refused.err) == (1, True), refused.err
 
 
-@pytest.mark.slow
 @pytest.mark.usefixtures("shop")
 def test_a_node_without_ssh_is_named_as_the_reason_and_an_export_leaves_no_file(cli, grid):
     assert cli("reservation", "sign", "farmer", "1", "--key", "farmer").status == 0
@@ -83,7 +81,7 @@ def test_bad_input_is_refused_before_anything_is_asked(cli, folder, command_line
     assert (refused.status, said in refused.err) == (1, True), refused.err
 
 
-@pytest.mark.slow
+@pytest.mark.process
 def test_neither_the_help_nor_the_agent_loads_asyncssh():
     program = "from workloadmanager import cli, client, node; cli.main(['workload', '--help']); import sys"
     subprocess.run([sys.executable, "-c", f"{program}; assert 'asyncssh' not in sys.modules"], check=True)

@@ -5,7 +5,6 @@ import pytest
 pytestmark = pytest.mark.usefixtures("deployed", "served")
 
 
-@pytest.mark.slow
 def test_a_node_sees_what_it_is_to_run(cli):
     node = cli("key", "show", "node", "--json").document["node_id"]
     heading, line = cli("workload", "list", "--node", node).out.splitlines()
@@ -47,7 +46,6 @@ def test_a_result_that_its_node_did_not_sign_is_refused(cli):
     assert "--data: this is not JSON: " in cli(*report, "--data", '{"volume_id": "1-1"').err
 
 
-@pytest.mark.slow
 def test_a_workload_is_reported_deleted(cli):
     assert cli("workload", "deleted", "1-1").status == 1
     cli("reservation", "sign", "delete", "1", "--key", "alice")
@@ -57,7 +55,6 @@ def test_a_workload_is_reported_deleted(cli):
     assert cli("workload", "list", "--json").document == {"workloads": []}
 
 
-@pytest.mark.slow
 def test_a_result_of_a_node_without_a_known_key_is_not_to_be_signed(cli):
     """As its signature could not be verified."""
     cli("node", "add", "old-node", "--farm", "green")

@@ -200,7 +200,7 @@ def test_the_server_says_who_it_is_and_how_it_runs(client):
     assert (client.role, client.health().ready, "workloadmanager_" in client.metrics()) == ("operator", True, True)
 
 
-@pytest.mark.slow
+@pytest.mark.process
 def test_redis_is_needed_by_clients_alone():
     """The package imports without it; a client says how to get it."""
     code = """
@@ -328,7 +328,6 @@ def test_an_authority_that_newer_versions_of_python_refuse_is_named_as_such(monk
             client.reservation_list()
 
 
-@pytest.mark.slow
 def test_a_certificate_is_verified():
     """With the file that is named. What does not verify ends the attempts, and the message says what to do."""
     options = Gedis(listen="tls://127.0.0.1:0", tls_certificate=CERTIFICATE)

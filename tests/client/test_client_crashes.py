@@ -68,7 +68,6 @@ def rounds(world, steps, journal):
     return crashes
 
 
-@pytest.mark.slow
 def test_a_crash_at_any_step_loses_nothing(world, tmp_path):
     """All results arrive, all is deleted, and only a callback that was interrupted is called again."""
     crash_at, crashes = 0, 1

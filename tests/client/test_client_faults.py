@@ -97,7 +97,6 @@ def test_the_pauses_between_attempts_grow(line):
     assert line.connections <= 6
 
 
-@pytest.mark.slow
 def test_a_client_can_wait_for_a_server_as_long_as_it_is_told_to(tmp_path, monkeypatch):
     """After half an hour, old versions of redis-py cannot compute the next pause."""
     monkeypatch.setattr(_connections, "_BACKOFF", EqualJitterBackoff(cap=0))
@@ -228,6 +227,7 @@ def test_newer_fields_of_a_reply_are_ignored():
         assert client.workload_get(gwid="1-1").workload_id == ""
 
 
+@pytest.mark.process
 def test_a_fork_has_connections_of_its_own(world, client):
     """The child leaves those of its parent alone."""
     reservation = world.register()
@@ -243,7 +243,6 @@ def test_a_fork_has_connections_of_its_own(world, client):
     assert client.reservation_get(reservation_id=reservation.id).id == reservation.id
 
 
-@pytest.mark.slow
 def test_threads_and_loops_share_the_connections(line):
     """One call after the other needs one connection, however it is made; many at once need few; a close ends all."""
 

@@ -17,7 +17,7 @@ CAIRO = {"city": "Cairo", "country": "EG"}
 
 
 @pytest.fixture(
-    scope="module", params=[QUICK, *(pytest.param(each, marks=pytest.mark.slow) for each in PAGES if each != QUICK)]
+    scope="module", params=[QUICK, *(pytest.param(each, marks=pytest.mark.sweep) for each in PAGES if each != QUICK)]
 )
 def world(request):
     """A world with more of everything than its server gives at a time; half of the farms and nodes are in Cairo."""
@@ -78,7 +78,6 @@ LISTS = {
 }
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("call", LISTS)
 def test_lists_are_complete(world, client, call):
     """With every filter, up to a limit of any size; of a poll, what waits below the cursor is there once."""

@@ -236,7 +236,6 @@ def result_of(world, reservation):
     return str(result.state), result.message
 
 
-@pytest.mark.slow
 def test_what_ended_is_started_again_with_growing_pauses(world, host, keeper):
     """The server hears that it ended, and that it runs when it has run for as long as the pause."""
     world.clock.now = NOW
@@ -314,7 +313,6 @@ def test_new_facts_about_a_workload_are_reported_once_and_go_with_its_failure(wo
     assert (result_of(world, reservation)[0], data()) == ("error", facts)
 
 
-@pytest.mark.slow
 def test_what_recovers_without_a_restart_runs_again_at_once(world, host, keeper):
     """As a container does whose health check failed for an hour."""
     reservation = world.deployed(expiration_reservation="+30d")
@@ -446,7 +444,6 @@ def test_a_workload_that_stays_in_progress_does_not_keep_the_polls_fast(world, h
     assert stop.seconds == [0.5, 2, 4, 5, 5]
 
 
-@pytest.mark.slow
 def test_run_makes_rounds_until_it_is_told_to_stop(node):
     """Between them it waits for the interval; while the server is away longer each time, up to a minute."""
     stop, away = Stop(3), Stop(1100)

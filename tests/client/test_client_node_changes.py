@@ -96,7 +96,6 @@ def outcome(app):
     return max(app.history().revisions, key=lambda each: each.number).outcome
 
 
-@pytest.mark.slow
 def test_only_what_a_revision_touches_is_changed(app, host):
     with host.agent() as agent:
         agent.run_once()
@@ -165,7 +164,6 @@ def test_a_revision_overtakes_one_that_is_in_progress(app, host):
     assert (result(app, 4), host.did) == (("ok", "web:3 is broken", True), ["web:1"])
 
 
-@pytest.mark.slow
 def test_what_never_ran_fails_until_a_revision_repairs_it(world, app, host):
     host.broken, draft = {"new:1", "new:2"}, app.draft()
     app.change(draft | {"containers": [*draft["containers"], container(world, 5, "new:1")]})
@@ -302,7 +300,6 @@ def test_a_waiting_poll_ends_at_work_at_news_and_at_a_stop(app, host):
         assert not thread.is_alive()
 
 
-@pytest.mark.slow
 def test_rounds_make_no_poll_while_one_waits(host):
     stop, rounds = threading.Event(), []
     with host.agent(interval=1.1, describe=rounds.append) as agent:

@@ -52,8 +52,7 @@ def test_a_machine_joins_as_approved_and_its_farmer_learns_of_it(new_world):
     assert is_approved(new_world, "attic")
 
 
-@pytest.mark.slow
-@pytest.mark.parametrize("store", ["lmdb", "postgres"])
+@pytest.mark.parametrize("store", ["lmdb", pytest.param("postgres", marks=pytest.mark.process)])
 def test_a_token_outlives_the_server_and_lets_in_one_of_many_machines_that_come_at_once(store, tmp_path, request):
     path = str(tmp_path / "store") if store == "lmdb" else request.getfixturevalue("new_database")()
     with World(path=path) as world:
@@ -163,7 +162,6 @@ def test_the_store_has_no_token_and_forgets_old_ones(new_world):
     assert list(kept(new_world)) == [newer.number]
 
 
-@pytest.mark.slow
 def test_a_farm_keeps_its_newest_hundred_tokens(new_world):
     other = new_world.call("farms_token", farm_id=1)
     oldest, second, *_ = (new_token(new_world) for _ in range(101))

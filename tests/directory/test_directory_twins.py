@@ -20,9 +20,9 @@ def new_world():
 
 
 def sampled(quick, cases):
-    """Mark all but the first few cases as slow."""
+    """Mark all but the first few cases as a sweep."""
     rest = (each if isinstance(each, tuple) else (each,) for each in cases[quick:])
-    return [*cases[:quick], *(pytest.param(*each, marks=pytest.mark.slow) for each in rest)]
+    return [*cases[:quick], *(pytest.param(*each, marks=pytest.mark.sweep) for each in rest)]
 
 
 def joining(name):
@@ -179,7 +179,6 @@ def test_a_name_that_is_given_up_frees_its_twins_and_its_owner_can_take_one(new_
     assert new_world.manager.directory.names_of(["node-1"]) == {"node-1": CYRILLIC_ALICE}
 
 
-@pytest.mark.slow
 def test_names_that_were_stored_without_skeletons_stay_and_keep_new_twins_out(new_world):
     names, registry = ("alice", CYRILLIC_ALICE, "fred\ufe0f", "\u3164"), new_world.manager.registry
     users, farms = registry.get("tfgrid.phonebook.user.1"), registry.get("tfgrid.directory.farm.1")

@@ -155,7 +155,6 @@ def test_of_two_changes_at_once_the_second_needs_the_new_key(world, user):
 
 @settings(max_examples=30, deadline=None, suppress_health_check=[HealthCheck.function_scoped_fixture])
 @given(steps=st.lists(st.tuples(*[st.sampled_from([JANE, NEXT])] * 2, st.integers(1, 6)), max_size=12))
-@pytest.mark.slow
 def test_changes_follow_one_another(ask, steps):
     """Taken is what the key of the moment signs with a higher counter, and the last change once more; nothing else."""
     user, holder, last = User(ask), JANE, (0, "")

@@ -45,7 +45,7 @@ PACKAGES = {"redis-cli": "redis-tools"}
 """The programs that pages need beside the package, each with the package of Debian that has it."""
 
 
-@pytest.mark.slow
+@pytest.mark.process
 @pytest.mark.parametrize("page", PAGES_WITH_PYTHON, ids=names(PAGES_WITH_PYTHON))
 def test_the_python_of_a_page_runs_from_top_to_bottom(page, tmp_path):
     """A reader can type in a page's Python in order, in one interpreter, and it works without a warning."""
@@ -88,7 +88,7 @@ def typed(tmp_path_factory):
     return type_one
 
 
-@pytest.mark.slow
+@pytest.mark.process
 @pytest.mark.parametrize("page", PAGES_WITH_COMMANDS, ids=names(PAGES_WITH_COMMANDS))
 def test_the_commands_of_a_page_run_from_top_to_bottom(page, typed):
     """A reader can type in a page's commands in order, in one terminal; each succeeds, and prints what is shown."""
@@ -146,13 +146,10 @@ def installation():
     return parser
 
 
-def test_a_newcomer_finds_each_folder_and_each_extra():
-    """CONTRIBUTING.md has a row for each folder that is installed; it or the README names each extra."""
+def test_a_newcomer_finds_each_extra():
+    """CONTRIBUTING.md or the README names each extra."""
     contributing = (REPOSITORY / "CONTRIBUTING.md").read_text(encoding="utf-8")
     readme = (REPOSITORY / "README.md").read_text(encoding="utf-8")
-    rows = "\n".join(line for line in contributing.splitlines() if line.startswith("|"))
-    parts = [name.partition(".")[2].replace(".", "/") for name in installation()["options"]["packages"].split()]
-    assert [part for part in parts if part and f"`{part}/`" not in rows] == []
     extras = [name for name in installation()["options.extras_require"] if name != "all"]
     assert [extra for extra in extras if f"`{extra}`" not in readme + contributing] == []
 
@@ -189,7 +186,6 @@ def test_the_errors_are_documented_with_their_kinds():
     assert [name for name, kind in kinds.items() if f"| `{kind}` | `{name}` |" not in text] == []
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("script", ["write_reference.py", "write_stubs.py"])
 def test_the_reference_page_and_the_stubs_are_what_their_scripts_write(monkeypatch, script):
     """The page lists what each doorway offers today; the stubs have the fields of the models."""

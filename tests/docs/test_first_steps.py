@@ -64,7 +64,7 @@ class Terminal:
                 running.terminate()
 
 
-@pytest.mark.slow
+@pytest.mark.node
 def test_each_command_prints_what_the_readme_shows_until_the_page_answers(grid, steps):
     """It also names the next command. In the end, nginx from the registry answers through the customer's tunnel."""
     for step, following in pairwise(steps):
@@ -90,7 +90,7 @@ def test_each_command_prints_what_the_readme_shows_until_the_page_answers(grid, 
         terminal.type("workloadmanager reservation watch 1 --until deleted --timeout 60")
 
 
-@pytest.mark.slow
+@pytest.mark.node
 def test_a_machine_that_cannot_start_containers_is_not_added_to_the_farm(grid, steps):
     laptop = grid(0).laptop
     laptop.mount_disk("/var/lib", "16G")
@@ -108,7 +108,7 @@ def test_a_machine_that_cannot_start_containers_is_not_added_to_the_farm(grid, s
     assert json.loads(terminal.type("workloadmanager node list --json"))["nodes"] == []
 
 
-@pytest.mark.slow
+@pytest.mark.process
 def test_a_simulated_node_takes_the_same_steps(steps, tmp_path):
     """Without root and podman."""
     terminal = Terminal(tmp_path)

@@ -41,6 +41,7 @@ def test_what_is_shown_is_compared(shown, printed, fits):
     assert Command("true", shown, 1, "").prints(printed) is fits
 
 
+@pytest.mark.process
 def test_a_page_is_typed_in_until_a_command_fails(tmp_path):
     """Files are saved before; commands share one terminal; what still runs in the background does not keep it open."""
     page = [

@@ -327,11 +327,11 @@ def many(lines, count):
     ("text", "limit"),
     [
         pytest.param("#" * 2**18 + "\n", "256 KiB", id="size"),
-        pytest.param(f"x-a: {'[' * 5000}", "nested", id="brackets", marks=pytest.mark.slow),
+        pytest.param(f"x-a: {'[' * 5000}", "nested", id="brackets"),
         pytest.param(doubling("[{0}]"), "nested", id="aliases-in-aliases"),
         pytest.param("x-a: &a [*a]\n", "nested", id="alias-in-itself"),
-        pytest.param(doubling("[{0}, {0}]"), "values", id="aliases", marks=pytest.mark.slow),
-        pytest.param(doubling("{{<<: [{0}, {0}]}}"), "values", id="merges", marks=pytest.mark.slow),
+        pytest.param(doubling("[{0}, {0}]"), "values", id="aliases"),
+        pytest.param(doubling("{{<<: [{0}, {0}]}}"), "values", id="merges"),
         pytest.param(f"x-a: &a {'a' * 20_000}\nx-b: [{'*a,' * 900}]\n", "MiB", id="long-aliases"),
     ],
 )
@@ -340,7 +340,6 @@ def test_a_file_past_a_limit_is_refused_at_once(text, limit):
         read_compose(text + service_with(""), "compose.yaml")
 
 
-@pytest.mark.slow
 def test_a_project_has_no_more_than_a_reservation_holds():
     assert "253" in problems_of("services:\n" + many("  s{}: {{image: a}}\n", 254))[-1].message
     assert "511" in problems_of(service_with(f"volumes: [{many('/d{}, ', 511)}]"))[-1].message

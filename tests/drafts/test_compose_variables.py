@@ -48,20 +48,17 @@ def test_a_variable_that_cannot_be_read_is_refused_without_the_text_around_it(wr
     assert "hunter2" not in refusal.message
 
 
-@pytest.mark.slow
 @given(TEXTS)
 def test_a_value_arrives_as_it_is_whatever_it_has(value):
     service = one("environment: [A=$V, V]\ncommand: ['${V}']", environ={"V": value})
     assert (service.environment, service.settings["command"]) == ({"A": value, "V": value}, [value])
 
 
-@pytest.mark.slow
 @given(SIGNS)
 def test_doubled_dollar_signs_keep_any_text(text):
     assert one(reading(text.replace("$", "$$")), environ=SHELL).environment == {"V": text}
 
 
-@pytest.mark.slow
 @given(SIGNS, SIGNS)
 def test_any_signs_are_read_or_refused_with_a_line(written, dotenv):
     try:
@@ -73,7 +70,6 @@ def test_any_signs_are_read_or_refused_with_a_line(written, dotenv):
     assert all(each.source and each.line for each in problems)
 
 
-@pytest.mark.slow
 @given(
     TEXTS,
     st.sampled_from(["utf-8", "utf-8-sig", "utf-16", "utf-16-be", "utf-32"]),

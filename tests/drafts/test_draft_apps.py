@@ -61,7 +61,6 @@ class Swapping(Between):
         return reply
 
 
-@pytest.mark.slow
 def test_a_node_that_can_change_is_chosen_before_one_with_more_capacity(grid):
     grid.add_node(OTHER, "south", cores=1, features=["options", "change"])
     order = ordered(grid.manager)
@@ -86,7 +85,6 @@ def test_an_earlier_server_takes_the_reservation_without_name_and_digests_and_ch
     assert [each.fields for each in app.revise(CUSTOMER, found.id).dry_run.plan] == [["secret_environment.A"]]
 
 
-@pytest.mark.slow
 def test_a_text_that_the_server_made_up_is_not_signed_unnoticed(grid):
     with pytest.raises(Conflict):
         ordered(Swapping(grid.manager))

@@ -174,7 +174,6 @@ class Offline(Between):
         return reply
 
 
-@pytest.mark.slow
 def test_the_gateway_is_that_of_the_domain_or_else_online_or_else_of_the_same_farmer(grid):
     home = behind_nat(grid)
     home.manager.phonebook.add(name="bob", public_key=HOME.public_key, tid=2)

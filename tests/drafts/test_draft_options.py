@@ -149,7 +149,6 @@ ANYTHING = st.recursive(
 )
 
 
-@pytest.mark.slow
 @given(
     st.dictionaries(st.sampled_from([*OPTIONS["containers"], "capacity", "volumes", "secret_environment"]), ANYTHING)
 )

@@ -77,7 +77,6 @@ def test_options_go_to_a_node_that_has_them(grid):
         grid.container("name: web", requirements=Requirements(nodes=["south"]))
 
 
-@pytest.mark.slow
 def test_fractions_of_cores_are_counted(grid):
     for cores in (1.5, 0.25, 0.25):
         grid.register(container_with(f"capacity: {{cpu: {cores}, memory: 128}}"))

@@ -11,7 +11,7 @@ import pytest
 import workloadmanager
 from workloadmanager import signing
 
-pytestmark = [pytest.mark.slow, pytest.mark.usefixtures("ctrl_c")]
+pytestmark = [pytest.mark.process, pytest.mark.usefixtures("ctrl_c")]
 
 
 @pytest.fixture

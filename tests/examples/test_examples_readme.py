@@ -66,7 +66,7 @@ def test_every_example_is_on_the_page(readme, examples):
     assert linked == there - {"README.md"}
 
 
-@pytest.mark.slow
+@pytest.mark.process
 def test_its_commands_lead_to_a_reservation_that_is_deployed(readme, repository, tmp_path, monkeypatch, capsys):
     """Line by line: the grid, a look at what would be ordered, the reservation, its signatures, its workloads."""
     monkeypatch.setenv("WORKLOADMANAGER_STORE", str(tmp_path / "store"))

@@ -61,7 +61,6 @@ def test_the_file_is_what_the_script_prints(stored, load):
     assert without_fresh_keys(stored) == without_fresh_keys(built)
 
 
-@pytest.mark.slow
 def test_the_file_passes_every_check_whenever_it_is_registered(stored, manager):
     """Its times are relative, so that they are never in the past; without a signature it waits for one."""
     reservation = manager.reservation_register(reservation=stored)
@@ -71,7 +70,6 @@ def test_the_file_passes_every_check_whenever_it_is_registered(stored, manager):
     assert asked.expiration_reservation == pytest.approx(time.time() + 30 * 24 * 3600, abs=60)
 
 
-@pytest.mark.slow
 def test_the_signed_one_passes_every_check(load, manager):
     """With the customer's signature it waits for its co-signers at once."""
     signed = load("make_reservation").build_signed(int(time.time()))

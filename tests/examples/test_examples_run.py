@@ -42,7 +42,7 @@ def run(script, folder, *arguments):
     return subprocess.run(command, cwd=folder, capture_output=True, text=True, timeout=120, check=False)
 
 
-@pytest.mark.slow
+@pytest.mark.process
 @pytest.mark.parametrize("name", PRINTED)
 def test_each_example_runs_and_ends(name, examples, tmp_path):
     """It ends with 0, prints the lines that matter, and no complaint."""
@@ -57,7 +57,7 @@ def test_every_script_is_run(examples):
     assert {path.name for path in examples.glob("*.py")} == {*PRINTED, "asyncio_host.py", "fake_node.py"}
 
 
-@pytest.mark.slow
+@pytest.mark.process
 def test_the_loop_of_the_asyncio_host_is_never_held_up_for_long(examples, tmp_path):
     """While 200 orders are made durable the loop keeps running."""
     done = run(examples / "asyncio_host.py", tmp_path)

@@ -9,6 +9,7 @@ import pytest
 UNITS = sorted((Path(__file__).resolve().parents[2] / "examples").glob("*.service"))
 
 
+@pytest.mark.process
 @pytest.mark.skipif(not which("systemd-analyze"), reason="systemd-analyze is not installed (systemd in Debian)")
 @pytest.mark.parametrize("unit", UNITS, ids=[unit.stem for unit in UNITS])
 def test_systemd_finds_no_error_in_a_unit(unit, tmp_path):

@@ -39,7 +39,6 @@ def grid(tmp_path, monkeypatch):
 
 @pytest.mark.parametrize("days", [2000, -2000, 31])
 @pytest.mark.parametrize("polls", [True, False])
-@pytest.mark.slow
 def test_a_start_with_a_wrong_clock_ends_nothing(grid, caplog, days, polls):
     """Whether nodes poll meanwhile or not, everything is as before when the clock is right again."""
     for _ in range(2):
@@ -53,7 +52,6 @@ def test_a_start_with_a_wrong_clock_ends_nothing(grid, caplog, days, polls):
     assert "deadlines follow" not in caplog.text
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("days", [2000, -2000])
 def test_a_clock_that_jumps_while_it_runs_ends_nothing(grid, days):
     with grid() as manager:
@@ -64,7 +62,7 @@ def test_a_clock_that_jumps_while_it_runs_ends_nothing(grid, days):
         assert (grid.state(manager), manager.reservations_attention().clock) == ("deploy", "")
 
 
-@pytest.mark.slow
+@pytest.mark.process
 def test_servers_that_share_a_database_end_nothing_by_a_clock_of_their_own(new_database, monkeypatch):
     """Also one that starts before any node has polled."""
     right = time.time
@@ -84,7 +82,6 @@ def test_health_and_attention_say_that_deadlines_do_not_follow_the_clock(grid):
         assert "reservations that end 240 hours later: 1" in check.sentence
 
 
-@pytest.mark.slow
 def test_a_confirmed_clock_counts_again(grid):
     """After an outage, until when orders end later by it; several outages add up."""
     for days in (16, 32):
@@ -96,7 +93,6 @@ def test_a_confirmed_clock_counts_again(grid):
         assert manager.reservations_attention().clock == ""
 
 
-@pytest.mark.slow
 def test_commands_name_a_jump_and_confirm_the_clock(grid, capsys):
     """Also on a store whose server is off."""
     with grid(10):
@@ -109,7 +105,6 @@ def test_commands_name_a_jump_and_confirm_the_clock(grid, capsys):
     assert capsys.readouterr().out == "The clock is right.\n"
 
 
-@pytest.mark.slow
 def test_a_reservation_that_ran_before_the_manager_kept_the_time_ends_at_old_nodes_by_their_clocks(tmp_path):
     """They got its end from version 0.1.0, so who extends it is warned. Other orders run on."""
     with World(path=str(tmp_path / "store"), clock=Clock(int(time.time()) - 60)) as world:

@@ -9,6 +9,8 @@ import workloadmanager
 from workloadmanager.actors import Request
 from workloadmanager.errors import Conflict, NotFound
 
+pytestmark = pytest.mark.process
+
 
 @pytest.fixture(scope="module")
 def world(new_database):
@@ -31,7 +33,6 @@ def registered(manager, world, **options):
     return manager.reservation_register(reservation=reservation, **options)
 
 
-@pytest.mark.slow
 def test_what_one_corrects_the_other_finds(world, other):
     """And neither removes what the other needs."""
     node = world.machine("wandering", world.frank)
@@ -49,7 +50,6 @@ def test_what_one_corrects_the_other_finds(world, other):
         other.phonebook.find("mallory.3bot")
 
 
-@pytest.mark.slow
 def test_a_key_makes_one_reservation_at_whatever_server(world, other):
     """Also when both are asked at once."""
     orders = [{"customer_tid": world.alice.tid, "data_reservation": world.order()} for _ in range(5)]
@@ -65,7 +65,6 @@ def test_a_key_makes_one_reservation_at_whatever_server(world, other):
     assert ids == ids[:5] * 8
 
 
-@pytest.mark.slow
 def test_what_is_reserved_is_right_whoever_registers_and_deletes(world, other):
     """Both at once, on the same node; two of three reservations are deleted, by either."""
     both = (world.manager, other)

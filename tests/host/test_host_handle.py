@@ -143,7 +143,6 @@ def test_a_call_to_an_actor_that_is_away_is_unavailable(start, ask):
     assert repr(manager) == "<WorkloadManager, stopped>"
 
 
-@pytest.mark.slow
 def test_an_answer_that_does_not_come_in_time_is_unavailable_with_an_unknown_outcome(start, gated, gate, ask):
     """The caller learns that the call may have been carried out."""
     manager = start(packages=[gated], timeout=0.01)
@@ -153,7 +152,6 @@ def test_an_answer_that_does_not_come_in_time_is_unavailable_with_an_unknown_out
     gate[1].set()
 
 
-@pytest.mark.slow
 def test_packages_ask_each_other_through_their_context(start, write_package):
     """Arguments and refusals are those of the call that is asked."""
     manager = start(packages=[write_package("counts", {"actors/count.py": COUNT})])
@@ -162,7 +160,6 @@ def test_packages_ask_each_other_through_their_context(start, write_package):
         manager.count_reservations(node="node-1")
 
 
-@pytest.mark.slow
 def test_the_loop_goes_on_while_a_call_is_under_way(start, gated, gate):
     """The loop itself opens the gate that the call waits for; a loop that stood still never would."""
     manager = start(packages=[gated])
@@ -187,7 +184,6 @@ class Full(Actor):
     _inbox_limit = 0
 
 
-@pytest.mark.slow
 def test_everything_of_a_stopped_manager_is_freed():
     """Programs start and stop it many times, for example in their own tests."""
     manager = workloadmanager.start(":memory:")

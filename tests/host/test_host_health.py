@@ -113,7 +113,7 @@ def test_a_writer_that_hangs_makes_it_not_alive(start, monkeypatch):
     assert manager.health().alive
 
 
-@pytest.mark.slow
+@pytest.mark.process
 def test_one_whose_database_is_away_is_alive_but_not_ready(start, new_database):
     """To start it again would not help. It is ready as soon as the database is back."""
     database = new_database()

@@ -88,7 +88,6 @@ FAULTS = [
 """Files of a package called ``broken``, more of its manifest, the stage that fails, and words of the reason."""
 
 
-@pytest.mark.slow
 def test_of_many_packages_those_that_are_broken_fail_and_the_others_run(start, write_echo, caplog):
     """Whatever the fault is, a short record says where and why; nothing is left behind, and the others run."""
     folders = [write_echo("first", more='[[bcdbs]]\nname = "first_bcdb"\n')]
@@ -118,7 +117,6 @@ def test_of_many_packages_those_that_are_broken_fail_and_the_others_run(start, w
     assert things == ["tfgrid.first.thing.1", "tfgrid.last.thing.1"]
 
 
-@pytest.mark.slow
 def test_a_keyboard_interrupt_stops_the_start_and_leaves_nothing_behind(start, write_echo):
     with pytest.raises(KeyboardInterrupt):
         start(packages=[write_echo("broken", {"actors/a.py": "raise KeyboardInterrupt"})])
@@ -126,7 +124,6 @@ def test_a_keyboard_interrupt_stops_the_start_and_leaves_nothing_behind(start, w
     assert pykka.ActorRegistry.get_all() == []
 
 
-@pytest.mark.slow
 def test_packages_that_need_each_other_in_a_circle_do_not_run(start, write_echo):
     """The circle is named, what needs one of it is told so, and the rest runs."""
     needs = {"one": "two", "two": "three", "three": "one", "four": "three", "free": "workloadmanager"}
@@ -137,7 +134,6 @@ def test_packages_that_need_each_other_in_a_circle_do_not_run(start, write_echo)
     assert "which does not run: circular dependency" in reasons["four"]
 
 
-@pytest.mark.slow
 def test_a_package_starts_after_those_that_it_needs_and_falls_with_them(start, write_echo):
     """The order in which they were given does not matter."""
     later = write_echo("later", more='[requires]\npackages = ["earlier >= 1", "workloadmanager"]\n')
@@ -165,7 +161,6 @@ def test_of_two_packages_with_one_name_the_second_does_not_load(start, write_ech
         ("~nobody-has-this-name/packages", "valid path"),
     ],
 )
-@pytest.mark.slow
 def test_a_folder_without_a_package_is_a_record(start, path, reason):
     (record,) = (record for name, record in start(packages=[path]).packages.items() if name != "workloadmanager")
     assert (record.status, record.stage, reason in record.reason) == ("failed", "manifest", True)
@@ -185,7 +180,6 @@ def test_a_requirement_for_another_platform_does_not_matter(start, write_echo):
     assert start(packages=[write_echo("marked", more=marked)]).packages["marked"].status == "running"
 
 
-@pytest.mark.slow
 def test_a_package_reaches_its_own_modules_and_sys_path_stays_as_it_is(start, write_package):
     """Relative imports work below the folder, whose name on the disk does not matter."""
     path = list(sys.path)
@@ -195,7 +189,6 @@ def test_a_package_reaches_its_own_modules_and_sys_path_stays_as_it_is(start, wr
     assert sys.path == path
 
 
-@pytest.mark.slow
 def test_only_what_has_a_call_of_its_own_is_started(start, write_package):
     """No base class, no private or imported one, and nothing that raises when it is asked, as flask's `request`."""
     more = """
@@ -224,7 +217,6 @@ def test_a_package_without_actors_brings_its_models(start, write_package):
     assert "tfgrid.shared.thing.1" in manager.registry.urls()
 
 
-@pytest.mark.slow
 def test_a_package_that_is_started_again_has_its_new_code(start, write_echo):
     """A shell user edits, stops and starts. Two at once have their own modules, and stopping forgets them."""
     first = start(packages=[write_echo("edited")])
@@ -238,7 +230,6 @@ def test_a_package_that_is_started_again_has_its_new_code(start, write_echo):
 
 @pytest.mark.parametrize("information", ["workloadmanager.shop-1.0.dist-info", "workloadmanager-shop.egg-info"])
 @pytest.mark.parametrize("is_zipped", [False, True])
-@pytest.mark.slow
 def test_every_entry_point_that_python_finds_is_followed(start, monkeypatch, tmp_path, information, is_zipped):
     """Whatever the name of the distribution is, and where it is."""
     path = tmp_path / "installed"
@@ -250,7 +241,6 @@ def test_every_entry_point_that_python_finds_is_followed(start, monkeypatch, tmp
     assert "not an importable folder" in start(packages=()).packages["lost"].reason
 
 
-@pytest.mark.slow
 def test_an_installed_package_is_found_by_its_entry_point(start, write_echo, monkeypatch, tmp_path):
     """Its code runs under its own name, in the version that Python imports; where one leads nowhere is a record."""
     older = tmp_path / "older" / "installed-0.9.dist-info"

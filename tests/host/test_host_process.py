@@ -7,7 +7,7 @@ import pytest
 
 import workloadmanager
 
-pytestmark = pytest.mark.slow
+pytestmark = pytest.mark.process
 
 KEY = "d75a980182b10ab7d54bfed3c964073a0ee172f3daa62325af021a68f707511a"
 

@@ -130,7 +130,6 @@ def test_every_setting_is_in_the_manifest_and_the_documentation_with_its_default
         assert f"| `{name}` | {shown} |" in page
 
 
-@pytest.mark.slow
 def test_the_usual_place_is_the_users_own_data(tmp_path, monkeypatch):
     """Without a path the store is where the platform keeps a user's data. A tilde is the user's home, as in a shell."""
     monkeypatch.setenv("XDG_DATA_HOME", str(tmp_path / "data"))
@@ -210,6 +209,7 @@ def test_stopping_all_actors_of_the_process_stops_it(start, tmp_path):
     open_store(tmp_path / "store").close()
 
 
+@pytest.mark.process
 @pytest.mark.filterwarnings("ignore:.*fork.*:DeprecationWarning")
 def test_a_forked_child_does_not_stop_what_its_parent_runs(start, tmp_path):
     """The threads stayed in the parent: the child is told at once, and the parent answers."""

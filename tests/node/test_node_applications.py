@@ -8,7 +8,7 @@ import pytest
 from support.node_grids import application
 from support.waiting import until
 
-pytestmark = pytest.mark.slow
+pytestmark = pytest.mark.node
 
 ORDERS = Path(__file__).with_name("orders")
 PASSWORD = "correct horse"  # noqa: S105 - it protects nothing
@@ -79,6 +79,7 @@ def delete(here):
     assert here.traces() == []
 
 
+@pytest.mark.long
 def test_nginx_before_an_app_with_postgresql_redis_and_a_migration_keeps_its_data_and_leaves_nothing(here):
     for name, image in (("nginx:stable", "nginx"), ("postgres:15", "postgres"), ("redis:7", "redis")):
         here.registry.push(f"library/{name}", application(image))
@@ -97,6 +98,7 @@ def test_nginx_before_an_app_with_postgresql_redis_and_a_migration_keeps_its_dat
     delete(here)
 
 
+@pytest.mark.long
 def test_wordpress_with_mariadb_installs_serves_keeps_its_data_and_leaves_nothing(here):
     here.registry.push("library/wordpress:6", application("wordpress"))
     here.registry.push("library/mariadb:10", application("mariadb"))
@@ -115,6 +117,7 @@ def test_wordpress_with_mariadb_installs_serves_keeps_its_data_and_leaves_nothin
     delete(here)
 
 
+@pytest.mark.long
 def test_a_customer_reads_and_follows_the_logs_of_a_database_that_failed(here):
     """`watch` names the cause, too. Each new start adds lines."""
     here.registry.push("library/postgres:15", application("postgres"))

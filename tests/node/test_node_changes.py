@@ -9,7 +9,7 @@ from support.waiting import until
 
 from workloadmanager.signing import seal
 
-pytestmark = pytest.mark.slow
+pytestmark = pytest.mark.node
 
 QUICK = ("--cpu", "2", "--trial-time", "1")
 KILLER = """#!/bin/sh
@@ -40,6 +40,7 @@ def is_tidy(node, images):
     return versions == {2} and len(set(node.podman("images", "--all", "--quiet").split())) == images
 
 
+@pytest.mark.long
 def test_a_new_image_keeps_all_rows_and_files_a_broken_one_goes_back_and_a_volume_grows(grid):
     """The database has no volume: its rows are in the ``VOLUME`` folder of its image."""
     here = grid(1, *QUICK, "--image-space", "3GiB")
@@ -151,6 +152,7 @@ def test_a_version_keeps_its_image_and_its_neighbours_are_not_touched(grid):
     assert processes(node)[3] == neighbour
 
 
+@pytest.mark.long
 def test_an_agent_that_is_killed_at_each_step_finishes_the_change(grid):
     here = grid(1, *QUICK)
     (node,) = here.nodes

@@ -9,7 +9,7 @@ import pytest
 from support.nodes import COMMAND
 from support.real_node import IMAGE
 
-pytestmark = pytest.mark.slow
+pytestmark = pytest.mark.node
 ON_A_TERMINAL = (sys.executable, "-c", "import pty, sys; pty.spawn(sys.argv[1:])")
 PROGRAM = r"""sh -c 'printf "\033[2Jopen\n"; echo fresh bread > index.html; exec httpd -f -p 80'"""
 

@@ -9,7 +9,7 @@ from support.waiting import until
 
 from workloadmanager.signing import seal
 
-pytestmark = pytest.mark.slow
+pytestmark = pytest.mark.node
 
 HUNG = '[ "${0##*/}" = podman ] && exec sleep 600'
 
@@ -70,6 +70,7 @@ def until_survived(node, condition):
     return kills
 
 
+@pytest.mark.long
 def test_an_agent_that_is_killed_again_and_again_does_everything_once(here, node, programs, shop):
     """It is killed at steps of a deployment, and of the deletion. No step is forgotten, and none is done twice."""
     programs.kill_agent_at_each(4)

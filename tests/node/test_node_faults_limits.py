@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 from support.waiting import until
 
-pytestmark = pytest.mark.slow
+pytestmark = pytest.mark.node
 
 LIMITS = ("memory.max", "memory.limit_in_bytes", "pids.max", "cpu.max", "cpu.cfs_quota_us")
 

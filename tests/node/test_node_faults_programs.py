@@ -6,7 +6,7 @@ from support.waiting import until
 
 from workloadmanager.signing import seal
 
-pytestmark = pytest.mark.slow
+pytestmark = pytest.mark.node
 
 TEXT = 'it\'s "one" line\nand $HOME, 日本 = \\ two'
 

@@ -14,7 +14,7 @@ from support.node_grids import public_around
 from support.real_node import Revisions, shell
 from support.waiting import TIMEOUT, until
 
-pytestmark = pytest.mark.slow
+pytestmark = pytest.mark.node
 
 SERVER = """
 mkdir -p /site/cgi-bin; cd /site; echo $0 > index.html

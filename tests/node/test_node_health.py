@@ -5,7 +5,7 @@ from support.images import busybox
 from support.node_faults import Programs
 from support.waiting import until
 
-pytestmark = pytest.mark.slow
+pytestmark = pytest.mark.node
 
 OFTEN = {"interval": 1, "start_interval": 1}
 READY = {"test": ["CMD-SHELL", "cat /tmp/ready"], "start_period": 600, "retries": 2, **OFTEN}

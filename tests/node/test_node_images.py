@@ -14,7 +14,7 @@ from support.waiting import until
 
 from workloadmanager.errors import InputError
 
-pytestmark = pytest.mark.slow
+pytestmark = pytest.mark.node
 
 
 def site(text):
@@ -188,6 +188,7 @@ def test_a_registry_in_the_network_of_the_farmer_serves_once_she_allows_it(here,
     assert (page(here), registry.pulls > 0) == ("next door", True)
 
 
+@pytest.mark.long
 def test_an_image_with_more_files_than_a_root_has_inodes_starts(here, start):
     """As images with node_modules or TeX have. A root of this node has 65,536 at most."""
     many = busybox({f"/lib/{number // 1000}/{number}.js": "" for number in range(70_000)})
@@ -195,6 +196,7 @@ def test_an_image_with_more_files_than_a_root_has_inodes_starts(here, start):
     assert here.inside(reservation, 1, "ls /lib/69 | wc -l") == "1000"
 
 
+@pytest.mark.long
 def test_an_image_that_is_larger_than_the_space_for_images_fails_and_others_do_not(grid):
     here = grid(1, "--image-space", "1GiB")
     (node,) = here.nodes

@@ -3,7 +3,7 @@
 import pytest
 from support.hosts import FAR, NEAR
 
-pytestmark = pytest.mark.slow
+pytestmark = pytest.mark.node
 
 BEHIND = ["172.20.5.1", "192.0.2.1", "169.254.42.42"]
 """Addresses of a neighbour of the node: in a private and a public network behind it, and one without a router."""

@@ -11,7 +11,7 @@ from support.waiting import until
 
 from workloadmanager.signing import Key
 
-pytestmark = pytest.mark.slow
+pytestmark = pytest.mark.node
 UNIT = "workloadmanager-node.service"
 EXAMPLE = Path(__file__).resolve().parents[2] / "examples" / UNIT
 

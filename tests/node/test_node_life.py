@@ -4,7 +4,7 @@ import pytest
 from support.images import busybox
 from support.waiting import until
 
-pytestmark = pytest.mark.slow
+pytestmark = pytest.mark.node
 
 DAY = 86400
 
@@ -30,6 +30,7 @@ def test_a_reservation_is_looked_after_until_its_end(grid):
     world.call("workload_retry", gwid=f"{order.id}-4")
     here.wait(order)
     here.inside(order, 3, "echo precious > /data/file")
+    assert len(node.podman_as_farmer("ps", "--quiet").split()) == 2
 
     end = order.data_reservation.expiration_reservation
     world.clock.now = end - 300

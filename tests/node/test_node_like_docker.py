@@ -8,7 +8,7 @@ from support.waiting import until
 
 from workloadmanager.signing import seal
 
-pytestmark = pytest.mark.slow
+pytestmark = pytest.mark.node
 
 DATA = [{"volume_id": "-1", "mountpoint": "/data"}]
 

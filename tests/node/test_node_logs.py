@@ -6,7 +6,7 @@ import subprocess
 import pytest
 from support.waiting import until
 
-pytestmark = pytest.mark.slow
+pytestmark = pytest.mark.node
 
 LINES = 12_000
 """With a thousand bytes each, this is more than podman keeps in one file."""

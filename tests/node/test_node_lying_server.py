@@ -12,7 +12,7 @@ from support.world import Person, key_of
 from workloadmanager.actors import changing_calls
 from workloadmanager.signing import seal, sign
 
-pytestmark = pytest.mark.slow
+pytestmark = pytest.mark.node
 
 
 def test_a_real_node_refuses_an_image_that_the_customer_did_not_sign(grid, monkeypatch):

@@ -8,7 +8,7 @@ from support.waiting import until
 
 from workloadmanager.errors import WorkloadManagerError
 
-pytestmark = pytest.mark.slow
+pytestmark = pytest.mark.node
 
 
 def test_containers_run_and_find_names_with_a_strict_umask_without_ipv6_and_with_a_resolver_on_loopback(grid):

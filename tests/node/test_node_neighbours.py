@@ -13,7 +13,7 @@ from support.waiting import until
 
 from workloadmanager.errors import InputError
 
-pytestmark = pytest.mark.slow
+pytestmark = pytest.mark.node
 
 
 def network_with(here, **peer):
@@ -124,6 +124,7 @@ def test_a_route_in_another_table_leads_to_the_network_of_the_farmer_too(here, l
     until(lambda: not fetch(), "the new rule")
 
 
+@pytest.mark.long
 def test_one_network_cannot_fill_the_connection_table_of_the_machine(here, launch):
     (node,) = here.nodes
     server, limit = here.add_host(81), int(node.get("netfilter/nf_conntrack_max")) // 16

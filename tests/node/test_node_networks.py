@@ -9,7 +9,7 @@ from support.waiting import until
 
 from workloadmanager.node.system._process import enter_netns
 
-pytestmark = pytest.mark.slow
+pytestmark = pytest.mark.node
 
 
 def test_threads_enter_and_leave_networks_independently(grid):

@@ -6,7 +6,7 @@ import pytest
 from support.images import busybox
 from support.real_node import sealed
 
-pytestmark = pytest.mark.slow
+pytestmark = pytest.mark.node
 
 SAY = '#!/bin/sh\necho "${0##*/}:" $(printf "[%s]" "$@")\nexec sleep 600\n'
 """A program that prints its name and its arguments."""

@@ -5,7 +5,7 @@ import sys
 import pytest
 from support.images import busybox
 
-pytestmark = pytest.mark.slow
+pytestmark = pytest.mark.node
 
 
 def test_a_reservation_over_two_nodes_answers_to_its_customer(grid):

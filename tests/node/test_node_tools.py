@@ -25,7 +25,7 @@ from workloadmanager.client import SshConnection, ssh_protocol
 from workloadmanager.errors import Conflict, InputError, Overloaded, PermissionDenied, Unavailable
 from workloadmanager.signing import sign_user
 
-pytestmark = pytest.mark.slow
+pytestmark = pytest.mark.node
 
 DATA = [{"volume_id": "-2", "mountpoint": "/data"}]
 SERVER = "echo the shop opens; echo inner > index.html; httpd -p 127.0.0.1:81; exec httpd -f -p 80"

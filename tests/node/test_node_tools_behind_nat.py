@@ -11,7 +11,7 @@ from workloadmanager.client import SshConnection, ssh_protocol
 from workloadmanager.errors import PermissionDenied, Unavailable
 from workloadmanager.rules import node_address
 
-pytestmark = pytest.mark.slow
+pytestmark = pytest.mark.node
 
 START = 600
 """Seconds for pulling the image, and for the first start of a database, on a busy machine."""

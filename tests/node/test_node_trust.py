@@ -20,7 +20,7 @@ MINER = "docker://registry.example/miner:1"
 
 def first_is_quick(first, *others):
     """Parameters that each need a new world. The quick tests run only the first."""
-    return [first, *(pytest.param(each, marks=pytest.mark.slow) for each in others)]
+    return [first, *(pytest.param(each, marks=pytest.mark.sweep) for each in others)]
 
 
 class Server:
@@ -163,7 +163,6 @@ def new_key(world, name, *, signed_by=None):
     world.alice = type(world.alice)(tid, key)
 
 
-@pytest.mark.slow
 @pytest.mark.usefixtures("spread")
 def test_workloads_of_an_honest_server_verify_unchanged_with_one_request_for_each_text(server, trust, app):
     assert len(verify_all(trust, server)) == 7
@@ -173,7 +172,6 @@ def test_workloads_of_an_honest_server_verify_unchanged_with_one_request_for_eac
     assert (server.calls.count("reservation_revisions"), server.calls.count("reservation_keys")) == (3, 1)
 
 
-@pytest.mark.slow
 def test_after_a_restart_it_verifies_without_the_server(server, start, app, tmp_path):
     app.change(image(app, "web:2"))
     workloads = verify_all(start(), server)
@@ -218,7 +216,6 @@ def test_a_signature_of_the_customer_for_something_else_is_refused(new_world, se
     assert "not signed with" in refusal(trust, at_revision(server.polled(app.id, 4), 2))
 
 
-@pytest.mark.slow
 def test_a_workload_that_the_text_does_not_have_on_this_node_is_refused(server, trust, spread, app):
     removed = server.polled(app.id, 4)
     zdb = with_fields(server.polled(spread.id, 3), workload_id=f"{spread.id}-4")
@@ -234,7 +231,6 @@ def test_a_workload_without_a_plain_customer_or_revision_is_refused(server, trus
     assert "the server does not say" in refusal(trust, with_fields(server.polled(app.id, 4), **fields))
 
 
-@pytest.mark.slow
 @pytest.mark.usefixtures("app")
 def test_a_reservation_of_somebody_else_does_not_pass_as_the_customers(new_world, server, trust):
     verify_all(trust, server)
@@ -280,7 +276,6 @@ def test_a_sealed_key_of_a_network_cannot_be_read_as_the_options_of_another_cust
     assert "another customer used first" in refusal(trust, workload)
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("issued", first_is_quick((100, 200), (0, 0), (100, 100), (200, 100)))
 def test_an_older_text_is_not_taken_again(server, start, app, issued):
     trust, texts = start(), []
@@ -308,7 +303,6 @@ def test_an_older_text_that_never_counted_is_not_taken(server, trust, app, later
     assert "is not newer" in refusal(trust, with_fields(workload, created=workload.created + later))
 
 
-@pytest.mark.slow
 def test_a_server_that_was_restored_goes_on_with_a_new_revision(server, trust, app):
     after_restore = app.signed(image(app, "web:4", issued=300))
     for name, issued in (("web:2", 100), ("web:3", 200)):
@@ -326,7 +320,6 @@ def test_a_number_that_a_restored_server_gives_again_gets_its_new_text(server, t
     assert trust.verify(at_revision(server.polled(app.id, 4), 2)).content["flist"].endswith("web:3")
 
 
-@pytest.mark.slow
 def test_a_first_text_counts_for_one_reservation(new_world, server, trust, app):
     workloads, first = verify_all(trust, server), text_of(app)
     for each in workloads:
@@ -348,7 +341,6 @@ def test_another_first_text_does_not_get_the_volumes_of_a_reservation(new_world,
         assert trust.verify(with_fields(server.polled(app.id, number), created=workload.created + 1))
 
 
-@pytest.mark.slow
 def test_a_key_that_the_old_one_signed_replaces_it(new_world, server, trust, app, tmp_path):
     verify_all(trust, server)
     oldest = new_world.alice
@@ -364,7 +356,6 @@ def test_a_key_that_the_old_one_signed_replaces_it(new_world, server, trust, app
     assert "not signed with" in refusal(trust, at_revision(server.polled(app.id, 4), 3))
 
 
-@pytest.mark.slow
 def test_a_change_of_the_key_cannot_be_forged_or_sent_again(new_world, server, trust, app):
     verify_all(trust, server)
     new_key(new_world, "stolen", signed_by=new_world.alice.key)
@@ -390,7 +381,6 @@ def test_a_change_of_the_key_cannot_be_forged_or_sent_again(new_world, server, t
         assert "not signed with" in refusal(trust, at_revision(workload, 3))
 
 
-@pytest.mark.slow
 def test_a_key_that_the_operator_set_counts_once_the_farmer_trusts_it(new_world, server, trust, app, tmp_path):
     before = verify_all(trust, server)
     new_key(new_world, "after the loss")
@@ -410,7 +400,6 @@ def test_the_key_that_signed_the_first_workload_is_pinned_and_not_the_phonebooks
     assert known_customer(tmp_path, "ALICE.3bot").key == key_of("alice").public_key
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("before", first_is_quick("upgrade", "older server"))
 def test_what_ran_unverified_pins_its_own_key_before_a_new_reservation_can(
     new_world, server, trust, app, secret, before
@@ -441,7 +430,6 @@ def test_what_ran_before_the_upgrade_verifies_unchanged(server, trust, tmp_path)
     assert known_customer(tmp_path, "alice.3bot").key == key_of("alice").public_key
 
 
-@pytest.mark.slow
 @pytest.mark.usefixtures("app")
 def test_a_server_cannot_pretend_to_be_old_once_the_node_has_verified_something(new_world, server, start):
     verify_all(start(), server)

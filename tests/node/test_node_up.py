@@ -8,7 +8,7 @@ import pytest
 from support.node_grids import application
 from support.waiting import until
 
-pytestmark = pytest.mark.slow
+pytestmark = pytest.mark.node
 
 ORDERS = Path(__file__).with_name("orders")
 START = 600

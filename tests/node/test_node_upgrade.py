@@ -13,7 +13,7 @@ from support.waiting import until
 from workloadmanager.errors import InputError
 from workloadmanager.signing import seal
 
-pytestmark = pytest.mark.slow
+pytestmark = pytest.mark.node
 
 RELEASE = "711fa725"
 CHANGE = "echo kept > /note; cd /etc; echo more >> debian_version; rm issue; mv fstab moved; chmod 600 issue.net"

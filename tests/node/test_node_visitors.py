@@ -7,7 +7,7 @@ from support.hosts import NEAR
 
 from workloadmanager.errors import InputError
 
-pytestmark = pytest.mark.slow
+pytestmark = pytest.mark.node
 
 ROUTED, ON_LINK = "2001:db8:1::/64", "2001:db8:a::/64"
 """A range that the router of a node sends to it, and the range of its own network."""

@@ -14,7 +14,7 @@ from support.images import busybox
 from support.node_grids import application, lacks, public_around
 from support.waiting import until
 
-pytestmark = pytest.mark.slow
+pytestmark = pytest.mark.node
 
 ORDERS = Path(__file__).with_name("orders")
 START = 600
@@ -98,6 +98,7 @@ def page(lab):
         yield opened
 
 
+@pytest.mark.long
 def test_a_browser_installs_and_reads_wordpress_that_runs_behind_nat(lab, page, tmp_path):
     lab.grid.registry.push("library/wordpress:6", application("wordpress"))
     lab.grid.registry.push("library/mariadb:10", application("mariadb"))
@@ -128,6 +129,7 @@ def test_a_browser_installs_and_reads_wordpress_that_runs_behind_nat(lab, page, 
     assert [text for text in complaints if "Mixed Content" in text] == []
 
 
+@pytest.mark.long
 def test_an_upload_of_1_gib_arrives_whole_and_the_gateway_does_not_hold_it(lab, chat):
     checksum, noise = hashlib.sha256(), os.urandom(MIB - 2)
 
@@ -177,6 +179,7 @@ def test_a_name_keeps_its_certificate_through_a_new_image_a_killed_caddy_and_reb
     comes_back("the reboot of the gateway")
 
 
+@pytest.mark.long
 def test_a_certificate_is_renewed_before_it_ends(grid):
     """Caddy renews it at a visit in the last third of its life. Each visit meanwhile gets a valid one."""
     short = Lab(grid(0), lifetime=45)

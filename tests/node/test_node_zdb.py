@@ -10,7 +10,7 @@ from support.waiting import until
 from workloadmanager.signing import seal
 
 LACKING = [name for name in ("zdb", "redis-cli") if not shutil.which(name)]
-pytestmark = [pytest.mark.slow, pytest.mark.skipif(bool(LACKING), reason=f"not on the PATH: {', '.join(LACKING)}")]
+pytestmark = [pytest.mark.node, pytest.mark.skipif(bool(LACKING), reason=f"not on the PATH: {', '.join(LACKING)}")]
 
 
 @pytest.fixture

@@ -16,7 +16,7 @@ def host():
     host.manager.stop()
 
 
-@pytest.mark.parametrize("seed", [0, *[pytest.param(each, marks=pytest.mark.slow) for each in range(1, 6)]])
+@pytest.mark.parametrize("seed", [0, *[pytest.param(each, marks=pytest.mark.sweep) for each in range(1, 6)]])
 def test_whatever_is_called_comes_to_what_the_rules_say(host, seed):
     before = host.steps
     run(host, seed, examples=2, shrinks=False)

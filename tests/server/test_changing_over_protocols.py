@@ -43,7 +43,6 @@ def result(app, content):
     return app.world.north.result(data_json=json.dumps({"since": content["revision"]["since"]}))
 
 
-@pytest.mark.slow
 def test_a_change_over_the_redis_protocol(app):
     address, which = app.world.manager.addresses[0].removeprefix("tcp://"), {"reservation_id": app.id}
     with ExitStack() as stack:

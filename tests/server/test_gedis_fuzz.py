@@ -24,7 +24,7 @@ from workloadmanager.server import Gedis
 from .hostile import COMMANDS, LIMITS, damaged, hostile_calls, noise, read_replies
 from .hosting import TCP, command
 
-pytestmark = pytest.mark.slow
+pytestmark = pytest.mark.sweep
 
 MORE = int(os.environ.get("FUZZ", "1"))
 """How many times as much is tried: with more than once, always something else (``FUZZ=100 pytest …``)."""

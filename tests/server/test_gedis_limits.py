@@ -31,7 +31,6 @@ def move_on_until(log, fragment, seconds, step):
 # Order
 
 
-@pytest.mark.slow
 def test_replies_come_in_the_order_of_the_commands(manager, connect, gate):
     """However they are cut, whichever of them needs no actor, and whichever is refused."""
     client, other = connect(manager), connect(manager)
@@ -48,7 +47,6 @@ def test_replies_come_in_the_order_of_the_commands(manager, connect, gate):
     assert word_of(client.reply()) == "d"
 
 
-@pytest.mark.slow
 def test_what_was_registered_is_there_for_whoever_asks_after_that(manager, connect):
     """On any connection, in whatever mix of calls."""
     clients, soon = [connect(manager) for _ in range(4)], int(time.time()) + 600
@@ -207,7 +205,6 @@ def test_a_connection_that_is_just_being_opened_counts_once(serve, connect):
     assert [client.ask(PING) for client in clients] == [b"PONG"] * 40
 
 
-@pytest.mark.slow
 def test_a_slow_reader_gets_everything(serve, connect, tmp_path):
     """Also what is answered without an actor waits while nothing is taken."""
     client = connect(serve(listen=f"unix://{tmp_path}/s", limits=Limits(maximum_unsent_bytes=2 * LARGE)))
@@ -231,7 +228,6 @@ def test_a_connection_that_waits_keeps_no_other_waiting(serve, connect, gate):
     assert [word_of(waiting.reply()) for _ in range(300)] == ["wait"] * 300
 
 
-@pytest.mark.slow
 def test_what_all_connections_hold_is_bounded_and_everybody_is_answered(serve, connect, gate):
     """Large commands are read when others are answered; small ones go on meanwhile."""
     server = serve(limits=Limits(maximum_total_waiting_bytes=10 * LARGE))

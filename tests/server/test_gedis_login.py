@@ -222,7 +222,6 @@ def test_a_minute_after_many_wrong_logins_an_address_is_listened_to_again(second
     assert log_in() is PermissionDenied
 
 
-@pytest.mark.slow
 def test_a_fault_in_a_login_is_logged_as_one(host, connect, caplog):
     """The phonebook is the host's own here."""
     client = connect(host(gedis=TCP, phonebook=object()))

@@ -59,6 +59,7 @@ def cli(run, port):
     return lambda *arguments, given="": run("redis-cli", "-p", port, *arguments, given=given)
 
 
+@pytest.mark.process
 @pytest.mark.parametrize("option", ["--json", "-3", "-2"])
 def test_redis_cli_prints_a_reservation(cli, option):
     """In both versions of the protocol."""
@@ -68,6 +69,7 @@ def test_redis_cli_prints_a_reservation(cli, option):
     assert (found["id"], found["data_reservation"]["description"]) == (1, "première\n🙂")
 
 
+@pytest.mark.process
 def test_redis_cli_takes_commands_from_a_pipe(cli):
     """One to a line, quoted as in a shell, or the raw protocol, whose replies it counts."""
     lines = cli(given=f"PING hello\n{GET} '{FIRST}'\n{GET} '{MISSING}'\nINFO\n").stdout.split("\n")
@@ -78,6 +80,7 @@ def test_redis_cli_takes_commands_from_a_pipe(cli):
     assert "errors: 0, replies: 50" in cli("--pipe", given=command.decode() * 50).stdout
 
 
+@pytest.mark.process
 def test_redis_cli_logs_in(cli, grid):
     """By an option, with a name or without; a wrong secret warns, and the session stays what it was."""
     asked = (DELETE, f'{{"reservation_id":"{grid.deployed()}"}}')
@@ -87,7 +90,7 @@ def test_redis_cli_logs_in(cli, grid):
     assert "ERR" not in cli("-a", grid.secret, "--no-auth-warning", *asked).stdout
 
 
-@pytest.mark.slow
+@pytest.mark.process
 @pytest.mark.parametrize("command", [("ping",), (GET, FIRST)], ids=["ping", "reservation_get"])
 def test_redis_benchmark_runs_to_its_end(run, port, command):
     """Eight connections, four commands in flight on each."""
@@ -192,7 +195,7 @@ def packages(tmp_path_factory):
     return str(folder / "node_modules")
 
 
-@pytest.mark.slow
+@pytest.mark.process
 @pytest.mark.parametrize(
     ("script", "output"),
     [(IOREDIS, ["PONG 1", "answered refused"]), (NODE_REDIS, ["PONG 1", "fulfilled rejected"] * 2)],

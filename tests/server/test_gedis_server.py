@@ -29,7 +29,6 @@ def has_ipv6():
     return True
 
 
-@pytest.mark.slow
 def test_every_kind_of_address_is_served(host, connect, tmp_path):
     """IPv4, a name that may stand for several addresses at one port, IPv6, and a path."""
     listen = [TCP, "tcp://localhost:0", f"unix://{tmp_path}/s", *["tcp://[::1]:0"] * has_ipv6()]
@@ -39,7 +38,6 @@ def test_every_kind_of_address_is_served(host, connect, tmp_path):
     assert [connect(address).ask(LIST) for address in addresses] == [NONE] * len(addresses)
 
 
-@pytest.mark.slow
 def test_a_unix_socket_is_for_its_owner_alone_and_gone_after_the_stop(serve, tmp_path):
     """Unless another server has taken its place by then."""
     path = tmp_path / "s"
@@ -94,7 +92,6 @@ def test_where_one_address_cannot_be_had_none_is_listened_at(serve, tmp_path, li
     assert not (tmp_path / "s").exists()
 
 
-@pytest.mark.slow
 def test_a_start_at_an_address_that_is_taken_leaves_nothing_running(host, manager):
     actors, threads = len(pykka.ActorRegistry.get_all()), len(server_threads())
     with pytest.raises(Conflict, match="is already in use; stop the other program") as refusal:
@@ -103,7 +100,6 @@ def test_a_start_at_an_address_that_is_taken_leaves_nothing_running(host, manage
     assert (len(pykka.ActorRegistry.get_all()), len(server_threads())) == (actors, threads)
 
 
-@pytest.mark.slow
 def test_a_stop_answers_what_is_in_flight_and_frees_the_port(host, connect):
     """Nobody is let in meanwhile, nothing more is begun, and idle connections hold nothing up."""
     manager = host(gedis=TCP)
@@ -126,7 +122,6 @@ def test_a_stop_answers_what_is_in_flight_and_frees_the_port(host, connect):
     assert connect(host(gedis=address)).ask(PING) == b"PONG"
 
 
-@pytest.mark.slow
 def test_a_server_whose_loop_dies_says_so_and_the_rest_goes_on(host, connect, log):
     """Its clients are disconnected rather than left waiting."""
     manager = host(gedis=TCP)
@@ -144,7 +139,6 @@ def test_a_server_whose_loop_dies_says_so_and_the_rest_goes_on(host, connect, lo
     assert (manager.addresses, manager.reservation_list().reservations) == ((), [])
 
 
-@pytest.mark.slow
 def test_a_call_that_dies_or_takes_too_long_is_an_answer(host, connect):
     """A late answer is dropped, and the connection goes on."""
     manager = host(gedis=TCP, timeout=0.1)

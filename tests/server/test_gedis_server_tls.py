@@ -38,7 +38,6 @@ def is_over(client):
     return True
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("version", [ssl.TLSVersion.TLSv1_2, ssl.TLSVersion.TLSv1_3], ids=str)
 def test_calls_are_answered_encrypted(serve, connect, tmp_path, version):
     """Beside addresses without encryption; certificate and key may be in one file."""
@@ -73,7 +72,6 @@ def test_a_certificate_that_cannot_be_used_says_why(serve, certificate, key, pat
     assert fragment in refusal.value.message
 
 
-@pytest.mark.slow
 def test_the_end_of_a_certificate_is_told_in_time(host, log):
     """By health, metrics and the log. That of the tests ends with the year 2119."""
     end = datetime(2120, 1, 1, tzinfo=UTC).timestamp()
@@ -99,7 +97,6 @@ def test_a_check_of_the_configuration_finds_an_expired_certificate(log):
     assert "the TLS certificate has expired" in log.lines[-1]
 
 
-@pytest.mark.slow
 def test_new_connections_get_a_renewed_certificate(host, connect, log, tmp_path):
     """One that cannot be used is reported, and changes nothing; open connections go on."""
     files = {"tls_certificate": tmp_path / "certificate.pem", "tls_key": tmp_path / "key.pem"}
@@ -132,7 +129,6 @@ def test_new_connections_get_a_renewed_certificate(host, connect, log, tmp_path)
     assert encrypted(connect(manager)).ask(PING) == b"PONG"
 
 
-@pytest.mark.slow
 def test_who_does_not_encrypt_is_disconnected(serve, connect):
     """At once, or after the time for half a command; others are let in meanwhile, and a stop waits for nobody."""
     server = serve(**OPTIONS, limits=Limits(request_seconds=1))

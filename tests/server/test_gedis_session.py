@@ -62,7 +62,6 @@ ANSWERED = [
 """One conversation: what comes later sees what was said before."""
 
 
-@pytest.mark.slow
 def test_redis_tools_are_answered_as_they_expect(connect, serve):
     """To the byte, in both versions of the protocol; a reply arrives at once."""
     client = connect(serve(secrets=SECRETS))
@@ -146,7 +145,6 @@ def test_a_transaction_is_refused_as_a_whole(talk):
 # Names
 
 
-@pytest.mark.slow
 def test_every_call_has_the_names_of_its_time(talk):
     """Nodes of five dates used three prefixes, in any case; calls of other packages are named after these."""
     prefixes = (WORKLOADS, "tfgrid.directory.workload_manager", "default.workload_manager")
@@ -167,7 +165,6 @@ def test_every_call_has_the_names_of_its_time(talk):
         assert talk.refused(name, "{}")["kind"] == "not_found"
 
 
-@pytest.mark.slow
 def test_calls_that_do_not_run_are_neither_described_nor_guessed(host, connect):
     """A host with a directory of its own has none of that here, and its packages may use the names."""
     client = connect(host(gedis=TCP, directory=object()))

@@ -19,7 +19,7 @@ from workloadmanager.server._notifier import Notifier  # private: tests decide w
 PAID, AGREE = "Confirm the payment of the customer", "Agree to the order of the customer"
 
 
-@pytest.mark.slow
+@pytest.mark.process
 def test_servers_on_one_database_send_each_message_once(new_database, hooks):
     """Also if all check at the same time."""
     with (
@@ -84,7 +84,6 @@ def test_a_farmer_is_told_once_of_a_payment_with_a_link_to_the_page(grid, mail):
     check(grid.notifier(mail=mail.url))
 
 
-@pytest.mark.slow
 def test_many_things_come_in_one_message(grid, mail):
     notifier = grid.notifier(mail=mail.url)
     grid.subscribe(grid.bob)
@@ -355,7 +354,6 @@ def test_who_stops_the_messages_or_is_removed_is_told_nothing(grid, mail):
     assert b"someone@example.org" not in grid.content()
 
 
-@pytest.mark.slow
 def test_a_steady_stream_ends_in_summaries(grid, hooks):
     notifier = grid.notifier(hook=hooks.url)
     grid.subscribe(grid.bob, "hook", "bob")

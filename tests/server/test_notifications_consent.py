@@ -93,7 +93,6 @@ def test_a_link_confirms_only_its_own_address_and_user(grid, mail, notifier):
         assert grid.refused("users_confirm_notifications", caller=STRANGER, **link | changes).kind == "permission"
 
 
-@pytest.mark.slow
 def test_an_address_gets_three_requests_and_then_one_a_week_whoever_asks(grid, mail):
     """However it is spelled, and also after a restart."""
     grid.notifier(mail=mail.url)
@@ -116,7 +115,6 @@ def test_other_services_ask_first_too(grid):
         assert (hooks.messages.qsize(), hooks.messages.get()) == (3, ("/to/+41791234567", CONFIRM))
 
 
-@pytest.mark.slow
 def test_a_lost_link_is_sent_again_on_request_and_a_failure_uses_nothing_up(grid, mail, notifier):
     choose(grid, grid.bob)
     mail.is_away = True
@@ -131,7 +129,6 @@ def test_a_lost_link_is_sent_again_on_request_and_a_failure_uses_nothing_up(grid
         assert len(all_of(mail)) == mails
 
 
-@pytest.mark.slow
 def test_an_address_that_has_not_agreed_hears_only_that_somebody_ended_a_reservation(grid, mail, notifier):
     """Within its limit, with the link, and without words that a user wrote."""
     choose(grid, grid.alice)
@@ -161,7 +158,6 @@ def test_what_the_operator_entered_has_agreed(grid, notifier):  # noqa: ARG001 -
     assert choose(grid, grid.dave, "").unconfirmed
 
 
-@pytest.mark.slow
 def test_what_an_earlier_version_stored_has_agreed(grid, mail, notifier):
     """And it is not notified of what happened long before."""
     stored = msgspec.msgpack.encode(["mail", "alice@example.org", ["waits", "fails", "ends"]])

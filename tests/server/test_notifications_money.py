@@ -56,7 +56,6 @@ def test_customer_and_farmer_get_amount_account_and_reference(grid, notify):
     assert [lines in text for text in notify()] == [True, True]
 
 
-@pytest.mark.slow
 def test_a_request_that_replaces_another_is_told_with_its_own_amount(grid, running, notify):
     end = grid.status(running).ends
     for number, (days, amount) in enumerate(((3, "1.00"), (30, "10.00")), 1):
@@ -67,7 +66,6 @@ def test_a_request_that_replaces_another_is_told_with_its_own_amount(grid, runni
         assert notify() == []
 
 
-@pytest.mark.slow
 def test_no_message_about_a_free_reservation_speaks_of_paying(grid, notify):
     set_prices(grid, hru=0)
     for person in (grid.alice, grid.frank):
@@ -99,7 +97,6 @@ def test_a_reservation_on_credit_runs_and_has_its_payment(grid, notify):
     assert "Amount: 10.00 EUR, to frank.3bot\nAccount: first bank\nReference: order 1\n" in text
 
 
-@pytest.mark.slow
 def test_a_customer_hears_once_that_the_operator_deleted_it_and_what_she_gets_back(grid, running, notify, mail):
     """And the farmer what to return."""
     grid.subscribe(grid.frank)
@@ -113,7 +110,6 @@ def test_a_customer_hears_once_that_the_operator_deleted_it_and_what_she_gets_ba
     assert notify() == []
 
 
-@pytest.mark.slow
 def test_a_customer_hears_that_her_signers_deleted_it_and_that_the_rest_is_gone(grid, running, notify):
     grid.sign(running, "delete", grid.bob)
     assert notify() == []
@@ -146,7 +142,7 @@ def test_what_she_deletes_herself_and_what_ends_as_planned_is_no_news(grid, noti
     assert (notify(), grid.state(ends)) == ([], "delete")
 
 
-@pytest.mark.slow
+@pytest.mark.process
 def test_a_deletion_by_another_server_is_told(new_database, mail):
     with NotifiedWorld(path=new_database()) as grid:
         notifier = grid.notifier(mail=mail.url)
@@ -167,7 +163,6 @@ def test_a_farmer_hears_once_of_a_node_that_waits_for_approval(grid, notify):
     assert notify() == []
 
 
-@pytest.mark.slow
 def test_a_farmer_hears_of_each_time_that_a_node_goes_offline_but_not_right_after_a_start(grid, notify, mail):
     grid.subscribe(grid.frank, about=["fails"])
     grid.bring("deploy", disks(grid, {grid.named: 1}))

@@ -61,7 +61,6 @@ def titles(texts):
     return [text.splitlines()[0] for text in texts]
 
 
-@pytest.mark.slow
 def test_a_co_signer_is_told_the_plan_without_values_and_the_customer_that_it_runs(grid, running, notify):
     app = running(**with_bob(grid))
     app.change(app.edited(4, flist="docker://registry.example/web:2", environment={"MODE": "hunter2"}))
@@ -78,7 +77,6 @@ def test_a_co_signer_is_told_the_plan_without_values_and_the_customer_that_it_ru
     assert notify() == []
 
 
-@pytest.mark.slow
 def test_a_revision_that_replaces_another_is_told_with_the_data_that_it_deletes(grid, running, notify):
     app = running(**with_bob(grid))
     app.change(app.edited(4, entrypoint="serve"))
@@ -90,7 +88,6 @@ def test_a_revision_that_replaces_another_is_told_with_the_data_that_it_deletes(
     assert notify() == []
 
 
-@pytest.mark.slow
 def test_customer_and_farmer_get_the_payment_of_the_added_capacity_alone(grid, running, notify):
     app = running()
     app.change(app.edited(2, size=30))
@@ -115,7 +112,6 @@ def test_no_message_about_free_capacity_speaks_of_paying(grid, running, notify):
     assert not [text for text in texts if "pay" in text.lower() or "paid" in text.partition("https:")[0].lower()]
 
 
-@pytest.mark.slow
 def test_a_declined_revision_is_not_taken_for_a_declined_extension(grid, running, notify):
     app = running()
     app.change(app.edited(2, size=30))
@@ -138,7 +134,6 @@ def test_money_for_a_replaced_revision_is_returned_with_its_own_reference(grid, 
     assert [(text.count("Amount:"), "Reference: order 1 revision 2\n" in text) for text in texts] == [(1, True)] * 2
 
 
-@pytest.mark.slow
 def test_capacity_on_credit_is_told_with_its_payment_also_after_the_next_revision(grid, running, notify):
     app = running()
     grid.call("farms_accept", farm_id=1, add=[grid.alice.tid])
@@ -159,7 +154,6 @@ def test_a_customer_hears_that_a_container_went_back_but_not_what_it_wrote(runni
     assert ("Data does not go back." in text, "hunter2" in text) == (True, False)
 
 
-@pytest.mark.slow
 def test_ten_deployments_that_need_nobody_are_no_message(running, notify):
     app, texts = running(), []
     for version in range(2, 12):

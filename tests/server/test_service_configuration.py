@@ -347,7 +347,7 @@ for given in ({"store": "."}, {"store": "new/store"}, socket):
 """
 
 
-@pytest.mark.slow
+@pytest.mark.process
 def test_a_folder_that_cannot_be_written_to_is_refused(tmp_path):
     """Neither for a store, where it is or where it would be made, nor for a socket."""
     tmp_path.chmod(0o555)

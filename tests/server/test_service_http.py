@@ -81,7 +81,6 @@ def samples(manager):
     }
 
 
-@pytest.mark.slow
 def test_what_goes_in_and_out_is_counted(manager, connect):
     """Connections, commands and bytes, and what is refused by its call; names that are made up are one."""
     before, client = samples(manager), connect(manager)
@@ -201,7 +200,6 @@ def test_addresses_where_nobody_has_to_log_in_are_warned_of():
         assert [address for address, _, is_risk in described if is_risk] == [*expected, "http://10.0.0.1:3/metrics"]
 
 
-@pytest.mark.slow
 def test_a_service_says_where_its_metrics_are():
     """To whoever waits for it, and as long as it runs."""
     seen = []
@@ -229,7 +227,6 @@ def test_a_service_says_where_its_metrics_are():
         (b"POST /api/v2/calls/reservation_list HTTP/1.1\r\nHost: localhost\r\nContent-Length: 2\r\n\r\n{", [b"408"]),
     ],
 )
-@pytest.mark.slow
 def test_a_request_that_does_not_arrive_ends_its_connection(limited, sent, replies):
     """After the time that a command may take, also behind a request that was answered."""
     received = b""
@@ -278,7 +275,6 @@ def test_a_client_of_the_redis_protocol_learns_at_once_that_the_address_is_for_h
         client.reservation_list()
 
 
-@pytest.mark.slow
 def test_what_is_too_much_is_refused(limited):
     """Connections above the most, a large body, and large ones together; small ones always have a place."""
     where = limited(maximum_connections=2)
@@ -299,7 +295,6 @@ def test_what_is_too_much_is_refused(limited):
             assert client.getresponse().status == expected
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("seconds", [30, 0.2], ids=["in time", "too late"])
 def test_a_stop_answers_the_requests_that_are_in_work(host, log, monkeypatch, seconds):
     """Nobody is let in meanwhile, idle connections hold nothing up, and what takes too long is cut off."""

@@ -41,7 +41,6 @@ def origin(visitor):
     return str(visitor.base_url.copy_with(path="/")).rstrip("/")
 
 
-@pytest.mark.slow
 def test_pages_lead_only_to_places_below_the_path(visitor):
     """Their links, forms, scripts and pictures are all there."""
     assert visitor.get("/now").headers["location"] == "/grid/login?next=/now"
@@ -59,7 +58,6 @@ def test_pages_lead_only_to_places_below_the_path(visitor):
         assert (location, reply.status_code) == (location, 200 if "missing" not in location else 404)
 
 
-@pytest.mark.slow
 def test_redirects_stay_below_the_path(visitor):
     """Also the one to a path without its last slash."""
     log_in(visitor)
@@ -111,7 +109,6 @@ def test_events_arrive(visitor):
         assert next(stream.iter_bytes()).startswith(b":\nid: ")
 
 
-@pytest.mark.slow
 def test_a_proxy_can_name_the_path_itself(host):
     """Other texts in its header are ignored, as they would stand in pages."""
     manager = host(gedis=Gedis(listen=()), http=Http(listen="http://127.0.0.1:0", proxies="127.0.0.1"))

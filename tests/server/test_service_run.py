@@ -26,7 +26,6 @@ CERTIFICATES = Path(__file__).parent / "certificates"
 SIGNALS = (signal.SIGTERM, signal.SIGINT)
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("number", SIGNALS)
 def test_the_first_signal_stops_it_in_order_and_the_next_one_is_the_systems(caplog, number):
     """It says where it answers, while it does, and leaves the process as it was."""
@@ -49,7 +48,6 @@ def test_the_first_signal_stops_it_in_order_and_the_next_one_is_the_systems(capl
     assert f"stopping after {number.name}" in caplog.text
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(("action", "stops"), [(signal.SIG_DFL, "SIGHUP"), (signal.SIG_IGN, "SIGTERM")])
 def test_the_end_of_its_terminal_stops_it_in_order_unless_it_runs_under_nohup(caplog, action, stops):
     """The shell and the system may both send the signal."""
@@ -70,7 +68,6 @@ def test_the_end_of_its_terminal_stops_it_in_order_unless_it_runs_under_nohup(ca
     assert f"stopping after {stops}" in caplog.text
 
 
-@pytest.mark.slow
 def test_it_is_ready_when_its_dashboard_has_read_what_waits(tmp_path, monkeypatch):
     with World(path=str(tmp_path)) as world:
         world.clock.now = now = int(time.time())
@@ -86,7 +83,6 @@ def test_it_is_ready_when_its_dashboard_has_read_what_waits(tmp_path, monkeypatc
     assert seen == [made.id]
 
 
-@pytest.mark.slow
 def test_a_key_that_others_may_read_is_warned_of_once(caplog, tmp_path):
     """Both the check and the server read it."""
     both = tmp_path / "both.pem"
@@ -97,14 +93,12 @@ def test_a_key_that_others_may_read_is_warned_of_once(caplog, tmp_path):
     assert caplog.text.count(f"other users can read the TLS key: chmod 600 {both}") == 1
 
 
-@pytest.mark.slow
 def test_a_service_that_is_stopped_from_inside_ends_with_an_error():
     """Whoever watches it starts it again."""
     with pytest.raises(Unavailable, match="stopped unexpectedly"):
         serve(check(HERE), lambda _: pykka.ActorRegistry.stop_all())
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(("connections", "least"), [(200, 200), (2**31, 100)])
 def test_the_limit_of_open_files_is_raised_to_what_the_connections_need(connections, least):
     """As far as the system allows it: a service with fewer connections is better than none."""
@@ -156,9 +150,9 @@ PASSWORD = "Zebra?Zebra:Zebra&Zebra=Zebra#Zebra"  # noqa: S105 - of a database o
 """Characters that end a part of an address elsewhere; PostgreSQL reads each as part of the password."""
 
 
+@pytest.mark.process
 @pytest.mark.parametrize("systemd", ["file"], indirect=True)
 @pytest.mark.parametrize("options", [[], ["--json"], ["--log-format", "json", "--log-level", "debug"]])
-@pytest.mark.slow
 def test_a_service_never_shows_the_password_of_its_database(options, new_database, capfd, monkeypatch, systemd):
     """Not on stdout, in the log, or to systemd."""
     address = new_database().replace("postgresql:///", f"postgresql://postgres:{PASSWORD}@/")

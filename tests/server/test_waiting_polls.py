@@ -80,7 +80,6 @@ def test_a_poll_is_answered_by_the_last_signature_and_other_nodes_go_on_waiting(
     assert "waiting polls" not in [each.name for each in threading.enumerate()]
 
 
-@pytest.mark.slow
 def test_a_revision_and_a_deletion_reach_a_node_that_waits_past_their_reservation(new_world):
     app = App(new_world)
     poll = start_poll(new_world, new_world.north, cursor=app.id + 1)
@@ -98,7 +97,6 @@ def test_a_node_that_has_work_does_not_wait(new_world):
     assert len(start_poll(new_world, new_world.north).get(timeout=0).workloads) == 1
 
 
-@pytest.mark.slow
 def test_no_work_is_missed_that_comes_while_a_poll_begins(new_world):
     actor = new_world.manager.actors["workloads_list"]
     start_poll(new_world, new_world.south)
@@ -121,7 +119,6 @@ def test_a_wait_that_is_not_possible_is_refused_at_once(world, arguments):
     assert (type(error), error.path) == (InputError, "wait")
 
 
-@pytest.mark.slow
 def test_a_wait_is_no_timeout_and_no_slow_call(caplog):
     with World({**SERVED, "timeout": 0.9}) as world, ThreadPoolExecutor() as pool:
         poll = {"node_id": world.north.node_id, "wait": 2.1}  # the server checks its timeouts once a second
@@ -205,8 +202,8 @@ with workloadmanager.start(sys.argv[1], clock=lambda: int(sys.argv[2]), packages
 """
 
 
-@pytest.mark.slow
-@pytest.mark.parametrize("kind", ["lmdb", "postgres"])
+@pytest.mark.process
+@pytest.mark.parametrize("kind", ["lmdb", pytest.param("postgres", marks=pytest.mark.process)])
 def test_a_signature_in_another_process_answers_a_poll(kind, tmp_path, request):
     store_path = str(tmp_path / "store") if kind == "lmdb" else request.getfixturevalue("new_database")()
     with World(path=store_path) as world:
@@ -217,7 +214,6 @@ def test_a_signature_in_another_process_answers_a_poll(kind, tmp_path, request):
         assert len(poll.get(timeout=SOON).workloads) == 1
 
 
-@pytest.mark.slow
 def test_a_change_costs_no_look_at_the_nodes_that_it_does_not_touch(new_world, monkeypatch):
     reservation, actor = new_world.bring("pay"), new_world.manager.actors["workloads_list"]
     for number in range(200):

@@ -188,7 +188,20 @@ class RealNode(PodmanHost):
         return self.key.node_id
 
     def podman(self, *argv, **options):
-        """Run the podman of the node, as its farmer does."""
+        """Run the podman of the node. While its storage is mounted, this saves the second that a Python takes."""
+        home = self.folder / "podman"
+        if str(home / "images") not in self.mounts(self.folder):
+            return self.podman_as_farmer(*argv, **options)
+        variables = {
+            "CONTAINERS_CONF": f"{home}/containers.conf",
+            "CONTAINERS_STORAGE_CONF": f"{home}/storage.conf",
+            "HOME": str(home),
+            "PATH": self.environment["PATH"],
+        }
+        return self.run("podman", *argv, env=variables, **options)
+
+    def podman_as_farmer(self, *argv, **options):
+        """Run the podman of the node with the command that its farmer uses."""
         return self.run(*COMMAND, "node", "podman", "--folder", self.folder, "--", *argv, **options)
 
     def namespaces(self):

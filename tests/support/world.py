@@ -249,7 +249,7 @@ class World:
             for workload in self.call("workloads_list").workloads:
                 if workload.content["reservation_id"] == reservation.id:
                     self.gone(workload.workload_id, self.north)
-        assert self.state(reservation) == state
+        assert self.state(reservation) == state, f"it is in {self.state(reservation)}, not in {state}"
         return reservation
 
     def report(self, gwid, machine, state="ok", **details):

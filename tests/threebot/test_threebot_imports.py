@@ -25,8 +25,8 @@ UNUSED = {
 """Programs, each with modules that it does not need."""
 
 
+@pytest.mark.process
 @pytest.mark.parametrize("program", UNUSED)
-@pytest.mark.slow
 def test_what_is_not_used_is_not_imported(program):
     """A program that waits for it would wait for nothing."""
     program += "; import sys; print('modules:', *sys.modules)"

@@ -60,7 +60,6 @@ def with_ssh(new_world):
     new_world.call("nodes_offer", node_id=new_world.north.node_id, ssh_port=2222, **offer)
 
 
-@pytest.mark.slow
 def test_a_running_app_says_what_runs_where_for_how_long_and_for_how_much(new_world, app, read):
     new_world.call("farms_edit", farm_id=1, contact="frank@north.example")
     new_world.clock.now += 10 * DAY
@@ -107,7 +106,6 @@ def test_an_image_is_shown_as_it_was_typed_and_never_as_another_one(new_world, r
         ("mallory", set()),
     ],
 )
-@pytest.mark.slow
 def test_each_reader_gets_only_her_own_buttons_and_commands(new_world, read, reader, expected):
     app = App(new_world, signing_request_delete={"signers": [new_world.bob.tid], "quorum_min": 1})
     app.change(app.edited(4, entrypoint="serve"))
@@ -117,7 +115,6 @@ def test_each_reader_gets_only_her_own_buttons_and_commands(new_world, read, rea
     assert ("web:1" in page.response.text, "MODE" in page.response.text) == (reader != "mallory",) * 2
 
 
-@pytest.mark.slow
 def test_only_the_farmer_is_offered_to_confirm_a_payment_on_credit(new_world, read):
     set_prices(new_world)
     new_world.call("farms_accept", farm_id=1, add=[new_world.alice.tid])
@@ -125,7 +122,6 @@ def test_only_the_farmer_is_offered_to_confirm_a_payment_on_credit(new_world, re
     assert [name for name in (*PEOPLE, "operator") if "Confirm…" in read(name)] == ["frank"]
 
 
-@pytest.mark.slow
 def test_who_has_to_pay_a_farmer_without_an_account_reads_how_to_reach_her(new_world, read):
     set_prices(new_world)
     new_world.call("farms_edit", farm_id=1, wallet_addresses=[], contact="<b>0470 12</b>")
@@ -143,7 +139,6 @@ def test_a_private_app_leads_to_its_port(new_world, read):
     assert "db at 10.1.1.13 , web at http://10.1.1.14:8000" in read()
 
 
-@pytest.mark.slow
 def test_a_failed_change_leaves_the_app_running_and_says_why_and_what_to_do(app, read):
     for number in (2, 3):
         app.change(app.edited(4, flist=f"docker://registry.example/web:{number}"))
@@ -169,7 +164,6 @@ def test_the_only_service_has_its_log_when_it_failed_and_can_be_corrected(new_wo
     assert ("workload logs 1-3 --follow" in page, "workload exec" in page) == (True, False)
 
 
-@pytest.mark.slow
 def test_a_shell_is_named_only_where_the_machine_gives_one(new_world, read):
     containers = [container(new_world, 3, interactive=True), container(new_world, 4)]
     App(new_world, containers=containers, signing_request_delete={"signers": [new_world.bob.tid], "quorum_min": 1})
@@ -181,7 +175,6 @@ def test_a_shell_is_named_only_where_the_machine_gives_one(new_world, read):
     assert ("workload logs 1-4" in web, "workload exec" in web, "It has no shell" in web) == (True, False, True)
 
 
-@pytest.mark.slow
 def test_a_customer_far_away_gets_no_command_that_works_only_beside_the_server(new_world, read):
     App(new_world)
     with_ssh(new_world)
@@ -189,7 +182,6 @@ def test_a_customer_far_away_gets_no_command_that_works_only_beside_the_server(n
     assert ("open the log of db" in page, "workloadmanager " in page) == (True, False)
 
 
-@pytest.mark.slow
 def test_the_page_asks_for_the_log_only_if_a_device_can_connect(app, read):
     assert "<iframe" not in read().response.text
     add_device(app)
@@ -198,14 +190,12 @@ def test_the_page_asks_for_the_log_only_if_a_device_can_connect(app, read):
     assert [each for each in page.links if "/device?key=J6Fr" in each]
 
 
-@pytest.mark.slow
 def test_nobody_is_offered_a_change_that_no_machine_takes(new_world, read):
     App(new_world)
     offer_change(new_world, new_world.north, ["options", "networks"])
     assert (f"{PAGE}/change" in read().links, f"{PAGE}/extend" in read().links) == (False, True)
 
 
-@pytest.mark.slow
 def test_a_web_address_that_does_not_answer_has_its_record_and_is_not_to_be_retried(new_world, read):
     offer_gateway(new_world, new_world.south)
     app = Website(new_world, site(new_world))
@@ -220,7 +210,6 @@ def test_a_web_address_that_does_not_answer_has_its_record_and_is_not_to_be_retr
     assert ("Try again" in page, "https://www.choir.example" in page.links) == (False, False)
 
 
-@pytest.mark.slow
 def test_databases_and_clusters_at_several_farms_each_have_their_place(new_world, read):
     new_world.bring("deploy", new_world.every_kind())
     new_world.report("1-4", new_world.south, data_json=json.dumps({"IP": "2001:db8::7", "Port": 9900}))
@@ -230,7 +219,6 @@ def test_databases_and_clusters_at_several_farms_each_have_their_place(new_world
     assert "Kubernetes machine 1-5 master, size 1 at south farm Starting" in page
 
 
-@pytest.mark.slow
 def test_an_app_that_has_ended_can_only_be_ordered_again(new_world, app, read):
     new_world.sign(app.reservation, "delete", new_world.alice)
     assert ("app Ended" in read(), "It is being deleted" in read()) == (True, True)
@@ -240,7 +228,6 @@ def test_an_app_that_has_ended_can_only_be_ordered_again(new_world, app, read):
     assert buttons(page) == {"again…"}
 
 
-@pytest.mark.slow
 def test_the_history_counts_no_part_twice(new_world, read):
     App(new_world)
     assert "runs 4 parts" in read()

@@ -9,7 +9,7 @@ from .browsers import browser, expect, findings, open_page
 from .test_web_app import CRASH, add_device, with_ssh
 
 __all__ = ["browser", "open_page"]
-pytestmark = pytest.mark.slow
+pytestmark = pytest.mark.browser
 LONG = f"docker://registry.example/{'a-long-name-' * 8}x/web:2"
 
 

@@ -28,7 +28,6 @@ def menu(page):
     return " ".join(re.sub('<span class="badge" hidden>0|waiting for you|<[^>]*>', " ", text).split())
 
 
-@pytest.mark.slow
 def test_users_begin_at_their_apps_and_a_farmer_without_apps_at_her_farm(new_world, read):
     for path in ("/", f"/people/{new_world.alice.tid}"):
         assert read(path).response.url.path == "/apps"
@@ -39,13 +38,11 @@ def test_users_begin_at_their_apps_and_a_farmer_without_apps_at_her_farm(new_wor
     assert read("/", "frank").response.url.path == "/apps"
 
 
-@pytest.mark.slow
 def test_who_is_no_user_has_no_apps(read):
     assert read("/apps", "").response.url.path == "/login"
     assert read("/apps", "operator").response.url.path == "/reservations"
 
 
-@pytest.mark.slow
 def test_the_menu_fits_the_role_and_counts_what_waits(new_world, read):
     new_world.bring("pay", new_world.order(**DAYS))
     assert menu(read("/apps")) == "Apps 1 Order Grid"
@@ -56,7 +53,6 @@ def test_the_menu_fits_the_role_and_counts_what_waits(new_world, read):
     assert "Waiting for you" not in read("/apps", "frank"), "Farm has that"
 
 
-@pytest.mark.slow
 def test_an_app_has_its_name_link_state_and_end(new_world, read):
     offer_gateway(new_world, new_world.south)
     Website(new_world, site(new_world))
@@ -66,7 +62,6 @@ def test_an_app_has_its_name_link_state_and_end(new_world, read):
     assert "choir" not in read("/apps", "frank")
 
 
-@pytest.mark.slow
 def test_a_service_that_failed_waits_for_a_change(new_world, read):
     made = new_world.bring("deploy", new_world.every_kind(description="Choir", **DAYS))
     new_world.report(f"{made.id}-2", new_world.north, "error", message="there is no image ngnix")
@@ -76,7 +71,6 @@ def test_a_service_that_failed_waits_for_a_change(new_world, read):
     assert f"/reservations/{made.id}/change" in page.links
 
 
-@pytest.mark.slow
 def test_ended_apps_have_a_page_of_their_own_and_many_apps_several(new_world, read):
     new_world.bring("deleted", new_world.order(description="Choir"))
     page = read("/apps")
@@ -94,7 +88,6 @@ def test_a_customer_is_not_offered_the_buttons_of_her_farmer(new_world, read):
     assert ("Confirm…" in page, [each for each in page.links if "/sign?" in each]) == (False, [])
 
 
-@pytest.mark.slow
 def test_an_app_that_ends_soon_has_the_price_of_30_more_days_if_it_has_one(new_world, read):
     new_world.bring("deploy", new_world.order(description="Unpriced", **DAYS))
     set_prices(new_world)
@@ -108,7 +101,6 @@ def test_an_app_that_ends_soon_has_the_price_of_30_more_days_if_it_has_one(new_w
     assert "Unpriced ends in 3 days Then its data is erased. Nothing renews by itself. Extend…" in page
 
 
-@pytest.mark.slow
 def test_a_newcomer_is_offered_messages_if_the_server_sends_any_and_until_she_has_chosen(new_world, read):
     assert "/notifications" not in read("/apps").links
     new_world.manager._runtime.context.services = {"mail": "mailto://mail.example/?to={address}"}

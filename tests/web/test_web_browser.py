@@ -9,7 +9,7 @@ from workloadmanager.server import Gedis
 from .browsers import browser, expect, findings, open_page
 
 __all__ = ["browser", "open_page"]
-pytestmark = pytest.mark.slow
+pytestmark = pytest.mark.browser
 
 PATHS = ("/", "/now", "/reservations", "/reservations/1", "/reservations/1/sign", "/remind?reservation=1", "/nodes")
 PATHS += ("/reservations/4/extend?days=0x", "/reservations/7", "/reservations/7/retry?workload=1")

@@ -79,7 +79,6 @@ def path_of(key):
     return f"{DEVICE}?key={quote(key, safe='')}"
 
 
-@pytest.mark.slow
 def test_the_form_has_what_runs_and_the_review_only_what_differs_with_its_price(new_world, choir, submit):
     web, disk = choir.number("web"), choir.number("uploads")
     form = inputs(submit(CHANGE))
@@ -107,12 +106,10 @@ def test_the_form_has_what_runs_and_the_review_only_what_differs_with_its_price(
 
 
 @pytest.mark.usefixtures("app")
-@pytest.mark.slow
 def test_the_new_price_is_that_of_an_extension_afterwards(submit):
     assert "After that, 30 days cost 3.00 EUR instead of 1.00 EUR." in submit(CHANGE, size_2="30")
 
 
-@pytest.mark.slow
 def test_correcting_an_image_that_never_started_costs_nothing_and_needs_no_farmer(app, submit):
     app.change(app.edited(4, flist="docker://docker.io/library/ngnix:1.27"))
     app.work("error", "there is no such image")
@@ -124,7 +121,6 @@ def test_correcting_an_image_that_never_started_costs_nothing_and_needs_no_farme
     assert (reply.outcome, reply.prices, touched(reply)) == ("starting", [], ["flist"])
 
 
-@pytest.mark.slow
 def test_what_the_form_does_not_show_stays_exactly_as_it_is(app, submit):
     environment = {"MODE": "plain", "KEY": "two\nlines", "PAD": " x"}
     draft = app.edited(4, environment=environment, capacity={"cpu": 1, "memory": 1001}) | {"ticket": {"id": 7}}
@@ -139,7 +135,6 @@ def test_what_the_form_does_not_show_stays_exactly_as_it_is(app, submit):
     assert app.draft()["options"][2] == draft["options"][2]
 
 
-@pytest.mark.slow
 def test_cores_and_commands_change_and_go_back_to_those_of_the_image(app, submit):
     sign_review(app, submit(CHANGE, cpu_4="0,5", command_4="serve 'a b'"))
     assert app.draft()["options"][2] == {
@@ -152,7 +147,6 @@ def test_cores_and_commands_change_and_go_back_to_those_of_the_image(app, submit
     assert app.draft()["options"][2] == {"workload_id": 4, "name": "web"}
 
 
-@pytest.mark.slow
 def test_a_later_up_changes_only_what_its_file_says_otherwise(new_world, choir, submit):
     web, disk = choir.number("web"), choir.number("uploads")
     sign_review(choir, submit(CHANGE, {f"image-{web}": "registry.example/songbook:2.5", f"cpu-{web}": "0.25"}))
@@ -165,7 +159,6 @@ def test_a_later_up_changes_only_what_its_file_says_otherwise(new_world, choir, 
     assert [each["name"] for each in choir.text()["devices"]] == ["Phone"]
 
 
-@pytest.mark.slow
 def test_a_new_password_survives_the_way_back_to_the_form_without_being_shown(new_world, app, submit):
     back = submit(CHANGE, inputs(submit(CHANGE, secrets_4="TOKEN=hunter2")) | {"do": "change"})
     assert ("Typed anew: TOKEN" in back, "hunter2" in back.response.text) == (True, False)
@@ -174,7 +167,6 @@ def test_a_new_password_survives_the_way_back_to_the_form_without_being_shown(ne
     assert "Password TOKEN removed" in submit(CHANGE, secrets_4="")
 
 
-@pytest.mark.slow
 def test_a_sealed_command_stays_and_a_sealed_login_goes_to_no_other_registry(app, submit):
     draft = app.draft()
     draft["options"][2] |= {"sealed": "ab" * 60}
@@ -192,7 +184,6 @@ def test_each_error_is_reported_at_its_field(submit):
     assert sorted(wrong(submit(CHANGE, typed))) == sorted(typed.keys() - {"variables-3"})
 
 
-@pytest.mark.slow
 def test_web_addresses_are_added_moved_and_taken_away(new_world, choir, submit):
     web, db = choir.number("web"), choir.number("db")
     assert wrong(submit(CHANGE, {f"address-{db}-1": "Choir", f"port-{db}-1": "80"})) == [f"address-{db}-1"]
@@ -208,7 +199,6 @@ def test_web_addresses_are_added_moved_and_taken_away(new_world, choir, submit):
     assert [(each["name"], each["port"]) for each in choir.text()["publish"]] == [("choir.gw.example", 8000)]
 
 
-@pytest.mark.slow
 def test_a_form_of_an_earlier_version_undoes_nothing(app, submit):
     form = inputs(submit(CHANGE))
     app.change(app.edited(4, flist="docker://registry.example/web:2"))
@@ -216,7 +206,6 @@ def test_a_form_of_an_earlier_version_undoes_nothing(app, submit):
     assert ("changed meanwhile" in page, inputs(page)["image-4"]) == (True, "registry.example/web:2")
 
 
-@pytest.mark.slow
 def test_the_review_says_which_version_it_replaces(app, submit):
     app.change(app.edited(2, size=30))
     page = submit(CHANGE, size_2="10")
@@ -232,7 +221,6 @@ def test_only_its_customer_changes_an_app_and_only_while_it_runs(new_world, app,
     assert "has ended" in submit(CHANGE, status=409)
 
 
-@pytest.mark.slow
 def test_rolling_back_offers_the_last_version_that_ran_and_keeps_volumes(new_world, app, submit):
     assert "no earlier version" in submit(ROLLBACK)
     for tag, state in (("2", "ok"), ("3", "error"), ("4", "ok")):
@@ -259,7 +247,6 @@ def test_rolling_back_deletes_no_data(new_world, app, submit):
     assert "Going back would delete that data" in submit(ROLLBACK, to="1")
 
 
-@pytest.mark.slow
 def test_each_device_gets_an_address_of_its_own_and_a_way_through_the_gateway(choir, submit):
     first = choir.text()["networks"]
     page = submit(DEVICE, {"name": " <b>Nadia's  电话 ", "public_key": PHONE})
@@ -284,7 +271,6 @@ def test_each_device_gets_an_address_of_its_own_and_a_way_through_the_gateway(ch
     submit(path_of(PHONE), status=404)
 
 
-@pytest.mark.slow
 def test_a_device_needs_a_name_of_its_own_and_a_key(choir, submit):
     add(choir, submit, "Phone", PHONE)
     for name in ("  ", "PHONE", "x" * 61):
@@ -295,13 +281,11 @@ def test_a_device_needs_a_name_of_its_own_and_a_key(choir, submit):
 
 
 @pytest.mark.usefixtures("app")
-@pytest.mark.slow
 def test_the_page_says_if_no_device_can_reach_the_network(submit):
     page = submit(DEVICE)
     assert ("No machine of its network has an address" in page, inputs(page)) == (True, {})
 
 
-@pytest.mark.slow
 def test_co_signers_sign_devices_and_no_later_version_loses_one(new_world, submit):
     order = f"signing_request_provision: {{signers: [{new_world.alice.tid}, {new_world.bob.tid}], quorum_min: 0}}\n"
     order += (
@@ -323,7 +307,6 @@ def test_co_signers_sign_devices_and_no_later_version_loses_one(new_world, submi
     assert touched(sign_review(choir, submit(ROLLBACK, to="1"))) == ["flist"]
 
 
-@pytest.mark.slow
 def test_more_than_the_machine_has_is_refused_in_the_form(choir, submit):
     field = f"memory-{choir.number('web')}"
     assert field in wrong(submit(CHANGE, {field: "64 GB"}))

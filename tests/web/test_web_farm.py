@@ -100,7 +100,6 @@ def test_a_farmer_begins_at_her_farm_with_its_machines_apps_and_earnings(new_wor
     assert "named farm Your farm runs no apps" in read(link(page, "/farms/3"))
 
 
-@pytest.mark.slow
 def test_each_payment_to_confirm_has_its_own_reference_also_on_credit(new_world, read):
     new_world.answer("extend", paid(new_world), new_world.alice, until=NOW + 40 * DAY)
     ordered(new_world)
@@ -121,7 +120,6 @@ def test_only_its_farmer_and_the_operator_open_the_pages_of_a_farm(new_world, re
     read(path, SECRET)
 
 
-@pytest.mark.slow
 def test_others_change_nothing_and_no_link_does(new_world, read, send):
     new_world.call("farms_accept", farm_id=1, everybody=True)
     new_world.call("nodes_approve", node_id="node-1", approved=False)
@@ -136,7 +134,6 @@ def test_others_change_nothing_and_no_link_does(new_world, read, send):
         read(f"/farms/{missing}", status=404)
 
 
-@pytest.mark.slow
 def test_a_machine_is_paused_and_resumed_and_every_page_says_so(new_world, read, send):
     page = send(link(read("/farm"), "/pause"))
     assert "attic Paused 0 apps · no new orders Resume" in page
@@ -150,7 +147,6 @@ def test_a_machine_is_paused_and_resumed_and_every_page_says_so(new_world, read,
     assert "attic Silent 0 apps · last heard 1 h ago" in read("/farm")
 
 
-@pytest.mark.slow
 def test_a_machine_that_came_by_itself_is_approved_or_removed(new_world, read, send):
     new_world.call("nodes_approve", node_id=new_world.north.node_id, approved=False)
     page = read("/farm")
@@ -168,7 +164,6 @@ def test_a_machine_with_apps_is_given_up_only_after_a_second_question(new_world,
     assert "Return the payment of alice.3bot" in send("/nodes/attic/remove", lost="on")
 
 
-@pytest.mark.slow
 def test_the_form_has_what_is_stored_and_keeps_what_it_does_not_show(new_world, read, send):
     prices = [{"currency": "EUR", "cru": 1.125, "hru": 0.005, "sru": 0.1}, {"currency": "USD", "cru": 2}]
     location = {"city": "Ghent", "latitude": 51}
@@ -189,7 +184,6 @@ def test_a_farm_without_prices_can_stay_so(read, send):
     assert "Prices agreed with each customer Account none Contact ring twice" in page
 
 
-@pytest.mark.slow
 def test_a_farmer_trusts_a_customer_by_name_and_takes_it_back(new_world, send):
     made = ordered(new_world)
     new_world.call("users_edit", tid=new_world.mallory.tid, json='{"name": "everybody"}')
@@ -199,7 +193,6 @@ def test_a_farmer_trusts_a_customer_by_name_and_takes_it_back(new_world, send):
     assert "Every order waits for you" in send(link(page, "/unaccept"))
 
 
-@pytest.mark.slow
 def test_free_reservations_start_by_themselves_within_limits_as_people_type_them(new_world, read, send):
     new_world.call("farms_edit", farm_id=1, resource_prices=[{"currency": "EUR"}])
     assert wrong(send("/farms/1/accept", millicores="many", disk="9" * 12, seconds="soon")) == [
@@ -216,7 +209,6 @@ def test_free_reservations_start_by_themselves_within_limits_as_people_type_them
     assert "Every order waits for you" in send(link(page, "/unaccept"))
 
 
-@pytest.mark.slow
 def test_a_large_farm_has_pages_of_machines_with_those_first_that_need_a_look(new_world, read):
     for number in range(50):
         new_world.manager.directory.add_node(node_id=f"zz-{number}", farm_id=1)
@@ -231,7 +223,6 @@ def test_pausing_a_machine_leads_back_to_the_same_page_of_its_farm(new_world, re
     assert "page 2 of 2" in send(link(read("/farm?page=2"), "/pause"))
 
 
-@pytest.mark.slow
 def test_the_earnings_of_a_farm_of_two_hundred_machines_are_added_up_on_request(new_world, read):
     paid(new_world)
     for number in range(199):
@@ -241,7 +232,6 @@ def test_the_earnings_of_a_farm_of_two_hundred_machines_are_added_up_on_request(
 
 
 @pytest.mark.parametrize("by", ["month", "payment"])
-@pytest.mark.slow
 def test_the_file_with_earnings_is_that_of_the_command_and_has_no_formula(tmp_path, capsys, by):
     with World(path=str(tmp_path / "store")) as world:
         open_farm(world)

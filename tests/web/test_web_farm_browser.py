@@ -6,7 +6,7 @@ from support.world import World, key_of
 from .browsers import browser, expect, findings, join, open_page
 
 __all__ = ["browser", "open_page"]
-pytestmark = pytest.mark.slow
+pytestmark = pytest.mark.browser
 
 MACHINE = key_of("new").node_id
 TYPED = {"Name of the farm": "mill-loft", "Where it is": "Ghent, Belgium", "Core": "1,50", "GiB of memory": "1"}

@@ -37,7 +37,6 @@ def test_a_stranger_sees_places_and_prices_the_cheapest_first(get_new_page):
     assert {"/login", "/offer"} < set(page.links)
 
 
-@pytest.mark.slow
 def test_a_stranger_learns_nothing_of_accounts_contacts_machines_or_customers(grid, get_new_page):
     disk = {"workload_id": 1, "node_id": grid.south.node_id, "size": 10}
     grid.register(grid.order(description="Choir", volumes=[disk]))
@@ -72,7 +71,6 @@ def test_without_a_machine_that_answers_the_page_says_so(grid, get_new_page):
     assert "No machine takes orders now." in get_new_page("/", **STRANGER)
 
 
-@pytest.mark.slow
 def test_free_places_come_first_and_no_web_address_is_promised_without_a_gateway(new_world, get_new_page):
     new_world.call("nodes_set_free_to_use", node_id=new_world.south.node_id, free_to_use=True)
     page = get_new_page("/", **STRANGER)
@@ -95,7 +93,6 @@ def test_what_a_farmer_calls_her_town_stays_text(grid, get_new_page):
     assert "x" not in page.links
 
 
-@pytest.mark.slow
 def test_guests_get_the_front_page_and_the_operator_gets_now(new_world, get_new_page):
     new_world.register()
     guest = get_new_page("/")
@@ -104,7 +101,6 @@ def test_guests_get_the_front_page_and_the_operator_gets_now(new_world, get_new_
     assert "Who has to act next" in get_new_page("/?all=1"), "a released address"
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("newcomers", [True, False])
 def test_a_new_grid_tells_its_operator_how_to_invite_a_farmer(new_world, newcomers):
     new_world.manager.stop()
@@ -116,7 +112,6 @@ def test_a_new_grid_tells_its_operator_how_to_invite_a_farmer(new_world, newcome
     assert ("alice" in page, "demo" in page, "user add NAME" in page) == (False, False, not newcomers)
 
 
-@pytest.mark.slow
 def test_a_grid_with_machines_tells_its_operator_how_to_invite_customers(get_new_page):
     assert "Invite customers with this address." in get_new_page("/", secret=SECRET)
     assert "Invite" not in get_new_page("/now", secret=MALLORY)

@@ -18,7 +18,7 @@ from workloadmanager.server import Gedis, Http
 from .browsers import PHONE, chromium, download, expect, findings, join, open_page, read_code
 
 __all__ = ["open_page", "podman"]
-pytestmark = pytest.mark.slow
+pytestmark = pytest.mark.node
 PROGRAM = ["sh", "-c", "echo ready to sing; exec httpd -f -v -p 80"]
 CERTIFICATES = Path(__file__).parents[1] / "server/certificates"
 DEVICE = {**PHONE, "ignore_https_errors": True, "permissions": ["local-network-access"]}
@@ -76,6 +76,7 @@ def tap(page, name):
     page.get_by_role("link", name=name).or_(page.get_by_role("button", name=name)).tap()
 
 
+@pytest.mark.long
 def test_two_people_with_phones_get_a_container_to_run(grid, open_page):
     assert grid.manager.phonebook.list() == []
     farmer = open_page(grid.url, **DEVICE)

@@ -20,7 +20,7 @@ from workloadmanager.signing import Key
 from .browsers import READER, browser, download, expect, findings, join, open_page, read_code, script
 
 __all__ = ["browser", "open_page"]
-pytestmark = pytest.mark.slow
+pytestmark = pytest.mark.browser
 
 NAME = "Zoë Ünal"
 CAMERA = """

@@ -70,7 +70,6 @@ def main_of(page):
     return str(page).replace(", state pay", "").partition("Keyboard /")[0].partition("The exact text")[0]
 
 
-@pytest.mark.slow
 def test_the_page_of_a_reservation_has_each_payment_with_the_present_account_where_it_is_due(new_world, read):
     made = paid(new_world)
     new_world.answer("extend", made, new_world.alice, until=NOW + 40 * DAY)
@@ -83,7 +82,6 @@ def test_the_page_of_a_reservation_has_each_payment_with_the_present_account_whe
 
 
 @pytest.mark.parametrize("why", ["a price of 0", "free_to_use"])
-@pytest.mark.slow
 def test_what_is_free_is_never_to_be_paid(new_world, read, form, why):
     set_price(new_world, 3 * (why == "free_to_use"))
     if why == "free_to_use":
@@ -102,7 +100,6 @@ def test_what_is_free_is_never_to_be_paid(new_world, read, form, why):
     assert ("Accept this free order?" in pages["accept"], "Accept…" in pages["farmer"]) == (True, True)
 
 
-@pytest.mark.slow
 def test_the_reservation_of_a_trusted_customer_does_not_wait_for_its_payment(new_world, read, form):
     set_price(new_world, 3)
     new_world.call("farms_accept", farm_id=1, add=[new_world.alice.tid])
@@ -125,7 +122,6 @@ def test_the_reservation_of_a_trusted_customer_does_not_wait_for_its_payment(new
     assert "reservation sign extend-paid 1 --extension 1" in confirms[1]
 
 
-@pytest.mark.slow
 def test_a_free_reservation_that_a_rule_will_accept_waits_only_for_its_co_signers(new_world, read, form):
     """The farm has no prices, so that only its rule makes the order free."""
     new_world.call("farms_accept", farm_id=1, everybody=True)
@@ -139,7 +135,6 @@ def test_a_free_reservation_that_a_rule_will_accept_waits_only_for_its_co_signer
     assert PAYING.findall(main_of(page)) == []
 
 
-@pytest.mark.slow
 def test_paid_days_begin_when_it_is_deployed_and_all_pages_have_that_end(new_world, read):
     set_price(new_world, 3)
     made, end = ordered(new_world), "2027-02-24 08:00 UTC"
@@ -167,7 +162,6 @@ def test_a_farmer_reads_that_a_request_was_replaced_and_signs_the_one_that_she_s
     assert 'reservation sign extend-paid 1 --until "2027-12-11 08:00:00"' in page
 
 
-@pytest.mark.slow
 def test_who_deletes_reads_what_happens_to_the_money(new_world, read):
     """The first of two co-signers, too."""
     paid(new_world, signing_request_delete={"signers": [new_world.alice.tid, new_world.bob.tid], "quorum_min": 2})
@@ -179,7 +173,6 @@ def test_who_deletes_reads_what_happens_to_the_money(new_world, read):
     assert owed in read("/reservations/1/delete", SECRET)
 
 
-@pytest.mark.slow
 def test_a_refund_is_shown_with_its_reason_until_it_is_returned(new_world, read, new_server):
     paid(new_world)
     new_world.clock.now += 10 * DAY
@@ -193,7 +186,6 @@ def test_a_refund_is_shown_with_its_reason_until_it_is_returned(new_world, read,
     assert "10.00 EUR ran, 20.00 EUR was returned" in read("/reservations/1")
 
 
-@pytest.mark.slow
 def test_a_reservation_on_an_offline_node_does_not_look_fine_to_its_customer(new_world, read):
     new_world.polled(new_world.north, paid(new_world))
     assert "Running" in read("/reservations/1")
@@ -203,7 +195,6 @@ def test_a_reservation_on_an_offline_node_does_not_look_fine_to_its_customer(new
         assert ("for 20 days" in read(path), "Running" in read(path), "all run" in read(path)) == (True, False, False)
 
 
-@pytest.mark.slow
 def test_nobody_is_offered_to_extend_what_runs_only_on_lost_nodes(new_world, read):
     paid(new_world)
     new_world.clock.now += 29 * DAY

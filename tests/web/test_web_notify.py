@@ -16,7 +16,6 @@ def _services(world):
     context.services = {}
 
 
-@pytest.mark.slow
 def test_a_user_chooses_what_to_be_told(ask, get_page):
     """The page of the account leads there; an error is shown beside what was typed."""
     assert "/notifications" in get_page("/account", secret=MALLORY).links

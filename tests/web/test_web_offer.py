@@ -38,7 +38,6 @@ def wrong(page):
     return [attributes["id"] for _, attributes in page.elements if "aria-invalid" in attributes]
 
 
-@pytest.mark.slow
 def test_one_form_makes_a_farm_and_gives_the_command_whose_machine_is_noticed(new_world, send, get_new_page):
     page = send()
     farm, terms = new_world.call("farms_get", farm_id=NEW), new_world.call("farms_terms", farm_id=NEW)
@@ -55,7 +54,6 @@ def test_one_form_makes_a_farm_and_gives_the_command_whose_machine_is_noticed(ne
     assert "It is online" in get_new_page(path, secret=MALLORY)
 
 
-@pytest.mark.slow
 def test_a_token_is_only_in_the_answer_to_a_form_which_no_cache_keeps(new_world, send, get_new_page):
     page = send()
     assert "no-store" in page.response.headers["cache-control"]
@@ -68,7 +66,6 @@ def test_a_token_is_only_in_the_answer_to_a_form_which_no_cache_keeps(new_world,
     assert "The token has ended" in get_new_page(f"/offer?farm={NEW}&number=1", secret=MALLORY)
 
 
-@pytest.mark.slow
 def test_further_machines_skip_the_first_step_and_a_form_sent_twice_makes_one_farm(new_world, send, get_new_page):
     first, again = send(), send()
     page = get_new_page("/offer", secret=MALLORY)
@@ -102,7 +99,6 @@ def test_prices_are_read_as_people_type_them_in_any_currency(new_world, send, ty
     assert (terms.currency, terms.cru, terms.mru, terms.sru, terms.hru) == stored
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     "typed",
     [
@@ -120,7 +116,6 @@ def test_each_error_is_reported_at_its_field_and_nothing_is_stored(new_world, se
     assert 'value="Ghent, Belgium"' in page.response.text
 
 
-@pytest.mark.slow
 def test_a_farmer_who_was_warned_can_go_on_without_an_account(send):
     assert "customers cannot see where to pay" in send(account="")
     assert "node join" in send(account="", no_account="on")

@@ -47,7 +47,6 @@ def test_an_entrypoint_is_shown_without_options_too(new_world, get_new_page):
     )
 
 
-@pytest.mark.slow
 def test_the_page_of_a_reservation_shows_options_to_parties_and_names_to_everybody(new_world, get_new_page, data):
     made = new_world.register(data)
     page = get_new_page(f"/reservations/{made.id}")
@@ -59,7 +58,6 @@ def test_the_page_of_a_reservation_shows_options_to_parties_and_names_to_everybo
         assert "service db" in foreign
 
 
-@pytest.mark.slow
 def test_a_failed_container_has_its_logs_and_only_parties_read_why(new_world, get_new_page, data):
     made = new_world.bring("deploy", data)
     new_world.report(f"{made.id}-{DB}", new_world.north, "error", message="it ended, and said:\nhunter2")
@@ -79,7 +77,6 @@ def test_the_api_quotes_no_logs_to_others(new_world, get_new_page, data, path):
     assert "hunter2" not in get_new_page(path, secret=MALLORY, accept="application/json").response.text
 
 
-@pytest.mark.slow
 def test_a_database_gets_no_link_and_a_job_is_done(new_world, get_new_page, data):
     made, digest = new_world.bring("deploy", data), f"sha256:{'ab' * 32}"
     new_world.report(
@@ -91,7 +88,6 @@ def test_a_database_gets_no_link_and_a_job_is_done(new_world, get_new_page, data
     assert not [each for each in page.links if "10.1.1.2" in each]
 
 
-@pytest.mark.slow
 def test_data_in_a_root_is_named_and_deleted_only_with_consent(new_world, get_new_page, data):
     made = new_world.bring("deploy", data)
     new_world.report(f"{made.id}-{DB}", new_world.north, "error", data_json='{"image_volumes": ["/var/lib/mysql"]}')
@@ -100,7 +96,6 @@ def test_data_in_a_root_is_named_and_deleted_only_with_consent(new_world, get_ne
     assert ("All data on it is lost" in page, "--delete-data" in page) == (True, True)
 
 
-@pytest.mark.slow
 def test_a_second_writer_is_named_before_anybody_signs(new_world, get_new_page, new_server, data):
     first = new_world.bring("deploy", data)
     second = order(new_world, volumes=[{"volume_id": f"{first.id}-{VOLUME}", "mountpoint": "/data"}])
@@ -122,7 +117,6 @@ def test_the_form_offers_only_places_with_space_for_the_roots(new_world, new_ser
     assert ("north farm" in page, "south farm" in page) == (False, True)
 
 
-@pytest.mark.slow
 def test_the_page_of_nodes_counts_fractions_of_cores(new_world, get_new_page, data):
     new_world.call(
         "nodes_update_total_capacity", node_id=new_world.north.node_id, resource={"cru": 2, "mru": 8, "hru": 99}

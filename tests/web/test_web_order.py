@@ -91,7 +91,6 @@ def kept(new_world, send, ask, **changes):
     return made
 
 
-@pytest.mark.slow
 def test_the_cheapest_place_is_chosen_and_its_price_is_signed(priced, send, new_server, get_new_page):
     page = get_new_page("/order")
     assert "Oslo, Norway north farm · SSD 3.50 EUR Rome, Italy south farm · SSD 5.50 EUR" in page
@@ -109,7 +108,6 @@ def test_the_cheapest_place_is_chosen_and_its_price_is_signed(priced, send, new_
     assert (container.capacity.cpu, container.capacity.memory, container.volumes[0].mountpoint) == (2, 4096, "/data")
 
 
-@pytest.mark.slow
 def test_a_reservation_has_several_containers_volumes_databases_and_signers(priced, send, new_server):
     changes = {"cpu": ["1", "2"], "disk": ["0", "5"], "secrets": ["", "ADMIN=hunter2"], "variables": ["A=1\nB=2", ""]}
     made = kept(
@@ -140,7 +138,6 @@ def test_a_reservation_has_several_containers_volumes_databases_and_signers(pric
     assert to_dict(data.signing_request_delete) == {"signers": [priced.alice.tid, priced.bob.tid], "quorum_min": 1}
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("signs", [[], ["both"], ["delete"]])
 def test_a_customer_who_adds_a_co_signer_can_still_delete_her_reservation(priced, send, new_server, signs):
     made = kept(priced, send, new_server, signer="bob.3bot", signs=signs)
@@ -149,7 +146,6 @@ def test_a_customer_who_adds_a_co_signer_can_still_delete_her_reservation(priced
 
 
 @pytest.mark.usefixtures("priced")
-@pytest.mark.slow
 def test_who_leaves_the_deletion_to_others_reads_that_before_signing(send):
     people = {"signer": ["bob.3bot", "carol.3bot"], "signs": ["both", "both"], "customer_deletes": ""}
     assert "Deleted by 1 of bob.3bot, carol.3bot" in text_of(send(**people))
@@ -190,7 +186,6 @@ def test_an_error_is_reported_at_its_field_and_everything_typed_stays(unchanged,
     assert orders(unchanged) == []
 
 
-@pytest.mark.slow
 def test_parts_are_added_and_removed_by_buttons_that_send_the_form(send):
     page = send("", add="container", image="https://hub.example/redis.flist")
     assert (page.text.count('name="image"'), '/redis.flist"' in page.text) == (2, True)
@@ -201,7 +196,6 @@ def test_parts_are_added_and_removed_by_buttons_that_send_the_form(send):
         assert f'name="{field}"' in send("", add=kind).text
 
 
-@pytest.mark.slow
 def test_who_is_too_late_learns_what_is_left(priced, send, new_server):
     """The chosen farm is full, or all are; or the price has risen since the review."""
     assert "There is no room for this where you chose." in text_of(send(farm="99"))
@@ -214,7 +208,6 @@ def test_who_is_too_late_learns_what_is_left(priced, send, new_server):
     assert 'value="Choir"' in refused.text
 
 
-@pytest.mark.slow
 def test_a_database_comes_with_a_network(priced, send, new_server):
     """A node runs it only at an address there."""
     nothing = {name: [] for name in ONE}
@@ -231,7 +224,6 @@ def test_a_place_without_hard_disks_is_offered_though_they_are_overbooked(priced
     assert "north farm" in get_new_page("/order")
 
 
-@pytest.mark.slow
 def test_a_node_without_ssd_gets_volumes_and_zdbs_on_its_hard_disk(priced, send, new_server):
     """Real nodes have only one kind of disk, and many virtual machines report that theirs is a hard disk."""
     for farm_id, machine in enumerate((priced.north, priced.south), 1):
@@ -248,7 +240,6 @@ def test_a_node_without_ssd_gets_volumes_and_zdbs_on_its_hard_disk(priced, send,
     assert "Leave out what needs that." in text_of(send(**cluster))
 
 
-@pytest.mark.slow
 def test_nodes_can_be_chosen_also_of_several_farms(priced, send, new_server, get_new_page):
     """They take turns, and each farmer is paid."""
     north, south = priced.north.node_id, priced.south.node_id
@@ -263,7 +254,6 @@ def test_nodes_can_be_chosen_also_of_several_farms(priced, send, new_server, get
     assert [each.node_id for each in made.data_reservation.containers] == [north, south]
 
 
-@pytest.mark.slow
 def test_what_no_farm_can_run_alone_is_spread_over_several(priced, send, new_server):
     two = {name: [value, value] for name, value in ONE.items()} | {"cpu": ["10", "10"]}
     assert "north farm and south farm SSD 82.00 EUR" in text_of(send("", **two))
@@ -279,7 +269,6 @@ def test_an_order_can_be_as_short_and_as_small_as_on_the_command_line(priced, se
     assert (again["time"], again["unit"]) == (["2"], ["hours"])
 
 
-@pytest.mark.slow
 def test_users_order_for_themselves(priced, new_server, get_new_page):
     secret = {"authorization": "Bearer mallory-0123456789-abcdef"}
     assert 'name="customer"' not in get_new_page("/order", secret=secret["authorization"][7:]).response.text
@@ -290,7 +279,6 @@ def test_users_order_for_themselves(priced, new_server, get_new_page):
     assert SECRET not in review.text
 
 
-@pytest.mark.slow
 def test_a_device_is_connected_by_a_file_that_only_the_customer_gets(priced, send, new_server):
     public = {"master": "eth0", "ipv4": "192.0.2.1/24"}
     priced.call("nodes_set_public_iface", node_id=priced.north.node_id, public=public)
@@ -302,7 +290,6 @@ def test_a_device_is_connected_by_a_file_that_only_the_customer_gets(priced, sen
     assert "PrivateKey" not in made.json
 
 
-@pytest.mark.slow
 def test_a_browser_that_has_a_key_for_the_tunnel_keeps_its_private_half(priced, send, new_server):
     key = "J6FrOXIkKVLnkOVrL9RxBXkCYdtu9eJIZBjL2qNTaV0="
     public = {"master": "eth0", "ipv4": "192.0.2.1/24"}
@@ -312,7 +299,6 @@ def test_a_browser_that_has_a_key_for_the_tunnel_keeps_its_private_half(priced, 
     assert [each.public_key for each in network.network_resources[0].peers] == [key]
 
 
-@pytest.mark.slow
 def test_an_earlier_reservation_fills_in_the_form_and_its_secrets_can_be_replaced(
     priced, send, new_server, get_new_page
 ):
@@ -339,7 +325,6 @@ def test_an_earlier_reservation_fills_in_the_form_and_its_secrets_can_be_replace
     ]
 
 
-@pytest.mark.slow
 def test_what_ran_on_a_node_that_is_gone_is_ordered_again_elsewhere(priced, send, new_server, get_new_page):
     first = kept(priced, send, new_server)
     priced.call("nodes_remove", node_id=priced.north.node_id, lost=True)
@@ -361,7 +346,6 @@ def sent_by(page):
 
 
 @pytest.mark.parametrize("cores", [["2"], ["12", "12"]], ids=["one node is enough", "two nodes are needed"])
-@pytest.mark.slow
 def test_a_cheap_place_that_is_offline_for_a_day_is_not_chosen(priced, send, monkeypatch, cores):
     for farm_id, machine in ((1, priced.north), (2, priced.south)):
         total = priced.call("nodes_get", node_id=machine.node_id).total_resources

@@ -61,7 +61,6 @@ def again(grid, new_server, review):
     return ordered
 
 
-@pytest.mark.slow
 def test_the_entrypoint_the_options_and_two_of_three_are_kept(grid, get_new_page, again):
     first = earlier(grid, entrypoint="/start.sh", environment={"A": "1", "TEXT": "two\nlines"})
     page = get_new_page(f"/order?again={first.id}")
@@ -78,7 +77,6 @@ def test_the_entrypoint_the_options_and_two_of_three_are_kept(grid, get_new_page
         assert to_dict(getattr(data, request)) == to_dict(getattr(first.data_reservation, request))
 
 
-@pytest.mark.slow
 def test_what_is_sealed_is_kept_on_the_same_node_though_another_has_more_capacity(grid, again):
     box = seal(grid.south.key.public_key, "hunter2")
     data = order(grid, [{"workload_id": DB, **DATABASE, **SEALED}], secret_environment={"ADMIN": box})
@@ -92,7 +90,6 @@ def test_what_is_sealed_is_kept_on_the_same_node_though_another_has_more_capacit
 
 
 @pytest.mark.parametrize("change", ["node", "customer"])
-@pytest.mark.slow
 def test_what_is_sealed_goes_to_no_other_node_or_customer(grid, review, again, change):
     first = earlier(grid, SEALED, secret_environment={"ADMIN": seal(grid.north.key.public_key, "hunter2")})
     changes = {change: {"node": grid.south.node_id, "customer": "bob.3bot"}[change]}
@@ -102,7 +99,6 @@ def test_what_is_sealed_goes_to_no_other_node_or_customer(grid, review, again, c
     assert "sealed" not in again(first, **changes)[1]["db"]
 
 
-@pytest.mark.slow
 def test_the_form_names_only_what_it_cannot_copy(grid, get_new_page):
     lender = grid.bring("deploy", order(grid))
     first = earlier(grid, SEALED, volumes=[{"volume_id": f"{lender.id}-{VOLUME}", "mountpoint": "/data"}])
@@ -113,7 +109,6 @@ def test_the_form_names_only_what_it_cannot_copy(grid, get_new_page):
     assert f"It leaves out: {lacks} All else" in get_new_page(f"/order?again={first.id}")
 
 
-@pytest.mark.slow
 def test_a_co_signer_who_was_removed_is_named_and_left_out(grid, get_new_page, again):
     first = earlier(grid)
     grid.sign(first, "delete", grid.bob, grid.carol)
@@ -123,7 +118,6 @@ def test_a_co_signer_who_was_removed_is_named_and_left_out(grid, get_new_page, a
     assert (request.signers, request.quorum_min) == ([grid.bob.tid, grid.carol.tid], 2)
 
 
-@pytest.mark.slow
 def test_options_can_be_left_out_and_cores_changed(grid, review, again):
     first = earlier(grid, entrypoint="/start.sh")
     assert "service app does not wait for db." in Page(review(first, like=["", str(APP)]))
@@ -133,7 +127,6 @@ def test_options_can_be_left_out_and_cores_changed(grid, review, again):
     assert (data.containers[0].capacity.cpu, "millicores" in options["db"]) == (2, False)
 
 
-@pytest.mark.slow
 def test_a_volume_that_two_containers_share_is_shared_again(grid, again):
     data = order(grid)
     data["containers"][1]["volumes"] = [{"volume_id": f"-{VOLUME}", "mountpoint": "/shared"}]

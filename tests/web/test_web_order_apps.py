@@ -94,7 +94,6 @@ def wrong(page):
     return [mark["id"].removeprefix("wrong-") for _, mark in page.elements if mark.get("id", "").startswith("wrong-")]
 
 
-@pytest.mark.slow
 def test_places_kinds_of_disk_and_prices_show_at_once_and_while_an_image_is_half_typed(grid, send, get_new_page):
     both = "Braga south farm · hard disk reached through north farm 2.00 EUR Ghent north farm · SSD 3.00 EUR"
     assert both in get_new_page("/order")
@@ -104,7 +103,6 @@ def test_places_kinds_of_disk_and_prices_show_at_once_and_while_an_image_is_half
     assert orders(grid) == []
 
 
-@pytest.mark.slow
 def test_the_price_of_a_place_has_that_of_the_web_address_and_is_what_is_signed(grid, send, order):
     page = send(PUBLIC, "")
     assert "web address through north farm 2.25 EUR Ghent north farm · SSD 3.25 EUR" in page
@@ -117,14 +115,12 @@ def test_the_price_of_a_place_has_that_of_the_web_address_and_is_what_is_signed(
     assert made.data_reservation.containers[0].node_id == grid.south.node_id
 
 
-@pytest.mark.slow
 def test_the_app_its_services_and_its_volumes_have_names(order):
     made, text = order(PUBLIC, image=[IMAGE["image"], "redis:7"], size="3", path="/var/log", user="2")
     assert (text["name"], made.data_reservation.description) == ("guest-book", "Guest book")
     assert [each.name for each in options_of(made.json)] == ["web", "redis", "data", "data-2", "log"]
 
 
-@pytest.mark.slow
 def test_a_name_that_is_taken_is_refused_if_it_was_typed_and_else_gets_a_number(send, order):
     order(IMAGE)
     assert wrong(send(IMAGE, name=" GUEST  book")) == ["name"]
@@ -132,7 +128,6 @@ def test_a_name_that_is_taken_is_refused_if_it_was_typed_and_else_gets_a_number(
     assert order(IMAGE, name="long " * 20)[1]["name"] == ("long-" * 13)[:63]
 
 
-@pytest.mark.slow
 def test_a_command_and_sizes_are_read_as_people_type_them(order):
     made, _ = order(IMAGE, command=" nginx -g 'daemon off;' ", cpu=" 0,25", memory="512 MB", disk="２")  # noqa: RUF001
     options, data = options_of(made.json)[0], made.data_reservation
@@ -140,7 +135,6 @@ def test_a_command_and_sizes_are_read_as_people_type_them(order):
     assert (data.containers[0].capacity.memory, data.volumes[0].size) == (512, 2)
 
 
-@pytest.mark.slow
 def test_a_web_address_needs_a_port_and_must_be_free(grid, send, order):
     assert wrong(send(PUBLIC, port="")) == ["port-1"]
     grid.sign(order(PUBLIC)[0], "customer", grid.alice)
@@ -154,7 +148,6 @@ def test_the_review_has_the_dns_record_of_an_own_domain(send):
     assert "www.choir.example CNAME " in send(PUBLIC, web="https://WWW.choir.example/")
 
 
-@pytest.mark.slow
 def test_what_nobody_could_reach_says_so_before_the_payment(grid, send, get_new_page):
     assert "It has no web address: only the devices" in send(IMAGE)
     offer(grid, grid.north, features=FEATURES)
@@ -165,7 +158,6 @@ def test_what_nobody_could_reach_says_so_before_the_payment(grid, send, get_new_
     assert wrong(send(PUBLIC)) == ["web-1"]
 
 
-@pytest.mark.slow
 def test_the_advice_without_a_place_is_what_can_help(grid, send, order):
     assert "Try less memory." in send(IMAGE, "", memory="17")
     assert "Try a smaller disk." in send(IMAGE, "", disk="201")
@@ -186,7 +178,6 @@ def test_a_customer_reads_no_command_of_a_farmer_while_machines_wait_for_approva
     assert [("workloadmanager" in each, wrong(each)) for each in pages] == [(False, ["farm"])] * 2
 
 
-@pytest.mark.slow
 def test_an_ended_app_is_ordered_again_with_its_name_and_its_web_address(grid, order, get_new_page):
     first, _ = order(PUBLIC, cpu="0.5")
     path = f"/order?again={first.id}"
@@ -200,7 +191,6 @@ def test_an_ended_app_is_ordered_again_with_its_name_and_its_web_address(grid, o
     assert options_of(first.json) == options_of(second.json) == options_of(third.json)
 
 
-@pytest.mark.slow
 def test_a_pasted_file_shows_its_notes_its_variables_and_its_price(send):
     page = send(FILE, "", file=CHOIR.replace("\n", "\r\n"))
     assert "choir has 2 services and 2 disks Line 5, services.web.ports: nothing becomes public" in page
@@ -214,7 +204,6 @@ def test_a_pasted_file_shows_its_notes_its_variables_and_its_price(send):
     assert "the variable DB_PASSWORD is empty" in send(FILE, **{"variable.DB_PASSWORD": ""})
 
 
-@pytest.mark.slow
 def test_up_finds_the_app_of_a_pasted_file_and_keeps_its_volumes_and_its_password(grid, order):
     made, text = order(FILE, web="choir", farm="1", **{"size.songs": "7", "variable.TAG": "2.4"})
     web, db = made.data_reservation.containers
@@ -254,7 +243,6 @@ def test_what_cannot_be_pasted_is_refused_with_its_line(unchanged, ask, lines, w
     assert orders(unchanged) == []
 
 
-@pytest.mark.slow
 def test_a_folder_becomes_a_volume_with_a_note_and_the_server_reads_nothing_of_its_own(
     order, send, tmp_path, monkeypatch
 ):
@@ -270,7 +258,6 @@ def test_a_folder_becomes_a_volume_with_a_note_and_the_server_reads_nothing_of_i
     assert [each.get("sealed") for each in text["options"]] == [None, None]
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     ("fields", "name"), [(FILE, "POSTGRES_PASSWORD"), ({**IMAGE, "secrets": f"ADMIN={PASSWORD}"}, "ADMIN")]
 )
@@ -287,7 +274,6 @@ def test_a_password_is_on_no_page_and_outlasts_an_error_and_the_review(grid, sen
     assert PASSWORD not in caplog.text
 
 
-@pytest.mark.slow
 def test_a_password_is_not_quoted_not_taken_from_an_address_and_of_no_use_to_others(send, new_server, get_new_page):
     page = send(IMAGE, secrets=PASSWORD)
     assert (wrong(page), PASSWORD in page.response.text) == (["secrets-1"], False)

@@ -10,7 +10,7 @@ from .test_web_order import orders
 from .test_web_order_apps import CHOIR, PASSWORD, build
 
 __all__ = ["browser", "open_page"]
-pytestmark = pytest.mark.slow
+pytestmark = pytest.mark.browser
 
 
 def test_an_uploaded_file_gets_its_fields_and_a_typo_loses_nothing_that_was_typed(open_page, tmp_path):

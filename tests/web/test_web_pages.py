@@ -23,7 +23,6 @@ MALLORY = "mallory-0123456789-abcdef"
 PAGES = ("/now", "/reservations", "/nodes", "/people", "/health-checks")
 
 
-@pytest.mark.slow
 def test_now_says_who_has_to_act_first_and_until_when(new_world, get_new_page):
     days = {"expiration_provisioning": NOW + 2 * 86400, "expiration_reservation": NOW + 30 * 86400}
     new_world.bring("sign", new_world.order(description="Choir", **days))
@@ -36,13 +35,11 @@ def test_now_says_who_has_to_act_first_and_until_when(new_world, get_new_page):
     assert "is asked to agree to a reservation" in page
 
 
-@pytest.mark.slow
 def test_when_nothing_waits_nothing_is_stuck(new_world, get_new_page):
     new_world.bring("deleted")
     assert "Nothing is stuck. Nobody has to sign anything." in get_new_page("/now")
 
 
-@pytest.mark.slow
 def test_a_guest_finds_the_way_to_a_first_order(world, get_page):
     world.register()
     assert "/login?next=/order" in get_page("/now").links
@@ -86,7 +83,6 @@ def test_a_workload_that_failed_is_seen_on_the_first_page_and_in_the_list(world,
     assert f"reports that disk {reservation.id}-1 failed" in page
 
 
-@pytest.mark.slow
 def test_every_link_of_every_page_leads_somewhere(new_world, get_new_page, new_server):
     """Also with a name in it that wants to be markup; and no page needs another host, or a style or script in it."""
     for state in ("create", "sign", "pay", "deploy", "delete", "invalid"):
@@ -113,7 +109,6 @@ def test_every_link_of_every_page_leads_somewhere(new_world, get_new_page, new_s
     assert len(seen) > 30
 
 
-@pytest.mark.slow
 def test_an_offline_node_has_a_note_for_its_farmer(new_world, get_new_page):
     """It says how many workloads wait, in a whole sentence, or nothing of them."""
     new_world.call("nodes_update_total_capacity", node_id=new_world.north.node_id, resource={"hru": 100})
@@ -124,7 +119,6 @@ def test_an_offline_node_has_a_note_for_its_farmer(new_world, get_new_page):
     assert "has not polled since 2027-01-15 08:00 UTC. 1 workload waits for it." in get_new_page(path).response.text
 
 
-@pytest.mark.slow
 def test_a_node_that_waits_for_approval_is_shown_to_its_farmer(new_world, get_new_page):
     node_id = new_world.south.node_id
     new_world.call("nodes_offer", node_id=node_id, kinds=["container", "volume"], images=["docker"])
@@ -142,7 +136,6 @@ def test_a_node_that_waits_for_approval_is_shown_to_its_farmer(new_world, get_ne
     assert f"/nodes/{node_id}/approve" not in get_new_page(f"/nodes/{node_id}", secret=SECRET).links
 
 
-@pytest.mark.slow
 def test_a_list_is_filtered_by_its_address_and_read_on_page_by_page(new_world, get_new_page):
     ids = [new_world.register().id for _ in range(51)]
     page = get_new_page("/reservations")
@@ -155,7 +148,6 @@ def test_a_list_is_filtered_by_its_address_and_read_on_page_by_page(new_world, g
     assert f"/reservations/{ids[-1]}" in get_new_page(f"/reservations?node={new_world.north.node_id}").links
 
 
-@pytest.mark.slow
 def test_what_needs_a_look_is_filtered_by_customer_and_node_too(new_world, get_new_page):
     """The numbers beside the states are of all customers, so that they are shown only without these filters."""
     other = new_world.call(
@@ -172,7 +164,6 @@ def test_what_needs_a_look_is_filtered_by_customer_and_node_too(new_world, get_n
     assert "need a look 2" in get_new_page("/reservations")
 
 
-@pytest.mark.slow
 def test_a_date_of_another_year_has_its_year(new_world, get_new_page):
     made = new_world.bring("deploy", new_world.order(expiration_reservation=NOW + 2 * 365 * 86400))
     assert "ends 14 Jan 2029" in get_new_page("/reservations")
@@ -190,7 +181,6 @@ def test_what_was_deleted_before_it_ran_is_not_said_to_have_run(world, get_page)
     assert "It ran at" in get_page(f"/reservations/{world.bring('deleted').id}")
 
 
-@pytest.mark.slow
 def test_what_still_has_to_be_removed_is_not_said_to_lack_a_report(new_world, get_new_page):
     """It may well run."""
     made = new_world.bring("deploy")
@@ -200,7 +190,6 @@ def test_what_still_has_to_be_removed_is_not_said_to_lack_a_report(new_world, ge
     assert ("Not removed yet" in page, "to report" in page) == (True, False)
 
 
-@pytest.mark.slow
 def test_nobody_says_that_all_runs_while_a_node_is_offline(new_world, get_new_page):
     """What the node said before may no longer be true."""
     made = new_world.bring("deploy", new_world.order(expiration_reservation=NOW + 86400))
@@ -215,7 +204,6 @@ def test_nobody_says_that_all_runs_while_a_node_is_offline(new_world, get_new_pa
     assert ("Silent" in page, "has not answered for 1 h" in page, "Running" in page) == (True, True, False)
 
 
-@pytest.mark.slow
 def test_a_pending_workload_says_what_its_node_is_doing(new_world, get_new_page):
     made = new_world.bring("deploy")
     new_world.call(
@@ -225,7 +213,6 @@ def test_a_pending_workload_says_what_its_node_is_doing(new_world, get_new_page)
     assert f"It is starting disk {made.id}-1: loading the image <nginx>." in page
 
 
-@pytest.mark.slow
 def test_who_ordered_reads_how_to_reach_what_runs(new_world, get_new_page):
     """A computer that is a peer of the nodes has to be connected first."""
     order = new_world.every_kind()
@@ -251,7 +238,6 @@ def test_who_ordered_reads_how_to_reach_what_runs(new_world, get_new_page):
     assert f"http://10.1.1.1/{made.id}-2/log?lines=100" in page.links
 
 
-@pytest.mark.slow
 def test_only_the_page_of_its_customer_may_load_from_the_network_of_a_reservation(new_world, new_server):
     """From the beginning, as the page stays open until the order runs."""
     theirs, other = (
@@ -267,7 +253,6 @@ def test_only_the_page_of_its_customer_may_load_from_the_network_of_a_reservatio
     assert "http" not in foreign
 
 
-@pytest.mark.slow
 def test_a_container_in_the_network_of_another_reservation_has_its_logs(new_world, new_server):
     first = new_world.every_kind()
     new_world.bring("deploy", first)
@@ -278,7 +263,6 @@ def test_a_container_in_the_network_of_another_reservation_has_its_logs(new_worl
     assert f'data-from="http://10.1.1.1/{made.id}-1/log?lines=10"' in new_server("GET", f"/reservations/{made.id}").text
 
 
-@pytest.mark.slow
 def test_of_many_services_the_page_loads_the_log_of_the_chosen_one(new_world, new_server):
     order = new_world.every_kind() | {"volumes": [], "zdbs": [], "kubernetes": []}
     (container,), ids = order["containers"], range(2, 8)
@@ -296,7 +280,6 @@ def test_of_many_services_the_page_loads_the_log_of_the_chosen_one(new_world, ne
     assert (text.count("?service="), text.count("<iframe"), '-7/log?lines=10"' in text) == (7, 1, True)
 
 
-@pytest.mark.slow
 def test_logs_in_a_network_of_ipv6_have_only_a_link(new_world, new_server):
     order = new_world.every_kind()
     order |= {"kubernetes": []}
@@ -320,14 +303,12 @@ def test_a_filter_that_nobody_understands_is_refused(world, get_page, path):
     assert "must be" in get_page(f"/{path.format(reservation.id)}", status=400)
 
 
-@pytest.mark.slow
 def test_the_latest_change_comes_first_also_within_a_second(new_world, get_new_page):
     new_world.bring("delete")
     news = repr(get_new_page("/now")).partition("Latest changes")[2]
     assert news.index("agreed to the deletion, 2 of 2") < news.index("agreed to the deletion, 1 of 2")
 
 
-@pytest.mark.slow
 def test_beside_a_failed_workload_only_those_run_that_were_reported(new_world, get_new_page):
     """The failure needs a look at once, also if the clock of its node is ahead."""
     volumes = [{"workload_id": number, "node_id": new_world.north.node_id, "size": 10} for number in (1, 2, 3)]
@@ -340,7 +321,6 @@ def test_beside_a_failed_workload_only_those_run_that_were_reported(new_world, g
     assert "1 reservation needs a look." in get_new_page("/now")
 
 
-@pytest.mark.slow
 def test_everybody_who_has_to_act_is_shown_if_asked_for(new_world, get_new_page):
     people = [new_world.person(f"signer{number}") for number in range(101)]
     request = {"signers": [each.tid for each in people], "quorum_min": 101}
@@ -350,7 +330,6 @@ def test_everybody_who_has_to_act_is_shown_if_asked_for(new_world, get_new_page)
     assert all(f"signer{number}.3bot is asked to agree" in page for number in range(101))
 
 
-@pytest.mark.slow
 def test_of_very_many_who_have_to_act_the_page_shows_the_most_urgent(new_world, get_new_page):
     for order in range(5):
         people = [new_world.person(f"signer{order}-{number}").tid for number in range(101)]
@@ -363,7 +342,6 @@ def test_of_very_many_who_have_to_act_the_page_shows_the_most_urgent(new_world, 
     assert "and 5 more, less urgent" in page
 
 
-@pytest.mark.slow
 def test_the_list_of_people_says_how_many_signatures_each_owes_and_until_when(new_world, get_new_page):
     """Those for payments and for provisioning are counted together."""
     new_world.bring(
@@ -378,7 +356,6 @@ def test_the_list_of_people_says_how_many_signatures_each_owes_and_until_when(ne
     assert "1 signature pending, first within 10 min" in page
 
 
-@pytest.mark.slow
 def test_each_person_leads_to_what_they_have_a_part_in(new_world, get_new_page):
     request = {"signers": [new_world.bob.tid], "quorum_min": 1}
     reservation = new_world.register(new_world.order(signing_request_provision=request))
@@ -400,7 +377,6 @@ def test_who_takes_no_part_is_not_called_a_signer(get_page):
     assert "co-signer" not in repr(get_page("/people")).partition("To do")[2]
 
 
-@pytest.mark.slow
 def test_a_large_grid_shows_some_nodes_of_each_farm_and_all_on_the_page_of_a_farm(new_world, get_new_page):
     for number in range(1990):
         new_world.call("nodes_add", node={"node_id": f"one-{number}", "farm_id": 1})
@@ -429,7 +405,6 @@ def test_a_search_leads_to_what_is_meant(ask, text, path):
     assert (response.status_code, response.headers["location"]) == (303, path)
 
 
-@pytest.mark.slow
 def test_a_list_names_a_node_that_is_waited_for_also_if_there_are_several(new_world, get_new_page):
     new_world.bring("deploy", new_world.every_kind())
     page = get_new_page("/reservations")
@@ -440,7 +415,6 @@ def test_a_list_names_a_node_that_is_waited_for_also_if_there_are_several(new_wo
     assert any(name in page for name in names), page
 
 
-@pytest.mark.slow
 def test_a_long_description_takes_one_line_of_the_first_page_and_all_of_its_own(new_world, get_new_page):
     made = new_world.register(new_world.order(description="Notes\n" + "and so on " * 30))
     assert "Notes and so on" in get_new_page("/now")
@@ -480,7 +454,6 @@ def test_the_text_to_sign_is_the_very_one_that_is_verified(world, get_page):
     assert "workloadmanager reservation sign farmer" in page
 
 
-@pytest.mark.slow
 def test_a_reminder_leads_each_person_to_their_own_signature(new_world, get_new_page, new_server):
     """It says until when as a date, since it is read later, and nobody is asked for a signature twice."""
     made = new_world.bring("pay", new_world.every_kind(description="Photo archive\n- and more"))
@@ -496,7 +469,7 @@ def test_a_reminder_leads_each_person_to_their_own_signature(new_world, get_new_
     assert new_server("GET", f"{path}{new_world.grace.tid}").headers["location"] == f"/reservations/{made.id}"
 
 
-@pytest.mark.slow
+@pytest.mark.process
 def test_now_asks_for_no_signature_that_another_program_has_just_sent(tmp_path):
     program = """if True:
         import sys, workloadmanager
@@ -539,7 +512,6 @@ def test_a_reminder_that_comes_too_late_does_not_ask_for_the_deletion(world, ask
 
 
 @pytest.mark.parametrize(("closed", "more"), [(False, ""), (True, " --role user:{} --login KEY")])
-@pytest.mark.slow
 def test_the_commands_of_a_page_reach_the_server_that_shows_it(closed, more):
     """A farmer types them on another machine, or beside a store of another name."""
     gedis = Gedis(listen="tcp://127.0.0.1:0", closed=closed, secrets={"operator": SECRET})
@@ -555,7 +527,6 @@ def test_the_commands_of_a_page_reach_the_server_that_shows_it(closed, more):
         assert f"workloadmanager reservation sign farmer {made.id} --key KEY {options}<" in page
 
 
-@pytest.mark.slow
 def test_a_command_that_works_only_beside_the_server_says_so(new_world, new_server, get_new_page):
     """On the machine of a farmer, it would reach another grid, or none."""
     path = f"/reservations/{new_world.bring('pay').id}/sign?purpose=farmer&as={new_world.frank.tid}"
@@ -600,7 +571,6 @@ def test_a_stranger_is_led_to_the_login_and_back(ask):
     assert (refused.status_code, "wrong secret" in refused.text) == (403, True)
 
 
-@pytest.mark.slow
 def test_a_wrong_secret_leads_to_the_login_however_often(new_server):
     """Also after more than a minute allows."""
     for _ in range(7):
@@ -672,7 +642,6 @@ def test_a_deletion_that_is_sent_twice_is_not_said_to_be_refused(world, ask):
     assert (again.status_code, again.headers.get("location")) == (303, path)
 
 
-@pytest.mark.slow
 def test_health_puts_first_what_is_wrong(new_world, get_new_page):
     assert "Everything works." in get_new_page("/health-checks")
     new_world.register()
@@ -682,7 +651,6 @@ def test_health_puts_first_what_is_wrong(new_world, get_new_page):
     assert page.words.index("clock") < page.words.index("threads")
 
 
-@pytest.mark.slow
 def test_files_are_kept_by_browsers_until_they_change(get_page, ask):
     files = [link for link in get_page("/now").links if link.startswith("/static/")]
     assert len(files) > 5
@@ -714,7 +682,6 @@ def test_scripts_of_others_are_the_files_that_they_released(name, digest):
     assert hashlib.sha256(script.read_bytes()).hexdigest() == digest
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     ("state", "purpose", "said"),
     [
@@ -764,7 +731,6 @@ def test_a_page_with_a_form_does_not_update_itself(world, get_page, path):
     assert "hx-get" not in get_page(path.format(reservation.id), secret=SECRET, follow_redirects=True).response.text
 
 
-@pytest.mark.slow
 def test_nobody_is_asked_to_remind_themselves(new_world, get_new_page):
     """They sign instead. Others who have to sign can be reminded."""
     mallory = {"secret": MALLORY, "at": "https://10.0.0.1:8443"}
@@ -814,7 +780,6 @@ def test_who_logs_out_is_a_stranger_again(ask):
     assert ask("GET", "/account", at=closed, headers={"cookie": cookie}).headers["location"].startswith("/login")
 
 
-@pytest.mark.slow
 def test_names_in_right_to_left_scripts_leave_the_text_beside_them_in_order(new_world, get_new_page):
     """Else a number or a word after such a name is shown before it."""
     new_world.bob = new_world.person("שרה")

@@ -24,7 +24,6 @@ def test_a_co_signer_for_whom_nothing_waits_sees_what_they_sign(new_world, get_n
     assert f"/reservations/{made.id}" in page.links
 
 
-@pytest.mark.slow
 def test_each_step_of_a_reservation_waits_for_its_people_with_price_and_deadline(priced, get_new_page):
     request = {"signers": [priced.bob.tid], "quorum_min": 1}
     made = priced.register(priced.order(description="Photo archive", signing_request_provision=request, **DAYS))
@@ -75,7 +74,6 @@ def test_money_that_has_to_go_back_is_named_on_the_pages_of_both(priced, get_new
     assert "Get your payment back Choir, 10.00 EUR" in get_new_page(f"/people/{priced.alice.tid}")
 
 
-@pytest.mark.slow
 def test_the_most_urgent_things_come_first_and_the_rest_is_counted(new_world, get_new_page):
     for days in range(30, 2, -1):
         until = {"expiration_provisioning": NOW + days * 86400, "expiration_reservation": NOW + 60 * 86400}

@@ -55,7 +55,6 @@ def link(page, part):
     return next(each for each in page.links if part in each)
 
 
-@pytest.mark.slow
 def test_a_co_signer_reads_what_differs_and_signs_that_text_with_its_number(new_world, shared, read):
     mounts = [{"volume_id": "-2", "mountpoint": "/db"}]
     draft = shared.edited(4, flist=f"docker://{IMAGE}", environment={"MODE": "a\u202eb"}, volumes=mounts)
@@ -77,7 +76,6 @@ def test_a_co_signer_reads_what_differs_and_signs_that_text_with_its_number(new_
     assert "reservation sign change 1 --revision 2 --key KEY" in page
 
 
-@pytest.mark.slow
 def test_secrets_are_only_named_and_no_change_goes_unmentioned(shared, read):
     def revise(sealed, content):
         draft = shared.edited(4, secret_environment={"TOKEN": sealed * 60})
@@ -116,7 +114,6 @@ def test_a_co_signer_reads_a_peer_that_is_no_device(shared, read):
     assert f"connect to 10.1.1.0/24 {key}, for 10.1.9.0/24, at 192.0.2.9:51820 added" in read(f"{PAGE}/sign", "bob")
 
 
-@pytest.mark.slow
 def test_data_that_a_revision_deletes_comes_first(new_world, shared, read):
     draft = shared.without(2, 3, delete_data=[2])
     draft["containers"].append(container(new_world, 5, "cache:1", entrypoint="serve --all"))
@@ -128,7 +125,6 @@ def test_data_that_a_revision_deletes_comes_first(new_world, shared, read):
     assert "It deletes data: disk 1-2 (data)" in read(PAGE, "bob")
 
 
-@pytest.mark.slow
 def test_only_parties_see_what_revisions_do(new_world, shared, read):
     shared.change(shared.edited(4, flist=f"docker://{IMAGE}"))
     assert "Version 2 waits for bob.3bot and carol.3bot to sign Change service web" in read(PAGE, "frank")
@@ -144,7 +140,6 @@ def test_only_parties_see_what_revisions_do(new_world, shared, read):
     assert "Versions" not in read(PAGE, "mallory")
 
 
-@pytest.mark.slow
 def test_everybody_finds_the_tasks_of_a_revision(new_world, shared, read):
     shared.change(shared.edited(2, size=30))
     assert "bob.3bot is asked to agree to a change" in read("/now")
@@ -161,7 +156,6 @@ def test_everybody_finds_the_tasks_of_a_revision(new_world, shared, read):
     assert "bob.3bot agreed to version 2" in page
 
 
-@pytest.mark.slow
 def test_a_farmer_reads_the_added_capacity_alone_and_can_decline_it(new_world, app, read):
     app.change(app.edited(2, size=30))
     page = read(link(read("/", "frank"), "/sign?"), "frank")
@@ -178,7 +172,6 @@ def test_a_farmer_reads_the_added_capacity_alone_and_can_decline_it(new_world, a
     assert "declined Change disk data: size 10 GiB → 30 GiB The farmer's reason: no disks left" in page
 
 
-@pytest.mark.slow
 def test_the_link_to_a_replaced_revision_says_so(new_world, shared, read):
     for size in (30, 40):
         shared.change(shared.edited(2, size=size))
@@ -208,7 +201,6 @@ def test_the_reservation_and_its_added_capacity_are_confirmed_apart_if_both_are_
     )
 
 
-@pytest.mark.slow
 def test_free_capacity_does_not_make_a_paid_reservation_look_free(new_world, app, read):
     new_world.call("nodes_set_free_to_use", node_id=new_world.north.node_id, free_to_use=True)
     app.change(app.edited(2, size=30))
@@ -217,7 +209,6 @@ def test_free_capacity_does_not_make_a_paid_reservation_look_free(new_world, app
     assert "1.00 EUR of 1.00 EUR for “order 1”" in read(f"{PAGE}/sign?purpose=delete")
 
 
-@pytest.mark.slow
 def test_an_extension_and_a_revision_wait_side_by_side(new_world, shared, read):
     shared.change(shared.edited(2, size=30))
     assert "This withdraws version 2" in read(f"{PAGE}/extend?days=30")
@@ -232,7 +223,6 @@ def test_an_extension_and_a_revision_wait_side_by_side(new_world, shared, read):
     assert "Do you agree to this change?" in read(f"{PAGE}/sign", "bob")
 
 
-@pytest.mark.slow
 def test_a_container_that_went_back_is_shown_with_its_reason(app, read):
     app.change(app.edited(4, flist="docker://registry.example/web:2"))
     assert f"{PAGE}?service=1-4#logs" in read(PAGE).links, "the earlier version still runs"
@@ -245,7 +235,6 @@ def test_a_container_that_went_back_is_shown_with_its_reason(app, read):
     assert not any("no such table" in read(path, "mallory") for path in (PAGE, "/now"))
 
 
-@pytest.mark.slow
 def test_all_pages_have_what_the_revision_that_counts_says(app, read):
     draft = app.without(3)
     draft["containers"][0]["flist"] = "docker://registry.example/web:2"
@@ -263,7 +252,6 @@ def test_all_pages_have_what_the_revision_that_counts_says(app, read):
     assert ("app Running" in page, "1-3" in page, "Version 2 runs Remove service db" in page) == (1, 0, 1)
 
 
-@pytest.mark.slow
 def test_nothing_waits_in_a_reservation_that_is_deleted(new_world, app, read):
     app.change(app.edited(2, size=30))
     new_world.sign(app.reservation, "delete", new_world.alice)
@@ -274,7 +262,6 @@ def test_nothing_waits_in_a_reservation_that_is_deleted(new_world, app, read):
         app.work()
 
 
-@pytest.mark.slow
 def test_the_page_links_to_a_name_and_its_gateways_farmer_reads_the_name_that_she_signs_for(new_world, read):
     offer_gateway(new_world, new_world.south)
     new_world.call("farms_edit", farm_id=2, farmer_tid=new_world.frank.tid)
@@ -287,7 +274,6 @@ def test_the_page_links_to_a_name_and_its_gateways_farmer_reads_the_name_that_sh
     assert f"www.choir.example CNAME customer-{new_world.alice.tid}.gw.example" in str(read(PAGE))
 
 
-@pytest.mark.slow
 def test_co_signers_read_the_names_of_a_reservation_and_those_that_a_revision_changes(new_world, read):
     offer_gateway(new_world, new_world.south)
     signers = {"signers": [new_world.bob.tid, new_world.carol.tid], "quorum_min": 2}

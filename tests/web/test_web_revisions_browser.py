@@ -15,7 +15,7 @@ from .choir import Choir
 from .test_web_browser import add_key
 
 __all__ = ["browser", "open_page"]
-pytestmark = pytest.mark.slow
+pytestmark = pytest.mark.browser
 
 
 @pytest.fixture

@@ -31,7 +31,6 @@ def follow(get_page, path, **options):
     return page, page.response.url.raw_path.decode()
 
 
-@pytest.mark.slow
 def test_a_customer_chooses_an_end_and_reads_what_happens_before_signing(new_world, get_new_page, path):
     assert f"{path}/extend" in get_new_page(path).links
     assert f"Now it ends {END}, in 10 days" in get_new_page(f"{path}/extend")
@@ -69,7 +68,6 @@ def test_an_end_that_cannot_be_is_refused_beside_the_form(get_page, unchanged, a
     assert why in get_page(f"{unchanged}/extend?{asked}")
 
 
-@pytest.mark.slow
 def test_an_extension_is_shown_with_those_for_whom_it_waits(new_world, get_new_page, running, path):
     new_world.answer("extend", running, new_world.alice, until=NOW + 30 * DAY)
     page = get_new_page(path)
@@ -91,7 +89,6 @@ def test_an_extension_is_shown_with_those_for_whom_it_waits(new_world, get_new_p
     assert request not in page
 
 
-@pytest.mark.slow
 def test_a_customer_withdraws_a_request(new_world, get_new_page, running, path):
     new_world.answer("extend", running, new_world.alice, until=NOW + 30 * DAY)
     (withdraw,) = {link for link in get_new_page(path).links if "until=" in link}
@@ -100,7 +97,6 @@ def test_a_customer_withdraws_a_request(new_world, get_new_page, running, path):
     assert f"Afterwards Then it runs until {END}. Sign" in page
 
 
-@pytest.mark.slow
 def test_a_farmer_declines_before_or_after_the_start(new_world, get_new_page, running, path):
     new_world.extend(running, NOW + 30 * DAY)
     pay = f"{path}/sign?purpose=extend-paid&as={new_world.frank.tid}"
@@ -116,7 +112,6 @@ def test_a_farmer_declines_before_or_after_the_start(new_world, get_new_page, ru
     assert "It never started It was declined by frank.3bot (no disks left)" in get_new_page(page)
 
 
-@pytest.mark.slow
 def test_money_that_comes_too_late_is_not_said_to_count(new_world, get_new_page):
     new_world.clock.now += 1
     late = new_world.bring("invalid")
@@ -125,7 +120,6 @@ def test_money_that_comes_too_late_is_not_said_to_count(new_world, get_new_page)
     assert "Then it starts." not in page
 
 
-@pytest.mark.slow
 def test_a_failed_volume_is_retried_after_a_word_about_its_data(new_world, get_new_page, new_server, running, path):
     new_world.report(f"{running.id}-1", new_world.north, "error", message="disk full")
     retry = f"{path}/retry?workload=1"
@@ -152,7 +146,6 @@ def test_a_container_is_retried_without_questions(new_world, get_new_page, new_s
     assert f"{made.id}-2" in [each.workload_id for each in new_world.polled(new_world.north, made) if each.to_delete]
 
 
-@pytest.mark.slow
 def test_money_has_to_go_back_until_its_customer_has_it(new_world, get_new_page, new_server, running, path):
     new_world.extend(running, NOW + 30 * DAY, new_world.frank)
     new_world.sign(running, "delete", new_world.bob, new_world.carol)
@@ -169,7 +162,6 @@ def test_money_has_to_go_back_until_its_customer_has_it(new_world, get_new_page,
     assert follow(get_new_page, back, secret=SECRET)[1] == path
 
 
-@pytest.mark.slow
 def test_who_ordered_is_told_before_the_end(new_world, get_new_page, running, path):
     new_world.clock.now = NOW + 9 * DAY
     page = get_new_page("/now")
@@ -180,7 +172,6 @@ def test_who_ordered_is_told_before_the_end(new_world, get_new_page, running, pa
     assert "Its end has passed Without the payment, it is deleted in" in get_new_page(path)
 
 
-@pytest.mark.slow
 def test_a_node_that_was_given_up_is_named(new_world, get_new_page, running, path):
     new_world.call("nodes_remove", caller=user(new_world.grace), node_id=new_world.south.node_id, lost=True)
     name = f"{new_world.south.node_id[:6]}…{new_world.south.node_id[-4:]}"
@@ -193,7 +184,6 @@ def test_a_node_that_was_given_up_is_named(new_world, get_new_page, running, pat
     assert f"These parts are deleted, with their data: {running.id}-2." in back
 
 
-@pytest.mark.slow
 def test_who_pays_and_who_was_paid_read_the_price(new_world, get_new_page):
     """For the order, and for the added time at each farm."""
     new_world.call(
@@ -225,7 +215,6 @@ def test_who_pays_and_who_was_paid_read_the_price(new_world, get_new_page):
     assert "What 1.00 EUR: it ended before the added time began" in back
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("purpose", ["delete", "extend"])
 def test_who_ends_or_extends_a_reservation_reads_who_uses_its_network(new_world, get_new_page, purpose):
     lender = new_world.bring("deploy", new_world.every_kind())
@@ -243,7 +232,6 @@ def test_who_ends_or_extends_a_reservation_reads_who_uses_its_network(new_world,
     assert f"Keep in mind Machine {other.id}-1 uses its network {name}." in page
 
 
-@pytest.mark.slow
 def test_after_the_part_of_one_farmer_has_ended_the_page_says_what_still_runs(new_world, get_new_page, running, path):
     new_world.extend(running, NOW + 30 * DAY, new_world.frank)
     new_world.answer("decline", running, new_world.grace)
@@ -255,7 +243,6 @@ def test_after_the_part_of_one_farmer_has_ended_the_page_says_what_still_runs(ne
     assert "1 of 2 parts run" in get_new_page(f"/people/{new_world.alice.tid}")
 
 
-@pytest.mark.slow
 def test_a_deleted_reservation_may_have_data_left_on_a_node_that_was_given_up(new_world, get_new_page, running, path):
     new_world.call("nodes_remove", node_id=new_world.south.node_id, lost=True)
     assert "Waits for" not in get_new_page(path)

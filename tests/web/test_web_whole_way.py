@@ -13,7 +13,7 @@ from support.waiting import until
 from .browsers import PHONE, TIMEOUT, download, expect, join
 
 __all__ = ["podman"]
-pytestmark = pytest.mark.slow
+pytestmark = pytest.mark.node
 WELCOME, PUBLIC = "Welcome to the choir", "https://choir.gw.example"
 FARM = {"Name of the farm": "Mill loft", "Where it is": "Ghent", "Account": "BE68 5390", "Contact": "oda@mill.example"}
 PRICES = {"Core": "1,50", "GiB of memory": "1", "GiB of disk": "0.10"}

@@ -80,7 +80,6 @@ def test_no_page_asks_a_customer_for_a_word_of_the_glossary(new_world, read, glo
     assert found_in(pages, glossary) == found_in(pages, PROTOCOL) == {}
 
 
-@pytest.mark.slow
 def test_named_parts_and_warnings_have_the_words_of_pages_while_the_api_keeps_its_own(new_world, read, glossary):
     choir = Choir(new_world)
     db = f"{choir.id}-{choir.number('db')}"

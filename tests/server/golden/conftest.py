@@ -60,7 +60,7 @@ def grid(clock, server):
 
 
 @pytest.fixture(
-    params=[pytest.param(each, marks=[pytest.mark.slow] * (each not in (E1, E4))) for each in EPOCHS], ids=str
+    params=[pytest.param(each, marks=() if each in (E1, E4) else pytest.mark.sweep) for each in EPOCHS], ids=str
 )
 def epoch(request):
     """Each of the five clients. The quick tests take two that differ in most respects."""

@@ -76,13 +76,11 @@ class Node:
         self.client.call_as_node(method, node_id=self.key.node_id, **arguments)
 
 
-@pytest.mark.slow
 def test_a_whole_day(grid, client):
     """With reservations of every kind, one deleted by its customer and one by its deadline."""
     _live_a_day(grid, client)
 
 
-@pytest.mark.slow
 def test_a_whole_day_at_a_closed_server(open_grid, epoch):
     """The same with a secret of the node in its address, by which it is known: it may do all that a node does."""
     secrets = {"node:" + payloads.NODE_ID: "the-secret-of-the-node"}

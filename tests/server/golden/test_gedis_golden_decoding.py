@@ -104,7 +104,6 @@ def changed(document, path, value):
     return whole
 
 
-@pytest.mark.slow
 @given(data=st.data())
 @settings(max_examples=100)
 def test_whatever_is_registered_reaches_its_node_at_every_date(fresh_grid, data):
@@ -122,7 +121,7 @@ def test_whatever_is_registered_reaches_its_node_at_every_date(fresh_grid, data)
         client.close()
 
 
-@pytest.mark.slow
+@pytest.mark.sweep
 @given(data=st.data())
 @settings(max_examples=100)
 def test_whatever_a_node_tells_is_read_at_every_date(fresh_grid, data):

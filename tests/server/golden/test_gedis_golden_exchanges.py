@@ -67,7 +67,6 @@ def test_a_wrong_secret_fails_the_call_with_a_reason(grid, epoch):
         client.poll("node-1")
 
 
-@pytest.mark.slow
 def test_all_of_them_are_served_at_the_same_time(grid):
     """The daemons of one node share five connections; nodes of different years poll and ask at once."""
     client = grid.client(E5)
@@ -203,7 +202,6 @@ def test_embedded_data_is_kept_to_the_letter(grid, data):
     assert grid.reservation(int(gwid[:-2])).results[0].data_json == text
 
 
-@pytest.mark.slow
 def test_a_signed_result_needs_no_login(open_grid):
     """At a closed server a node without a secret may not poll, but its signature says who reports."""
     grid = open_grid(Gedis(listen=("tcp://127.0.0.1:0",), closed=True))
@@ -215,7 +213,6 @@ def test_a_signed_result_needs_no_login(open_grid):
         assert grid.reservation(number).results[0].state == "ok"
 
 
-@pytest.mark.slow
 def test_an_unsigned_result_is_that_of_the_node_which_polled(clock):
     """Of a node without a key, where the operator accepts such; of a network on two it could be from either."""
     with closing(Server(clock, unsigned_results=True)) as server, closing(GoldenFarm(clock, server=server)) as grid:
@@ -260,7 +257,6 @@ def test_what_is_wanted_deleted_is_reported_and_nothing_else(grid, epoch):
         (E4, 0, 64, False),
     ],
 )
-@pytest.mark.slow
 def test_a_node_is_known_by_where_it_polled(grid, epoch, seconds, others, is_known):
     """The nodes of a network do not say who reports: it was asked for on the same connection, or from the same host."""
     data = {**grid.network(), "expiration_reservation": grid.clock() + 10_000}
@@ -283,7 +279,6 @@ def test_a_node_is_known_by_where_it_polled(grid, epoch, seconds, others, is_kno
     assert grid.state(number) == ("deleted" if is_known else "delete")
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("epoch", [E3, E4], ids=str)
 def test_the_nodes_of_a_network_on_one_host_are_told_apart_by_connection_or_secret(open_grid, epoch):
     """Short connections without a secret tell nothing: it could be from either."""

@@ -339,10 +339,12 @@ def test_the_table_has_every_route():
 
 
 QUICK = ("reservation_register", "reservation_get", "sign_farmer", "workload_deleted", "nodes_edit", "users_get")
-"""A sample with different columns; the other rows are slow tests."""
+"""A sample with different columns; the other rows are a sweep."""
 
 
-@pytest.mark.parametrize("name", [pytest.param(name, marks=[pytest.mark.slow] * (name not in QUICK)) for name in LINES])
+@pytest.mark.parametrize(
+    "name", [pytest.param(name, marks=() if name in QUICK else pytest.mark.sweep) for name in LINES]
+)
 def test_a_role_may_do_the_same_wherever_it_asks(servers, name):
     (endpoint,) = (each for each in TABLE if name == (each.name or each.call))
     for role, may in zip(CALLERS, LINES[name], strict=True):

@@ -18,7 +18,6 @@ API = "/api/v2"
 JSON = {"content-type": "application/json"}
 
 
-@pytest.mark.slow
 def test_a_reservation_is_registered_and_read(ask, world):
     body = {"customer_tid": world.alice.tid, "data_reservation": world.order(description="a shop")}
     made = ask("POST", f"{API}/reservations", json=body)
@@ -215,7 +214,6 @@ def test_what_is_known_already_is_not_sent_again(ask, world):
     assert (again.status_code, again.content, again.headers["etag"]) == (304, b"", tag)
 
 
-@pytest.mark.slow
 def test_twenty_requests_at_once_with_one_key_make_one_reservation():
     """As from a client whose connection breaks again and again."""
     with (

@@ -33,12 +33,10 @@ def description(ask):
     return ask("GET", "/openapi.json").json()
 
 
-@pytest.mark.slow
 def test_the_description_is_valid(description):
     OpenAPIV31SpecValidator(description).validate()
 
 
-@pytest.mark.slow
 def test_every_call_has_a_route(ask):
     """Also those that the server answers itself, as `system.api_meta` lists them."""
     meta = describe(ask.state)

@@ -74,7 +74,6 @@ def watch(http):
     return open_stream
 
 
-@pytest.mark.slow
 def test_the_progress_of_a_workload_is_told(world, watch):
     one = world.bring("deploy")
     with watch(f"?reservation={one.id}") as stream:
@@ -182,7 +181,7 @@ def test_a_stop_ends_the_streams(new_world):
         assert list(stream.lines) == []
 
 
-@pytest.mark.slow
+@pytest.mark.process
 @pytest.mark.parametrize("kind", ["folder", "database"])
 def test_the_changes_of_another_process_are_told_as_its_own_are(kind, tmp_path, request):
     """Each once, and in order with its own."""

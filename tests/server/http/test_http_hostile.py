@@ -26,7 +26,7 @@ FIELDS = (
 )
 
 
-@pytest.mark.slow
+@pytest.mark.sweep
 @given(
     endpoint=st.sampled_from(TABLE),
     parts=st.lists(TEXTS.filter(bool), min_size=3, max_size=3),

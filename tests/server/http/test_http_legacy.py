@@ -36,7 +36,6 @@ def test_they_are_off_unless_the_operator_wants_them():
         assert [client.get(path).status_code for path in ("/explorer/users", "/api/v1/users")] == [404, 404]
 
 
-@pytest.mark.slow
 def test_nobody_logs_in_to_read(legacy, world):
     """At every address, and with what is secret."""
     made = world.register(world.every_kind())
@@ -83,7 +82,6 @@ def test_data_that_are_no_json_stay_a_text(legacy, world):
     assert (shown["data_json"], shown["signature"]) == ("up and running", result["signature"])
 
 
-@pytest.mark.slow
 def test_a_list_comes_whole(legacy, world):
     """Whatever the server's own pages are; there is no second page."""
     made = [world.register().id for _ in range(101)]
@@ -180,7 +178,6 @@ def test_a_node_signs_from_another_machine_that_a_workload_is_gone(legacy, world
     assert world.state(made) == "deleted"
 
 
-@pytest.mark.slow
 def test_nobody_adds_a_user_if_the_operator_keeps_newcomers_out():
     with (
         workloadmanager.start(":memory:", http=Http(listen="127.0.0.1:0", legacy=True), newcomers=False) as manager,

@@ -4,7 +4,6 @@ import json
 from pathlib import Path
 
 import httpx
-import pytest
 
 import workloadmanager
 from workloadmanager.server import Http
@@ -15,7 +14,6 @@ from ..golden.epochs import E5
 RECORDED, *EXCHANGES = map(json.loads, (Path(__file__).parent / "golden" / "legacy.jsonl").read_text().splitlines())
 
 
-@pytest.mark.slow
 def test_recorded_requests_get_the_recorded_replies():
     """From the users to a deleted reservation. The farmer signs by a call, as these clients have no request for it."""
     legacy = Http(listen="127.0.0.1:0", legacy=True)

@@ -4,7 +4,6 @@ import pytest
 from support.world import key_of
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("twin", ["\u0430lice.3bot", "aIice.3bot"], ids=ascii)
 def test_nobody_joins_under_a_twin_of_a_name_or_takes_one_later(ask, world, twin):
     joined = ask("POST", "/explorer/users", json={"name": twin, "pubkey": key_of(twin).public_key})

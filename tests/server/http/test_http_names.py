@@ -20,7 +20,6 @@ def world(world):
     return world
 
 
-@pytest.mark.slow
 def test_names_are_read_where_ids_are(ask, world):
     one = world.bring("deploy")
     north, begins = world.north.node_id, world.north.node_id[:6]

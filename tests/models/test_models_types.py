@@ -1,0 +1,48 @@
+"""Programs that use the package get the types of its calls and replies."""
+
+import re
+import subprocess
+import sys
+
+import pytest
+
+pytestmark = pytest.mark.process
+
+PROGRAM = """
+import workloadmanager
+from workloadmanager.models.manager import Manager
+from workloadmanager.models.replies import Status
+from workloadmanager.threebot import package
+
+def read_status(manager: Manager) -> Status:
+    return manager.reservation_get(reservation_id=1, status=True).status
+
+handle = package.workloadmanager.start(":memory:")
+client = workloadmanager.connect("tcp://127.0.0.1:8901")
+print(read_status(handle).summary, read_status(client).workloads[0].status)
+print(handle.workload_deleted(workload_id="1-1").next_action == "deleted")
+print(client.reservations_list(state=["deploy", 4], limit=None).reservations[0].id)
+print(client.reservation_register(reservation={"customer_tid": 1}).data_reservation.volumes)
+"""
+TYPOS = {
+    "handle.reservation_gte(reservation_id=1)": "attr-defined",
+    "client.node_find()": "attr-defined",
+    "client.nodes_find(farm=1)": "call-arg",
+    "handle.sign_farmer(reservation_id=1, tid=2)": "call-arg",
+    "handle.workload_get(gwid=1)": "arg-type",
+    "client.nodes_find().nodes[0].free.memroy": "attr-defined",
+    "handle.reservation_get(reservation_id=1).status": "attr-defined",
+    "client.directory.get_node('a').farm": "attr-defined",
+}
+"""Wrong lines, each with the code of mypy's error."""
+
+
+def test_mypy_accepts_a_correct_program_and_finds_each_typo(repository, tmp_path):
+    lines = [*PROGRAM.splitlines(), *TYPOS]
+    program = tmp_path / "program.py"
+    program.write_text("\n".join(lines), encoding="utf-8")
+    options = ["--config-file", repository / "setup.cfg", "--cache-dir", tmp_path / "cache"]
+    command = [sys.executable, "-m", "mypy", *options, program.name]
+    done = subprocess.run(command, cwd=tmp_path, capture_output=True, text=True, check=False)
+    errors = re.findall(r"(?m)^program\.py:(\d+): error: .*\[([a-z-]+)\]$", done.stdout)
+    assert {lines[int(number) - 1]: code for number, code in errors} == TYPOS, done.stdout + done.stderr
