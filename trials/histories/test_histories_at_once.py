@@ -57,7 +57,7 @@ def watch(crowd, wanted, seed):
     while calls < wanted:
         crowd.run(seed)
         page = crowd.diary.unexplained(crowd.proposals, crowd.cast)
-        assert not page, f"--hypothesis-seed={seed}\n{page}"
+        assert not page, f"the history is not linearizable; --hypothesis-seed={seed}\n{page}"
         calls += len(crowd.diary.noted)
         met += crowd.diary.met()
         seed += 1

@@ -5,21 +5,15 @@ import re
 import shutil
 import subprocess
 import sys
+import xml.etree.ElementTree as ET
 from pathlib import Path
 
 import pytest
-from planted.faults import FAULTS
+from planted.faults import ALL_FAULTS, REPOSITORY
 
 import workloadmanager
 
-REPOSITORY = Path(__file__).resolve().parents[2]
 PACKAGE = Path(workloadmanager.__file__).parent
-ALL = {sentence: fault for section in FAULTS.values() for sentence, fault in section.items()}
-
-CODE_CHANGED = """{module} has these lines {times} times instead of once:
-{stands}
-The code has changed. Update the fault in trials/planted/faults.py, so that it does what its name says, and check that
-its test fails for that reason: pytest trials/planted -s"""
 
 
 @pytest.fixture
@@ -30,17 +24,9 @@ def folder(tmp_path):
     return tmp_path
 
 
-def find(test):
-    """Find the file of a test, and return the path that pytest needs."""
-    files = (file for part in ("tests", "trials") for file in sorted((REPOSITORY / part).rglob("test_*.py")))
-    file = next((file for file in files if f"\ndef {test}(" in file.read_text(encoding="utf-8")), None)
-    assert file, f"{test} does not exist: name another test that notices this fault in trials/planted/faults.py"
-    return f"{file}::{test}"
-
-
 def run(test, folder):
     """Run a test on the copy, up to its first failure."""
-    options = ("-q", "-x", "-n", "0", "-p", "no:cacheprovider", "--tb", "short")
+    options = ("-q", "-x", "-n", "0", "-p", "no:cacheprovider", "--tb", "short", "--junit-xml", folder / "report.xml")
     return subprocess.run(
         [sys.executable, "-m", "pytest", *options, test],
         cwd=REPOSITORY,
@@ -52,26 +38,29 @@ def run(test, folder):
     )
 
 
-@pytest.mark.parametrize("sentence", ALL)
-def test_a_planted_fault_is_found(sentence, folder):
-    fault = ALL[sentence]
+def check_fault(fault, folder):
+    """Plant a fault, and assert that its test fails in the expected way."""
     module = folder / "workloadmanager" / fault.module
-    text = module.read_text()
-    times = text.count(fault.stands)
-    assert times == 1, CODE_CHANGED.format(module=fault.module, times=times, stands=fault.stands)
-    module.write_text(text.replace(fault.stands, fault.instead))
-    done = run(find(fault.test), folder)
+    module.write_text(module.read_text("utf-8").replace(fault.stands, fault.instead), "utf-8")
+    done = run(fault.find_test(), folder)
     print(done.stdout + done.stderr)
-    assert done.returncode == 1, f"{fault.test} does not notice that {sentence}"
-    assert re.search(r"\b1 failed\b", done.stdout), "the test did not finish"
+    failure = ET.parse(folder / "report.xml").find(".//failure")  # noqa: S314 - pytest wrote it
+    assert failure is not None, f"{fault.test} does not notice the fault"
+    message = failure.get("message")
+    assert re.search(fault.failure, message), f"{fault.test} fails for another reason: {message}"
+
+
+@pytest.mark.parametrize("sentence", ALL_FAULTS)
+def test_a_planted_fault_is_found(sentence, folder):
+    check_fault(ALL_FAULTS[sentence], folder)
+
+
+def test_a_change_that_only_breaks_the_code_does_not_count_as_found(folder):
+    fault = ALL_FAULTS["a page leaves out its first reservation"]._replace(instead="from_id=undefined,")
+    with pytest.raises(AssertionError, match="fails for another reason"):
+        check_fault(fault, folder)
 
 
 def test_a_sound_copy_gets_through(folder):
-    done = run(find("test_a_full_inbox_refuses_all_but_the_stop"), folder)
+    done = run(ALL_FAULTS["a full inbox accepts more messages"].find_test(), folder)
     assert done.returncode == 0, done.stdout + done.stderr
-
-
-def test_every_section_of_the_promises_has_a_fault():
-    """Except the last one, which lists what is not promised."""
-    page = (REPOSITORY / "docs" / "promises.md").read_text(encoding="utf-8")
-    assert list(FAULTS) == re.findall(r"^## (.+)$", page, re.MULTILINE)[:-1]
