@@ -14,7 +14,6 @@ def packages():
     packages.stop()
 
 
-@pytest.mark.slow
 def test_the_original_way_to_start_works():
     """From `package`, and from `j`, it is the same thing."""
     manager = package.workloadmanager.start(":memory:")
@@ -27,7 +26,6 @@ def test_the_original_way_to_start_works():
     assert not manager.running
 
 
-@pytest.mark.slow
 def test_one_runs_for_all_packages_until_somebody_stops_it(packages):
     """A second start returns what runs; with options it can not be what was asked for."""
     manager = packages.workloadmanager.start(":memory:")
@@ -43,20 +41,19 @@ def test_one_runs_for_all_packages_until_somebody_stops_it(packages):
     assert not second.running
 
 
-@pytest.mark.slow
 def test_a_package_that_is_added_is_listed_completed_and_started(packages, write_echo):
     """Adding it twice is adding it once; others may be given at the start."""
     folder = write_echo("greeter")
     added = packages.add(folder)
     packages.add(str(folder))
     assert repr(added) == "<package greeter 1.0.0: found>"
-    assert repr(packages) == "<packages: workloadmanager 0.9.0: found; greeter 1.0.0: found>"
+    assert repr(packages) == "<packages: workloadmanager 0.10.0: found; greeter 1.0.0: found>"
     assert repr(J(packages)) == "<j: threebot>"
     assert {"workloadmanager", "greeter", "add", "list"} <= set(dir(packages))
     manager = packages.greeter.start(":memory:", packages=[write_echo("more")])
     assert (manager.greeter_echo(), manager.more_echo()) == (["greeter", {}], ["more", {}])
     assert [str(record) for record in packages.list()] == [
-        f"{name}: running" for name in ("workloadmanager 0.9.0", "greeter 1.0.0", "more 1.0.0")
+        f"{name}: running" for name in ("workloadmanager 0.10.0", "greeter 1.0.0", "more 1.0.0")
     ]
 
 
@@ -88,7 +85,6 @@ def test_a_package_whose_manifest_breaks_later_is_listed_as_failed(packages, wri
     ]
 
 
-@pytest.mark.slow
 def test_a_package_that_was_added_after_the_start_runs_from_the_next_one_on(packages, write_echo):
     """Its start says so, and what runs goes on."""
     manager = packages.workloadmanager.start(":memory:")
@@ -100,7 +96,6 @@ def test_a_package_that_was_added_after_the_start_runs_from_the_next_one_on(pack
     assert added.start(":memory:").greeter_echo() == ["greeter", {}]
 
 
-@pytest.mark.slow
 def test_starting_a_package_that_fails_says_why_and_leaves_nothing_running(packages, write_package):
     """The others can still be started by their own names."""
     broken = packages.add(write_package("broken", {"actors/greet.py": "1 / 0"}))
