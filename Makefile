@@ -14,7 +14,7 @@ unexport PYTHONDONTWRITEBYTECODE
 
 .DEFAULT_GOAL := help
 .PHONY: help install demo demo-gedis demo-web shell test processes browsers nodes sweeps trials
-.PHONY: long nodes-long explore crash failover soak fuzz mutants coverage
+.PHONY: long long-tests explore crash failover soak fuzz mutants coverage
 .PHONY: lint types lowest newest format docs stubs released bench clean
 
 help:  ## this list
@@ -50,10 +50,10 @@ processes: install  ## run the tests that start other programs: servers, Postgre
 	$(TEST) -n $(MORE_WORKERS) -m process $(ARGUMENTS)
 
 browsers: install  ## run the tests of the dashboard in Chromium
-	$(TEST) -m browser tests/web $(ARGUMENTS)
+	$(TEST) -m "browser and not long" tests/web $(ARGUMENTS)
 
 nodes: install  ## run the tests with real nodes, as root
-	$(TEST) -m "node and not long" $(ARGUMENTS)
+	$(TEST) -n $(MORE_WORKERS) -m "node and not long" $(ARGUMENTS)
 
 sweeps: install  ## run the tests that go through many cases
 	$(TEST) -m sweep $(ARGUMENTS)
@@ -62,10 +62,10 @@ trials: install  ## run the trials for a short time: crashes, random calls, plan
 	$(TEST) -n $(MORE_WORKERS) trials $(ARGUMENTS)
 	@$(MAKE) --no-print-directory --old-file install fuzz SECONDS=$(or $(SECONDS),5) ARGUMENTS="--seed 1"
 
-long: nodes-long explore crash soak failover fuzz mutants  ## run all trials for hours, to find rare faults
+long: long-tests explore crash soak failover fuzz mutants  ## run all trials for hours, to find rare faults
 
-nodes-long: install  ## run the tests in which real nodes get large applications, reach limits, or are killed often
-	$(TEST) -m long $(ARGUMENTS)
+long-tests: install  ## run the tests that take too long for CI: large applications and limits of nodes, axe on every page
+	$(TEST) -n $(MORE_WORKERS) -m long $(ARGUMENTS)
 
 explore: install  ## test the properties with new random examples, and more of them
 	FUZZ=10 $(TEST) -m hypothesis --hypothesis-profile explore $(ARGUMENTS)

@@ -96,6 +96,7 @@ def test_a_new_image_keeps_all_rows_and_files_a_broken_one_goes_back_and_a_volum
     assert here.traces() == []
 
 
+@pytest.mark.long
 def test_a_version_keeps_its_image_and_its_neighbours_are_not_touched(grid):
     here = grid(1, *QUICK)
     (node,) = here.nodes

@@ -95,6 +95,7 @@ def test_all_runs_again_with_its_data_after_a_restart_of_the_machine(here, node,
     assert seen == {"ok"}
 
 
+@pytest.mark.long
 def test_workloads_wait_for_a_podman_that_hangs_and_others_do_not(here, programs, shop):
     programs.plant(HUNG)
     reservation = shop()

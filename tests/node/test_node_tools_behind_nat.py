@@ -34,6 +34,7 @@ FILL = "create table singers as select n, md5(n::text) || 'ü' as name from gene
 DIGEST = "select count(*), md5(string_agg(n || name, '' order by n)) from singers"
 
 
+@pytest.mark.long
 def test_an_ordinary_user_exports_a_database_orders_again_and_imports_every_row(grid):
     here = grid(0)
     public, world, laptop = public_around(here), here.world, here.laptop

@@ -145,6 +145,7 @@ def test_an_upload_of_1_gib_arrives_whole_and_the_gateway_does_not_hold_it(lab, 
     assert int(peak_kib) * 1024 < 256 * MIB
 
 
+@pytest.mark.long
 def test_an_open_websocket_outlives_the_new_name_of_another_customer_and_killed_agents(lab, chat, page):
     page.goto(f"https://{chat}")
     page.evaluate(OPEN_SOCKET)
@@ -159,6 +160,7 @@ def test_an_open_websocket_outlives_the_new_name_of_another_customer_and_killed_
     assert page.evaluate(SAY, "still there") == "still there"
 
 
+@pytest.mark.long
 def test_a_name_keeps_its_certificate_through_a_new_image_a_killed_caddy_and_reboots(lab, chat):
     certificate = lab.visitor.certificate(chat)
 

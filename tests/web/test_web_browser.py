@@ -18,6 +18,7 @@ PATHS += ("/search?q=nobody", "/login", "/people/1", "/people/5", "/order?again=
 PATHS += ("/reservations/4/sign?purpose=delete&as=2", "/reservations/4/extend?days=3")
 PATHS += ("/notifications/confirm?tid=1&token=0f",)
 PATHS += ("/order?image=nginx&size=1&room=1&machines=1&signer=&node=node-1",)
+MAIN_PATHS = ("/", "/now", "/reservations/7", "/reservations/1/sign", "/order?again=1")
 CLICK_AFTER_SENDING = """selector => document.body.addEventListener(
     "htmx:beforeSend", () => setTimeout(() => document.querySelector(selector).click()), {once: true})"""
 
@@ -64,7 +65,9 @@ def add_key(page, person):
     page.get_by_role("button", name="Use this key").click()
 
 
-@pytest.mark.parametrize("path", PATHS)
+@pytest.mark.parametrize(
+    "path", [pytest.param(path, marks=() if path in MAIN_PATHS else pytest.mark.long) for path in PATHS]
+)
 def test_everybody_can_read_and_use_each_page(visit, path):
     """Nothing is found by axe, on a desk, on a phone and by night; the page is never wider than the window."""
     assert findings(visit(path)) == []
