@@ -107,9 +107,8 @@ def test_a_network_is_mended_after_its_tunnel_ended_and_its_interfaces_were_remo
         return {line.split(": ")[1].partition("@")[0] for line in lines} - {"lo"}
 
     before = interfaces()
-    for process in node.path("/proc").glob("[0-9]*"):
-        if (process / "comm").read_text().startswith("wireguard"):  # a kernel with WireGuard needs no program
-            node.run("kill", "-KILL", process.name)
+    for pid in node.run("pgrep", "^wireguard", check=False).split():  # a kernel with WireGuard needs no program
+        node.run("kill", "-KILL", pid)
     for name in interfaces():
         node.run("ip", "-n", space, "link", "delete", name, check=False)
     until(lambda: interfaces() == before, "the repair")
