@@ -11,10 +11,10 @@ from pathlib import Path
 
 from real_nodes import BenchGrid, _grid
 from rows import Row, compared, per_second
-from support import applications, nodes, public
-from support.hosts import Host, Missing, run
-from support.images import entry
-from support.public import DOMAIN, Authority, NameServer, Visitor
+from support.machines import applications, nodes, public
+from support.machines.hosts import Host, Missing, run
+from support.machines.images import entry
+from support.machines.public import DOMAIN, Authority, NameServer, Visitor
 from support.waiting import until
 
 NAMES = (f"site.{DOMAIN}", "direct.example")

@@ -19,10 +19,10 @@ from pathlib import Path
 from typing import Any
 
 from rows import Row, beside_podman, percent, within_budget
-from support import applications
-from support.hosts import FAR, Host, Internet, Missing
-from support.nodes import RealNode, missing, new_keys
-from support.registries import Registry
+from support.machines import applications
+from support.machines.hosts import FAR, Host, Internet, Missing
+from support.machines.nodes import RealNode, missing, new_keys
+from support.machines.registries import Registry
 from support.waiting import until
 from world import World
 

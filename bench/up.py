@@ -11,9 +11,9 @@ from pathlib import Path
 
 from real_nodes import TIMEOUT, BenchGrid, _grid
 from rows import Row, beside_podman
-from support import applications
-from support.hosts import Host, Missing
-from support.nodes import missing
+from support.machines import applications
+from support.machines.hosts import Host, Missing
+from support.machines.nodes import missing
 from support.waiting import until
 
 PROJECT = Path(__file__).resolve().parent.parent / "tests/node/orders"

@@ -247,7 +247,10 @@ def test_modules_stay_small_and_import_one_way_through_doorways():
 
 
 def test_no_folder_has_more_modules_than_a_reader_can_survey():
-    sizes = Counter(module.parent for module in package_modules())
+    modules = list(package_modules())
+    for folder in ("tests", "trials", "bench", "scripts", "examples"):
+        modules += [path.relative_to(REPOSITORY) for path in (REPOSITORY / folder).rglob("*.py")]
+    sizes = Counter(module.parent for module in modules)
     assert {str(folder): size for folder, size in sizes.items() if size > MAX_FOLDER_MODULES} == {}
 
 

@@ -10,9 +10,9 @@ from tempfile import TemporaryDirectory
 
 import httpx
 import pytest
-from support.images import busybox
-from support.node_grids import grid as real_grid
-from support.node_grids import podman
+from support.machines.images import busybox
+from support.machines.node_grids import grid as real_grid
+from support.machines.node_grids import podman
 
 from workloadmanager.cli.demo._grid import DemoGrid
 from workloadmanager.signing import Key, sign

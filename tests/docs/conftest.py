@@ -1,5 +1,5 @@
 """The README is tried with a real node."""
 
-from support.node_grids import grid, podman
+from support.machines.node_grids import grid, podman
 
 __all__ = ["grid", "podman"]

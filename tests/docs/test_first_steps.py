@@ -9,7 +9,7 @@ from itertools import pairwise
 from shutil import which
 
 import pytest
-from support.node_grids import application
+from support.machines.node_grids import application
 
 from .pages import REPOSITORY, Block, blocks
 from .terminal import commands_of, variables

@@ -6,8 +6,8 @@ import subprocess
 import sys
 
 import pytest
-from support.nodes import COMMAND
-from support.real_node import IMAGE
+from support.machines.nodes import COMMAND
+from support.machines.real_node import IMAGE
 
 pytestmark = pytest.mark.node
 ON_A_TERMINAL = (sys.executable, "-c", "import pty, sys; pty.spawn(sys.argv[1:])")

@@ -4,7 +4,7 @@ import shutil
 import signal
 
 import pytest
-from support.node_faults import Programs
+from support.machines.node_faults import Programs
 from support.waiting import until
 
 from workloadmanager.signing import seal

@@ -1,7 +1,7 @@
 """The whole life of an order on a real node."""
 
 import pytest
-from support.images import busybox
+from support.machines.images import busybox
 from support.waiting import until
 
 pytestmark = pytest.mark.node

@@ -1,9 +1,9 @@
 """Nodes on machines that are set up in unusual ways, are small, or run the farmer's own containers."""
 
 import pytest
-from support.hosts import FAR
-from support.images import busybox
-from support.real_node import IMAGE
+from support.machines.hosts import FAR
+from support.machines.images import busybox
+from support.machines.real_node import IMAGE
 from support.waiting import until
 
 from workloadmanager.errors import WorkloadManagerError

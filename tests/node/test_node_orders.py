@@ -3,7 +3,7 @@
 import sys
 
 import pytest
-from support.images import busybox
+from support.machines.images import busybox
 
 pytestmark = pytest.mark.node
 

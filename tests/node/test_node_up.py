@@ -5,7 +5,7 @@ import subprocess
 from pathlib import Path
 
 import pytest
-from support.node_grids import application
+from support.machines.node_grids import application
 from support.waiting import until
 
 pytestmark = pytest.mark.node

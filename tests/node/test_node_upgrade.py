@@ -4,10 +4,10 @@ import subprocess
 import sys
 
 import pytest
-from support.images import busybox
-from support.node_grids import application
-from support.nodes import COMMAND
-from support.real_node import Revisions, sealed
+from support.machines.images import busybox
+from support.machines.node_grids import application
+from support.machines.nodes import COMMAND
+from support.machines.real_node import Revisions, sealed
 from support.waiting import until
 
 from workloadmanager.errors import InputError

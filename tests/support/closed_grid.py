@@ -5,10 +5,10 @@ from contextlib import contextmanager
 from pathlib import Path
 from tempfile import TemporaryDirectory
 
-from support.joining import NewMachine
-from support.node_grids import lacks, public_around
-from support.public import Visitor
-from support.real_node import RealGrid, run
+from support.machines.joining import NewMachine
+from support.machines.node_grids import lacks, public_around
+from support.machines.public import Visitor
+from support.machines.real_node import RealGrid, run
 
 import workloadmanager
 from workloadmanager.server import Gedis, Http

@@ -6,9 +6,9 @@ from pathlib import Path
 from tempfile import TemporaryDirectory
 
 import pytest
-from support.images import busybox
-from support.node_grids import podman
-from support.real_node import RealGrid
+from support.machines.images import busybox
+from support.machines.node_grids import podman
+from support.machines.real_node import RealGrid
 from support.receivers import serving_mail
 from support.waiting import until
 

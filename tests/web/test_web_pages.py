@@ -16,8 +16,8 @@ from workloadmanager import web
 from workloadmanager.server import Address, Gedis
 from workloadmanager.signing import verify
 
+from .app.test_web_app import DEVICE
 from .conftest import looking, serving
-from .test_web_app import DEVICE
 
 MALLORY = "mallory-0123456789-abcdef"
 PAGES = ("/now", "/reservations", "/nodes", "/people", "/health-checks")

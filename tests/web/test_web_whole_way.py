@@ -6,8 +6,8 @@ import shlex
 import pytest
 from playwright.sync_api import TimeoutError as NotFoundInTime
 from support.closed_grid import URL, closed_grid
-from support.images import busybox
-from support.node_grids import podman
+from support.machines.images import busybox
+from support.machines.node_grids import podman
 from support.waiting import until
 
 from .browsers import PHONE, TIMEOUT, download, expect, join

@@ -4,7 +4,7 @@ import time
 
 import pytest
 from crash.workers import chance
-from support.node_grids import grid, podman
+from support.machines.node_grids import grid, podman
 
 __all__ = ["grid", "podman"]
 

@@ -5,11 +5,11 @@ from random import Random
 
 from histories import seen
 from histories.diary import Diary
-from histories.intents import Delete, Deleted, Report, Sign
+from histories.model.intents import Delete, Deleted, Report, Sign
+from histories.model.specification import Get, Listed, Polled, Register
 from histories.people import Cast
 from histories.proposals import SHAPES, Requirements, propose
 from histories.sending import arguments_of, send
-from histories.specification import Get, Listed, Polled, Register
 
 CALLERS = 4
 CALLS = 10

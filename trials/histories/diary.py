@@ -4,9 +4,9 @@ from math import inf
 from time import perf_counter
 
 from histories.linearizing import UNKNOWN, Operation, is_explained
-from histories.orders import Terms
+from histories.model.orders import Terms
+from histories.model.specification import Listed, Polled, Register, Specification, State, Time, What
 from histories.sending import outcome, short
-from histories.specification import Listed, Polled, Register, Specification, State, Time, What
 
 
 class Diary:

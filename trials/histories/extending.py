@@ -1,11 +1,11 @@
 """Random calls about running reservations: extensions, new attempts, rules that accept them, and money."""
 
-from histories.intents import Delete, Deleted, Report, Retry, Return, Sign
-from histories.orders import BEFORE_DEPLOY, Loses
-from histories.owing import refunds
+from histories.model.intents import Delete, Deleted, Report, Retry, Return, Sign
+from histories.model.orders import BEFORE_DEPLOY, Loses
+from histories.model.owing import refunds
+from histories.model.rulebook import counted, status
+from histories.model.running import failed, stops_at
 from histories.parties import NODE, PERSON, WHICH, Parties, there_is_one
-from histories.rulebook import counted, status
-from histories.running import failed, stops_at
 from hypothesis import strategies as st
 from hypothesis.stateful import rule
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections import Counter
 from dataclasses import dataclass, field
 
-from histories.orders import Row
+from histories.model.orders import Row
 from support.world import NOW, Clock
 
 import workloadmanager

@@ -1,14 +1,14 @@
 """A state machine that makes random valid and invalid calls, and compares each result with the model."""
 
 from histories import seen
-from histories.book import envelope
-from histories.callers import sees
 from histories.extending import Extending
-from histories.intents import Delete, Deleted, Report, Sign
-from histories.orders import HOLD, Refused
+from histories.model.book import envelope
+from histories.model.callers import sees
+from histories.model.intents import Delete, Deleted, Report, Sign
+from histories.model.orders import HOLD, Refused
+from histories.model.rulebook import counted
 from histories.parties import FEW, NODE, PERSON, WHICH, there_is_one
 from histories.proposals import BESIDE_THE_TEXT, MISTAKES, SHAPES, Requirements, propose, resealed
-from histories.rulebook import counted
 from hypothesis import HealthCheck, Phase, settings
 from hypothesis import seed as seeded
 from hypothesis import strategies as st

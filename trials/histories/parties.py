@@ -10,12 +10,12 @@ from functools import partial
 from typing import ClassVar
 
 from histories import seen
-from histories.book import Book, show
-from histories.callers import Session, own_node, placed, refuse, refuse_registration, sees
 from histories.host import Host
-from histories.orders import Finds, Refused
+from histories.model.book import Book, show
+from histories.model.callers import Session, own_node, placed, refuse, refuse_registration, sees
+from histories.model.orders import Finds, Refused
+from histories.model.rulebook import reserved, status
 from histories.people import Cast
-from histories.rulebook import reserved, status
 from histories.sending import arguments_of, outcome, send, short
 from hypothesis import note
 from hypothesis import strategies as st

@@ -6,9 +6,9 @@ import json
 from itertools import count
 from typing import NamedTuple
 
-from histories.intents import Proposal
-from histories.orders import Ask, Place
-from histories.rulebook import LONGEST
+from histories.model.intents import Proposal
+from histories.model.orders import Ask, Place
+from histories.model.rulebook import LONGEST
 
 NOBODY = 2_000_000_000
 _NUMBERS = count()

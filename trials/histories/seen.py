@@ -1,6 +1,6 @@
 """Converts replies to plain values, in the form of the model, for comparisons."""
 
-from histories.orders import Entry, Signature
+from histories.model.orders import Entry, Signature
 
 
 def reservation(reply):

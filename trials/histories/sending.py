@@ -4,8 +4,8 @@ import re
 from typing import Any
 
 from histories import seen
-from histories.intents import Delete, Deleted, Retry, Return, Sign
-from histories.orders import Refused
+from histories.model.intents import Delete, Deleted, Retry, Return, Sign
+from histories.model.orders import Refused
 
 from workloadmanager.actors import Caller, Request, Role
 from workloadmanager.errors import WorkloadManagerError

@@ -6,7 +6,7 @@ from contextlib import ExitStack
 import pytest
 from histories.crowd import CALLERS, Crowd
 from histories.linearizing import is_explained
-from histories.specification import Get, Specification, State
+from histories.model.specification import Get, Specification, State
 from support.world import Clock
 
 import workloadmanager

@@ -12,7 +12,7 @@ from functools import cached_property
 from math import ceil
 from typing import Any, NamedTuple
 
-from histories.orders import GRACE
+from histories.model.orders import GRACE
 from histories.year.revisions import Changes, Revision
 from histories.year.times import DAY
 

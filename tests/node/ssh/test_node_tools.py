@@ -1,0 +1,401 @@
+"""The tools of a customer at a real node, as she types them: exec, logs, restart, export, import, usage, forward."""
+
+import fcntl
+import io
+import json
+import os
+import random
+import re
+import select
+import shutil
+import signal
+import socket
+import struct
+import subprocess
+import tarfile
+import termios
+from contextlib import ExitStack
+
+import pytest
+from support.machines.nodes import COMMAND, new_keys
+from support.waiting import TIMEOUT, until
+from support.world import key_of
+
+from workloadmanager.client import SshConnection, ssh_protocol
+from workloadmanager.errors import Conflict, InputError, Overloaded, PermissionDenied, Unavailable
+from workloadmanager.signing import sign_user
+
+pytestmark = pytest.mark.node
+
+DATA = [{"volume_id": "-2", "mountpoint": "/data"}]
+SERVER = "echo the shop opens; echo inner > index.html; httpd -p 127.0.0.1:81; exec httpd -f -p 80"
+
+
+@pytest.fixture(scope="module")
+def here(shared_grid):
+    """A node that runs 1-3 with the volume 1-2, and the computer of alice, which has no tunnel."""
+    grid = shared_grid()
+    (node,) = grid.nodes
+    grid.give_laptop_to_alice()
+    web = grid.container(node, entrypoint=f"sh -c '{SERVER}'", volumes=DATA, options={"name": "web", "millicores": 100})
+    volume = {"node_id": node.node_id, "size": 1}
+    grid.shop = grid.wait(grid.order(networks=[grid.network(node)], volumes=[volume], containers=[web]))
+    return grid
+
+
+def start(here, verb, *argv, **how):
+    """Start a command of alice."""
+    how = {"stdin": subprocess.DEVNULL, "stdout": subprocess.PIPE, "stderr": subprocess.PIPE} | how
+    return here.laptop.start(*COMMAND, "workload", verb, "--key", "./alice.seed", *argv, **how)
+
+
+def typed(here, *argv, stdin=b""):
+    """The exit status, stdout and stderr of a command of alice."""
+    with start(here, *argv, stdin=subprocess.PIPE) as process:
+        out, err = process.communicate(stdin, TIMEOUT)
+    return process.returncode, out, err.decode()
+
+
+def log_in(here, gwid="1-3", key=None, **changes):
+    """A connection from the customer's computer, as the commands make it."""
+    node = here.nodes[0]
+    with here.laptop.network():
+        hop = ssh_protocol.Hop(node.address, 2222, node.node_id, gwid)._replace(**changes)
+        return SshConnection(key or here.world.alice.key, [[hop]])
+
+
+def ask(connection, request, stdin=()):
+    """What a tool writes; it has to succeed."""
+    output = bytearray()
+    assert connection.run(request, output.extend, output.extend, stdin=stdin) == 0, output
+    return bytes(output)
+
+
+def script(text):
+    return ssh_protocol.Exec((b"sh", b"-c", text.encode()))
+
+
+def inside(here, text, gwid="1-3"):
+    with log_in(here, gwid) as connection:
+        return ask(connection, script(text)).decode().strip()
+
+
+def order_for(here, customer, ports):
+    """A network and a container of another customer, with the same addresses as those of alice."""
+    (node,) = here.nodes
+    node.wireguard = new_keys()
+    network, container = here.network(node, ports=ports), here.container(node, options={"millicores": 100})
+    return here.wait(here.order(customer, networks=[network], containers=[container]))
+
+
+def processes(here):
+    return here.nodes[0].run("ps", "-e", "-o", "args=").splitlines()
+
+
+def listener(here):
+    """The id of the listener among the processes of the node; empty if none runs."""
+    return here.nodes[0].run("pgrep", "--full", "ssh[.]_listener", check=False)
+
+
+def is_frozen(here):
+    return "paused" in here.nodes[0].podman("ps", "--all", "--format", "{{.Status}}").lower()
+
+
+def lets_in(here, *arguments, **more):
+    try:
+        log_in(here, *arguments, **more).close()
+    except (PermissionDenied, Unavailable):
+        return False
+    return True
+
+
+def test_a_command_gets_stdin_keeps_its_streams_apart_and_returns_its_status(here):
+    noise = random.Random(1).randbytes(20_000_000)  # noqa: S311 - no secret
+    status, out, err = typed(
+        here, "exec", "1/web", "--", "sh", "-c", "cat; echo $0 >&2; exit 7", "a 'b' ü", stdin=noise
+    )
+    assert (status, out == noise, err) == (7, True, "a 'b' ü\n")
+    assert typed(here, "exec", "1-3", "--user", "1000:5", stdin=b"id -u; id -g")[:2] == (0, b"1000\n5\n")
+    assert typed(here, "exec", "1-3", "--", "no-such-program")[0] == 127
+
+    with start(here, "exec", "1-3", "--", "head", "-c", "9000000", "/dev/zero") as slow:
+        size = 0
+        while data := slow.stdout.read(300_000):
+            size += len(data)
+            select.select([], [], [], 0.03)  # a reader that is slower than the command
+    assert (slow.returncode, size) == (0, 9_000_000)
+
+
+def test_a_shell_has_a_terminal_with_its_size_and_ctrl_c(here):
+    window, device = os.openpty()
+    before, screen = termios.tcgetattr(device), bytearray()
+
+    def resize(lines, columns):
+        fcntl.ioctl(window, termios.TIOCSWINSZ, struct.pack("HHHH", lines, columns, 0, 0))
+
+    def shows(text, keys=""):
+        os.write(window, keys.encode())
+        while text.encode() not in screen:
+            assert select.select([window], [], [], 20)[0], bytes(screen)
+            screen.extend(os.read(window, 4096))
+        del screen[: screen.index(text.encode()) + len(text)]
+
+    resize(31, 101)
+    argv = ("setsid", "--ctty", "--wait", *COMMAND, "workload", "exec", "1-3", "--key", "./alice.seed")
+    with here.laptop.start("env", "TERM=vt220", *argv, stdin=device, stdout=device, stderr=device) as shell:
+        try:
+            shows("# ")
+            assert not termios.tcgetattr(device)[3] & (termios.ECHO | termios.ICANON | termios.ISIG)
+            shows("31 101 vt220\r\n", "echo $(stty size) $TERM\r")
+            resize(40, 120)
+            shows("wider\r\n", 'until [ "$(stty size)" = "40 120" ]; do sleep 0.1; done; echo wi""der\r')
+            shows("asleep\r\n", "sh -c 'echo a\"\"sleep; exec sleep 600'\r")
+            shows("# ", "\x03")
+            shows("status 130\r\n", "echo status $?\r")
+            os.write(window, b"exit 5\r")
+            assert shell.wait(TIMEOUT) == 5
+            assert termios.tcgetattr(device) == before
+        finally:
+            os.close(window)
+            os.close(device)
+
+
+def test_a_command_ends_with_its_connection_and_a_freeze_also_with_the_agent(here):
+    (node,) = here.nodes
+    inside(here, "head -c 50000000 /dev/zero > /data/large")
+    for end in (lambda process: process.kill(), lambda _: node.kill_agent()):
+        with start(
+            here, "exec", "1-3", "--", "env", "-i", "/bin/sh", "-c", "trap '' HUP; /bin/sleep 4321 & wait"
+        ) as run:
+            until(lambda: "/bin/sleep 4321" in processes(here), "the start of the command")
+            end(run)
+            until(lambda: "/bin/sleep 4321" not in processes(here), "the end of the command", 20)
+        if node.process is None:
+            assert (run.returncode, listener(here)) == (1, "")
+            node.start_agent()
+            until(lambda: lets_in(here), "the start of the node")
+        with start(here, "export", "1-3", "/data", "--pause") as export:
+            assert export.stdout.read(1)  # and no more, so it waits
+            assert is_frozen(here)
+            end(export)
+            until(lambda: not is_frozen(here), "the thaw", 20)
+    node.start_agent()
+    until(lambda: lets_in(here), "the start of the node")
+    assert inside(here, "rm /data/large; echo thawed") == "thawed"
+
+
+def test_a_folder_travels_with_its_owners_and_a_failed_export_leaves_nothing(here):
+    inside(
+        here,
+        "mkdir -m 700 /data/in; cd /data/in; echo bread > 'a ü'; ln -s /etc/passwd link; ln 'a ü' twin; "
+        "chown 999:998 . 'a ü'; chmod 640 'a ü'",
+    )
+    assert typed(here, "export", "1-3", "/data/in/", "in.tar", "--pause")[0] == 0
+    with tarfile.open(here.laptop.home / "in.tar") as archive:
+        owners = {each.name: (each.uid, each.gid) for each in archive}
+    assert owners == {".": (999, 998), "./a ü": (999, 998), "./link": (0, 0), "./twin": (999, 998)}
+    whole = (here.laptop.home / "in.tar").read_bytes()
+    assert typed(here, "import", "1-3", "/data/new/out", "in.tar")[0] == 0
+    assert typed(here, "import", "1-3", "/srv/piped", stdin=whole)[0] == 0
+    listings = {
+        inside(here, f"cd {each}; stat -c '%N %u %g %a %h' . *; cat twin")
+        for each in ("/data/in", "/data/new/out", "/srv/piped")
+    }
+    assert len(listings) == 1, listings
+
+    status, _, err = typed(here, "import", "1-3", "/data/cut", stdin=whole[:1536])
+    assert (status, "cut off" in err) == (1, True), err
+    status, _, err = typed(here, "export", "1-3", "/data/none", "none.tar")
+    assert (status, "no folder /data/none" in err, list(here.laptop.home.glob("none*"))) == (1, True, [])
+
+    inside(here, "ln -s /etc /data/in/away; echo of the container > /etc/own")  # a link stays in the container
+    with log_in(here) as connection:
+        with tarfile.open(fileobj=io.BytesIO(ask(connection, ssh_protocol.Export(b"/data/in/away")))) as archive:
+            assert "./own" in archive.getnames()
+        with tarfile.open(fileobj=io.BytesIO(ask(connection, ssh_protocol.Export(b"/")))) as archive:
+            assert {"./data/in/twin", "./proc"} & {*archive.getnames()} == {"./data/in/twin"}
+
+
+@pytest.mark.usefixtures("ctrl_c")
+def test_logs_usage_forward_and_a_restart_that_connects_the_network_again(here):
+    assert typed(here, "logs", "1/web", "-n", "1")[:2] == (0, b"the shop opens\n")
+    used = json.loads(typed(here, "usage", "1-3", "--json")[1])
+    assert (used["running"], used["memory"]["limit"], [*used["disks"]]) == (True, 64 * 2**20, ["/", "/data"])
+    assert 0 < used["memory"]["used"] <= 64 * 2**20
+    assert re.search(r"disk /data +[0-9]+ MiB +[0-9.]+ [MG]iB +[0-9]+%", typed(here, "usage", "1-3")[1].decode())
+
+    with start(here, "forward", "1-3", "8080:80", "8081:81", "8082:82") as forward:
+        assert forward.stdout.readline().startswith(b"127.0.0.1:8080 ")
+        assert [here.laptop.fetch(f"http://127.0.0.1:{port}") for port in (8080, 8081, 8082)] == ["inner", "inner", ""]
+        assert b"nothing answers at port 82" in forward.stderr.readline()
+        assert here.laptop.fetch(f"http://{here.laptop.address}:8080") == ""
+        forward.send_signal(signal.SIGINT)
+        assert (forward.wait(TIMEOUT), forward.stderr.read()) == (130, b"")
+
+    with start(here, "logs", "1-3", "-f", "-n", "1") as follower:
+        assert follower.stdout.readline() == b"the shop opens\n"
+        inside(here, "touch /srv/kept; sleep 4322 > /dev/null 2>&1 &")
+        results = len(here.nodes[0].log.read_text().split("does not run"))
+        assert typed(here, "restart", "1-3")[:2] == (0, b"1-3 runs again.\n")
+        assert follower.stdout.readline() == b"the shop opens\n"
+        follower.kill()
+    assert "sleep 4322" not in processes(here)
+    assert inside(here, "ls /srv/kept; wget -qO- http://10.10.1.1/1-3/log?lines=1") == "/srv/kept\nthe shop opens"
+    assert len(here.nodes[0].log.read_text().split("does not run")) == results, "a restart counted as a failure"
+
+
+def test_a_container_that_failed_gives_its_logs_and_its_volume(here):
+    (node,) = here.nodes
+    failing = "sh -c 'echo rescued > /data/note; echo no such table; exit 4'"
+    mount = [{"volume_id": "-1", "mountpoint": "/data"}]
+    broken = here.container(
+        node, "10.10.1.3", entrypoint=failing, volumes=mount, options={"restart": "no", "millicores": 100}
+    )
+    order = here.order(volumes=[{"node_id": node.node_id, "size": 1}], containers=[broken])
+    until(lambda: here.status(order)["2"] == "error", "the failure")
+    with log_in(here, f"{order.id}-2") as connection:
+        assert ask(connection, ssh_protocol.Logs()) == b"no such table\n"
+        assert b"rescued" in ask(connection, ssh_protocol.Export(b"/data", pause=True))
+        for request in (script("true"), ssh_protocol.Export(b"/etc"), ssh_protocol.Restart()):
+            with pytest.raises(Conflict):
+                ask(connection, request)
+        here.delete(order)
+        with pytest.raises(Unavailable, match="is deleted"):
+            connection.wait()
+    assert not lets_in(here, f"{order.id}-2")
+
+
+def test_nobody_but_the_customer_gets_in_and_a_login_reaches_only_its_workload(here):
+    world, (node,) = here.world, here.nodes
+    theirs = order_for(here, world.bob, ports=100)
+    assert lets_in(here, f"{theirs.id}-2", world.bob.key)
+    for key in (world.bob.key, world.frank.key, node.key):
+        with pytest.raises(PermissionDenied):
+            log_in(here, "1-3", key)
+    for user in (f"{theirs.id}-2", "root", "01-3", "1-99"):
+        with pytest.raises(PermissionDenied):
+            log_in(here, user)
+    with pytest.raises(Unavailable, match="does not have the node's key"):
+        log_in(here, node_id=world.bob.key.node_id)
+    for gwid in ("1-1", "1-2"):
+        with log_in(here, gwid) as connection, pytest.raises(InputError):
+            ask(connection, script("true"))
+    with log_in(here, "1-1") as network, here.laptop.network():
+        refusals = []
+        with socket.create_connection(("127.0.0.1", network.forward(0, 80, refusals.append))) as client:
+            assert (client.recv(1), "only leads to the SSH port" in refusals[0]) == (b"", True)
+    here.delete(theirs)
+
+
+def test_where_others_sign_changes_exec_and_import_need_interactive(here):
+    world, (node,) = here.world, here.nodes
+    small = [{"workload_id": number, "millicores": 100} for number in (1, 2)]
+    containers = [
+        here.container(node, f"10.10.1.{n + 3}", workload_id=n, interactive=is_open)
+        for n, is_open in ((1, False), (2, True))
+    ]
+    both = {"signers": [world.alice.tid, world.bob.tid], "quorum_min": 2}
+    data = world.order(
+        networks=[],
+        volumes=[],
+        containers=containers,
+        signing_request_delete=both,
+        signing_request_provision={"signers": [], "quorum_min": 0},
+    )
+    order = world.register_signed(data | {"options": small})
+    world.sign(order, "farmer", world.frank)
+    here.wait(order)
+    with log_in(here, f"{order.id}-1") as connection:
+        for request in (script("true"), ssh_protocol.Import(b"/srv"), ssh_protocol.Import(b"/new")):
+            with pytest.raises(PermissionDenied, match="interactive"):
+                ask(connection, request)
+        assert ask(connection, ssh_protocol.Export(b"/srv"))
+    assert inside(here, "echo in", f"{order.id}-2") == "in"
+    world.sign(order, "delete", world.alice, world.bob)
+    until(lambda: world.state(order) == "deleted", "the deletion")
+
+
+def test_the_listener_has_no_rights_comes_back_and_keeps_strangers_from_locking_customers_out(here):
+    (node,) = here.nodes
+    assert lets_in(here)
+    status = node.run("cat", f"/proc/{(first := listener(here))}/status")
+    assert re.findall(r"(?m)^(?:Uid|CapEff|NoNewPrivs):\s+(\w+)", status) == ["2147483647", "0" * 16, "1"]
+    assert node.run("ls", "-A", f"/proc/{first}/root/") == ""
+    mark = int(re.search("fwmark:(0x[0-9a-f]+)", node.run("ss", "-Hlte", "sport = :2222"))[1], 16)
+    with node.network(), socket.socket() as like_its_own:
+        like_its_own.setsockopt(socket.SOL_SOCKET, socket.SO_MARK, mark)
+        like_its_own.settimeout(0.5)
+        assert like_its_own.connect_ex((node.address, 2222)), "a socket of the listener could connect anew"
+    node.run("busybox", "kill", "-KILL", first)
+    until(lambda: lets_in(here), "a new listener")
+
+    with ExitStack() as stack:
+        with here.laptop.network():
+            idle = [stack.enter_context(socket.create_connection((node.address, 2222), 10)) for _ in range(40)]
+        assert inside(here, "echo in") == "in"
+        idle[0].makefile("rb").read()  # the oldest has had to go, long before its time was up
+
+    with ExitStack() as stack:
+        for _ in range(32):
+            stack.enter_context(log_in(here))
+        with pytest.raises(Overloaded, match="32 connections"):
+            log_in(here)
+    assert "the listener for SSH says" not in node.log.read_text()
+
+
+def test_a_node_whose_port_is_taken_says_so_and_runs_its_workloads(here):
+    (node,) = here.nodes
+
+    def offered():
+        (found,) = here.world.manager.nodes_find(node_id=node.node_id).nodes
+        return "ssh" in found.features, found.ssh_port
+
+    def doctor(*options):
+        checks = json.loads(node.run(*COMMAND, "node", "doctor", "--json", *options, check=False))["findings"]
+        return next(each["severity"] for each in checks if each["about"] == "ssh")
+
+    node.serve("another program")
+    assert (offered(), doctor(), doctor("--ssh-port", "80")) == ((True, 2222), "ok", "warning")
+    node.restart_agent("--ssh-port", "80")
+    until(lambda: offered() == (False, 0), "the new offer")
+    assert re.search("port 80 for SSH is taken by busybox.*--ssh-port", node.log.read_text())
+    here.delete(here.wait(here.order(volumes=[{"node_id": node.node_id, "size": 1}])))
+    assert "offers no tools" in typed(here, "exec", "1-3")[2]
+    node.restart_agent("--ssh-port", "2200")
+    until(lambda: offered() == (True, 2200), "the new offer")
+    assert typed(here, "exec", "1-3", "--", "true")[0] == 0
+    node.restart_agent()
+    until(lambda: lets_in(here), "the start of the node")
+
+
+def test_a_new_key_counts_if_the_old_one_signed_it_or_the_farmer_trusts_it(here):
+    world, (node,) = here.world, here.nodes
+    order = order_for(here, world.carol, ports=200)
+    gwid, old, new, found = f"{order.id}-2", world.carol.key, key_of("new"), key_of("after a loss")
+    text = json.dumps({"pubkey": new.public_key})
+    with log_in(here, gwid, old) as before:
+        signature = sign_user(old, text, tid=world.carol.tid, counter=1, purpose="edit")
+        world.call("users_edit", tid=world.carol.tid, json=text, counter=1, signature=signature)
+        assert [lets_in(here, gwid, key) for key in (old, new)] == [False, True]
+        with pytest.raises(Unavailable, match="key of its customer has changed"):
+            before.wait()
+    world.call("users_edit", tid=world.carol.tid, json=json.dumps({"pubkey": found.public_key}))  # by the operator
+    assert [lets_in(here, gwid, key) for key in (new, found)] == [True, False]
+    node.run(*COMMAND, "node", "trust", world.carol.tid, "--folder", node.folder, "--public-key", found.public_key)
+    assert [lets_in(here, gwid, key) for key in (old, new, found)] == [False, False, True]
+
+
+def test_an_id_that_a_restored_server_gives_out_again_lets_only_its_new_customer_in(here):
+    world, volumes = here.world, [{"node_id": here.nodes[0].node_id, "size": 1}]
+    with here.manager_away() as store:
+        shutil.copytree(store, here.folder / "backup")
+    gwid = f"{here.wait(here.order(volumes=volumes)).id}-1"
+    with log_in(here, gwid) as before:
+        with here.manager_away() as store:
+            shutil.rmtree(store)
+            (here.folder / "backup").rename(store)
+        assert f"{here.order(world.bob, volumes=volumes).id}-1" == gwid
+        with pytest.raises(Unavailable, match="is deleted"):
+            before.wait()
+    until(lambda: lets_in(here, gwid, world.bob.key), "the login of the new customer")
+    assert not lets_in(here, gwid)

@@ -1,0 +1,45 @@
+"""The form for a Compose file follows what is typed, in a browser."""
+
+import pytest
+from support.world import World
+
+from workloadmanager.signing import unseal
+
+from ..browsers import browser, expect, findings, open_page
+from .test_web_order import orders
+from .test_web_order_apps import CHOIR, PASSWORD, build
+
+__all__ = ["browser", "open_page"]
+pytestmark = pytest.mark.browser
+
+
+def test_an_uploaded_file_gets_its_fields_and_a_typo_loses_nothing_that_was_typed(open_page, tmp_path):
+    (file := tmp_path / "compose.yaml").write_text(CHOIR, encoding="utf-16")
+    with World(settings={"http": "127.0.0.1:0"}) as own:
+        page = open_page(build(own).manager.addresses[0], "/order")
+        page.get_by_label("Web address").fill("guests")
+        expect(page.locator("#from")).to_contain_text("From 2.25 EUR")
+        page.get_by_role("link", name="Compose file").click()
+        page.get_by_label("Who orders").fill("alice.3bot")
+        page.get_by_label("Upload…").set_input_files(file)
+        page.get_by_label("DB_PASSWORD").fill(PASSWORD)
+        page.get_by_label("Web address").fill("choir")
+        page.get_by_text("Sizes:").click()
+        page.get_by_label("Cores of db").fill("1,75")
+        expect(page.locator("#from")).to_contain_text("From 4.25 EUR")
+        page.get_by_label("Paste your Compose file").fill(f"{CHOIR}x: [")
+        expect(page.get_by_text("This cannot be ordered yet")).to_be_visible()
+        page.get_by_label("Paste your Compose file").fill(CHOIR)
+        expect(page.locator("#from")).to_contain_text("From 4.25 EUR")
+        assert findings(page) == []
+        page.get_by_role("button", name="Review the order").click()
+        expect(page.get_by_text("https://choir.mill.example: port 8000").first).to_be_visible()
+        assert PASSWORD not in page.content()
+        page.get_by_role("button", name="Keep it for later").click()
+        page.wait_for_url("**/sign?*")
+        (made,) = orders(own)
+        assert (
+            unseal(own.south.key, made.data_reservation.containers[1].secret_environment["POSTGRES_PASSWORD"])
+            == PASSWORD
+        )
+        page.close()
