@@ -150,9 +150,9 @@ class Server:
         finally:
             for task in (*accepting, *self._connecting):
                 task.cancel()
+            await asyncio.gather(*accepting, *self._connecting, return_exceptions=True)
             for listener in self._listeners:
                 listener.socket.close()  # now, so that new clients are refused and do not wait
-            await asyncio.gather(*accepting, *self._connecting, return_exceptions=True)
             if self.web is not None:
                 self.web.close()
             await self.gedis.close()
@@ -166,7 +166,7 @@ class Server:
         listener.socket.settimeout(0)
         while True:
             try:
-                client, _ = await self.loop.sock_accept(listener.socket)
+                client = await _accept_client(listener.socket)
             except OSError as error:
                 if self._accept_errors.take() is not None:
                     logger.error("cannot accept connections: %s", in_words(error))
@@ -239,6 +239,25 @@ class Server:
         for listener in listeners:
             listener.close()
         _running.discard(self)
+
+
+async def _accept_client(server: socket.socket) -> socket.socket:
+    """Wait for a connection, and accept it.
+
+    The loop's own ``sock_accept`` accepts before its caller wakes up, so a caller that is cancelled loses the socket.
+    """
+    loop = asyncio.get_running_loop()
+    while True:
+        readable = asyncio.Event()
+        loop.add_reader(server, readable.set)
+        try:
+            await readable.wait()
+        finally:
+            loop.remove_reader(server)
+        with contextlib.suppress(BlockingIOError):  # the client has left already
+            client, _ = server.accept()
+            client.settimeout(0)
+            return client
 
 
 def _raise_file_limit(connections: int) -> int:

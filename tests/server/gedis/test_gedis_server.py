@@ -1,10 +1,13 @@
 """Where a server listens, what a stop leaves of it, and what others see of its faults."""
 
+import asyncio
+import contextlib
 import logging
 import os
 import socket
 import stat
 import threading
+import warnings
 
 import pykka
 import pytest
@@ -120,6 +123,29 @@ def test_a_stop_answers_what_is_in_flight_and_frees_the_port(host, connect):
     stopping.join(30)
     assert (manager.addresses, gate.count()) == ((), 0)
     assert connect(host(gedis=address)).ask(PING) == b"PONG"
+
+
+@pytest.mark.parametrize("turns", range(5))
+def test_a_stop_closes_a_connection_that_arrives_at_the_same_moment(host, turns):
+    """The stop comes some turns of the event loop after the client. A socket that is only dropped raises a warning."""
+    manager = host(gedis=TCP)
+    (server,) = (running for running in _running if running.addresses == manager.addresses)
+    port = int(manager.addresses[0].rpartition(":")[2])
+
+    async def connect_and_stop(client):
+        client.connect(("127.0.0.1", port))
+        for _ in range(turns):
+            await asyncio.sleep(0)
+        server.state.stopping.set()
+
+    with socket.socket() as client, warnings.catch_warnings(record=True, action="always") as raised:
+        client.settimeout(30)
+        asyncio.run_coroutine_threadsafe(connect_and_stop(client), server.loop).result(30)
+        with contextlib.suppress(ConnectionResetError):
+            assert client.recv(1) == b""
+        client.close()
+        manager.stop()
+    assert [str(warning.message) for warning in raised] == []
 
 
 def test_a_server_whose_loop_dies_says_so_and_the_rest_goes_on(host, connect, log):
