@@ -17,7 +17,7 @@ from ..words import DAY, date
 from .compose import Project, reservation_name
 from .finishing._build import Finished, Sources, finish, refuse_old_server
 from .finishing._compose_adapter import ProjectFile
-from .finishing._images import image_ports
+from .finishing._images import StoredLogins, image_ports
 from .finishing._sealing import Secrets
 from .finishing._secret_digests import Entry, Keeper, Need, variables_set
 from .inputs._defaults import DATA, PAYING, complete
@@ -264,7 +264,7 @@ class App:
             made = finish(manager, file, self._secrets, matching.data, sources, self._now, taken=present.addresses)
             InputError.raise_if_any(made.problems)
             data = made.reservation[DATA] | {kind: present.current.data[kind] for kind in FIXED_KINDS}
-            kept = self._keep_secrets(customer, made, present, more=needs)
+            kept = self._keep_secrets(customer, made, present, more=needs, pull=pull)
             data["options"] = made.reservation[DATA]["options"]
             self._carry_over_options(data, matching, present, pull=pull)
             staying = {each["workload_id"] for kind in ("containers", "volumes") for each in data[kind]}
@@ -287,7 +287,7 @@ class App:
                 own = self._secrets.options.setdefault((kind, at), WrittenOptions())
                 is_written = any(each.label == "registry_login" for each in self._secrets.needs[kind, at])
                 if own.outline.get("registry_login") is not False and not is_written:
-                    own.sends_login = bool(registry_of(image) in logins.given or logins.stored(image))
+                    own.sends_login = bool(registry_of(image) in logins.given or StoredLogins(logins).find(image))
                     lacking = f"your login at {registry_of(image)}"
                     needs[at] = [] if own.sends_login else [Need("registry_login", lacking, {}, (lacking,))]
         return needs
@@ -300,6 +300,7 @@ class App:
         *,
         more: dict[int, list[Need]] | None = None,
         only_with_options: bool = False,
+        pull: bool = False,
     ) -> list[str]:
         """Add the digests of secrets, and reuse sealed values. Return the missing inputs whose values were kept."""
         data = made.reservation[DATA]
@@ -314,7 +315,8 @@ class App:
                 earlier = present.versions_of(number) if present else []
                 keeper = Keeper(customer.key, new, earlier, f"{DATA}.containers[{at}]")
                 needs = [*self._secrets.needs["containers", at], *(more or {}).get(at, ())]
-                keeper.keep(self._secrets.open_values(at, made.logins.get(at)), needs, were_set)
+                may_pull = pull or (present is not None and number in present.unsuccessful())
+                keeper.keep(self._secrets.open_values(at, made.logins.get(at)), needs, were_set, may_pull=may_pull)
                 kept = kept + keeper.kept
                 problems = problems + keeper.problems
         InputError.raise_if_any(problems)

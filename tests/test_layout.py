@@ -33,6 +33,7 @@ LAYERS = {
     "rules": 4,
     "address": 4,
     "signing": 5,
+    "image_registry": 5,
     "bcdb": 4,
     "actors": 5,
     "directory": 6,

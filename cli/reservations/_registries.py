@@ -3,14 +3,14 @@
 from __future__ import annotations
 
 import base64
-import json
 import os
 import re
-from collections.abc import Iterable, Iterator, Mapping
-from contextlib import suppress
+from collections.abc import Callable, Iterable, Iterator
+from functools import partial
 from pathlib import Path
-from typing import Annotated, Any
+from typing import Annotated
 
+import msgspec
 from typer import Option
 
 from ...amounts import truth_in
@@ -24,6 +24,29 @@ LOGIN = """Send a login for the images at this registry to their node: that of p
 password is read from WORKLOADMANAGER_REGISTRY_PASSWORD or the terminal; can be repeated."""
 RegistryLogins = Annotated[list[str] | None, Option(metavar="[USER@]REGISTRY", help=LOGIN)]
 _DOCKER_HUB = "https://index.docker.io/v1/"  # as docker names it
+_ACCOUNT_TOKENS = (f"{_DOCKER_HUB}access-token", f"{_DOCKER_HUB}refresh-token")
+"""``docker login`` stores these beside the login at Docker Hub. They open the whole account, and are never read."""
+_IDENTITY_TOKEN_USER = "<token>"  # noqa: S105 - the user name by which a helper marks one
+_NO_LOGIN = "credentials not found"  # in the output of a helper that works
+_QUOTED_LENGTH = 200  # characters of a helper's error
+
+
+class _AuthEntry(msgspec.Struct):
+    auth: str = ""  # base64 of USER:PASSWORD
+    identitytoken: str = ""
+
+
+class _AuthFile(msgspec.Struct, rename="camel"):
+    """Docker's config.json, or podman's auth.json."""
+
+    auths: dict[str, _AuthEntry] | None = None
+    cred_helpers: dict[str, str] | None = None  # by registry
+    creds_store: str | None = None  # the helper for all other registries
+
+
+class _HelperReply(msgspec.Struct, rename="pascal"):
+    username: str = ""
+    secret: str = ""
 
 
 def asks_registries() -> bool:
@@ -59,13 +82,21 @@ def _password(user: str, registry: str) -> str:
 
 
 def stored_login(image: str) -> rules.RegistryLogin | None:
-    """Return the login for an image that ``podman login`` or ``docker login`` stored; None if there is none."""
-    from subprocess import SubprocessError  # slow to load
+    """Return the login for an image that ``podman login`` or ``docker login`` stored; None if there is none.
 
+    Raises:
+        InputError: there is no other login than one that cannot be read, or that must not be sent.
+    """
+    failures = []
     for path in _login_files():
-        with suppress(OSError, ValueError, LookupError, TypeError, AttributeError, SubprocessError):  # try the next
-            if login := _login_in(json.loads(path.read_bytes()), image.removeprefix("docker://")):
-                return login
+        for read_login in _login_readers(_read_auth_file(path), image.removeprefix("docker://")):
+            try:
+                if login := read_login():
+                    return login
+            except InputError as error:
+                failures.append(error)
+    if failures:
+        raise failures[0]
     return None
 
 
@@ -81,28 +112,71 @@ def _login_files() -> Iterator[Path]:
     yield Path(variable("DOCKER_CONFIG") or Path.home() / ".docker", "config.json")
 
 
-def _login_in(stored: Mapping[str, Any], image: str) -> rules.RegistryLogin | None:
-    """Return the login for an image in one file: that of its repository, its namespace or its registry."""
+def _read_auth_file(path: Path) -> _AuthFile:
+    """Return the content of a file with logins. One that is missing or damaged has none."""
+    try:
+        return msgspec.json.decode(path.read_bytes(), type=_AuthFile)
+    except (OSError, ValueError):
+        return _AuthFile()
+
+
+def _login_readers(file: _AuthFile, image: str) -> Iterator[Callable[[], rules.RegistryLogin | None]]:
+    """Yield the ways to an image's login in one file: a helper, then the repository, the namespace or the registry."""
     registry = rules.registry_of(image)
-    entries = {_normal(name): entry for name, entry in stored.get("auths", {}).items()}
-    scopes = [name for name in entries if re.match(rf"{re.escape(name)}(/|:[^/]*$|@|$)", image)]
-    if scopes and (text := entries[max(scopes, key=len)].get("auth")):
-        user, _, password = base64.b64decode(text).decode().partition(":")
-        return rules.RegistryLogin(user, password) if user and password else None
-    helpers = {_normal(name): helper for name, helper in stored.get("credHelpers", {}).items()}
-    helper = helpers.get(registry) or (scopes and stored.get("credsStore"))
-    return _from_helper(helper, registry) if helper else None
+    helpers = {_normal(name): helper for name, helper in (file.cred_helpers or {}).items()}
+    if helper := helpers.get(registry, file.creds_store):
+        yield partial(_ask_helper, helper, registry)
+    entries = {_normal(name): entry for name, entry in (file.auths or {}).items() if name not in _ACCOUNT_TOKENS}
+    scopes = [name for name in entries if name == registry or re.match(rf"{re.escape(name)}(/|:[^/]*$|@|$)", image)]
+    if scopes:
+        yield partial(_decode_entry, entries[max(scopes, key=len)], registry)
 
 
-def _from_helper(helper: str, registry: str) -> rules.RegistryLogin | None:
+def _decode_entry(entry: _AuthEntry, registry: str) -> rules.RegistryLogin | None:
+    try:
+        user, _, password = base64.b64decode(entry.auth).decode().partition(":")
+    except ValueError:
+        return None
+    if user and password:
+        return rules.RegistryLogin(user, password)
+    if entry.identitytoken:
+        raise _identity_token_error(registry)
+    return None
+
+
+def _ask_helper(helper: str, registry: str) -> rules.RegistryLogin | None:
     """Ask a Docker credential helper, such as that of a desktop's key chain."""
     import subprocess  # slow to load
 
+    program = f"docker-credential-{helper}"
     server = _DOCKER_HUB if registry == "docker.io" else registry
-    command = [f"docker-credential-{helper}", "get"]
-    done = subprocess.run(command, input=server, capture_output=True, text=True, timeout=HELPER_TIMEOUT, check=True)  # noqa: S603
-    found = json.loads(done.stdout)
-    return None if found["Username"] == "<token>" else rules.RegistryLogin(found["Username"], found["Secret"])
+    unread = f"your login at {registry} cannot be read, as {program}"
+    instead = f"or give --registry-login USER@{registry}"
+    try:
+        done = subprocess.run(  # noqa: S603 - no shell
+            [program, "get"], input=server.encode(), capture_output=True, timeout=HELPER_TIMEOUT, check=False
+        )
+    except (OSError, ValueError) as error:
+        raise InputError(f"{unread} is not on your PATH; install it, {instead}") from error
+    except subprocess.TimeoutExpired as error:
+        raise InputError(f"{unread} does not answer; unlock your key chain, {instead}") from error
+    if done.returncode:
+        said = " ".join((done.stdout or done.stderr).decode(errors="replace").split())[:_QUOTED_LENGTH]
+        if _NO_LOGIN in said:
+            return None
+        raise InputError(f'{unread} says "{said}"; unlock your key chain or log in again, {instead}')
+    try:
+        found = msgspec.json.decode(done.stdout, type=_HelperReply)
+    except ValueError as error:
+        raise InputError(f"{unread} does not answer with a login; log in again, {instead}") from error
+    if found.username == _IDENTITY_TOKEN_USER:
+        raise _identity_token_error(registry)
+    return rules.RegistryLogin(found.username, found.secret) if found.username and found.secret else None
+
+
+def _identity_token_error(registry: str) -> InputError:
+    cause = f"your login at {registry} is an identity token, which stands for your whole account and is never sent"
+    return InputError(f"{cause}; create a token that can only pull, and give --registry-login USER@{registry}")
 
 
 def _normal(name: str) -> str:

@@ -8,7 +8,7 @@ from dataclasses import dataclass, field
 from functools import cache
 from typing import TYPE_CHECKING, Any, NamedTuple
 
-from ...errors import Problem, WorkloadManagerError
+from ...errors import InputError, Problem, WorkloadManagerError
 from ...models.manager import Manager
 from ...models.replies import FoundNode
 from ...rules import RegistryLogin, image_form, may_pull_from, registry_of
@@ -26,7 +26,26 @@ class Logins:
     """The customer's logins at registries."""
 
     given: Mapping[str, RegistryLogin] = field(default_factory=dict)  # by registry, those that are always sent
-    stored: Callable[[str], RegistryLogin | None] = lambda _image: None  # finds one by the address of an image
+    stored: Callable[[str], RegistryLogin | None] = lambda _image: None
+    """Finds one by the address of an image. It raises `InputError` if there is one that cannot be used."""
+
+
+class StoredLogins:
+    """Looks up each image's stored login once, and remembers why one cannot be used."""
+
+    def __init__(self, logins: Logins) -> None:
+        self._logins = logins
+        self._found: dict[str, RegistryLogin | None] = {}
+        self.failures: dict[str, str] = {}  # by image
+
+    def find(self, image: str) -> RegistryLogin | None:
+        if image not in self._found:
+            try:
+                self._found[image] = self._logins.stored(image)
+            except InputError as error:
+                self._found[image] = None
+                self.failures[image] = error.message
+        return self._found[image]
 
 
 class Checked(NamedTuple):
@@ -51,28 +70,31 @@ def check_images(
     """
     checked = Checked({}, [], [])
     images = {at: each["flist"] for at, each in enumerate(containers) if image_form(each["flist"]) == "docker"}
-    stored = cache(logins.stored)
+    stored = StoredLogins(logins)
     free = set[int]()
     for at, image in images.items():
         own = options.get(("containers", at), WrittenOptions())
         registry = registry_of(image)
         login = own.secret.get("registry_login") or (own.sends_login is not False and logins.given.get(registry))
-        if login := login or (own.sends_login and stored(image)):
+        if login := login or (own.sends_login and stored.find(image)):
             checked.logins[at] = login
         elif own.sends_login:
             message = f"you are not logged in to {registry}: use podman login, docker login or --registry-login"
-            checked.problems.append(Problem(message, f"{DATA}.containers[{at}].registry_login"))
+            path = f"{DATA}.containers[{at}].registry_login"
+            checked.problems.append(Problem(stored.failures.get(image, message), path))
         elif own.sends_login is None:
             free.add(at)
     nodes = _pulling_nodes(manager, {at: containers[at] for at in images}) if asks else {}
     answers = _ask({at: (images[at], checked.logins.get(at)) for at in nodes})
     denied = [at for at in free if at in answers and answers[at].outcome == "denied"]
-    for at, answer in _ask({at: (images[at], login) for at in denied if (login := stored(images[at]))}).items():
-        if answer.outcome != "denied" and (login := stored(images[at])):
+    for at, answer in _ask({at: (images[at], login) for at in denied if (login := stored.find(images[at]))}).items():
+        if answer.outcome != "denied" and (login := stored.find(images[at])):
             answers[at] = answer
             checked.logins.update({at: login} if answer.outcome == "found" else {})
     for at, answer in sorted(answers.items()):
         checked.remarks.extend(_warnings(images[at], answer, has_login=at in checked.logins))
+        if failure := stored.failures.get(images[at]):
+            checked.remarks.append(f"Warning: {failure}.")
         if reason := _architecture_mismatch(answer, nodes[at]):
             checked.problems.append(Problem(reason, f"{DATA}.containers[{at}].flist"))
     checked.remarks.extend(_login_remarks(images, checked.logins, logins.given))
@@ -89,7 +111,7 @@ def image_ports(manager: Manager, logins: Logins, *, asks: bool) -> Callable[[Ma
         if not _pulling_nodes(manager, {0: {"flist": image, "node_id": node_id}}):
             return ()
         answer = _ask({0: (image, logins.given.get(registry_of(image)))}, with_ports=True).get(0)
-        if answer and answer.outcome == "denied" and (login := logins.stored(image)):
+        if answer and answer.outcome == "denied" and (login := StoredLogins(logins).find(image)):
             answer = _ask({0: (image, login)}, with_ports=True).get(0)
         return answer.ports if answer else ()
 

@@ -19,6 +19,7 @@ from ...signing import Key
 
 _DIGITS = 32  # of a digest
 _ENVIRONMENT = "environment."
+_LOGIN = "registry_login"
 _VARIABLE = "variable."
 _WITHOUT = "without."
 
@@ -78,8 +79,13 @@ class Keeper:
         self.kept = list[str]()
         self.problems = list[Problem]()
 
-    def keep(self, values: Mapping[str, object], needs: Sequence[Need], were_set: Collection[str]) -> None:
-        """Update the container. ``values`` has the plaintexts by label; ``were_set`` is from `variables_set`."""
+    def keep(
+        self, values: Mapping[str, object], needs: Sequence[Need], were_set: Collection[str], *, may_pull: bool
+    ) -> None:
+        """Update the container. ``values`` has the plaintexts by label; ``were_set`` is from `variables_set`.
+
+        ``may_pull`` says whether its node may have to pull its image again, even if that has the same name.
+        """
         self._digests = {label: self._digest(label, value) for label, value in values.items()}
         for need in needs:
             self._digests |= {f"{_VARIABLE}{name}": self._digest(name, text) for name, text in need.given.items()}
@@ -91,6 +97,8 @@ class Keeper:
                 self._keep_env_file(need)
             elif need.unset and need.label != "image":
                 self._keep(need, were_set)
+        if not may_pull and self._new.fields["flist"] == self._old.fields.get("flist"):
+            self._keep_login()
         self._reuse_box()
         if self._digests:
             self._new.options["secrets"] = self._digests
@@ -164,6 +172,14 @@ class Keeper:
 
     def _copy_digests(self, labels: Sequence[str]) -> None:
         self._digests |= {label: self._old.digests[label] for label in labels if label in self._old.digests}
+
+    def _keep_login(self) -> None:
+        """Keep the earlier login if no other sealed option differs. Many registries give a new token for each use."""
+        old = self._old.digests
+        if _LOGIN in old and _LOGIN in self._digests:
+            with_old_login = {**self._digests, _LOGIN: old[_LOGIN]}
+            if _of_box(with_old_login) == _of_box(old):
+                self._digests = with_old_login
 
     def _reuse_box(self) -> None:
         """Reuse the sealed options. They are one ciphertext, so none can change while another has to be kept."""

@@ -14,7 +14,9 @@ from contextlib import contextmanager, suppress
 from hashlib import sha256
 from pathlib import Path
 from tempfile import TemporaryDirectory
-from typing import Any
+from typing import Annotated, Any, TypedDict
+
+import msgspec
 
 from ...rules import Healthcheck, RegistryLogin
 from ..system._podman import Podman, PodmanHangs
@@ -22,7 +24,8 @@ from ..system._podman_storage import Storage
 from ..system._process import run
 from ..system._tasks import KeyedSemaphore, Task
 from ..system._workload import RECORD_FILES, Image, LocalWorkload, Record, read_record
-from ._registries import NO_SPACE, PULL_TIMEOUT, Registries, full_name
+from ._pull_backoff import PullBackoff
+from ._registries import NO_SPACE, PULL_TIMEOUT, NotServed, Registries, full_name, split_name
 
 logger = logging.getLogger(__name__)
 
@@ -43,6 +46,17 @@ _PULLS_PER_CUSTOMER = 3
 _MIN_FREE_SHARE = 0.05  # of the storage; pulls leave it free, so that other containers can start
 _PULL_ATTEMPTS = 3  # an image can be removed as unused in the moment after its pull
 _UNSAFE_ANNOTATIONS = ("org.systemd.", "run.oci.")  # podman passes them to the runtime, which obeys them as root
+
+_Int64 = Annotated[int, msgspec.Meta(ge=-(2**63), le=2**63 - 1)]
+
+
+class _ImageHealthcheck(TypedDict, total=False):
+    Test: list[str]
+    Interval: _Int64
+    Timeout: _Int64
+    StartPeriod: _Int64
+    StartInterval: _Int64
+    Retries: _Int64
 
 
 def image_name(workload: LocalWorkload) -> str:
@@ -72,6 +86,14 @@ def image_from(found: Mapping[str, Any]) -> Image:
     )
 
 
+def _read_healthcheck(config: bytes) -> _ImageHealthcheck | None:
+    """Return the check in an image's configuration, if it is valid. podman leaves it out for an OCI manifest."""
+    try:
+        return msgspec.convert(json.loads(config)["config"]["Healthcheck"], _ImageHealthcheck)
+    except (ValueError, LookupError, TypeError, RecursionError):
+        return None
+
+
 class Images:
     """Provides containers with their images. ``workloads`` is the folder with the records that pin them."""
 
@@ -83,6 +105,7 @@ class Images:
         self._registries = Registries(storage, allowed_registries)
         self._by_customer = KeyedSemaphore(_PULLS_PER_CUSTOMER)
         self._by_name = KeyedSemaphore(1)
+        self._backoff = PullBackoff()
         self._lock = threading.Lock()  # keeps images from being removed while one is pinned
         self._users: set[str] = set()  # the names of the containers that hold the storage
         self._pulls = 0
@@ -104,16 +127,10 @@ class Images:
         """Return a container's image, and pull it if it is missing. A new container's image is pinned in its record."""
         if record.image and self._podman.inspect("image", record.image.id):
             return record.image
-        task.set("pending", f"pulling the image {name}")
         try:
-            with self._by_customer.take(task.workload.customer, task), self._by_name.take(name, task):
-                for _ in range(_PULL_ATTEMPTS):
-                    with self._pulling():
-                        image_id = self._fetch(task, record.image, name, login)
-                        self._storage.sync()
-                        if image := self._pin(workload, record, image_id, name):
-                            return image
-                raise RuntimeError("it was removed from the node meanwhile")
+            with self._backoff.attempt(workload):
+                task.set("pending", f"pulling the image {name}")
+                return self._pull(task, workload, record, name, login)
         except PodmanHangs:
             raise
         except RuntimeError as error:
@@ -125,6 +142,7 @@ class Images:
 
     def release(self, workload: LocalWorkload) -> None:
         """Remove a deleted container's image if it is unused, and the whole storage after the last container."""
+        self._backoff.forget(workload)
         with self._lock:
             self._users.discard(workload.name)
             if not self._users and not any(self._workloads.glob(f"*/{RECORD_FILES}")):
@@ -147,6 +165,18 @@ class Images:
                     self._podman.run_unthrottled("image", "rm", "--force", "--no-prune", *unused, timeout=PULL_TIMEOUT)
             except RuntimeError as error:
                 logger.warning("unused images could not be removed: %s", error)
+
+    def _pull(
+        self, task: Task, workload: LocalWorkload, record: Record, name: str, login: RegistryLogin | None
+    ) -> Image:
+        with self._by_customer.take(task.workload.customer, task), self._by_name.take(name, task):
+            for _ in range(_PULL_ATTEMPTS):
+                with self._pulling():
+                    image_id = self._fetch(task, record.image, name, login)
+                    self._storage.sync()
+                    if image := self._pin(workload, record, image_id, name):
+                        return image
+        raise RuntimeError("it was removed from the node meanwhile")
 
     @contextmanager
     def _pulling(self) -> Iterator[None]:
@@ -172,9 +202,9 @@ class Images:
             if found := self._farmers.inspect("image", pinned.id if pinned else name):
                 return self._copy_from_farmer(found["Id"], watch)
             if name.startswith(_LOCAL):
-                raise RuntimeError("the farmer of this node has not built it")
+                raise NotServed("the farmer of this node has not built it")
         if digest := pinned.digest if pinned else name.partition("@")[2]:
-            repository = re.sub(r"(:[^/:@]+)?(@.*)?$", "", name, count=1)
+            repository, _ = split_name(name)
             return self._registries.pull(f"{repository}@{digest}", login, watch)
         return self._registries.pull(name, login, watch)
 
@@ -198,7 +228,11 @@ class Images:
             if unsafe := [each for each in found.get("Annotations") or () if each.startswith(_UNSAFE_ANNOTATIONS)]:
                 raise RuntimeError(f"its annotation {unsafe[0]} asks for privileges on the node")
             digest = record.image.digest if record.image else name.partition("@")[2]
-            record.image = image_from(found | {"Digest": digest} if digest else found)
+            if digest:
+                found["Digest"] = digest
+            if check := _read_healthcheck(self._storage.image_config(found["Id"])):
+                found["Healthcheck"] = check
+            record.image = image_from(found)
             workload.save_record(record)
             return record.image
 

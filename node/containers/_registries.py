@@ -9,18 +9,23 @@ import json
 import os
 import secrets
 import subprocess
+import sys
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager
-from functools import cached_property
+from fnmatch import fnmatch
+from functools import cached_property, partial
 from pathlib import Path
 from tempfile import TemporaryDirectory
 from urllib.parse import urlsplit
 
+import msgspec
+
+from ... import image_registry
 from ...rules import IMAGE_NAME, RegistryLogin, may_pull_from, registry_of
 from ..network._lan import Lan, resolve
 from ..system._podman import QUERY_TIMEOUT
 from ..system._podman_storage import Storage
-from ..system._process import run, spawn
+from ..system._process import python_variables, run, spawn
 
 PULL_TIMEOUT = 3600.0  # seconds
 NO_SPACE = "it does not fit into the space that this node has for images"
@@ -39,6 +44,12 @@ _CAUSES = {
     ("no such host",): "the name of its registry does not exist",
 }
 """Messages for customers, by substrings of podman's error."""
+_BEFORE_DOWNLOAD = ("initializing source", "pinging container registry", "reading manifest")
+"""Substrings of podman's error if it got no manifest."""
+
+
+class NotServed(RuntimeError):
+    """A registry did not serve an image. Nothing was downloaded, so another attempt costs nothing."""
 
 
 def full_name(image: str) -> str:
@@ -48,7 +59,17 @@ def full_name(image: str) -> str:
         raise RuntimeError(f"{image} is not the name of an image, such as docker.io/library/nginx:1.27")
     host = registry_of(image)
     path = found["path"]
-    return f"{host}/{'library/' * (host == 'docker.io' and '/' not in path)}{path}{found['version'] or ':latest'}"
+    if host == "docker.io" and "/" not in path:
+        path = f"library/{path}"
+    return f"{host}/{path}{found['version'] or ':latest'}"
+
+
+def split_name(name: str) -> tuple[str, str]:
+    """Return the repository in the full name of an image, and its digest or else its tag."""
+    tagged, _, digest = name.partition("@")
+    parent, _, last = tagged.rpartition("/")
+    leaf, _, tag = last.partition(":")
+    return f"{parent}/{leaf}", digest or tag
 
 
 class Registries:
@@ -60,24 +81,71 @@ class Registries:
         self._proxies = {name: text for name, text in os.environ.items() if name.upper() in _PROXIES}
 
     def pull(self, name: str, login: RegistryLogin | None, watch: Callable[[], None]) -> str:
-        """Pull an image, given its full name, and return its id. If ``watch`` raises, the pull is killed."""
+        """Pull an image, given its full name, and return its id. If ``watch`` raises, the pull is killed.
+
+        Raises:
+            NotServed: the registry cannot be reached, or refuses.
+            RuntimeError: the pull failed after its download began.
+        """
         registry = registry_of(name)
         if not may_pull_from(registry, self._allowed):
-            raise RuntimeError(_refusal(registry))
+            raise NotServed(_refusal(registry))
         lan = Lan.read()
         exceptions = [*self._allowed, *self._mirrors, *self._proxy_hosts()]
         with TemporaryDirectory(dir=self._storage.downloads) as folder, _egress_filter(lan, exceptions) as gid:
             Path(folder, "auth.json").write_text(self._auth_file(registry, login), encoding="utf-8")
-            env = {**(self._storage.podman.env or {}), **self._proxies}
+            env = {**(self._storage.podman.env or {}), **self._proxies, **python_variables()}
             env |= {"TMPDIR": folder, "REGISTRY_AUTH_FILE": f"{folder}/auth.json"}
+            run_filtered = partial(run, env=env, gid=gid, watch=watch)
+            if image_id := self._find_unchanged(name, login, run_filtered):
+                return image_id
             try:
-                argv = ("podman", "pull", "--quiet", "--", f"docker://{name}")
-                return run(*argv, timeout=PULL_TIMEOUT, env=env, gid=gid, watch=watch).split()[-1]
+                return run_filtered(
+                    "podman", "pull", "--quiet", "--", f"docker://{name}", timeout=PULL_TIMEOUT
+                ).split()[-1]
             except RuntimeError as error:
-                host, _ = _split(registry)
-                is_refused = "connection refused" in str(error) and any(map(lan.has, resolve(host)))
-                is_allowed = any(_split(each)[0] == host for each in self._allowed)
-                raise RuntimeError(_refusal(registry) if is_refused and not is_allowed else _cause(error)) from error
+                raise self._reword(error, registry, lan) from error
+
+    def _find_unchanged(self, name: str, login: RegistryLogin | None, run_filtered: Callable[..., str]) -> str:
+        """Return the id of a stored image if the registry still serves it to this login under that name, or "".
+
+        This takes a HEAD request. podman would fetch the manifest, which Docker Hub counts as a pull.
+        """
+        stored = self._storage.podman.inspect("image", name)
+        if stored is None:
+            return ""
+        repository, tag = split_name(name)
+        if (source := self._source(repository)) is None:
+            return ""
+        question = msgspec.json.encode((*source, login, tag)).decode()
+        try:
+            digest = run_filtered(
+                sys.executable, "-P", "-m", image_registry.__name__, stdin=question, timeout=QUERY_TIMEOUT
+            )
+        except RuntimeError:  # the pull says why
+            return ""
+        return str(stored["Id"]) if f"{repository}@{digest}" in (stored["RepoDigests"] or ()) else ""
+
+    def _source(self, repository: str) -> tuple[str, str] | None:
+        """Return the origin and the path from which podman pulls a repository; None if only podman can tell."""
+        registry, _, path = repository.partition("/")
+        prefixes = [prefix for prefix in self._settings if fnmatch(registry, prefix.partition("/")[0])]
+        settings = self._settings.get(registry, {})
+        if set(prefixes) - {registry} or settings.get("Mirrors") or settings.get("Blocked"):
+            return None
+        host, _, path = f"{settings.get('Location') or registry}/{path}".partition("/")
+        return f"http://{host}" if settings.get("Insecure") else image_registry.api_origin(host), path
+
+    def _reword(self, error: RuntimeError, registry: str, lan: Lan) -> RuntimeError:
+        """Return the error of a failed pull for its customer."""
+        text = str(error).lower()
+        host, _ = _split(registry)
+        is_refused = "connection refused" in text and any(map(lan.has, resolve(host)))
+        if is_refused and not any(_split(each)[0] == host for each in self._allowed):
+            return NotServed(_refusal(registry))
+        causes = (cause for patterns, cause in _CAUSES.items() if any(each in text for each in patterns))
+        cause = next(causes, str(error))
+        return NotServed(cause) if any(each in text for each in _BEFORE_DOWNLOAD) else RuntimeError(cause)
 
     @cached_property
     def _settings(self) -> dict[str, dict[str, object]]:
@@ -148,9 +216,3 @@ def _split(registry: str) -> tuple[str, int]:
 
 def _refusal(registry: str) -> str:
     return f"{registry} is in the private network of this node; its farmer can allow it with --allow-registry"
-
-
-def _cause(error: RuntimeError) -> str:
-    """Return why a pull failed, reworded for the customer if the cause is a common one."""
-    text = str(error)
-    return next((cause for patterns, cause in _CAUSES.items() if any(each in text.lower() for each in patterns)), text)

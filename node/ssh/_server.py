@@ -18,6 +18,7 @@ import msgspec
 from ... import signing
 from ...errors import in_words, printable
 from ...models.manager import Manager
+from ..system._process import python_variables
 from . import _messages as messages
 from ._inside import Inside
 from ._keys import Keys
@@ -111,7 +112,7 @@ class SshServer:
 
 
 def _spawn(key: signing.Key, *descriptors: int) -> subprocess.Popen[bytes]:
-    """Start the listener, without a terminal. It gets only Python's variables, as others can contain secrets."""
+    """Start the listener, without a terminal."""
     return subprocess.Popen(  # noqa: S603 - no shell
         [sys.executable, "-P", "-m", f"{__package__}._listener", key.public_key, *map(str, descriptors)],
         stdin=subprocess.DEVNULL,
@@ -119,7 +120,7 @@ def _spawn(key: signing.Key, *descriptors: int) -> subprocess.Popen[bytes]:
         stderr=subprocess.STDOUT,
         pass_fds=descriptors,
         start_new_session=True,
-        env={name: value for name, value in os.environ.items() if name.startswith(("PYTHON", "LD_LIBRARY_PATH"))},
+        env=python_variables(),
     )
 
 

@@ -7,6 +7,7 @@ In the node's folder::
     podman/state/        podman's database, which has to work while images.img is full
 """
 
+import base64
 import json
 import logging
 import os
@@ -106,6 +107,14 @@ class Storage:
         """Return podman's own list of ``layers``, ``images`` or ``containers``. No command lists layers."""
         files = self._mountpoint.glob(f"storage/overlay-{kind}/*{kind}.json")
         return [entry for file in files for entry in json.loads(file.read_bytes() or b"[]") or ()]
+
+    def image_config(self, image_id: str) -> bytes:
+        """Return an image's configuration as its registry served it, or nothing. No command shows all of it."""
+        key = base64.b64encode(f"sha256:{image_id}".encode()).decode()
+        try:
+            return (self._mountpoint / "storage/overlay-images" / image_id / f"={key}").read_bytes()
+        except FileNotFoundError:
+            return b""
 
     def _remove_files(self) -> None:
         for folder in (self._home, self._runtime):

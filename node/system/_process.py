@@ -1,6 +1,7 @@
 """Runs the programs that a node needs, such as podman, mount and nft, also in other network namespaces."""
 
 import ctypes
+import os
 import subprocess
 import time
 from collections.abc import Callable, Iterable, Iterator, Mapping
@@ -86,6 +87,11 @@ def _output_of(process: subprocess.Popen[bytes], data: bytes | None, timeout: fl
         return process.communicate(data, timeout)
     except subprocess.TimeoutExpired:
         return None
+
+
+def python_variables() -> dict[str, str]:
+    """Return the variables that another process of this Python needs. Others can contain secrets."""
+    return {name: value for name, value in os.environ.items() if name.startswith(("PYTHON", "LD_LIBRARY_PATH"))}
 
 
 def short_hash(*parts: object) -> str:

@@ -125,6 +125,14 @@ def test_a_stored_login_is_sent_if_the_image_needs_it(tried, registry, challenge
     assert ["farmer can read" in each for each in made.remarks] == [True]
 
 
+def test_a_login_that_cannot_be_read_is_mentioned_only_if_the_image_needs_it(tried):
+    def locked(_image):
+        raise InputError("the key chain is locked")
+
+    assert tried("public:1", logins=Logins(stored=locked)).remarks == []
+    assert tried("private:1", logins=Logins(stored=locked)).remarks[-1] == "Warning: the key chain is locked."
+
+
 def test_the_file_decides_about_a_stored_login_if_it_wants_to(tried):
     assert tried("private:1", "registry_login: no", stored=LOGIN).options == []
     assert tried("public:1", "registry_login: yes", stored=LOGIN).options[0].registry_login == LOGIN

@@ -194,24 +194,75 @@ def auth(user):
     return {"auth": base64.b64encode(f"{user}:a:b".encode()).decode()}
 
 
+ANSWERS = """printf '{"Username": "%s", "Secret": "a:b"}' "$(cat)" """
+HAS_NONE = "echo credentials not found in native keychain; exit 1"
+HELPER = {"credsStore": "test"}
+
+
+@pytest.fixture
+def docker_config(grid, monkeypatch):
+    """Writes Docker's config.json, and the script of the credential helper ``test``."""
+
+    def write(stored, script=ANSWERS):
+        helper = grid / "docker-credential-test"
+        helper.write_text(f"#!/bin/sh\n{script}\n")
+        helper.chmod(0o755)
+        (grid / "config.json").write_text(json.dumps(stored))
+
+    monkeypatch.delenv("REGISTRY_AUTH_FILE")
+    for name, value in (("DOCKER_CONFIG", grid), ("XDG_RUNTIME_DIR", grid), ("PATH", f"{grid}:{os.defpath}")):
+        monkeypatch.setenv(name, str(value))
+    return write
+
+
 @pytest.mark.process
 @pytest.mark.parametrize(
     ("stored", "user"),
     [
         ({"auths": {"https://registry.example/v1/": auth("docker"), "registry.example.org": auth("no")}}, "docker"),
         ({"auths": {"registry.example": auth("no"), "registry.example/shop": auth("podman")}}, "podman"),
-        ({"auths": {"registry.example": {}}, "credsStore": "test"}, "registry.example"),
-        ({"credHelpers": {"registry.example": "test"}}, "registry.example"),
+        ({"auths": {"registry.example": {}}, **HELPER}, "registry.example"),
+        (HELPER, "registry.example"),
+        (
+            {"auths": {"registry.example": auth("stale")}, "credHelpers": {"registry.example": "test"}},
+            "registry.example",
+        ),
+        ({"auths": {"registry.example": auth("file")}, "credHelpers": {"registry.example": ""}, **HELPER}, "file"),
+        ({"auths": {"registry.example": auth("file")}, "credsStore": "of-another-computer"}, "file"),
     ],
 )
-def test_a_stored_login_is_found_and_only_sent_on_request(cli, grid, shop, monkeypatch, stored, user):
-    helper = grid / "docker-credential-test"
-    helper.write_text("""#!/bin/sh\nprintf '{"Username": "%s", "Secret": "a:b"}' "$(cat)"\n""")
-    helper.chmod(0o755)
-    (grid / "config.json").write_text(json.dumps(stored))
-    monkeypatch.delenv("REGISTRY_AUTH_FILE")
-    for name, value in (("DOCKER_CONFIG", grid), ("XDG_RUNTIME_DIR", grid), ("PATH", f"{grid}:{os.defpath}")):
-        monkeypatch.setenv(name, str(value))
+def test_a_stored_login_is_found_and_only_sent_on_request(cli, shop, docker_config, stored, user):
+    docker_config(stored)
     assert login_of(cli(*REGISTER, "--json")) is None
     shop.write_text(SHOP.replace("command: serve --fast", "registry_login: yes"))
     assert login_of(cli(*REGISTER, "--json")) == RegistryLogin(user, "a:b")
+
+
+def test_the_tokens_of_a_docker_account_are_never_sent(cli, shop, docker_config):
+    hub = "https://index.docker.io/v1/"
+    tokens = {f"{hub}{name}": auth(name) for name in ("access-token", "refresh-token")}
+    shop.write_text(SHOP.replace("registry.example", "docker.io"))
+    docker_config({"auths": {hub: auth("alice"), **tokens}})
+    assert login_of(cli(*REGISTER, "--json", "--registry-login", "docker.io")).username == "alice"
+    docker_config({"auths": tokens})
+    assert "have no login" in cli(*REGISTER, "--registry-login", "docker.io").err
+
+
+@pytest.mark.process
+@pytest.mark.parametrize(
+    ("stored", "script", "cause"),
+    [
+        (HELPER, HAS_NONE, "you are not logged in"),
+        (HELPER, "echo The keychain is locked; exit 1", 'says "The keychain is locked"; unlock'),
+        (HELPER, "echo hunter2", "does not answer with a login"),
+        ({"credsStore": "desktop"}, "", "docker-credential-desktop is not on your PATH"),
+        (HELPER, """echo '{"Username": "<token>", "Secret": "hunter2"}'""", "is an identity token"),
+        ({"auths": {"registry.example": {"auth": "MDA6", "identitytoken": "hunter2"}}}, "", "is an identity token"),
+    ],
+)
+def test_a_stored_login_that_cannot_be_used_says_why(cli, shop, docker_config, stored, script, cause):
+    docker_config(stored, script)
+    shop.write_text(SHOP.replace("command: serve --fast", "registry_login: yes"))
+    refused = cli(*REGISTER)
+    assert cause in " ".join(refused.err.split())
+    assert "hunter2" not in refused.err

@@ -234,6 +234,20 @@ def test_a_login_stays_at_a_computer_that_has_none(shop, monkeypatch):
     assert shop.options("web").registry_login is None
 
 
+def test_a_fresh_token_is_sent_only_when_the_node_has_to_pull(shop, monkeypatch):
+    def login_after_up(token, options=""):
+        monkeypatch.setenv("WORKLOADMANAGER_REGISTRY_PASSWORD", token)
+        shop.up(f"--registry-login alice@ghcr.io {options}")
+        return shop.options("web").registry_login.password
+
+    shop.edit("nginx:1.27", "ghcr.io/alice/web:1")
+    assert login_after_up("first") == "first"
+    assert login_after_up("second") == "first"
+    assert login_after_up("third", "--pull") == "third"
+    shop.edit("web:1", "web:2")
+    assert login_after_up("fourth") == "fourth"
+
+
 def test_an_order_file_takes_the_same_way(shop, monkeypatch):
     shop.write(ORDER, "My Store.yaml")
     assert shop.up("'My Store.yaml' --json").document["status"]["name"] == "mystore"

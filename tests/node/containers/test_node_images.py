@@ -7,7 +7,7 @@ from dataclasses import replace
 
 import pytest
 from support.machines.hosts import NEAR
-from support.machines.images import ARCHITECTURE, busybox, entry
+from support.machines.images import ARCHITECTURE, OCI_MANIFEST, busybox, entry
 from support.machines.real_node import IMAGE, sealed
 from support.machines.registries import LOGIN, NEIGHBOUR, FaultyRegistry, Registry
 from support.waiting import until
@@ -105,6 +105,22 @@ def test_a_moved_tag_reaches_new_reservations_and_never_those_that_run(here, sta
     until(lambda: page(here), "the second start")
     assert [page(here, 2), page(here, 3)] == ["old", "new"]
     assert [here.report(each)["image_digest"] for each in (first, second)] == [old.digest, new.digest]
+
+
+def test_an_image_that_the_node_has_costs_no_pull(here, start):
+    image = here.registry.push("example/popular:1", site("popular"))
+    here.wait(start(image))
+    pulls = here.registry.pulls
+    here.wait(start(image))
+    assert page(here, 3) == "popular"
+    assert here.registry.pulls == pulls
+
+
+def test_the_health_check_of_an_image_counts_with_an_oci_manifest(here, start):
+    check = {"Test": ["CMD-SHELL", "echo not ready; false"], "Interval": 10**8, "Retries": 1}
+    image = replace(busybox(Healthcheck=check), media_type=OCI_MANIFEST)
+    reservation = here.wait(start(here.registry.push("example/checked:1", image)), "error")
+    assert "not ready" in here.messages(reservation)["1"]
 
 
 def test_a_container_has_its_own_image_again_after_the_node_lost_all_images(here, start):

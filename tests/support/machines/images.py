@@ -16,7 +16,12 @@ from pathlib import Path, PurePosixPath
 from .hosts import run
 
 MANIFEST = "application/vnd.docker.distribution.manifest.v2+json"
+OCI_MANIFEST = "application/vnd.oci.image.manifest.v1+json"
 ARCHITECTURE = {"x86_64": "amd64", "aarch64": "arm64"}.get(platform.machine(), platform.machine())
+_BLOB_TYPES = {
+    MANIFEST: ("application/vnd.docker.image.rootfs.diff.tar.gzip", "application/vnd.docker.container.image.v1+json"),
+    OCI_MANIFEST: ("application/vnd.oci.image.layer.v1.tar+gzip", "application/vnd.oci.image.config.v1+json"),
+}
 USERS = "root:x:0:0::/root:/bin/sh\nbaker:x:1000:1000::/tmp:/bin/sh\n"
 GROUPS = "root:x:0:\nbaker:x:1000:\nstaff:x:50:\n"
 
@@ -70,6 +75,7 @@ class Image:
     layers: tuple[Layer, ...]
     settings: dict
     architecture: str = ARCHITECTURE
+    media_type: str = MANIFEST
 
     def but(self, files=None, **settings):
         """The image with more files, as for `layer`, and other settings."""
@@ -86,10 +92,12 @@ class Image:
     @cached_property
     def manifest(self):
         """The list of its blobs."""
-        kind = "application/vnd.docker.image.rootfs.diff.tar.gzip"
+        kind, config_kind = _BLOB_TYPES[self.media_type]
         config, *layers = ({"mediaType": kind, "size": len(blob), "digest": name} for name, blob in self.blobs.items())
-        config["mediaType"] = "application/vnd.docker.container.image.v1+json"
-        return json.dumps({"schemaVersion": 2, "mediaType": MANIFEST, "config": config, "layers": layers}).encode()
+        config["mediaType"] = config_kind
+        return json.dumps(
+            {"schemaVersion": 2, "mediaType": self.media_type, "config": config, "layers": layers}
+        ).encode()
 
     @property
     def digest(self):

@@ -61,7 +61,7 @@ class Registry:
             if self._ask("HEAD", f"/v2/{repository}/blobs/{digest}").status != 200:
                 upload = urlsplit(self._ask("POST", f"/v2/{repository}/blobs/uploads/").headers["Location"])
                 assert self._ask("PUT", f"{upload.path}?{upload.query}&digest={digest}", blob).status == 201
-        assert self._ask("PUT", f"/v2/{repository}/manifests/{tag}", image.manifest, MANIFEST).status == 201
+        assert self._ask("PUT", f"/v2/{repository}/manifests/{tag}", image.manifest, image.media_type).status == 201
         return f"docker://{self.name}/{name}"
 
     def _ask(self, method, path, body=None, kind="application/octet-stream"):
