@@ -4,6 +4,7 @@ The command line does this on the customer's computer, and the dashboard on the 
 
 Entry points
     _up                           `up`: a Compose file or an order file to a new reservation, or to a revision
+    _identity                     which reservation a file means
     _register                     `reservation register`: an order file, registered at most once
     _from_pasted                  the dashboard: a pasted Compose file to a draft
     placement/_from_requirements  `reservation new` and the order form: `Requirements` to a draft
@@ -16,10 +17,12 @@ Steps; the ``__init__`` of each folder says where to begin
 """
 
 from ._from_pasted import ProjectDraft
+from ._identity import find_deployed
 from ._register import Order
 from ._up import App, NewOrder, check_order_file
 from .compose import (
     Choices,
+    Deployed,
     Folder,
     Pasted,
     Project,
@@ -63,14 +66,14 @@ __all__ += ["variables_of"]
 __all__ += ["DATA_MODEL", "NAMED", "OPTIONS", "RESERVATION", "Logins", "Order", "Sources", "files_in", "format_of"]
 __all__ += ["own_registry", "write_order_text"]
 # From Compose files:
-__all__ += ["Choices", "Folder", "Project", "Reading", "Service", "Volume"]
+__all__ += ["Choices", "Deployed", "Folder", "Project", "Reading", "Service", "Volume"]
 __all__ += ["compose_file_in", "folder_at", "folder_of", "is_compose", "read_compose", "reservation_name"]
 # From forms:
 __all__ += ["Part", "Pasted", "ProjectDraft", "Route", "label_from", "port_in", "read_pasted", "route_of"]
 __all__ += ["split_command"]
 # `up` and rollback:
 __all__ += ["App", "Change", "Customer", "NewOrder", "Present", "check_order_file", "read_present", "rollback"]
-__all__ += ["access_of", "data_in"]
+__all__ += ["access_of", "data_in", "find_deployed"]
 # Changes without a file, and devices:
 __all__ += ["DELETE_DATA", "Edit", "Edits", "Entry", "edit", "may_be_sealed", "seal_for"]
 __all__ += ["Device", "add_device", "configuration_of", "devices_in", "entrance", "remove_device"]

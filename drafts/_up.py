@@ -11,9 +11,10 @@ from ..errors import Conflict, InputError, NotFound, Problem, Unavailable
 from ..models.documents import Reservation
 from ..models.manager import Manager
 from ..models.replies import ReservationWithStatus, Status
-from ..rules import LIVE, OPEN, check_name, image_form, registry_of
+from ..rules import LIVE, check_name, image_form, registry_of, sites_of
 from ..signing import sign
 from ..words import DAY, date
+from ._identity import Listing, check_new_names, describe_mismatch, list_reservations, make_outline, outline_reservation
 from .compose import Project, reservation_name
 from .finishing._build import Finished, Sources, finish, refuse_old_server
 from .finishing._compose_adapter import ProjectFile
@@ -75,8 +76,8 @@ def check_order_file(text: str, source: str, now: int, sources: Sources) -> Fiel
 class App:
     """A Compose project, or the content of the order file ``source``, on its way to a reservation.
 
-    Call `find`, and then `first` or `revise`. The reservation's name is the first of these: the name in the file,
-    ``name``, the name of the file's network, a name derived from ``folder``.
+    Call `find`, and then `first` or `revise`. The reservation's name is the first of these: ``name``, the name in
+    the file, the name of the file's network, a name derived from ``folder``.
 
     Attributes:
         name: the name of the reservation.
@@ -99,13 +100,11 @@ class App:
             )
         self.customer_tid = int(self._file.fields.get("customer_tid") or 0)
         InputError.raise_if_any(check_name(name, "--name") if name else ())
-        if name and self._file.name not in ("", name):
-            raise InputError(f"{source} has the name {self._file.name}; change it there", path="--name")
         network = next((each["name"] for each in self._with_defaults["networks"]), "")
-        self.name = self._file.name or name or reservation_name(network) or reservation_name(folder)
+        self.name = name or self._file.name or reservation_name(network) or reservation_name(folder)
         self._is_guessed = not (self._file.name or name)
         self._network = network or (folder if self._is_guessed else self.name)
-        self._knows_names = True
+        self._listing = Listing([], has_names=True)
         self._published = set[str]()
         self._defaults = Defaults(self.name, image_ports(manager, sources.logins, asks=sources.asks_registries))
         if not self.name:
@@ -127,47 +126,48 @@ class App:
         A reservation without a name is found by the name of its network.
 
         Raises:
-            Conflict: the name was only guessed, and the reservation has none of the file's containers.
+            Conflict: the name was only guessed, and services, images or volumes say that this is another project.
         """
-        found = self._with_same_name(tid)
+        self._listing = list_reservations(self._manager, tid)
+        found = self._listing.find_named(self.name, (self.name, self._network))
         live = [(reservation, status) for reservation, status in found if reservation.next_action in LIVE]
         if not live:
             return found[-1][0] if found else None
         reservation, status = live[0]
         sites = {site.workload_id for site in status.sites}
         self._published = {workload.name for workload in status.workloads if workload.workload_id in sites}
-        names = {workload.name.lower() for workload in status.workloads if workload.name and workload.address}
-        count = len(self._with_defaults["containers"])
-        own = {name.lower() for at in range(count) for name in self._file.names_of("containers", at)}
-        is_compose = isinstance(self._file, ProjectFile)
-        if self._is_guessed and not names & own and (is_compose or (names and own)):
-            message = f"reservation {reservation.id} has the name {self.name}, but none of the services of this file"
-            raise Conflict(f"{message}: give another name with --name; to mean that one, give --name {self.name}")
+        if self._is_guessed:
+            self._refuse_other_project(reservation, status)
         return reservation
 
-    def _with_same_name(self, tid: int) -> list[tuple[Reservation, Status]]:
-        try:
-            reply = self._manager.reservation_list(customer_tid=tid, state=list(OPEN), status=True, current=True)
-        except InputError:
-            reply = self._manager.reservation_list(customer_tid=tid, state=list(OPEN), status=True)
-            self._knows_names = False
-        pairs = list(zip(reply.reservations, reply.statuses, strict=True))
-        named = [(reservation, status) for reservation, status in pairs if status.name == self.name]
-        networks = (self.name, self._network)
-        return named + [
-            (reservation, status)
-            for reservation, status in pairs
-            if not status.name and any(network.name in networks for network in reservation.data_reservation.networks)
-        ]
+    def _refuse_other_project(self, reservation: Reservation, status: Status) -> None:
+        file = self._file
+        containers = self._with_defaults["containers"]
+        positions = range(len(self._with_defaults["volumes"]))
+        own = make_outline(
+            [(name, fields) for at, fields in enumerate(containers) for name in file.names_of("containers", at)[:1]],
+            [name for at in positions for name in file.names_of("volumes", at)],
+        )
+        reserved = outline_reservation(reservation, status)
+        can_compare = isinstance(file, ProjectFile) or (own.services and reserved.services)
+        if can_compare and (reason := describe_mismatch(own, reserved)):
+            message = (
+                f"reservation {reservation.id} has the name {self.name}, but seems to be another project: {reason}"
+            )
+            raise Conflict(f"{message}; give another name with --name, or to mean that one, give --name {self.name}")
 
-    def first(self, customer: Customer, duration: int = 0) -> NewOrder:
-        """Build a new reservation, if `find` found none. ``duration``, in seconds, overrides the file's expiry."""
+    def first(self, customer: Customer, duration: int = 0, *, take_over: Sequence[str] = ()) -> NewOrder:
+        """Build a new reservation, if `find` found none.
+
+        ``duration``, in seconds, overrides the file's expiry. ``take_over`` lists the public names that it may take
+        from the customer's other reservations.
+        """
         file = self._file
         manager = self._manager
         written = dict(self._file.fields[DATA])
         if duration or not written.get("expiration_reservation"):
             written["expiration_reservation"] = self._now + (duration or DURATION)
-        if not self._knows_names:
+        if not self._listing.has_names:
             self._check_old_server(customer.tid)
         with file.locating():
             InputError.raise_if_any([*file.problems, *self._secrets.refusals()])
@@ -176,7 +176,7 @@ class App:
             data = made.reservation[DATA]
             InputError.raise_if_any(made.problems)
             nodes = sorted({container["node_id"] for container in data["containers"]} - {""})
-            if not self._knows_names:
+            if not self._listing.has_names:
                 remarks.append(f"Warning: {_OLD_SERVER}. To change it, you will have to delete it, with its data.")
                 if not data["networks"]:
                     remarks.append("Without a network, up does not find it again there.")
@@ -193,13 +193,14 @@ class App:
         texts = (dry_run.reservation.json, json_of(data))
         if Version.read(manager, texts[0]).orders() != Version.read(manager, texts[1]).orders():
             raise Conflict("the server answers with a reservation that differs from the file; nothing is signed")
+        remarks += check_new_names(self._listing, (site.name for site in sites_of(texts[0])), take_over)
         return NewOrder(dry_run, [*made.remarks, *remarks], file.fields.get("metadata") or "")
 
     def _check_old_server(self, tid: int) -> None:
         """Refuse what a server without reservation names cannot take: options, or a network name in use."""
         if self._secrets.options:
             refuse_old_server(self._manager, tid)
-        for reservation, _ in self._with_same_name(tid):
+        for reservation, _ in self._listing.find_named(self.name, (self.name, self._network)):
             raise Unavailable(f"reservation {reservation.id} has the network {self.name} until it is deleted")
 
     def _changes_later(self, node_ids: list[str]) -> bool:
@@ -237,14 +238,16 @@ class App:
         delete_data: Iterable[str] = (),
         unpublish: Sequence[str] = (),
         pull: bool = False,
+        take_over: Sequence[str] = (),
     ) -> Change:
         """Build the revision that makes a reservation match the file. Fields that the file omits keep their values.
 
         ``delete_data`` lists volumes to delete, and ``unpublish`` names to remove. ``pull`` resolves tags again.
+        ``take_over`` is as for `first`.
         """
         manager = self._manager
         file = self._file
-        if not self._knows_names:
+        if not self._listing.has_names:
             message = f"reservation {reservation_id} is {self.name}, and {_OLD_SERVER}: ask its operator to upgrade it"
             raise Unavailable(f"{message}, or delete the reservation and its data with down, and order it again")
         present = read_present(manager, reservation_id, customer)
@@ -270,7 +273,10 @@ class App:
             staying = {each["workload_id"] for kind in ("containers", "volumes") for each in data[kind]}
             change = propose(manager, present, data, ids_to_delete(present, delete_data, staying), self._now)
         remarks = [*(made.remarks if change.text else ()), *self._remarks(present, kept), *change.remarks]
-        return replace(change, remarks=remarks, sites=sites_after(manager, change))
+        sites = sites_after(manager, change)
+        added = {site.name for site in sites} - {site.name for site in present.latest_sites()}
+        remarks += check_new_names(self._listing, added, take_over)
+        return replace(change, remarks=remarks, sites=sites)
 
     def _missing_images(self, matching: Matching) -> Iterator[Problem]:
         for at, container in enumerate(matching.data["containers"]):

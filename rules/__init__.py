@@ -41,6 +41,7 @@ from .hosting._option_labels import describe_options
 from .hosting._option_reading import read_options, unseal_options
 from .hosting._plan import Difference, plan_of
 from .hosting._registries import is_registry, may_pull_from, registry_of
+from .hosting._registries import program_of as program_of
 from .hosting._signed_text import DIFFERS_FROM_JSON as DIFFERS_FROM_JSON
 from .hosting._signed_text import MAX_DEVICE_NAME as MAX_DEVICE_NAME
 from .hosting._signed_text import Extras as Extras

@@ -21,8 +21,8 @@ Shared by these
 from ._folder import Folder, compose_file_in, folder_at, folder_of
 from ._load import is_compose, read_compose, reservation_name
 from ._pasted import Pasted, read_pasted
-from ._project import Choices, Project, Reading, Service, Volume
+from ._project import Choices, Deployed, Project, Reading, Service, Volume
 
-__all__ = ["Choices", "Folder", "Project", "Reading", "Service", "Volume"]
+__all__ = ["Choices", "Deployed", "Folder", "Project", "Reading", "Service", "Volume"]
 __all__ += ["compose_file_in", "folder_at", "folder_of", "is_compose", "read_compose", "reservation_name"]
 __all__ += ["Pasted", "read_pasted"]

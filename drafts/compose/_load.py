@@ -1,7 +1,7 @@
 """Loads a Compose project: its files, its top-level keys, each service, and the command-line overrides."""
 
 import re
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import replace
 from pathlib import PurePath
@@ -18,9 +18,9 @@ from ._environment import read_environment
 from ._folder import COMPOSE_FILES, OVERRIDE_FILES, Folder, folder_of
 from ._links import read_links
 from ._mounts import Mounts
-from ._project import Choices, Project, Reading, Service, Volume
+from ._project import Choices, Deployed, Project, Reading, Service, Volume
 from ._publish_key import read_names
-from ._reader import MAX_PROBLEMS, LimitExceeded, Reader
+from ._reader import MAX_PROBLEMS, PROJECT_NAME, LimitExceeded, Reader
 from ._service_keys import read_settings, set_memory, set_millicores
 from ._tree import Part, merged, read_tree
 
@@ -54,6 +54,8 @@ def read_compose(
     *,
     merges_override: bool = False,
     may_keep: bool = False,
+    folder_name: str = "",
+    find_deployed: Callable[[str], Deployed] | None = None,
 ) -> Project:
     """Read a Compose file (``docs/compose.md``).
 
@@ -66,19 +68,39 @@ def read_compose(
         merges_override: whether ``compose.override.yaml`` is merged into it. Otherwise that gets a note.
         may_keep: whether a reservation may have what this computer lacks. Then a missing file or variable is not
             refused here, but is listed in the project's ``readings`` with its error.
+        folder_name: what the project is named after if nothing else names it.
+        find_deployed: returns what the reservation with some name has already.
 
     Raises:
         InputError: with all validation errors, each with its line.
     """
     reader = Reader(read_tree(text, source), folder or folder_of({}), environ or {}, may_keep=may_keep)
-    return read_with(reader, choices or Choices(), merges_override=merges_override)
+    return read_with(
+        reader,
+        choices or Choices(),
+        merges_override=merges_override,
+        folder_name=folder_name,
+        find_deployed=find_deployed,
+    )
 
 
-def read_with(reader: Reader, choices: Choices, *, merges_override: bool = False) -> Project:
+def read_with(
+    reader: Reader,
+    choices: Choices,
+    *,
+    merges_override: bool = False,
+    folder_name: str = "",
+    find_deployed: Callable[[str], Deployed] | None = None,
+) -> Project:
     """Read the file of a reader, as `read_compose` does."""
     source = reader.top.source
     try:
         _read_files(reader, merges_override=merges_override)
+        with reader.at(reader.top):
+            reader.project.name = _read_name(reader, choices.name)
+        reader.name = reader.project.name or reservation_name(folder_name)
+        if find_deployed:
+            reader.deployed = find_deployed(reader.name)
         _read_project(reader, choices)
     except LimitExceeded as error:
         raise InputError.of([*_in_order(reader.problems, source)[:MAX_PROBLEMS], *error.args]) from None
@@ -128,7 +150,7 @@ def _read_project(reader: Reader, choices: Choices) -> None:
     reader.table(top, keys.TOP)
     with reader.at(top.get(_EXTENSION)):
         _read_extension(reader)
-    left_out = _choose_services(reader)
+    left_out = _choose_services(reader, choices.profiles)
     if len(project.services) > _MAX_SERVICES:
         raise LimitExceeded(top.get("services").problem(f"a project has at most {_MAX_SERVICES} services"))
     mounts = Mounts(reader)
@@ -149,27 +171,49 @@ def _read_project(reader: Reader, choices: Choices) -> None:
     reader.problems += check_project(project)
 
 
+def _read_name(reader: Reader, chosen: str) -> str:
+    """Return the name of the project, in Compose's order: the flag, the shell, ``.env``, the file. It can be empty."""
+    if chosen:
+        return chosen
+    part = reader.top.get(_EXTENSION).get("name")
+    if part.content is None:
+        part = reader.top.get("name")
+    variables = (reader.variable(PROJECT_NAME), reader.dotenv.get(PROJECT_NAME))
+    variable = next((value for value in variables if value and value.text.strip()), None)
+    if variable:
+        is_surprising = PROJECT_NAME in variable.of_shell or part.content
+        part = Part(None, PROJECT_NAME, "" if PROJECT_NAME in variable.of_shell else ".env")
+        typed = reader.used(part, replace(variable, of_shell={})).text
+        if is_surprising:
+            reader.note(part, f"names this project {reservation_name(typed)}, whatever its file and its folder say")
+    else:
+        typed = reader.text(part)
+    if typed and not reservation_name(typed):
+        raise part.error("needs letters from a to z, or digits")
+    return reservation_name(typed)
+
+
 def _read_extension(reader: Reader) -> None:
-    """Read the name of the project, and the settings of the reservation in ``x-workloadmanager``."""
+    """Read the settings of the reservation in ``x-workloadmanager``."""
     own = reader.top.get(_EXTENSION)
-    project = reader.project
-    given = reader.table(own, keys.X_WORKLOADMANAGER)
-    project.defaults = {key: text for key in ("for", "farm", "node", "gateway") if (text := reader.text(own.get(key)))}
-    named = given.get("name", reader.top.get("name"))
-    typed = reader.text(named)
-    if not typed and (variable := reader.dotenv.get("COMPOSE_PROJECT_NAME")):
-        typed = reader.used(named, variable).text
-    project.name = reservation_name(typed)
-    if typed and not project.name:
-        raise named.error("needs letters from a to z, or digits")
+    reader.table(own, keys.X_WORKLOADMANAGER)
+    settings = {key: reader.text(own.get(key)) for key in ("for", "farm", "node", "gateway")}
+    reader.project.defaults = {key: text for key, text in settings.items() if text}
 
 
-def _choose_services(reader: Reader) -> set[str]:
+def _choose_profiles(reader: Reader, given: Sequence[str]) -> set[str]:
+    """Return the profiles that run: those of the flag, or else those of the variable."""
+    variable = reader.variable("COMPOSE_PROFILES")
+    if variable and not given:
+        given = [reader.used(reader.top.get("services"), variable).text]
+    return {name.strip() for text in given for name in text.split(",")}
+
+
+def _choose_services(reader: Reader, given_profiles: Sequence[str]) -> set[str]:
     """Add the services that run to the project, and return the names of those that their profiles leave out."""
     listed = reader.top.get("services")
     left_out = set[str]()
-    variable = reader.dotenv.get("COMPOSE_PROFILES")
-    chosen = {each.strip() for each in reader.used(listed, variable).text.split(",")} if variable else set()
+    chosen = _choose_profiles(reader, given_profiles)
     count = len(reader.problems)
     with reader.at(listed):
         for name, part in listed.fields().items():

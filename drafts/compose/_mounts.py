@@ -185,6 +185,11 @@ class Mounts:
             self._reader.note(part, "is ignored: containers have UTC; set the variable TZ for another zone")
         elif _SYSTEM.fullmatch(written):
             raise part.error(f"{brief(written)}: {keys.SHARED}")
+        elif self._is_volume_already(written):
+            self._add_volume(service, part, written, target)
+            self._reader.note(part, f"{brief(written)} stays the volume {service.volumes[target]}; nothing is copied")
+        elif name and self._reader.folder.kind(name) == "missing" and self._is_copy_already(service, target):
+            self._missing(service, part, written, target)
         elif name and (paths := self._paths(part, name)):
             self._copy(service, name, paths, target)
             service.copies[target] = written
@@ -197,6 +202,15 @@ class Mounts:
         else:
             self._add_volume(service, part, written, target)
             self._reader.note(part, f"{brief(written)} becomes the volume {service.volumes[target]}; nothing is copied")
+
+    def _is_volume_already(self, written: str) -> bool:
+        """Return whether a folder has become a volume. Files that appear in it later must not take that away."""
+        name, _ = volume_names(written, ())
+        return name in self._reader.deployed.volumes
+
+    def _is_copy_already(self, service: Service, target: str) -> bool:
+        """Return whether a service has files at a path. A computer that lacks them must not put a volume there."""
+        return any(f"{path}/".startswith(f"{target}/") for path in self._reader.deployed.files.get(service.name, ()))
 
     def _paths(self, part: Part, name: str) -> list[str]:
         """Return the paths of the files in a folder of the project, or an empty path for a file."""

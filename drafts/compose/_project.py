@@ -34,6 +34,17 @@ class Choices:
     memory: Mapping[str, str] = field(default_factory=dict)
     volume_sizes: Mapping[str, str] = field(default_factory=dict)
     publish: Sequence[str] = ()  # names, each as SERVICE[:PORT][=NAME]
+    name: str = ""  # of the project
+    profiles: Sequence[str] = ()
+
+
+@dataclass(frozen=True, kw_only=True)
+class Deployed:
+    """What the reservation of a project has already. It decides where the file and its folder leave room for doubt."""
+
+    volumes: Collection[str] = ()  # their names
+    files: Mapping[str, Collection[str]] = field(default_factory=dict)  # the paths of its copies, by service
+    memory: Mapping[str, int] = field(default_factory=dict)  # MiB, by service
 
 
 @dataclass(frozen=True)
@@ -123,7 +134,7 @@ class Volume:
 class Project:
     """A Compose file that can be ordered."""
 
-    name: str = ""  # of its reservation; empty if the file has none
+    name: str = ""  # of its reservation; empty if only its folder gives one
     defaults: dict[str, str] = field(default_factory=dict)  # for, farm, node and gateway of ``x-workloadmanager``
     services: dict[str, Service] = field(default_factory=dict)
     volumes: dict[str, Volume] = field(default_factory=dict)

@@ -12,12 +12,13 @@ from ...text_files import text_of, unseen_near
 from ._folder import Folder
 from ._interpolation import SET_VARIABLE, Value, assignments, interpolated, raw_assignments
 from ._keys import Keys
-from ._project import Project, Reading, Sealed
+from ._project import Deployed, Project, Reading, Sealed
 from ._tree import MAX_FILE_SIZE, NOT_TEXT, Part
 
 _RESERVED_PREFIX = "WORKLOADMANAGER_"  # never read: such variables hold the customer's passphrase and logins
 _MAX_TOTAL_LENGTH = 4 * 2**20  # characters of all values together, which anchors and variables can repeat
 MAX_PROBLEMS = 99
+PROJECT_NAME = "COMPOSE_PROJECT_NAME"
 
 
 class Advice(NamedTuple):
@@ -25,7 +26,7 @@ class Advice(NamedTuple):
 
     set_variable: str = SET_VARIABLE
     is_unset: str = "is not set, neither in .env nor in the shell"
-    choose_profile: str = ": COMPOSE_PROFILES in .env has none of these"
+    choose_profile: str = ": neither --profile nor COMPOSE_PROFILES has one of these"
 
 
 class LimitExceeded(Exception):
@@ -42,6 +43,8 @@ class Reader:
         empty: the first use of each variable that is unset and has no default.
         uses: all uses of each variable, with the string before interpolation.
         advice: how messages about variables end.
+        name: the name of the project, once it is known; it can be that of the folder.
+        deployed: what its reservation has already.
     """
 
     def __init__(self, top: Part, folder: Folder, shell: Mapping[str, str], *, may_keep: bool) -> None:
@@ -55,6 +58,8 @@ class Reader:
         self.empty = dict[str, Part]()
         self.uses = dict[str, list[tuple[Part, str]]]()
         self.advice = Advice()
+        self.name = ""
+        self.deployed = Deployed()
         self._total_length = 0
 
     @contextmanager
@@ -105,7 +110,9 @@ class Reader:
             self.refuse(part, refusal)
 
     def variable(self, name: str) -> Value | None:
-        """Return a variable of the shell, or else of ``.env``."""
+        """Return a variable of the shell, or else of ``.env``. As in Compose, one variable has the project's name."""
+        if name == PROJECT_NAME and self.name:
+            return Value(self.name)
         if name in self._shell and not name.startswith(_RESERVED_PREFIX):
             return Value(self._shell[name], of_shell={name: None})
         return self.dotenv.get(name)

@@ -59,3 +59,8 @@ def _is_local(host: str) -> bool:
         return is_private(ip_network(address)) or any(address in network for network in _NEARBY)
     # Resolvers also read 127.1 and 0x7f000001 as addresses.
     return f".{host}".endswith(".localhost") or re.fullmatch(_ENDS_IN_NUMBER, host) is not None
+
+
+def program_of(image: str) -> str:
+    """Return the last part of an image's name, without its version: ``redis`` for ``docker.io/bitnami/redis:7``."""
+    return image.partition("@")[0].rpartition("/")[2].partition(":")[0]

@@ -256,12 +256,15 @@ def test_nothing_waits_for_the_health_of_a_service_without_a_check():
     assert refusal.path == "services.web.depends_on.db"
 
 
-def test_a_service_with_a_profile_is_left_out_unless_dotenv_chooses_it():
+def test_a_service_with_a_profile_is_left_out_unless_the_flag_the_shell_or_dotenv_chooses_it():
     debug = "  debug: {image: a, profiles: [tools]}\n"
     text = service_with("depends_on: {debug: {condition: service_started, required: false}}") + debug
     assert (list(project_of(text).services), len(project_of(text).notes)) == (["web"], 2)
     assert list(project_of(text, {".env": "COMPOSE_PROFILES=a,tools"}).services) == ["web", "debug"]
-    assert list(project_of(text, environ={"COMPOSE_PROFILES": "tools"}).services) == ["web"]
+    assert list(project_of(text, environ={"COMPOSE_PROFILES": "tools"}).services) == ["web", "debug"]
+    assert list(project_of(text, choices=Choices(profiles=["tools"])).services) == ["web", "debug"]
+    chosen = project_of(text, environ={"COMPOSE_PROFILES": "tools"}, choices=Choices(profiles=["other"]))
+    assert list(chosen.services) == ["web"]
     assert "profiles" in problems_of(service_with("depends_on: [debug]") + debug)[0].message
     assert problems_of(f"services:\n{debug}")[0].path == "services"
 
@@ -304,6 +307,22 @@ def test_the_name_of_a_project_is_one_that_a_reservation_can_have():
     ]
     assert project_of(service_with(""), {".env": "COMPOSE_PROJECT_NAME=Choir"}).name == "choir"
     assert problems_of(f"name: 日本\n{service_with('')}")[0].path == "name"
+
+
+def test_the_name_comes_from_the_flag_the_shell_dotenv_the_file_or_the_folder_and_is_a_variable():
+    text = service_with("environment: {APP: $COMPOSE_PROJECT_NAME}")
+    dotenv = {".env": "COMPOSE_PROJECT_NAME=dotenv"}
+    shell = {"COMPOSE_PROJECT_NAME": "Shell"}
+
+    def name_of(text, files=None, **more):
+        return project_of(text, files, folder_name="My Folder", **more).services["web"].environment["APP"]
+
+    named = f"name: file\n{text}"
+    assert name_of(named, dotenv, environ=shell, choices=Choices(name="flag")) == "flag"
+    assert name_of(named, dotenv, environ=shell) == "shell"
+    assert name_of(named, dotenv, environ={"COMPOSE_PROJECT_NAME": ""}) == "dotenv"
+    assert name_of(named) == "file"
+    assert name_of(text) == "myfolder"
 
 
 def test_an_error_that_a_server_finds_gets_its_place_in_the_file():

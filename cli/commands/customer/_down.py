@@ -15,13 +15,13 @@ from ..._session import Session
 from ..._text import Style, is_in, paint
 from ...reservations._changing import DryRun, Run, Yes, confirm
 from ...reservations._containers import current_text
-from ...reservations._customer import OwnKey, customer_of
+from ...reservations._customer import OwnKey
 from ...reservations._money import after_deletion
 from ...reservations._order_file import sources_for
 from ...reservations._preview import workload_lines
 from ...reservations._sites import say_sites
 from ...reservations._waiting import say_warnings
-from ._up_files import FileName, Name, open_file
+from ._up_files import FileName, Name, Owner, open_file
 
 if TYPE_CHECKING:
     from ....models.documents import Reservation
@@ -42,17 +42,18 @@ def down(
 
     The exit status is 3 if others have to sign the deletion, too.
     """
+    owner = Owner(session, key)
     if name and not file:
         app = drafts.App(session.manager, drafts.Project(), "", 0, drafts.Sources(), name, "")
     else:
         opened = open_file(file)
         try:
-            project = opened.project(may_keep=True)
+            project = opened.project(drafts.Choices(name=name), owner)
         except InputError as error:
             error.add_note(f"Without the file: {session.command_line('down --name NAME')}")
             raise
         app = opened.app(session, project, sources_for(opened.folder, (), drafts.Requirements()), name)
-    run = Run(session, customer_of(session, key, app.customer_tid), yes, dry_run, 0, {"remarks": []})
+    run = Run(session, owner.find_customer(app.customer_tid), yes, dry_run, 0, {"remarks": []})
     found = app.find(run.customer.tid)
     if found is None:
         raise NotFound(

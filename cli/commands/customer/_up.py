@@ -2,11 +2,11 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import replace
 from functools import partial
 from time import monotonic, sleep
-from typing import TYPE_CHECKING, Annotated
+from typing import TYPE_CHECKING, Annotated, NamedTuple
 
 from typer import Option
 
@@ -27,7 +27,7 @@ from ...reservations._access import (
     write_access_file,
 )
 from ...reservations._changing import DeleteData, DryRun, Run, Yes, confirm
-from ...reservations._customer import OwnKey, customer_of
+from ...reservations._customer import OwnKey
 from ...reservations._ended_access import marked, remove_ended_access
 from ...reservations._money import payments_in, say_costs
 from ...reservations._order_file import sources_for
@@ -35,10 +35,13 @@ from ...reservations._preview import workload_lines
 from ...reservations._registries import RegistryLogins
 from ...reservations._sites import Gateway, naming_node_options, say_sites
 from ...reservations._waiting import POLL_INTERVAL, say_warnings
-from ._up_files import FileName, Name, by_name, check_file, note_text, open_file
+from ._up_files import FileName, Name, Owner, by_name, check_file, note_text, open_file
 
 if TYPE_CHECKING:
     from ....models.documents import Data, Reservation
+
+    Connect = Callable[[Reservation], None] | None
+    """Writes the file that connects this computer to the network of a reservation."""
 
 DELETION_TIMEOUT = 120  # seconds to wait for the capacity of a reservation that is being deleted
 
@@ -46,6 +49,8 @@ Several = list[str] | None
 PULL = "Pull all images again, and recreate their containers."
 PUBLISH = "Serve a service over HTTPS, by default under the name of the reservation; can be repeated."
 UNPUBLISH = "Remove a name; can be repeated."
+TAKE_OVER = "Take a name, with its visitors, from another of your reservations; can be repeated."
+PROFILE = "Also run the services of this profile; can be repeated. By default those of COMPOSE_PROFILES."
 
 
 @command(
@@ -70,7 +75,9 @@ def up(
     node: Annotated[str, Option(metavar="NODE", help="Its node; by default a gateway, or any with capacity.")] = "",
     publish: Annotated[Several, Option(metavar="SERVICE[:PORT][=NAME]", help=PUBLISH)] = None,
     unpublish: Annotated[Several, Option(metavar="NAME", help=UNPUBLISH)] = None,
+    take_over: Annotated[Several, Option(metavar="NAME", help=TAKE_OVER)] = None,
     gateway: Gateway = "",
+    profile: Annotated[Several, Option(metavar="NAME", help=PROFILE)] = None,
     image: Annotated[Several, Option(metavar="SERVICE=IMAGE", help="The image of a service; can be repeated.")] = None,
     cpu: Annotated[Several, Option(metavar="SERVICE=N", help="Its cores; at first 0.25.")] = None,
     memory: Annotated[Several, Option(metavar="SERVICE=SIZE", help="Its memory; at first 1GiB.")] = None,
@@ -86,35 +93,67 @@ def up(
 
     The exit status is 0 if it runs, 1 if it is refused, fails or is reverted, and 3 if others have to sign first.
     """
-    sizes = {"cpus": by_name("--cpu", cpu, "web=0.5"), "memory": by_name("--memory", memory, "web=512MiB")}
-    sizes["volume_sizes"] = by_name("--volume-size", volume_size, "data=10GiB")
-    choices = drafts.Choices(images=by_name("--image", image, "web=nginx:1.27"), publish=publish or (), **sizes)
+    choices = drafts.Choices(
+        name=name,
+        profiles=profile or (),
+        images=by_name("--image", image, "web=nginx:1.27"),
+        cpus=by_name("--cpu", cpu, "web=0.5"),
+        memory=by_name("--memory", memory, "web=512MiB"),
+        volume_sizes=by_name("--volume-size", volume_size, "data=10GiB"),
+        publish=publish or (),
+    )
     opened = open_file(file)
     if check:
         check_file(session, opened, choices)
         return
     check_access_file(access, no_access=no_access)
-    project = opened.project(choices, may_keep=True)
+    owner = Owner(session, key)
+    project = opened.project(choices, owner)
     given = {"for": duration, "farm": farm, "node": node, "gateway": gateway}
     options = {**(project.defaults if project else {}), **{option: text for option, text in given.items() if text}}
     seconds = _seconds(options.get("for", ""))
     requirements = _requirements(session, options, no_access=no_access)
     app = opened.app(session, project, sources_for(opened.folder, registry_login or (), requirements), name)
-    run = Run(session, customer_of(session, key, app.customer_tid), yes, dry_run, timeout)
-    found = app.find(run.customer.tid)
+    run = Run(session, owner.find_customer(app.customer_tid), yes, dry_run, timeout)
+    flags = _Flags(delete_data or (), unpublish or (), _web_names(take_over), pull, has_duration=bool(duration))
     connect = None if no_access else partial(_keep_access, run, access)
-    run.remark(map(note_text, app.notes))
     with naming_node_options(), naming_option("unpublish", "--unpublish"):
-        if found is not None and found.next_action in rules.LIVE:
-            _check_placement(run, found, requirements, is_for=bool(duration))
-            revise = partial(app.revise, run.customer, found.id, delete_data=delete_data or ())
-            _change(run, revise(unpublish=unpublish or (), pull=pull), revise, connect)
-        elif delete_data or unpublish:
-            what = "data" if delete_data else "names"
-            option = "--delete-data" if delete_data else "--unpublish"
-            raise InputError(f"you have no reservation {app.name}, so it has no {what}", path=option)
-        else:
-            _order(run, app.name, _first(run, app, seconds, found), connect)
+        _order_or_change(run, app, seconds, requirements, flags, connect)
+
+
+class _Flags(NamedTuple):
+    """The options that are about what runs already."""
+
+    delete_data: Sequence[str]
+    unpublish: Sequence[str]
+    take_over: Sequence[str]
+    pull: bool
+    has_duration: bool
+
+
+def _order_or_change(
+    run: Run, app: drafts.App, seconds: int, requirements: drafts.Requirements, flags: _Flags, connect: Connect
+) -> None:
+    """Change the live reservation of an app, or else order one."""
+    found = app.find(run.customer.tid)
+    run.remark(map(note_text, app.notes))
+    if found is not None and found.next_action in rules.LIVE:
+        _check_placement(run, found, requirements, is_for=flags.has_duration)
+        revise = partial(app.revise, run.customer, found.id, delete_data=flags.delete_data, take_over=flags.take_over)
+        _change(run, revise(unpublish=flags.unpublish, pull=flags.pull), revise, connect)
+    elif flags.delete_data:
+        raise InputError(f"you have no reservation {app.name}, so it has no data", path="--delete-data")
+    elif flags.unpublish:
+        raise InputError(f"you have no reservation {app.name}, so it has no names", path="--unpublish")
+    else:
+        _order(run, app.name, _first(run, app, seconds, found, flags.take_over), connect)
+
+
+def _web_names(texts: Several) -> list[str]:
+    try:
+        return [drafts.web_name(text) for text in texts or ()]
+    except InputError as error:
+        raise InputError(error.message, path="--take-over") from error
 
 
 def _seconds(text: str) -> int:
@@ -160,10 +199,12 @@ def _check_placement(run: Run, reservation: Reservation, requirements: drafts.Re
         run.remark([f"--for counts only the first time. To move the end: reservation extend {reservation.id}"])
 
 
-def _first(run: Run, app: drafts.App, seconds: int, ending: Reservation | None) -> drafts.NewOrder:
+def _first(
+    run: Run, app: drafts.App, seconds: int, ending: Reservation | None, take_over: Sequence[str]
+) -> drafts.NewOrder:
     """Make a new reservation. An earlier one of that name may hold its capacity or ports until it is deleted."""
     try:
-        return app.first(run.customer, seconds)
+        return app.first(run.customer, seconds, take_over=take_over)
     except (InputError, Unavailable):
         if ending is None or app.has_errors or run.dry_run:
             raise
@@ -172,10 +213,10 @@ def _first(run: Run, app: drafts.App, seconds: int, ending: Reservation | None) 
     manager = run.session.manager
     while monotonic() < deadline and manager.reservation_get(reservation_id=ending.id).next_action in rules.OPEN:
         sleep(POLL_INTERVAL)
-    return app.first(run.customer, seconds)
+    return app.first(run.customer, seconds, take_over=take_over)
 
 
-def _order(run: Run, name: str, order: drafts.NewOrder, connect: Callable[[Reservation], None] | None) -> None:
+def _order(run: Run, name: str, order: drafts.NewOrder, connect: Connect) -> None:
     """Show a new reservation, and sign it if the customer agrees."""
     session = run.session
     reservation = order.dry_run.reservation
@@ -208,9 +249,7 @@ def _order(run: Run, name: str, order: drafts.NewOrder, connect: Callable[[Reser
     run.finish(run.wait(signed))
 
 
-def _change(
-    run: Run, change: drafts.Change, revise: Callable[[], drafts.Change], connect: Callable[[Reservation], None] | None
-) -> None:
+def _change(run: Run, change: drafts.Change, revise: Callable[[], drafts.Change], connect: Connect) -> None:
     """Show what differs, and sign it if the customer agrees. A volume that is still mounted goes in a second step.
 
     ``revise`` makes the revision of that second step.

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import os
 from collections.abc import Iterable, Mapping
+from functools import cache, partial
 from pathlib import Path
 from time import time
 from typing import Annotated, NamedTuple
@@ -16,11 +17,12 @@ from ..._files import STANDARD, read_text
 from ..._lazy import drafts
 from ..._session import Session
 from ..._text import Column, Style, table
+from ...reservations._customer import customer_of
 from ...reservations._order_file import sources_for
 
 FILE = "A Compose file or an order file; - is stdin. By default compose.yaml, here or in a folder above."
 FileName = Annotated[str, Argument(metavar="[FILE]", help=FILE)]
-NAME = "The name of the reservation, if the file has none; by default that of the folder."
+NAME = "The name of the reservation; by default COMPOSE_PROJECT_NAME, or that in the file, or that of the folder."
 Name = Annotated[str, Option("--name", metavar="NAME", help=NAME)]
 
 
@@ -32,17 +34,34 @@ class File(NamedTuple):
     path: Path | None  # None for stdin
     is_found: bool = False  # whether nobody named it
 
-    def project(self, choices: drafts.Choices | None = None, *, may_keep: bool) -> drafts.Project | None:
-        """Return what a Compose file says; None for an order file."""
+    def project(self, choices: drafts.Choices, owner: Owner | None = None) -> drafts.Project | None:
+        """Return what a Compose file says; None for an order file. Without ``owner``, no reservation is looked at."""
         if not drafts.is_compose(self.text, self.source):
-            if choices and any(vars(choices).values()):
-                options = "--publish is" if choices.publish else "--image, --cpu, --memory and --volume-size are"
-                raise InputError(f"{options} for Compose files: edit {self.source}")
+            self._refuse_choices(choices)
             return None
-        folder = drafts.folder_at(self.path.parent) if self.path else None
         return drafts.read_compose(
-            self.text, self.source, folder, os.environ, choices, merges_override=self.is_found, may_keep=may_keep
+            self.text,
+            self.source,
+            drafts.folder_at(self.path.parent) if self.path else None,
+            os.environ,
+            choices,
+            merges_override=self.is_found,
+            may_keep=owner is not None,
+            folder_name=self.folder.resolve().name,
+            find_deployed=owner.find_deployed if owner else None,
         )
+
+    def _refuse_choices(self, choices: drafts.Choices) -> None:
+        """Refuse the options that an order file does not take."""
+        if choices.publish:
+            options = "--publish is"
+        elif choices.profiles:
+            options = "--profile is"
+        elif choices.images or choices.cpus or choices.memory or choices.volume_sizes:
+            options = "--image, --cpu, --memory and --volume-size are"
+        else:
+            return
+        raise InputError(f"{options} for Compose files: edit {self.source}")
 
     @property
     def folder(self) -> Path:
@@ -51,8 +70,26 @@ class File(NamedTuple):
 
     def app(self, session: Session, project: drafts.Project | None, sources: drafts.Sources, name: str) -> drafts.App:
         """Return the app that the file describes. By default it is named after a Compose file's folder, or the file."""
-        guess = self.folder.resolve().name if project else self.path.stem if self.path else ""
+        guess = self.path.stem if self.path else ""
+        if project:
+            guess = self.folder.resolve().name
         return drafts.App(session.manager, project or self.text, self.source, int(time()), sources, name, guess)
+
+
+class Owner:
+    """The customer of an app. Her key is opened at its first use, and only once."""
+
+    def __init__(self, session: Session, key: str) -> None:
+        self._session = session
+        self._find = cache(partial(customer_of, session, key))
+
+    def find_customer(self, tid: int = 0) -> drafts.Customer:
+        """Return who signs. ``tid`` is the customer that a file names; 0 if it names none."""
+        return self._find(tid)
+
+    def find_deployed(self, name: str) -> drafts.Deployed:
+        """Return what her reservation with some name has."""
+        return drafts.find_deployed(self._session.manager, self.find_customer().tid, name)
 
 
 def open_file(typed: str) -> File:
@@ -93,7 +130,7 @@ def note_text(note: Problem) -> str:
 
 def check_file(session: Session, file: File, choices: drafts.Choices) -> None:
     """Show what a file would order, or refuse it. This asks no server."""
-    if project := file.project(choices, may_keep=False):
+    if project := file.project(choices):
         _say_project(session, file, project)
         return
     data = drafts.check_order_file(

@@ -106,6 +106,18 @@ def test_later_runs_keep_add_change_and_remove_names(shop):
     assert (shop.gateway.routes, shop.status().sites) == ({}, [])
 
 
+def test_a_second_app_takes_the_name_of_a_running_one_only_with_the_flag_for_that(shop):
+    shop.up("--publish web=choir")
+    refused = shop.up("--name staging --publish web=choir", 1).err
+    assert "reservation 1 (shop) has the name choir.gw.example" in refused
+    assert "--take-over choir.gw.example" in refused
+    shop.up("--name staging --publish web=staging")
+    assert shop.up("--name staging --publish web=choir --json", 1).error["kind"] == "conflict"
+    assert "leave reservation 1 (shop)" in shop.up("--name staging --publish web=choir --take-over Choir").out
+    for name in ("shop", "staging"):
+        assert "Nothing differs" in shop.up(f"--name {name} --publish web=choir").out
+
+
 def test_a_rollback_keeps_the_present_names_of_containers_that_stay(shop):
     shop.up("--publish web=old")
     shop.write(COMPOSE.replace("1.27", "1.28") + "  blog: {image: ghost, ports: [2368]}\n")

@@ -280,13 +280,6 @@ def test_volumes_without_names_are_never_matched_by_position(shop):
     assert shop.did == ["changes 1-2"]
 
 
-def test_another_project_in_a_folder_of_the_same_name_is_refused(running):
-    running.write("services: {wiki: {image: wiki}}")
-    assert running.up("--json", 1).error["kind"] == "conflict"
-    assert running.run("down --yes --key alice --json", 1).error["kind"] == "conflict"
-    assert running.up("--name wiki --json").document["reservation_id"] == 2
-
-
 def test_a_reservation_that_waits_for_payment_ends_with_3_and_is_not_ordered_twice(shop):
     shop.sell()
     out = shop.up(status=3).out

@@ -1,0 +1,186 @@
+"""Finds the reservation that a file means, and tells it from another project's (``docs/first-week.md``).
+
+Many projects keep their file in a folder such as ``docker``, and have a service ``db``. So a name that only the folder
+gave proves little, and the images and volumes have to agree.
+"""
+
+from collections.abc import Collection, Iterable, Mapping, Sequence
+from typing import Any, NamedTuple
+
+from ..errors import Conflict, InputError, PermissionDenied
+from ..models.documents import Reservation
+from ..models.manager import Manager
+from ..models.replies import Status
+from ..rules import LIVE, OPEN, format_gwid, program_of
+from ..schema import brief, to_dict
+from .compose import Deployed
+from .revisions._base import Version
+
+TAKE_OVER = "--take-over"
+
+_COMMON_PROGRAMS = frozenset(
+    {"postgres", "postgresql", "postgis", "pgvector", "mysql", "mariadb", "mongo", "elasticsearch", "opensearch"}
+    | {"redis", "valkey", "memcached", "rabbitmq", "minio", "meilisearch", "adminer", "phpmyadmin", "pgadmin4"}
+    | {"nginx", "caddy", "traefik", "httpd", "haproxy", "mailpit", "mailhog"}
+    | {"busybox", "alpine", "debian", "ubuntu", "node", "python", "php"}
+)
+"""The programs that all kinds of projects have."""
+
+
+class Listing(NamedTuple):
+    """A customer's reservations that are not over, each with its status."""
+
+    entries: list[tuple[Reservation, Status]]
+    has_names: bool  # false at a server that knows neither names nor revisions
+
+    def find_named(self, name: str, networks: Collection[str] = ()) -> list[tuple[Reservation, Status]]:
+        """Return the reservations with a name, and then those without one that have one of some networks."""
+        named = [(reservation, status) for reservation, status in self.entries if status.name == name]
+        return named + [
+            (reservation, status)
+            for reservation, status in self.entries
+            if not status.name and any(network.name in networks for network in reservation.data_reservation.networks)
+        ]
+
+
+def list_reservations(manager: Manager, tid: int) -> Listing:
+    """Return a customer's reservations that are not over, with the data of their current revisions."""
+    has_names = True
+    try:
+        reply = manager.reservation_list(customer_tid=tid, state=list(OPEN), status=True, current=True)
+    except InputError:
+        reply = manager.reservation_list(customer_tid=tid, state=list(OPEN), status=True)
+        has_names = False
+    return Listing(list(zip(reply.reservations, reply.statuses, strict=True)), has_names)
+
+
+def find_deployed(manager: Manager, tid: int, name: str) -> Deployed:
+    """Return what a customer's live reservation with some name has; nothing if there is none."""
+    named = list_reservations(manager, tid).find_named(name) if name else []
+    ids = [reservation.id for reservation, _ in named if reservation.next_action in LIVE]
+    if not ids:
+        return Deployed()
+    try:
+        (revision,) = manager.reservation_revisions(reservation_id=ids[0], current=True).revisions
+    except PermissionDenied:  # who is not logged in cannot change it either, but can sign its deletion
+        return Deployed()
+    version = Version.read(manager, revision.json)
+    volumes = frozenset(volume.options.get("name", "") for volume in version.of("volumes").values())
+    services = {container.options.get("name", ""): container for container in version.of("containers").values()}
+    files = {
+        name: [label.removeprefix("files.") for label in container.digests if label.startswith("files.")]
+        for name, container in services.items()
+    }
+    memory = {name: container.fields["capacity"]["memory"] for name, container in services.items()}
+    return Deployed(volumes=volumes, files=files, memory=memory)
+
+
+class _Service(NamedTuple):
+    program: str  # empty if the file only says how to build it
+    mountpoints: frozenset[str]
+    variables: frozenset[str]  # their names
+
+
+class Outline(NamedTuple):
+    """What tells one project from another. All names are in lower case."""
+
+    services: Mapping[str, _Service]
+    volumes: frozenset[str]
+
+    @property
+    def programs(self) -> set[str]:
+        """The programs of its services."""
+        return {service.program for service in self.services.values()} - {""}
+
+    @property
+    def mountpoints(self) -> set[str]:
+        """Where its services mount volumes."""
+        return {path for service in self.services.values() for path in service.mountpoints}
+
+
+def make_outline(containers: Iterable[tuple[str, Mapping[str, Any]]], volumes: Iterable[str]) -> Outline:
+    """Return the outline of containers, as names with fields, and of volumes. Only those with a name count."""
+    services = {
+        name.lower(): _Service(
+            program_of(fields["flist"] or ""),
+            frozenset(mount["mountpoint"] for mount in fields["volumes"]),
+            frozenset({*fields["environment"], *fields["secret_environment"]}),
+        )
+        for name, fields in containers
+        if name
+    }
+    return Outline(services, frozenset(name.lower() for name in volumes if name))
+
+
+def outline_reservation(reservation: Reservation, status: Status) -> Outline:
+    """Return the outline of a reservation."""
+    names = {workload.workload_id: workload.name for workload in status.workloads}
+    data = reservation.data_reservation
+
+    def get_name(workload_id: int) -> str:
+        return names.get(format_gwid(reservation.id, workload_id), "")
+
+    containers = [(get_name(container.workload_id), to_dict(container)) for container in data.containers]
+    return make_outline(containers, [get_name(volume.workload_id) for volume in data.volumes])
+
+
+def describe_mismatch(file: Outline, reserved: Outline) -> str:
+    """Return what says that a reservation belongs to another project than a file; empty if nothing does."""
+    if not file.services.keys() & reserved.services.keys():
+        return "it has none of the services of this file"
+    if file.volumes and reserved.volumes and not file.volumes & reserved.volumes:
+        return f"its volumes are {_join(reserved.volumes)}, and those of this file {_join(file.volumes)}"
+    if _has_other_programs(file, reserved):
+        return f"it runs {_join(reserved.programs)}, and this file {_join(file.programs)}"
+    return ""
+
+
+def _has_other_programs(file: Outline, reserved: Outline) -> bool:
+    """Return whether the programs differ by more than an edit of one project would explain."""
+    gone = reserved.programs - file.programs
+    new = file.programs - reserved.programs
+    if not (gone and new) or (file.programs & reserved.programs) - _COMMON_PROGRAMS:
+        return False
+    shared = file.services.keys() & reserved.services.keys()
+    if any(_has_same_settings(file.services[name], reserved.services[name]) for name in shared):
+        return False
+    loses_service = any(service.program in gone for name, service in reserved.services.items() if name not in shared)
+    gains_service = any(service.program in new for name, service in file.services.items() if name not in shared)
+    if loses_service and gains_service and new - _COMMON_PROGRAMS:
+        return True
+    if not reserved.mountpoints:
+        return False
+    if file.mountpoints and not file.mountpoints & reserved.mountpoints:
+        return True
+    return bool(gone - _COMMON_PROGRAMS and new - _COMMON_PROGRAMS)
+
+
+def _has_same_settings(written: _Service, reserved: _Service) -> bool:
+    """Return whether a project's own service is known by its mounts and variables, whatever its image is called."""
+    if reserved.program in _COMMON_PROGRAMS or not (reserved.mountpoints or reserved.variables):
+        return False
+    return (written.mountpoints, written.variables) == (reserved.mountpoints, reserved.variables)
+
+
+def _join(names: Iterable[str]) -> str:
+    return brief(", ".join(sorted(names)), 200)
+
+
+def check_new_names(listing: Listing, names: Iterable[str], agreed: Sequence[str]) -> list[str]:
+    """Refuse public names that a live reservation has, unless the customer ``agreed``. Return a remark for those.
+
+    The gateway gives the visitors to the later reservation. ``agreed`` has host names, or their first labels.
+    """
+    holders = {
+        site.name: f"reservation {reservation.id} ({status.name})" if status.name else f"reservation {reservation.id}"
+        for reservation, status in listing.entries
+        if reservation.next_action in LIVE
+        for site in status.sites
+    }
+    remarks = []
+    for name in sorted(holders.keys() & set(names)):
+        if name not in agreed and name.partition(".")[0] not in agreed:
+            message = f"{holders[name]} has the name {name}, and would lose its visitors"
+            raise Conflict(f"{message}: publish another name, or give {TAKE_OVER} {name}")
+        remarks.append(f"The visitors of {name} leave {holders[name]}, once this one answers.")
+    return remarks

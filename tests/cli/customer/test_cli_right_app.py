@@ -1,0 +1,91 @@
+"""`up` and `down` act on the app that was meant, and a mount stays what it has become."""
+
+import shutil
+
+import pytest
+
+from ..apps import shop_in
+
+DB = "db: {image: 'postgres:15', volumes: ['rows:/var/lib/postgresql/data']}"
+APP = "app: {image: 'example/shop:1', environment: {SHOP_URL: x}}"
+
+
+def compose(*services):
+    return "services:\n" + "".join(f"  {service}\n" for service in services) + "volumes: {rows: , posts: }\n"
+
+
+@pytest.fixture
+def shop(keys, cli, monkeypatch):
+    with shop_in(keys.parent, cli, monkeypatch) as made:
+        made.write(compose(APP, DB))
+        yield made
+
+
+def test_another_project_in_a_folder_of_the_same_name_is_neither_changed_nor_deleted(shop):
+    shop.up()
+    others = [
+        compose("wiki: {image: wiki}"),
+        compose("blog: {image: ghost}", "db: {image: mysql, volumes: ['rows:/var/lib/mysql']}"),
+        compose("blog: {image: ghost}", DB),
+        compose("app: {image: ghost}", DB),
+        compose("app: {build: .}", "db: {image: mysql, volumes: ['rows:/var/lib/mysql']}"),
+        compose(APP, DB.replace("rows", "posts")),
+    ]
+    for text in others:
+        shop.write(text)
+        for command in ("up", "down"):
+            refusal = shop.run(f"{command} --yes --key alice", 1).err
+            assert "seems to be another project" in refusal, text
+    assert (shop.status().revision, shop.status().summary) == (1, "4 of 4 ok")
+    assert shop.up("--name shop --dry-run --json").document["reservation_id"] == 1
+    assert shop.up("--name blog --json").document["reservation_id"] == 2
+
+
+def test_ordinary_edits_of_a_project_need_no_name(shop):
+    shop.up()
+    edits = [
+        compose(APP.replace("example/shop:1", "ghcr.io/alice/shop:2"), DB),
+        compose(APP.replace("example/shop", "example/store"), DB),
+        compose(APP.replace("app:", "web:"), DB.replace("postgres:15", "postgis/postgis:15")),
+        compose(APP, DB, "search: {image: example/search}"),
+        compose("app: {build: .}", DB),
+        compose(DB),
+    ]
+    for text in edits:
+        shop.write(text)
+        assert shop.up("--dry-run --json").document["reservation_id"] == 1, text
+
+
+def test_the_project_name_of_the_shell_means_another_app_and_the_flag_wins_over_it(shop, monkeypatch):
+    shop.write("name: production\n" + compose(APP, DB))
+    shop.up()
+    monkeypatch.setenv("COMPOSE_PROJECT_NAME", "staging")
+    assert "no reservation staging" in shop.run("down --yes --key alice", 1).err
+    out = shop.up().out
+    assert "COMPOSE_PROJECT_NAME: names this project staging" in out
+    assert "New reservation staging" in out
+    assert "Nothing differs from reservation 1" in shop.up("--name production").out
+    assert shop.run("down --yes --key alice --json").document["reservation_id"] == 2
+
+
+def test_a_folder_that_became_a_volume_stays_one_whatever_appears_in_it(shop):
+    shop.write(compose("app: {image: notes, volumes: ['./data:/data']}"))
+    assert "./data becomes the volume data.folder" in shop.up().out
+    (shop.folder / "data").mkdir()
+    for name, text in (("README.md", "The rows are here."), ("local.db", "x" * 200_000)):
+        shop.write(text, f"data/{name}")
+        out = shop.up().out
+        assert "./data stays the volume data.folder" in out
+        assert "Nothing differs" in out
+    shop.run("down --yes --key alice")
+
+
+def test_a_copied_folder_that_a_computer_lacks_does_not_become_a_volume(shop):
+    shop.write(compose("app: {image: 'notes:1', volumes: ['./conf:/etc/notes']}"))
+    (shop.folder / "conf").mkdir()
+    shop.write("port = 80", "conf/notes.ini")
+    shop.up()
+    shutil.rmtree(shop.folder / "conf")
+    assert "lacks ./conf" in shop.up("--image app=notes:2").out
+    assert shop.runs["app"]["volumes"] == []
+    assert shop.options("app").files["/etc/notes/notes.ini"].content == b"port = 80"
