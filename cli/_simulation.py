@@ -25,7 +25,7 @@ class Offer(TypedDict, total=False):
 def offer_everything(manager: Manager, node_id: str, gateway: str = "", **offer: Unpack[Offer]) -> None:
     """Offer all kinds of workloads, and all features. Without an architecture, nobody asks registries for the node."""
     kinds = list(rules.WorkloadKind.__members__)
-    features = ["options", "networks", "change"]
+    features = ["options", "networks", "change", "stop", "mounts", "hostname"]
     with suppress(NotFound):  # a server without offers
         if gateway:
             manager.nodes_offer(**offer, node_id=node_id, kinds=kinds, features=features, gateway=gateway)

@@ -11,7 +11,7 @@ from ..errors import Conflict, InputError, NotFound, Problem, Unavailable
 from ..models.documents import Reservation
 from ..models.manager import Manager
 from ..models.replies import ReservationWithStatus, Status
-from ..rules import LIVE, check_name, image_form, registry_of, sites_of
+from ..rules import LIVE, OPTION_FEATURES, check_name, image_form, registry_of, sites_of
 from ..signing import sign
 from ..words import DAY, date
 from ._identity import Listing, check_new_names, describe_mismatch, list_reservations, make_outline, outline_reservation
@@ -209,13 +209,16 @@ class App:
         return True
 
     def _place_workloads(self, customer: Customer, written: Fields) -> tuple[Fields, list[str]]:
-        """Choose a node and create a network. Prefer a node that supports revisions."""
+        """Choose a node and create a network. Prefer a node that supports revisions, and all options of the file."""
         requirements = replace(self._sources.requirements, network=self.name, seed=customer.seed)
         about = self._manager, customer.tid, written, self._with_defaults, self._secrets.options
-        try:
-            draft = place_workloads(*about, replace(requirements, features=frozenset({"change"})), self._defaults)
-        except Unavailable:
-            draft = place_workloads(*about, requirements, self._defaults)
+        given = {name for each in self._secrets.options.values() for name in each.public}
+        wanted = {feature for name, feature in OPTION_FEATURES.items() if name in given}
+        for features in dict.fromkeys((frozenset({"change", *wanted}), frozenset({"change"}))):
+            with suppress(Unavailable):
+                draft = place_workloads(*about, replace(requirements, features=features), self._defaults)
+                return draft.data, draft.remarks
+        draft = place_workloads(*about, requirements, self._defaults)
         return draft.data, draft.remarks
 
     def _dry_run(self, tid: int, data: Fields) -> ReservationWithStatus | DryRunWithoutStatus:
@@ -339,6 +342,8 @@ class App:
             options = listed[number := container["workload_id"]]
             old = current.get(container["workload_id"], latest)
             kept = {"pull": latest.options.get("pull"), "attempt": old.options.get("attempt")}
+            if _ran_without_its_hostname(latest, options):
+                del options["hostname"]
             if not self._file.states("containers", at, "cpu"):
                 options.pop("millicores", None)
                 kept["millicores"] = latest.options.get("millicores")
@@ -355,3 +360,12 @@ class App:
         first = present.current.data["expiration_reservation"]
         if isinstance(end, int) and end not in (first, present.reply.status.ends):
             yield f"It runs until {date(present.reply.status.ends)}: only reservation extend moves its end."
+
+
+def _ran_without_its_hostname(old: Entry, options: Fields) -> bool:
+    """Return whether a container had its ``hostname`` only as a name in the network, as on a node without that feature.
+
+    It then keeps the host name that it has: programs such as RabbitMQ look for their data in a folder of that name.
+    """
+    names = (old.options.get("name"), *old.options.get("aliases", ()))
+    return "hostname" in options and "hostname" not in old.options and options["hostname"] in names

@@ -49,7 +49,7 @@ class Options:
     public_ip6: IPv6Network | None = None  # the range for public IPv6 addresses of containers, if there is one
     image_space: str = ""  # the size of the file system for images; by default a fifth of the disk, up to 20 GiB
     registries: tuple[str, ...] = ()  # on this machine or in its LAN, allowed for customers: HOST or HOST:PORT
-    trial_time: float = 10.0  # seconds that a new version has to run; it has six times as long to become healthy
+    trial_time: float = 10.0  # seconds that a new version has to run; at least six times as long to become healthy
     gateway: GatewayOptions | None = None  # if the node publishes containers
     ssh_port: int = 0  # for the customers' tools, such as exec; 0 turns SSH off
 

@@ -24,7 +24,7 @@ from .trust._verify import Trust
 
 logger = logging.getLogger(__name__)
 
-FEATURES = ("options", "networks", "change")
+FEATURES = ("options", "networks", "change", "stop", "mounts", "hostname")
 """The features that this node supports (``docs/directory.md``)."""
 
 _REPORT_INTERVAL = 600.0  # seconds; a node that sends no report counts as offline

@@ -119,6 +119,9 @@ from .reservation._formats import IMAGE_NAME as IMAGE_NAME
 from .reservation._formats import Gwid, check_private_keys, format_gwid, is_endpoint, parse_gwid
 from .reservation._formats import is_open_secret as is_open_secret  # for drafts alone
 from .reservation._options import (
+    DEFAULT_GRACE_PERIOD,
+    MAX_GRACE_PERIOD,
+    OPTION_FEATURES,
     SEALABLE,
     ContainerReport,
     File,
@@ -224,6 +227,7 @@ __all__ += ["Difference", "Growth", "Heading", "Proposal", "Proposed", "Revision
 __all__ += ["heading_of", "is_name", "outcome_of", "plan_of", "reverted"]
 # The options of containers:
 __all__ += ["SEALABLE", "ContainerReport", "File", "Healthcheck", "RegistryLogin", "WorkloadOptions", "options_in"]
+__all__ += ["DEFAULT_GRACE_PERIOD", "MAX_GRACE_PERIOD", "OPTION_FEATURES"]
 __all__ += ["MAX_FILES_BYTES", "are_options", "options_of", "read_options", "unseal_options"]
 __all__ += ["MAX_ALIAS", "MAX_NAME", "name_problem"]
 # Published names:

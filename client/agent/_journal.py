@@ -34,6 +34,7 @@ class Entry(msgspec.Struct):
     newest: int = 0  # the highest ``since`` that the node has taken
     asked: int = 0  # the ``since`` that the server has, and that results repeat
     reverted: str = ""  # why another version runs than that one
+    is_leaving: bool = False  # whether the server wants it to be deleted: it is not started again
 
     def __repr__(self) -> str:
         """Leave out the workload, which has secrets."""

@@ -1,16 +1,15 @@
 """Reconciles a node's workloads with each poll: verifies them, applies revisions in dependency order, and deletes."""
 
-import json
-from collections.abc import Callable, Collection, Mapping
-from typing import Any
+from collections.abc import Callable, Collection
 
 from ...errors import Overloaded, Unavailable, in_words
 from ...rules import parse_gwid
 from ...schema import to_dict
 from ._journal import Entry
+from ._ordering import hold_back, in_processing_order
 from ._reports import Reports, logger
 from ._types import Callbacks, InProgress, Workload, error_message, revision_of
-from ._workload import Phase, TrackedWorkload
+from ._workload import TrackedWorkload
 
 _OLDER_VERSION = "the node has had a later version than the server has now, and takes no older one; sign a new revision"
 
@@ -23,7 +22,8 @@ class Reconciler:
         self._reports = reports
         self._journal = reports.journal
         self._tracked = {gwid: self._track(entry) for gwid, entry in self._journal.workloads.items()}
-        self._leaving: set[str] = set()  # the workloads that the server wants to be deleted or replaced
+        # The workloads that the server wants to be deleted or replaced.
+        self._leaving = {gwid for gwid, entry in self._journal.workloads.items() if entry.is_leaving}
         self._verified: dict[str, tuple[Workload, Workload]] = {}  # as last polled, and as its customer signed it
         self._refused: set[str] = set()  # the workloads whose latest version did not verify
 
@@ -44,12 +44,14 @@ class Reconciler:
         self._leaving = {each.workload_id for each in workloads if each.to_delete or self._reuses_id(each)}
         for gwid in [gwid for gwid in self._tracked if gwid not in self._journal.workloads and gwid not in listed]:
             self._forget(gwid)
+        for gwid, entry in self._journal.workloads.items():
+            entry.is_leaving = gwid in self._leaving
         staying = [each for each in workloads if self._free_id(each) and not each.to_delete]
         self._apply_poll(staying, queued)
         self.advance_all()
         for gwid in [gwid for gwid in self._journal.workloads if gwid not in listed]:
             self._reports.send(gwid)
-        for workload in sorted(workloads, key=_processing_rank):
+        for workload in in_processing_order(workloads):
             gwid = workload.workload_id
             if self._reuses_id(workload):
                 continue
@@ -183,40 +185,13 @@ class Reconciler:
         return False
 
     def _gate(self, workload: Workload, has_run: bool) -> None:  # noqa: FBT001 - see `Gate`
-        """Hold a new version back until the containers of its ``depends_on`` have finished their own changes."""
-        needs = _options(workload.content).get("depends_on", {})
+        """Hold a new version back until the other containers of its reservation let it start, or stop."""
         reservation_id = reservation_of(workload.workload_id)
-        for other in self._tracked.values() if needs else ():
-            name = _options(other.latest["content"]).get("name")
-            if name not in needs or reservation_of(other.gwid) != reservation_id or other.gwid in self._leaving:
-                continue
-            entry = other.entry
-            is_job = needs[name] == "service_completed_successfully"
-            if entry.step or (has_run and not other.is_settled):
-                raise InProgress(f"waiting for {name}")
-            is_together = entry.asked == revision_of(workload.content) and needs[name] == "service_healthy"
-            if entry.reverted and (is_job or is_together):
-                raise RuntimeError(f"it depends on {name}, whose new version failed")
-            if has_run and other.phase is not Phase.RUNNING:
-                raise RuntimeError(f"it depends on {name}, which does not run")
-            if has_run and is_job and not _is_done(entry):
-                raise InProgress(f"waiting for {name} to complete")
+        others = [each for each in self._tracked.values() if each.gwid != workload.workload_id]
+        siblings = [each for each in others if reservation_of(each.gwid) == reservation_id]
+        hold_back(workload, siblings, self._leaving, has_run=has_run)
 
 
 def reservation_of(gwid: str) -> int:
     """Return the reservation id in a global workload id."""
     return parse_gwid(gwid).reservation_id
-
-
-def _options(content: Mapping[str, Any]) -> Mapping[str, Any]:
-    return content.get("options") or {}
-
-
-def _is_done(entry: Entry) -> bool:
-    data = json.loads(entry.data_json or "null")
-    return isinstance(data, dict) and bool(data.get("done"))
-
-
-def _processing_rank(workload: Workload) -> int:
-    """Return a workload's rank in a round: deployments, then deletions, with networks and volumes last."""
-    return 0 if not workload.to_delete else 2 if str(workload.type) in ("network", "volume") else 1

@@ -214,8 +214,9 @@ class NodesOffer(_NodeCall):
 
     Other reservations for the node are refused. A node that never made an offer takes all that have no options.
 
-    The feature ``options`` says that it understands all options and ``hosts`` in the content of a workload;
-    ``networks``, that a container joins all its networks. Other features are kept, and returned by `nodes_find`.
+    The feature ``options`` says that it understands options and ``hosts`` in the content of a workload; some options
+    also need ``stop``, ``mounts`` or ``hostname``. ``networks`` says that a container joins all its networks. Other
+    features are kept, and returned by `nodes_find`.
 
     Errors: ``input`` for an unknown kind or form, all at once; ``not_found``; ``permission`` for other nodes and users.
 
@@ -224,7 +225,7 @@ class NodesOffer(_NodeCall):
     kinds = (LS)         # the kinds of workloads that it runs: container, volume, network, zdb, kubernetes
     images = (LS)        # the forms of image addresses: docker for docker://…, flist for all others
     public_ip6 = (B)     # whether containers can have public IPv6 addresses
-    features = (LS)      # what else it can do: options, networks, change, ssh
+    features = (LS)      # what else it can do: options, networks, change, stop, mounts, hostname, ssh
     root_size = (I)      # the GiB that the root of each container takes, on SSD if it has any; counted, not priced
     architecture = (S)   # of its processor, as images name it: amd64, arm64
     registries = (LS)    # the private hosts that it pulls images from, each HOST or HOST:PORT

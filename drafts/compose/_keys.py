@@ -41,9 +41,9 @@ X_WORKLOADMANAGER = _keys("name for farm node gateway publish images cpu memory 
 SERVICE = _keys(
     """image build command entrypoint environment env_file ports expose volumes configs secrets depends_on restart
     healthcheck container_name hostname links networks user working_dir tmpfs shm_size init deploy cpus mem_limit
-    profiles scale cap_add security_opt network_mode platform privileged ipc""",
+    profiles scale cap_add security_opt network_mode platform privileged ipc stop_grace_period stop_signal""",
     ignored={
-        SET_BY_NODE: """logging ulimits pids_limit stop_signal stop_grace_period dns dns_opt dns_search memswap_limit
+        SET_BY_NODE: """logging ulimits pids_limit dns dns_opt dns_search memswap_limit
         mem_reservation mem_swappiness oom_score_adj oom_kill_disable cpu_shares cpu_count cpu_percent cpu_period
         cpu_quota cpuset blkio_config storage_opt""",
         UNREAD: "labels label_file annotations tty stdin_open develop attach domainname",

@@ -60,6 +60,9 @@ class _Links:
     def names(self, service: Service) -> None:
         for part in map(service.part.get, ("container_name", "hostname")):
             self._alias(service, part, self._reader.text(part))
+        hostname = self._reader.text(service.part.get("hostname"))
+        if hostname in service.settings.get("aliases", ()) and len(hostname) <= MAX_NAME:
+            service.settings["hostname"] = hostname
 
     def networks(self, service: Service) -> None:
         networks = service.part.get("networks")

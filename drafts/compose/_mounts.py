@@ -36,6 +36,7 @@ _TOO_MUCH = f"a project carries {MAX_FILES_BYTES // 1024} KiB of files; put thes
 class _Mount(NamedTuple):
     part: Part
     add: Callable[[str], None]  # adds it to the service, at its path in the container
+    is_read_only: bool = False
 
 
 class Mounts:
@@ -59,6 +60,8 @@ class Mounts:
                 for hidden in [each for each in service.files if f"{each}/".startswith(f"{target}/")]:
                     del service.files[hidden]
                 mounts[target].add(target)
+                if mounts[target].is_read_only and (target in service.volumes or target in service.copies):
+                    service.settings.setdefault("read_only", []).append(target)
 
     def finish(self) -> None:
         """Refuse nested volumes, and note those that nothing mounts."""
@@ -78,32 +81,36 @@ class Mounts:
                 for part in listed.items():
                     with self._reader.at(part):
                         self._reader.spend(part, 1024)
-                        target, add = self._entry(service, key, part)
+                        target, mount = self._entry(service, key, part)
                         path = posixpath.normpath(f"/{target.lstrip('/')}")
                         if not target.startswith("/") or path == "/" or not path.isprintable():
                             raise part.error("needs an absolute path in the container, as in data:/var/lib/data")
                         if {":", ","} & {*path}:
                             raise part.error(f"nodes cannot mount at {brief(path)}, for its colon or comma")
-                        yield path, _Mount(part, add)
+                        yield path, mount
 
-    def _entry(self, service: Service, key: str, part: Part) -> tuple[str, Callable[[str], None]]:
-        """Return where an entry of a list of mounts goes, and a function that adds it."""
+    def _entry(self, service: Service, key: str, part: Part) -> tuple[str, _Mount]:
+        """Return where an entry of a list of mounts goes, and how to add it."""
         is_long = isinstance(part.content, dict)
         if key == "tmpfs":
             target, _, options = self._text(part).partition(":")
-            return target, partial(self._tmpfs, service, options.split(","))
+            return target, _Mount(part, partial(self._tmpfs, service, options.split(",")))
         if key != "volumes":
             self._reader.table(part if is_long else Part(None), keys.CONFIG_USE)
             name = self._text(part.get("source") if is_long else part)
             folder = "/run/secrets" if key == "secrets" else "/"
             target = posixpath.join(folder, self._text(part.get("target")) or name)
-            return target, partial(self._config, service, part, key, name)
+            return target, _Mount(part, partial(self._config, service, part, key, name))
         kind, source, target, is_read_only = self._long(part) if is_long else self._short(part)
         if kind == "tmpfs":
-            return target, partial(self._tmpfs, service, self._tmpfs_options(part.get("tmpfs")))
+            options_of_tmpfs = self._tmpfs_options(part.get("tmpfs"))
+            if is_read_only:
+                options_of_tmpfs.append("ro")
+            return target, _Mount(part, partial(self._tmpfs, service, options_of_tmpfs))
         if kind == "bind":
-            return target, partial(self._bind, service, part, source, is_read_only=is_read_only)
-        return target, partial(self._volume, service, part, source)
+            add = partial(self._bind, service, part, source, is_read_only=is_read_only)
+            return target, _Mount(part, add, is_read_only)
+        return target, _Mount(part, partial(self._volume, service, part, source), is_read_only)
 
     def _short(self, part: Part) -> tuple[str, str, str, bool]:
         """Split a mount in the short syntax. Interpolate first, since defaults contain colons, too."""

@@ -9,8 +9,9 @@ from typing import Any
 
 from ...amounts import bytes_in, seconds_in
 from ...errors import InputError
+from ...rules import MAX_GRACE_PERIOD
 from ...schema import brief
-from ..inputs._options import whole_number
+from ..inputs._options import signal_in, whole_number
 from ..inputs._site_syntax import MAX_PORT, tcp_ports_in
 from . import _keys as keys
 from ._interpolation import Value, together
@@ -140,6 +141,15 @@ class _Settings:
 
     def shm_size(self, part: Part) -> None:
         self._set("shm_size", bytes_in(self._text(part) or "0"))
+
+    def stop_grace_period(self, part: Part) -> None:
+        seconds = seconds_in(self._text(part) or "0s")
+        if seconds > MAX_GRACE_PERIOD:
+            self._reader.note(part, f"is cut to {MAX_GRACE_PERIOD // 60} minutes, the longest that a node waits")
+        self._set("stop_grace_period", min(seconds, MAX_GRACE_PERIOD))
+
+    def stop_signal(self, part: Part) -> None:
+        self._set("stop_signal", signal_in(self._text(part)))
 
     def restart(self, part: Part) -> None:
         word, _, attempts = self._text(part).lower().partition(":")

@@ -13,6 +13,7 @@ from ..inputs._options import ReadFile, no_files
 from ..inputs._order_file import OrderFile
 from ..inputs._requirements import Requirements
 from ._images import Logins, check_images
+from ._node_support import drop_unsupported_options
 from ._sealing import Secrets
 
 _OLD_SERVER = (
@@ -59,9 +60,10 @@ def finish(
     problems = mount_by_name(manager, data, secrets.volume_names())
     images = check_images(manager, data["containers"], secrets.options, sources.logins, asks=sources.asks_registries)
     listed, unsealable = secrets.seal(manager, data, images.logins)
+    warnings = drop_unsupported_options(manager, data["containers"], listed)
     if listed or file.listed_options:
         data["options"] = [*listed, *deepcopy(file.listed_options)]
-    remarks = [*secrets.remarks(), *images.remarks]
+    remarks = [*secrets.remarks(), *images.remarks, *warnings]
     return Finished(reservation, images.logins, remarks, [*problems, *images.problems, *unsealable])
 
 

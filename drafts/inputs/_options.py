@@ -227,6 +227,14 @@ def whole_number(value: object) -> int:
     return int(text)
 
 
+def signal_in(text: str) -> str:
+    """Return a signal as the options spell it: ``SIGINT`` for ``int``, and a number as it is."""
+    name = text.strip().upper()
+    if not name or name.isdecimal() or name.startswith("SIG"):
+        return name
+    return f"SIG{name}"
+
+
 def _mode(value: object) -> int:
     """Return the permissions of a file. A string is octal, as for chmod."""
     if isinstance(value, int) and not isinstance(value, bool):
@@ -255,10 +263,12 @@ def _test(value: object) -> list[str]:
 
 
 _PLAIN: Mapping[str, Callable[[Any], object]] = {
-    **dict.fromkeys(("name", "user", "working_dir"), lambda value: _string(value).strip()),
-    **dict.fromkeys(("aliases", "tmpfs"), _strings),
+    **dict.fromkeys(("name", "user", "working_dir", "hostname"), lambda value: _string(value).strip()),
+    **dict.fromkeys(("aliases", "tmpfs", "read_only"), _strings),
     "init": _truth,
     "shm_size": lambda value: bytes_in(_string(value)),
+    "stop_grace_period": lambda value: seconds_in(_string(value)),
+    "stop_signal": lambda value: signal_in(_string(value)),
     "restart": partial(_one_of, meanings=_RESTARTS),
     "millicores": int,  # which the reader of files takes from capacity.cpu
 }

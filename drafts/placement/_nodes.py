@@ -33,6 +33,9 @@ OFFERS = {
     "options": "options such as names, commands and fractions of a core",
     "networks": "several networks for a container",
     "change": "changes of what runs",
+    "stop": "stopping containers as they ask",
+    "mounts": "read-only mounts",
+    "hostname": "host names",
 }
 """What a node can offer: kinds of workloads, forms of images and features, each with its name in messages."""
 
@@ -128,6 +131,14 @@ def place_on(manager: Manager, node_id: str, part: Part) -> Placement:
 def can_change(manager: Manager, node_ids: Sequence[str]) -> bool:
     """Return whether all these nodes support revisions."""
     return all("change" in node.features for node in _found(manager, node_ids))
+
+
+def features_of(manager: Manager, node_id: str) -> frozenset[str]:
+    """Return the features of a node. One that does not exist has none, and the registration reports it."""
+    with suppress(NotFound):
+        (node,) = _found(manager, [node_id])
+        return frozenset(node.features)
+    return frozenset()
 
 
 def placement_remarks(placements: Iterable[Placement], names: Mapping[str, str]) -> list[str]:

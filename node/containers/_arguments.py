@@ -1,17 +1,20 @@
 """Builds the arguments of ``podman create``: limits, program, environment and mounted files."""
 
 import json
+import math
 import os
 import posixpath
 import re
 import shlex
 import threading
-from collections.abc import Iterator, Mapping
+from collections.abc import Collection, Iterator, Mapping
 from ipaddress import ip_address
 from pathlib import Path
 
-from ...rules import File, WorkloadOptions, container_resources
+from ...private_files import replace_private_file
+from ...rules import DEFAULT_GRACE_PERIOD, File, WorkloadOptions, container_resources
 from ..network._firewall import HOST_GATEWAY
+from ..system._process import short_hash
 from ..system._workload import UIDS_PER_CUSTOMER, Image, LocalWorkload
 
 _MAX_PROCESSES = 4096
@@ -58,6 +61,13 @@ def program_arguments(workload: LocalWorkload, options: WorkloadOptions, image: 
         yield from ("--tmpfs", f"{path}:{','.join(dict.fromkeys([*known, *noexec, 'notmpcopyup']))}")
 
 
+def stop_arguments(options: WorkloadOptions) -> Iterator[object]:
+    """Yield the arguments for the signal that stops a container, and for the time that it then has."""
+    yield from ("--stop-timeout", math.ceil(options.stop_grace_period or DEFAULT_GRACE_PERIOD))
+    if options.stop_signal:
+        yield from ("--stop-signal", options.stop_signal)
+
+
 def tmpfs_owners(options: WorkloadOptions) -> Iterator[tuple[str, int, int]]:
     """Yield the path, UID and GID of each tmpfs with an owner. podman has no such mount options."""
     for text in options.tmpfs:
@@ -66,11 +76,19 @@ def tmpfs_owners(options: WorkloadOptions) -> Iterator[tuple[str, int, int]]:
             yield path, ids.get("uid", 0) % UIDS_PER_CUSTOMER, ids.get("gid", 0) % UIDS_PER_CUSTOMER
 
 
-def mount_arguments(mounts: Mapping[str, Path]) -> Iterator[object]:
+def read_only_mounts(options: WorkloadOptions, volumes: Collection[str]) -> set[str]:
+    """Return the mount points that ``read_only`` names. A path that is no volume stands for the files below it."""
+    paths = set(map(normal_path, options.read_only))
+    folders = tuple(f"{path}/" for path in paths.difference(volumes))
+    return paths | {path for path in map(normal_path, options.files) if path.startswith(folders)}
+
+
+def mount_arguments(mounts: Mapping[str, Path], read_only: Collection[str] = ()) -> Iterator[object]:
     for target, source in mounts.items():
         if ":" in target or "," in target:  # podman would parse the rest as mount options
             raise RuntimeError(f"{target} cannot be a mount point on this node: it contains a colon or a comma")
-        yield from ("--volume", f"{source}:{target}")
+        mode = "ro" if target in read_only else "rw"
+        yield from ("--volume", f"{source}:{target}:{mode}")
 
 
 def _argv(workload: LocalWorkload, options: WorkloadOptions, image: Image) -> list[str]:
@@ -92,10 +110,11 @@ def environment_of(workload: LocalWorkload, image: Image, secrets: Mapping[str, 
     return {"PATH": _DEFAULT_PATH, **of_image, **workload.spec["environment"], **secrets}
 
 
-def write_files(workload: LocalWorkload, options: WorkloadOptions, disk: Path) -> dict[str, Path]:
+def write_files(workload: LocalWorkload, options: WorkloadOptions, disk: Path, *, has_run: bool) -> dict[str, Path]:
     """Write the files that are bind-mounted into a container to its disk. Return the sources by mount point.
 
-    podman would keep some of them in the host's /run, where a container could grow them without limit.
+    podman would keep some of them in the host's /run, where a container could grow them without limit. The
+    customer's files keep what the program wrote to them, until she orders other content.
     """
     contents = {
         _HOSTS: _hosts(workload),
@@ -107,8 +126,17 @@ def write_files(workload: LocalWorkload, options: WorkloadOptions, disk: Path) -
     files |= {normal_path(path): file for path, file in options.files.items()}
     sources = {}
     for number, (path, file) in enumerate(files.items()):
-        source = sources[path] = disk / f"file-{number}"
-        _write(source, file.content)
+        source = disk / f"file-{number}"
+        if path in contents:
+            _write(source, file.content)
+        else:
+            numbered = source  # where releases up to 0.10 keep it
+            source = disk / f"file-of-{short_hash(path, file.content.hex())}"
+            if has_run and numbered.exists():
+                numbered.rename(source)
+            if not source.exists():
+                replace_private_file(source, file.content)
+        sources[path] = source
         os.chown(source, workload.uid_base, workload.uid_base)
         source.chmod(file.mode & 0o777)
     for stale in {*disk.glob("file-*")} - {*sources.values()}:  # of another version

@@ -13,7 +13,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from ...rules import WorkloadOptions
-from ..system._podman import SINCE_LABEL, ContainerState, Podman
+from ..system._podman import SINCE_LABEL, ContainerState, Podman, PodmanHangs
 from ..system._process import short_hash
 from ..system._workload import Image, LocalWorkload, Record
 from . import _volume_anonymous as anonymous
@@ -23,12 +23,14 @@ from ._arguments import (
     limit_arguments,
     mount_arguments,
     program_arguments,
+    read_only_mounts,
+    stop_arguments,
     tmpfs_owners,
     write_files,
 )
 from ._volume_populate import COPY_TIMEOUT, is_empty, make_folder, open_folder, populate_volume
 
-_STOP_TIMEOUT = 10  # seconds between the stop signal and SIGKILL
+_KILL_TIMEOUT = 10.0  # seconds for a program to end after SIGKILL
 _CLEANUP_TIMEOUT = 10.0  # seconds for conmon to clean up after the container
 _IDLE_SUFFIX = "-idle"  # for a container that is created only for its root file system
 _MAX_ENV_LINE = 60_000  # bytes in a line of an env file
@@ -56,19 +58,23 @@ class Containers:
         disk: Path,
         volumes: Mapping[str, Path],
         log_file: Path,
-    ) -> ContainerState:
-        """Run ``podman create`` and ``init``. The program waits for `start`. ``volumes`` are keyed by mount point."""
+    ) -> None:
+        """Run ``podman create``, and fill the container's folders. ``volumes`` are keyed by mount point."""
         disk.chmod(0o711)
         secrets = self._secrets(workload)
         folders = anonymous.make_folders(
             disk, anonymous.unmounted_volumes(workload, image) if record.keeps_folders else []
         )
-        arguments = [*limit_arguments(workload), *program_arguments(workload, options, image)]
-        arguments += mount_arguments({**write_files(workload, options, disk), **folders, **volumes})
+        arguments = [*limit_arguments(workload), *program_arguments(workload, options, image), *stop_arguments(options)]
+        files = write_files(workload, options, disk, has_run=record.is_prepared)
+        arguments += mount_arguments({**files, **folders, **volumes}, read_only_mounts(options, volumes))
         self.create(workload, [*arguments, "--", image.id], environment_of(workload, image, secrets), log_file)
         self._move_upper_layer(workload, workload.name)
         if not record.is_prepared:
             self._prepare_folders(workload, options, image, volumes, folders)
+
+    def initialize(self, workload: LocalWorkload, options: WorkloadOptions, disk: Path) -> ContainerState:
+        """Run ``podman init``, which gives a prepared container its namespaces. The program waits for `start`."""
         self.podman("--default-mounts-file", os.devnull, "init", workload.name)
         state = self.podman.state(workload.name)
         root = Path(f"/proc/{state.pid}/root")
@@ -199,23 +205,55 @@ class Containers:
                 make_folder(root, options.working_dir, workload.uid_base)
 
 
-def remove_container(podman: Podman, name: str, state: ContainerState, *, is_replaced: bool = False) -> None:
-    """Stop a container with its stop signal, and remove it from podman. Its disk stays."""
-    if not state.status:
+def end_program(podman: Podman, name: str, state: ContainerState, grace_period: float = 0) -> None:
+    """Send a container its stop signal, and wait until its program has ended. Kill it after its grace period.
+
+    That is the one with which it was created, unless ``grace_period`` is longer.
+    """
+    if not state.is_running:
+        return
+    with pidfd_of(state.pid) as pidfd:
+        if pidfd is None:
+            return
+        for signal, seconds in ((state.stop_signal, max(state.grace_period, grace_period)), ("KILL", _KILL_TIMEOUT)):
+            try:
+                podman("kill", "--signal", signal, name)
+            except PodmanHangs:
+                raise
+            except RuntimeError:  # it has ended meanwhile
+                return
+            if _wait_for_exit(pidfd, seconds):
+                return
+
+
+@contextmanager
+def pidfd_of(pid: int) -> Iterator[int | None]:
+    """Yield a pidfd of a process, or None if it has already exited."""
+    try:
+        pidfd = os.pidfd_open(pid)
+    except OSError:
+        yield None
         return
     try:
-        conmon = os.pidfd_open(state.conmon_pid) if state.is_running and not is_replaced else None
-    except OSError:  # it has ended
-        conmon = None
-    try:
-        podman.run_unthrottled("rm", "--force", "--ignore", "--time", _STOP_TIMEOUT if state.is_running else 0, name)
-        if conmon is not None:  # its cleanup runs podman, which would recreate a storage that was just removed
-            poll = select.poll()
-            poll.register(conmon, select.POLLIN)
-            poll.poll(_CLEANUP_TIMEOUT * 1000)
+        yield pidfd
     finally:
-        if conmon is not None:
-            os.close(conmon)
+        os.close(pidfd)
+
+
+def _wait_for_exit(pidfd: int, seconds: float) -> bool:
+    poll = select.poll()
+    poll.register(pidfd, select.POLLIN)
+    return bool(poll.poll(seconds * 1000))
+
+
+def remove_container(podman: Podman, name: str, state: ContainerState, *, is_replaced: bool = False) -> None:
+    """Remove a container from podman, after `end_program`. ``state`` is from before that. Its disk stays."""
+    if not state.status:
+        return
+    with pidfd_of(state.conmon_pid) as conmon:
+        podman.run_unthrottled("rm", "--force", "--ignore", "--time", 0, name)
+        if conmon is not None and state.is_running and not is_replaced:
+            _wait_for_exit(conmon, _CLEANUP_TIMEOUT)  # its cleanup runs podman, which would recreate a removed storage
 
 
 def remove_secrets(podman: Podman, name: str) -> None:

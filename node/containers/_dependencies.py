@@ -72,6 +72,14 @@ class Dependencies:
             task.wait_until(partial(self._is_met, task, name, "" if to_exist else condition))
         task.waits_for = lambda: None
 
+    def wait_for_dependents(self, task: Task) -> None:
+        """Wait until the containers that are being deleted, too, and that depend on this one, are gone."""
+        name = task.workload.options.name
+        # The agent deletes dependents first. Tasks that wait only for earlier ones cannot wait for each other.
+        leaving = [each for each in self._siblings(task) if each.deletes and each.started < task.started]
+        dependents = [each for each in leaving if name in each.workload.options.depends_on]
+        task.wait_until(lambda: all(each.is_finished for each in dependents))
+
     def _wait_for(self, task: Task, find: Callable[[], T | None], otherwise: str) -> T:
         if not task.wait_until(find, _ARRIVAL_TIMEOUT):
             task.wait_until(lambda: find() or not self._is_preparing(task.workload.customer))
@@ -94,14 +102,19 @@ class Dependencies:
 
     def _sibling(self, task: Task, name: str) -> Task | None:
         """Return the task of the container with this name in the same reservation."""
-        own = task.workload.customer, task.workload.reservation_id
-        siblings = (each for each in self._tasks if (each.workload.customer, each.workload.reservation_id) == own)
+        siblings = self._siblings(task)
         return next((each for each in siblings if each.workload.options.name == name and not each.deletes), None)
+
+    def _siblings(self, task: Task) -> list[Task]:
+        own = task.workload.customer, task.workload.reservation_id
+        return [each for each in self._tasks if (each.workload.customer, each.workload.reservation_id) == own]
 
     def _is_met(self, task: Task, name: str, condition: str) -> bool:
         other = self._sibling(task, name)
         if other is None:
             return False
+        if other.workload.options.stopped:  # only its customer can start it, so only a job is worth the wait
+            return condition != "service_completed_successfully" or bool((other.result_data or {}).get("done"))
         if not condition:
             return other.is_created or other.has_started
         if condition == "service_started":

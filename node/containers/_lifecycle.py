@@ -4,7 +4,6 @@ The methods run in the thread of a `Task`. They are idempotent, and can resume f
 crashed agent, or a rebooted machine.
 """
 
-import os
 import re
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
@@ -20,7 +19,7 @@ from ..system._podman import ContainerState, Podman, PodmanHangs
 from ..system._tasks import KeyedSemaphore, Task
 from ..system._workload import Image, LocalWorkload, Record
 from ._arguments import write_hosts
-from ._commands import Containers, remove_container, remove_secrets
+from ._commands import Containers, end_program, pidfd_of, remove_container, remove_secrets
 from ._dependencies import Dependencies
 from ._images import Images, image_name
 from ._legacy import LegacyContainers
@@ -66,9 +65,12 @@ class ContainerLifecycle:
         task.result_data = report_of(workload, record)
         if not state.is_running and self._is_finished_job(workload, record, state):
             if found is not state:
+                self._end(task, record, found)
                 self._remove(workload, record, found)
             return self._finish_job(task, record)
         options = unseal_options(workload.options, self.unseal, workload.spec)
+        if options.stopped:
+            return self._keep_stopped(task, record, found, options)
         if state.is_running:
             namespaces = self.dependencies.networks(task)
             with self._starts.take(workload.customer, task):
@@ -80,7 +82,7 @@ class ContainerLifecycle:
         # Version 0.2 did not run health checks, and an upgrade changes nothing for a container that runs.
         image = Image("") if record.is_inherited or not record.image else record.image
         check = healthcheck_of(options.healthcheck, image.healthcheck)
-        with self._pidfd(state) as pidfd:
+        with pidfd_of(state.pid) as pidfd:
             watcher = Watcher(task, record, self.podman_of(record), state.pid, addresses, self._checks)
             try:
                 watcher.watch(pidfd, check, next(iter(self.dependencies.networks(task)), None))
@@ -100,6 +102,7 @@ class ContainerLifecycle:
         if not (is_there and is_configured(workload)):
             self.images.hold_storage(workload)
             image = self.images.provide(task, workload, record, image_name)
+            self._end(task, record, state)
             self._remove(workload, record, state)
             log_file = self.logs.create(netns.name, workload.gwid)
             record.log_offset = log_file.stat().st_size
@@ -107,7 +110,7 @@ class ContainerLifecycle:
             workload.save_record(record)
             start_zdb(self.containers, workload, image, netns, log_file, self.unseal)
             state = self.containers.podman.state(workload.name)
-        with self._pidfd(state) as pidfd:
+        with pidfd_of(state.pid) as pidfd:
             task.result_data = zdb_result_data(workload, netns)
             task.set("ok")
             if pidfd is not None:
@@ -122,8 +125,10 @@ class ContainerLifecycle:
         for record in {each.is_inherited: each for each in records.values()}.values():  # one for each podman
             if not record.is_inherited:
                 self.images.hold_storage(workload)
+            state = self.podman_of(record).state(workload.name)
+            self._end(task, record, state)
             with self._stops.take(workload.customer, task):
-                self._remove(workload, record, self.podman_of(record).state(workload.name))
+                self._remove(workload, record, state)
                 remove_secrets(self.podman_of(record), workload.name)
                 if len(records) > 1 and not record.is_inherited:
                     self.containers.end_preflight(workload)
@@ -135,6 +140,7 @@ class ContainerLifecycle:
     def delete(self, task: Task) -> None:
         """Stop a container, and delete its root file system, its logs, and its image unless others use it."""
         workload = task.workload
+        self.dependencies.wait_for_dependents(task)
         self.stop(task)
         self.networks.remove_public_address(workload.name)
         self.logs.remove(workload.gwid)
@@ -158,29 +164,16 @@ class ContainerLifecycle:
         As under Compose, a new container is created while its dependencies are still starting.
         """
         workload = task.workload
-        had_image = record.image is not None
         is_new = not (old.status or record.is_prepared)
-        self.images.hold_storage(workload)
-        image = self.images.provide(task, workload, record, image_name(workload), options.registry_login)
-        task.result_data = report_of(workload, record)
+        had_image = record.image is not None
+        image = self._provide_image(task, record, options)
         if old.since <= workload.since:  # a rollback does not wait for dependencies
             self.dependencies.wait_for_containers(task, has_run=record.is_prepared, to_exist=is_new)
-        task.set("pending")
+        log_file = self._replace(task, record, old, options, image, had_image=had_image)
         namespaces = self.dependencies.networks(task)
-        volumes = self.dependencies.volumes(task)
         with self._starts.take(workload.customer, task):
-            self._remove(workload, record, old, is_replaced=True)
-            disk = mount_disk(workload.folder, self.root_size, workload.uid_base)
-            if record.is_inherited:
-                self.versions.convert(workload, record, disk, has_same_image=had_image)
-            if not record.is_prepared or old.since != workload.since:
-                self.versions.prepare_disk(task, disk)
-            record.keeps_folders = record.keeps_folders or not record.is_prepared
-            log_file = self.logs.create(namespaces[0].name if namespaces else "", workload.gwid)
             with _program_errors():
-                state = self.containers.prepare(
-                    workload, options, record, image, disk=disk, volumes=volumes, log_file=log_file
-                )
+                state = self.containers.initialize(workload, options, workload.folder / "disk")
             addresses = self.networks.attach(workload, namespaces, state.pid)
             task.is_created = True
         if is_new:
@@ -193,6 +186,55 @@ class ContainerLifecycle:
         with _program_errors():
             self.containers.start(workload)
         return state, addresses
+
+    def _keep_stopped(self, task: Task, record: Record, old: ContainerState, options: WorkloadOptions) -> None:
+        """Create a container with its folders, and do not start it."""
+        had_image = record.image is not None
+        image = self._provide_image(task, record, options)
+        self._replace(task, record, old, options, image, had_image=had_image)
+        record.is_prepared = True
+        task.workload.save_record(record)
+
+    def _provide_image(self, task: Task, record: Record, options: WorkloadOptions) -> Image:
+        workload = task.workload
+        self.images.hold_storage(workload)
+        image = self.images.provide(task, workload, record, image_name(workload), options.registry_login)
+        task.result_data = report_of(workload, record)
+        return image
+
+    def _replace(
+        self,
+        task: Task,
+        record: Record,
+        old: ContainerState,
+        options: WorkloadOptions,
+        image: Image,
+        *,
+        had_image: bool,
+    ) -> Path:
+        """End and remove the container that podman has, and create this version. Return its log file."""
+        workload = task.workload
+        task.set("pending")
+        namespaces = self.dependencies.networks(task)
+        volumes = self.dependencies.volumes(task)
+        self._end(task, record, old)
+        with self._starts.take(workload.customer, task):
+            self._remove(workload, record, old, is_replaced=True)
+            disk = mount_disk(workload.folder, self.root_size, workload.uid_base)
+            if record.is_inherited:
+                self.versions.convert(workload, record, disk, has_same_image=had_image)
+            if not record.is_prepared or old.since != workload.since:
+                self.versions.prepare_disk(task, record, disk)
+            record.keeps_folders = record.keeps_folders or not record.is_prepared
+            log_file = self.logs.create(namespaces[0].name if namespaces else "", workload.gwid)
+            with _program_errors():
+                self.containers.prepare(workload, options, record, image, disk=disk, volumes=volumes, log_file=log_file)
+        return log_file
+
+    def _end(self, task: Task, record: Record, state: ContainerState) -> None:
+        """End the program of any version of a container. A later version can give it a longer grace period."""
+        workload = task.workload
+        end_program(self.podman_of(record), workload.name, state, workload.options.stop_grace_period)
 
     def _remove(
         self, workload: LocalWorkload, record: Record, state: ContainerState, *, is_replaced: bool = False
@@ -239,20 +281,6 @@ class ContainerLifecycle:
 
     def podman_of(self, record: Record) -> Podman:
         return self.farmers_podman if record.is_inherited else self.containers.podman
-
-    @staticmethod
-    @contextmanager
-    def _pidfd(state: ContainerState) -> Iterator[int | None]:
-        """Yield a pidfd of a container's program, or None if it has already exited."""
-        try:
-            pidfd = os.pidfd_open(state.pid)
-        except OSError:
-            yield None
-            return
-        try:
-            yield pidfd
-        finally:
-            os.close(pidfd)
 
 
 @contextmanager

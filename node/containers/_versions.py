@@ -11,13 +11,13 @@ from pathlib import Path
 
 import msgspec
 
-from ...private_files import replace_private_file
+from ...private_files import replace_private_file, sync
 from ...rules import unseal_options
 from ..system._podman import Podman, PodmanHangs
 from ..system._process import run
 from ..system._tasks import Task
 from ..system._workload import Image, LocalWorkload, Record
-from ._commands import Containers, remove_container, remove_secrets
+from ._commands import Containers, end_program, remove_container, remove_secrets
 from ._images import Images, image_name
 from ._legacy import LegacyContainers
 from ._volume_populate import COPY_TIMEOUT
@@ -46,8 +46,11 @@ class Versions:
         if workload.kind != "container":
             return Record()
         records = [each for each in workload.records().values() if each.image]
-        record = Record(image_name=image_name(workload), pull=workload.options.pull)
+        record = Record(image_name=image_name(workload), pull=workload.options.pull, fingerprint=workload.fingerprint)
         earlier = earlier or (records[-1] if records else None)
+        record.hostname = earlier.hostname if earlier else workload.options.name
+        if earlier and earlier.fingerprint == record.fingerprint:
+            record.is_done = earlier.is_done
         if earlier and earlier.image_name == record.image_name and earlier.pull >= record.pull:
             record.image = earlier.image
         if "@" in record.image_name:
@@ -64,6 +67,9 @@ class Versions:
         if before and not before.image_name:
             before.image_name = image_name(earlier)
             before.pull = earlier.options.pull
+        if before and not before.fingerprint:
+            before.fingerprint = earlier.fingerprint
+            earlier.save_record(before)
         if before and before.image:
             _remember_image(workload, before.image)
         record = self.record_of(workload, before)
@@ -73,16 +79,21 @@ class Versions:
             self._images.provide(task, earlier, before, before.image_name)
         self._containers.preflight(workload, options, image, is_new=not (before and before.image == image))
 
-    def prepare_disk(self, task: Task, disk: Path) -> None:
-        """Prepare the disk for a version, after the previous one has stopped."""
+    def prepare_disk(self, task: Task, own: Record, disk: Path) -> None:
+        """Prepare the disk for the version with the record ``own``, after the previous one has stopped."""
         for since, record in task.workload.records().items():
             earlier = task.workload.at(since)
             if since == task.workload.since or not record.is_prepared:
                 continue
             if record.is_inherited:
-                remove_container(self._farmers_podman, earlier.name, self._farmers_podman.state(earlier.name))
+                state = self._farmers_podman.state(earlier.name)
+                end_program(self._farmers_podman, earlier.name, state)
+                remove_container(self._farmers_podman, earlier.name, state)
             if not record.keeps_folders and record.image:
                 self._extract_anonymous_volumes(task, earlier, record, disk)
+            if record.fingerprint and record.fingerprint == own.fingerprint:
+                _take_root(task.workload, earlier)
+                continue
             total, _, free = shutil.disk_usage(disk)
             if free < total * _MIN_FREE_SHARE and record.keeps_folders:  # a rollback then gets a new root
                 record.is_prepared = False
@@ -135,6 +146,15 @@ class Versions:
             self._containers.extract_anonymous_volumes(earlier, image, disk)
         record.keeps_folders = True
         earlier.save_record(record)
+
+
+def _take_root(workload: LocalWorkload, other: LocalWorkload) -> None:
+    """Give a version the root file system of another one, so that a stop and a start keep all files."""
+    source = other.root_folders["UpperDir"]
+    if source.exists():
+        _remove_root(workload)
+        source.rename(workload.root_folders["UpperDir"])
+        sync(source.parent)
 
 
 def _remove_root(workload: LocalWorkload) -> None:

@@ -20,7 +20,7 @@ from ._volume_anonymous import unmounted_volumes
 
 _SETTLE_TIME = 3.0  # seconds that a program without a health check has to run, unless it answers HTTP
 _EARLY_PROBE_INTERVAL = 0.1  # seconds between HTTP probes in that time
-_HEALTH_TIMEOUT_FACTOR = 6  # a new version has this multiple of its trial time to pass its health check
+_HEALTH_TIMEOUT_FACTOR = 6  # a new version has at least this multiple of its trial time to pass its health check
 _FIRST_CHECK_DELAY = 0.25  # seconds after the start
 _MIN_INTERVAL = 0.5  # seconds between health checks: each costs the node a podman command
 _MIN_HEALTHY_INTERVAL = 30.0  # seconds
@@ -42,7 +42,7 @@ def report_of(workload: LocalWorkload, record: Record, http_ports: tuple[int, ..
     ports, volumes = (
         tuple(each[:_MAX_LISTED_LENGTH] for each in part[:_MAX_LISTED]) for part in (image.ports, in_root)
     )
-    report = ContainerReport(image.digest, ports, http_ports, volumes, record.is_done)
+    report = ContainerReport(image.digest, ports, http_ports, volumes, record.is_done, stopped=workload.options.stopped)
     return {"id": workload.gwid, "ipv4": "", "ipv6": "", **msgspec.to_builtins(report)}
 
 
@@ -58,6 +58,11 @@ def describe_end(workload: LocalWorkload, state: ContainerState) -> str:
     if state.exit_code == 0 and workload.kind == "container":
         return f"{why}, but it has to keep running; a job needs restart: no"
     return why
+
+
+def _time_to_pass(check: Healthcheck) -> float:
+    """Return the seconds that a started program has until its health check must pass, as under Docker."""
+    return check.start_period + check.retries * check.interval
 
 
 def is_shutting_down() -> bool:
@@ -145,7 +150,7 @@ class Watcher:
             is_unhealthy = self._failures >= check.retries
             interval = check.interval
         else:  # it is checked more often than its interval says, but gets its full time
-            is_unhealthy = self._age > check.start_period + check.retries * check.interval
+            is_unhealthy = self._age > _time_to_pass(check)
             interval = min(check.start_interval, check.interval)
         if is_unhealthy:
             self._task.set("failed", f"its health check fails: {problem}")
@@ -154,7 +159,9 @@ class Watcher:
     def _advance_trial(self, trial: Trial, check: Healthcheck | None, problem: str) -> float:
         """Return the seconds until the next check of a new version, or 0 if it has passed its trial."""
         if problem and check:
-            if self._age > (limit := max(_HEALTH_TIMEOUT_FACTOR * trial.seconds, check.start_period + trial.seconds)):
+            minimum = max(_HEALTH_TIMEOUT_FACTOR * trial.seconds, check.start_period + trial.seconds)
+            limit = max(minimum, _time_to_pass(check))
+            if self._age > limit:
                 raise Unhealthy(f"its health check did not pass in {limit:g} seconds: {problem}")
             return max(min(check.start_interval, check.interval, trial.seconds), _MIN_INTERVAL)
         if (left := trial.seconds - self._age) > 0:

@@ -31,6 +31,8 @@ class ContainerState(NamedTuple):
     is_out_of_memory: bool = False
     layer: Mapping[str, str] = {}  # the folders of its overlay
     since: int = 0  # identifies its version, as `LocalWorkload.since`
+    stop_signal: str = ""  # its name or number
+    grace_period: int = 0  # the seconds that it has to end after that signal
 
     @property
     def is_running(self) -> bool:
@@ -72,6 +74,7 @@ class Podman:
         if found is None:
             return ContainerState()
         state = found["State"]
+        config = found.get("Config") or {}
         has_ended = state["Status"] in ("exited", "stopped") and not state["FinishedAt"].startswith("0001-")
         return ContainerState(
             status=state["Status"],
@@ -80,7 +83,9 @@ class Podman:
             exit_code=state["ExitCode"] if has_ended else None,
             is_out_of_memory=state["OOMKilled"],
             layer=(found.get("GraphDriver") or {}).get("Data") or {},
-            since=_number((found.get("Config") or {}).get("Labels") or {}, SINCE_LABEL),
+            since=_number(config.get("Labels") or {}, SINCE_LABEL),
+            stop_signal=str(config.get("StopSignal") or "SIGTERM"),
+            grace_period=config.get("StopTimeout") or 0,
         )
 
 

@@ -53,6 +53,7 @@ class Task:
         self.waits_for: Callable[[], Task | None] = lambda: None  # returns the container that it depends on
         self.is_finished = False  # whether its thread has ended
         self.is_reported = False  # whether the agent knows that it is no longer pending
+        self.started = time.monotonic()
         self.finished = 0.0  # when its thread ended, by `time.monotonic`
         self.trial: Trial | None = None
         self.paused_for: Task | None = None  # the growing volume for which its container is stopped and restarted

@@ -1,5 +1,6 @@
 """A workload on this machine, and the record that the node keeps of its container."""
 
+import json
 from dataclasses import dataclass, replace
 from functools import cached_property
 from pathlib import Path
@@ -42,6 +43,8 @@ class Record(msgspec.Struct, omit_defaults=True):
     image_name: str = ""  # a later version keeps the image if it has the same name, and no higher `pull`
     pull: int = 0
     keeps_folders: bool = False  # whether its VOLUME folders are beside its root; releases up to 0.3 left them in it
+    hostname: str = ""  # the name with which the container first ran; programs name their data after it
+    fingerprint: str = ""  # `LocalWorkload.fingerprint` of its version
 
 
 @dataclass(frozen=True)
@@ -67,7 +70,15 @@ class LocalWorkload:
 
     @property
     def hostname(self) -> str:
-        return f"workload-{self.gwid}"
+        record = self.load_record() or Record()
+        return self.options.hostname or record.hostname or f"workload-{self.gwid}"
+
+    @property
+    def fingerprint(self) -> str:
+        """Is equal for versions that differ only in whether they are stopped."""
+        fields = {name: value for name, value in self.spec.items() if name not in ("revision", "hosts", "options")}
+        options = msgspec.structs.replace(self.options, stopped=False)
+        return short_hash(json.dumps(msgspec.to_builtins([fields, options]), sort_keys=True))
 
     @property
     def since(self) -> int:

@@ -8,6 +8,7 @@ from ...errors import Problem
 from ...models.documents import Container
 from ..reservation._case import WorkloadRef
 from ..reservation._enums import WorkloadKind
+from ..reservation._options import OPTION_FEATURES
 from ._registries import may_pull_from, registry_of
 
 IMAGES = ("docker", "flist")
@@ -121,13 +122,25 @@ def check_option_support(workloads: Sequence[WorkloadRef], nodes: Mapping[str, A
     volumes = [ref for ref in workloads if ref.kind is WorkloadKind.volume]
     for ref in containers + volumes:
         node_id = ref.workload.node_id
-        if not node_id or "options" in nodes.get(node_id, AVAILABLE).features:
+        if not node_id:
             continue
+        features = nodes.get(node_id, AVAILABLE).features
         advice = f"its farmer has to upgrade it, or {_OTHERS}"
-        if ref.options:
+        if "options" in features:
+            lacking = ", ".join(_list_unsupported_options(ref, features))
+            if lacking:
+                yield Problem(f"node {node_id!r} does not support {lacking}; {advice}", ref.node_path(0))
+        elif ref.options:
             yield Problem(f"node {node_id!r} does not support names and other options; {advice}", ref.node_path(0))
         elif _is_connected(ref, networks):
             yield Problem(f"on node {node_id!r} it cannot find containers by name; {advice}", ref.node_path(0))
+
+
+def _list_unsupported_options(ref: WorkloadRef, features: Collection[str]) -> list[str]:
+    """Return the options of a container that need more than the ``features`` of its node."""
+    if ref.options is None or ref.kind is not WorkloadKind.container:
+        return []
+    return [name for name, feature in OPTION_FEATURES.items() if getattr(ref.options, name) and feature not in features]
 
 
 def _is_connected(ref: WorkloadRef, networks: Collection[str]) -> bool:

@@ -14,13 +14,21 @@ from ...schema import NOT_SET, brief, closest
 from ..reservation._case import WorkloadRef
 from ..reservation._enums import WorkloadKind
 from ..reservation._formats import check_private_keys, read_path
-from ..reservation._options import OPTIONS_PATH, File, Healthcheck, Options, RegistryLogin, WorkloadOptions
+from ..reservation._options import (
+    MAX_GRACE_PERIOD,
+    OPTIONS_PATH,
+    File,
+    Healthcheck,
+    Options,
+    RegistryLogin,
+    WorkloadOptions,
+)
 from ..reservation._resources import container_resources
 
 MAX_FILES_BYTES = 128 * 1024
 """The size of all files of one container together."""
 
-_MAX_ENTRIES = {"aliases": 16, "tmpfs": 32, "files": 128, "depends_on": 64, "secrets": 512}
+_MAX_ENTRIES = {"aliases": 16, "tmpfs": 32, "files": 128, "depends_on": 64, "secrets": 512, "read_only": 128}
 _MAX_NAMES_BYTES = 16 * 1024  # of all names and aliases, as each container gets them all
 _MAX_COMMAND_BYTES = 64 * 1024
 _MAX_LOGIN_BYTES = 16 * 1024
@@ -41,6 +49,10 @@ _TMPFS_OPTION = r"size=[1-9][0-9]{0,14}[kmgKMG]?|mode=0?[0-7]{3,4}|[ug]id=[0-9]{
 _SEALED_BOX = r"[0-9a-fA-F]{96,}"  # its key and its tag have 48 bytes
 _DIGEST = r"[0-9a-f]{32,128}"
 _SURROGATE = "[\ud800-\udfff]"
+_SIGNAL = (
+    r"[1-9]|[1-5][0-9]|6[0-4]|SIG(?:HUP|INT|QUIT|ILL|TRAP|ABRT|BUS|FPE|KILL|USR[12]|SEGV|PIPE|ALRM|TERM|CHLD|CONT|STOP"
+    r"|TSTP|TTIN|TTOU|URG|XCPU|XFSZ|VTALRM|PROF|WINCH|IO|PWR|SYS|RTMIN(?:\+(?:[1-9]|1[0-5]))?|RTMAX)"
+)
 _OF_THE_NODE = ("/proc", "/sys", "/etc/hosts")
 
 
@@ -132,10 +144,29 @@ def check_fields(options: WorkloadOptions, path: str, entrypoint: str, mountpoin
     yield from _check_tmpfs_options(options.tmpfs, f"{path}.tmpfs")
     yield from _check_files(options.files, f"{path}.files")
     yield from _check_mount_targets(options, path, mountpoints)
+    yield from _check_stopping(options, path)
+    yield from _check_read_only(options.read_only, f"{path}.read_only")
+    if options.hostname and (reason := name_problem(options.hostname, MAX_NAME)):
+        yield Problem(f"{brief(options.hostname, 40)!r} {reason}", f"{path}.hostname")
     if options.healthcheck:
         yield from _check_healthcheck(options.healthcheck, f"{path}.healthcheck")
     if options.registry_login:
         yield from _check_login(options.registry_login, f"{path}.registry_login")
+
+
+def _check_read_only(mountpoints: Sequence[str], path: str) -> Iterator[Problem]:
+    """Check the paths that a container cannot change."""
+    for position, mountpoint in enumerate(mountpoints):
+        if not _is_path(mountpoint):
+            yield Problem("is not an absolute path in the container, such as /data", f"{path}[{position}]")
+
+
+def _check_stopping(options: WorkloadOptions, path: str) -> Iterator[Problem]:
+    """Check the signal that stops a container, and the time that it then has."""
+    if not 0 <= options.stop_grace_period <= MAX_GRACE_PERIOD:
+        yield Problem(f"must be up to {MAX_GRACE_PERIOD} seconds, or 0 for the default", f"{path}.stop_grace_period")
+    if options.stop_signal and not re.fullmatch(_SIGNAL, options.stop_signal):
+        yield Problem("is not the name or the number of a signal, such as SIGINT", f"{path}.stop_signal")
 
 
 def _check_arguments(strings: Sequence[str], path: str, maximum: int) -> Iterator[Problem]:

@@ -39,6 +39,7 @@ def describe_options(options: WorkloadOptions | None, entrypoint: str = "") -> l
 def _label_options(options: WorkloadOptions) -> Iterator[tuple[str, str]]:
     """Yield a label and a text for each option. The text can be empty for an option that is not set."""
     yield "aliases", ", ".join(options.aliases)
+    yield "host name", options.hostname
     yield "entrypoint", _format_arguments(options.entrypoint)
     yield "command", _format_arguments(options.command)
     yield "user", options.user
@@ -51,16 +52,27 @@ def _label_options(options: WorkloadOptions) -> Iterator[tuple[str, str]]:
         yield "tmpfs", mount
     for path, file in options.files.items():
         yield "file", _describe_file(path, file)
+    yield "read-only", ", ".join(options.read_only)
     if options.healthcheck:
         yield "health check", _describe_healthcheck(options.healthcheck)
     yield "starts when", ", ".join(f"{name} {_CONDITIONS[condition]}" for name, condition in options.depends_on.items())
     yield "job", _RESTARTS[options.restart]
+    yield from _label_stopping(options)
     if options.millicores:
         yield "reserves", count(cores_of(options.millicores), "core")
     if options.registry_login:
         yield "registry login", options.registry_login.username
     if options.sealed:
         yield "sealed", "files, commands or a registry login, which only its node can read"
+
+
+def _label_stopping(options: WorkloadOptions) -> Iterator[tuple[str, str]]:
+    """Yield the labels and texts of how a container is stopped, and of whether it is."""
+    yield "stop signal", options.stop_signal
+    if options.stop_grace_period:
+        yield "time to stop", f"{options.stop_grace_period:g} s"
+    if options.stopped:
+        yield "stopped", "it is kept, and does not run"
 
 
 def _format_arguments(arguments: Sequence[str] | None) -> str:

@@ -66,6 +66,12 @@ class WorkloadOptions(_Part, frozen=True):
     attempt: int = 0  # raise it to restart the container without another change
     pull: int = 0  # raise it to pull the image's tag again
     secrets: Mapping[str, str] = {}  # a keyed digest of each sealed value, by which the customer recognises it
+    # Each of these needs a feature of its node, as `OPTION_FEATURES` says:
+    stop_grace_period: float = 0  # seconds from the stop signal to SIGKILL; 0 for `DEFAULT_GRACE_PERIOD`
+    stop_signal: str = ""  # as SIGINT, or a number; by default that of the image, or SIGTERM
+    stopped: bool = False  # the container is kept with its files, and does not run
+    read_only: tuple[str, ...] = ()  # the paths of volumes, of files and of folders of files that it cannot change
+    hostname: str = ""  # by default its name
 
 
 Options = tuple[WorkloadOptions, ...]
@@ -73,6 +79,21 @@ Options = tuple[WorkloadOptions, ...]
 
 SEALABLE = ("entrypoint", "command", "files", "healthcheck", "registry_login")
 """The options that can be secret."""
+
+OPTION_FEATURES: Mapping[str, str] = {
+    "stop_grace_period": "stop",
+    "stop_signal": "stop",
+    "stopped": "stop",
+    "read_only": "mounts",
+    "hostname": "hostname",
+}
+"""The feature that a node needs for an option, where ``options`` is not enough."""
+
+DEFAULT_GRACE_PERIOD = 10
+"""The seconds that a program has to end after its stop signal, as under Docker."""
+
+MAX_GRACE_PERIOD = 600
+"""The longest ``stop_grace_period``, in seconds."""
 
 
 def options_in(content: Mapping[str, Any]) -> WorkloadOptions:
@@ -89,3 +110,4 @@ class ContainerReport(msgspec.Struct, frozen=True, omit_defaults=True):
     image_volumes: tuple[str, ...] = ()  # the image's VOLUME folders without a volume: their data is in its root
     done: bool = False  # whether it is a job that ended with code 0
     reverted: bool = False  # whether an earlier version runs instead; the result's message says why
+    stopped: bool = False  # whether it does not run, as its option ``stopped`` asks

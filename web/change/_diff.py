@@ -27,6 +27,11 @@ _OPTIONS = (
     "healthcheck",
     "depends_on",
     "restart",
+    "stop_grace_period",
+    "stop_signal",
+    "stopped",
+    "read_only",
+    "hostname",
     "sealed",
 )
 _UNSHOWN = {

@@ -58,6 +58,13 @@ OPTIONS = {
         "containers that it waits for: service_started, service_healthy or service_completed_successfully",
     ),
     "restart": ("always, no or on-failure", "no and on-failure make it a job, which is done after exit code 0"),
+    "stop_grace_period": (
+        "duration",
+        "how long the program has to end after its stop signal; 10s by default",
+    ),
+    "stop_signal": ("string", "the signal that asks the program to end, as SIGINT; by default that of the image"),
+    "read_only": ("list of strings", "the paths of volumes and files that the program cannot change"),
+    "hostname": ("string", "what the container calls itself; by default its name"),
     "registry_login": (
         "yes, no or table",
         "sends your login for a private image, which the farmer can read; or username, and password from a variable",

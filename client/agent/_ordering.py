@@ -1,0 +1,132 @@
+"""The order in which containers start and stop (``docs/node-workloads.md``, "Revisions" and "Stopping")."""
+
+import json
+from collections.abc import Collection, Iterable, Mapping, Sequence
+from graphlib import CycleError, TopologicalSorter
+from typing import Any
+
+from ...rules import parse_gwid
+from ._journal import Entry
+from ._types import InProgress, Workload, revision_of
+from ._workload import Phase, TrackedWorkload
+
+Content = Mapping[str, Any]
+
+
+def in_processing_order(workloads: Sequence[Workload]) -> list[Workload]:
+    """Sort the workloads of a round: deployments, then deletions, with networks and volumes last."""
+    deployed = [each for each in workloads if not each.to_delete]
+    deleted = [each for each in workloads if each.to_delete]
+    last = [each for each in deleted if str(each.type) in ("network", "volume")]
+    first = [each for each in deleted if str(each.type) not in ("network", "volume")]
+    return [*deployed, *_put_dependents_first(first), *last]
+
+
+def _put_dependents_first(workloads: Sequence[Workload]) -> list[Workload]:
+    """Put each container before those of its ``depends_on``."""
+    positions = {
+        (parse_gwid(each.workload_id).reservation_id, _name(each.content)): position
+        for position, each in enumerate(workloads)
+    }
+    sorter = TopologicalSorter[int](dict.fromkeys(range(len(workloads)), ()))
+    for position, workload in enumerate(workloads):
+        reservation_id = parse_gwid(workload.workload_id).reservation_id
+        for name in _needs(workload.content):
+            if (reservation_id, name) in positions:
+                sorter.add(positions[reservation_id, name], position)
+    try:
+        return [workloads[position] for position in sorter.static_order()]
+    except CycleError:  # containers that different revisions removed
+        return list(workloads)
+
+
+def hold_back(
+    workload: Workload, siblings: Sequence[TrackedWorkload], leaving: Collection[str], *, has_run: bool
+) -> None:
+    """Raise `InProgress` while a new version has to wait for its siblings, and `RuntimeError` if it cannot start.
+
+    ``leaving`` has the ids of the workloads that are being deleted. ``has_run`` says whether an earlier version runs.
+    """
+    staying = [each for each in siblings if each.gwid not in leaving]
+    if _is_stopped(workload.content):
+        _wait_for_dependents(workload, staying)
+        return
+    _wait_for_earlier_users(workload, siblings, leaving)
+    _wait_for_dependencies(workload, staying, has_run=has_run)
+
+
+def _wait_for_dependents(workload: Workload, siblings: Iterable[TrackedWorkload]) -> None:
+    """Wait for the containers that are being stopped, too, and that depend on this one."""
+    for other in siblings:
+        latest = other.latest["content"]
+        if other.entry.wanted and _is_stopped(latest) and _name(workload.content) in _needs(latest):
+            raise InProgress(f"waiting for {_name(latest) or other.gwid} to stop")
+
+
+def _wait_for_earlier_users(workload: Workload, siblings: Iterable[TrackedWorkload], leaving: Collection[str]) -> None:
+    """Wait until the containers from which a revision takes one of this one's volumes have ended."""
+    volumes = _volumes(workload.content)
+    for other in siblings:
+        content = other.entry.workload["content"]
+        if other.entry.state == "deleted":
+            continue
+        released = _volumes(content) if other.gwid in leaving else _volumes_being_released(other.entry)
+        if volumes & released:
+            raise InProgress(f"waiting for {_name(content) or other.gwid} to leave its volume")
+
+
+def _volumes_being_released(entry: Entry) -> set[str]:
+    """Return the volumes that a container's change takes away, unless that change may itself wait for others."""
+    if entry.wanted is None:
+        return set()
+    before = _volumes(entry.workload["content"])
+    after = _volumes(entry.wanted["content"])
+    may_wait = entry.step == "waits" and bool(_needs(entry.wanted["content"]) or after - before)
+    return set() if may_wait else before - after
+
+
+def _wait_for_dependencies(workload: Workload, siblings: Iterable[TrackedWorkload], *, has_run: bool) -> None:
+    """Wait until the containers of ``depends_on`` have finished their own changes."""
+    needs = _needs(workload.content)
+    for other in siblings:
+        name = _name(other.latest["content"])
+        if name not in needs:
+            continue
+        entry = other.entry
+        is_job = needs[name] == "service_completed_successfully"
+        if entry.step or (has_run and not other.is_settled):
+            raise InProgress(f"waiting for {name}")
+        is_together = entry.asked == revision_of(workload.content) and needs[name] == "service_healthy"
+        if entry.reverted and (is_job or is_together):
+            raise RuntimeError(f"it depends on {name}, whose new version failed")
+        if has_run and other.phase is not Phase.RUNNING:
+            raise RuntimeError(f"it depends on {name}, which does not run")
+        if has_run and is_job and not _is_done(entry):
+            if _is_stopped(other.latest["content"]):
+                raise RuntimeError(f"it depends on {name}, which is stopped")
+            raise InProgress(f"waiting for {name} to complete")
+
+
+def _options(content: Content) -> Content:
+    return content.get("options") or {}
+
+
+def _name(content: Content) -> str:
+    return str(_options(content).get("name", ""))
+
+
+def _needs(content: Content) -> Mapping[str, str]:
+    return _options(content).get("depends_on") or {}
+
+
+def _is_stopped(content: Content) -> bool:
+    return bool(_options(content).get("stopped"))
+
+
+def _volumes(content: Content) -> set[str]:
+    return {mount["volume_id"] for mount in content.get("volumes") or ()}
+
+
+def _is_done(entry: Entry) -> bool:
+    data = json.loads(entry.data_json or "null")
+    return isinstance(data, dict) and bool(data.get("done"))
