@@ -53,6 +53,7 @@ from .placement._network import access_of, configuration_of, make_network
 from .placement._nodes import default_image, farms_with_capacity, is_gone
 from .placement._sites import DnsRecord, Route, dns_records, route_of
 from .revisions._base import Customer, Present, data_in, read_present
+from .revisions._data import check_hidden_data
 from .revisions._devices import Device, devices_in
 from .revisions._edits import Edit, Edits, add_device, edit, entrance, may_be_sealed, remove_device, seal_for
 from .revisions._propose import DELETE_DATA, Change
@@ -73,7 +74,7 @@ __all__ += ["Part", "Pasted", "ProjectDraft", "Route", "label_from", "port_in", 
 __all__ += ["split_command"]
 # `up` and rollback:
 __all__ += ["App", "Change", "Customer", "NewOrder", "Present", "check_order_file", "read_present", "rollback"]
-__all__ += ["access_of", "data_in", "find_deployed"]
+__all__ += ["access_of", "check_hidden_data", "data_in", "find_deployed"]
 # Changes without a file, and devices:
 __all__ += ["DELETE_DATA", "Edit", "Edits", "Entry", "edit", "may_be_sealed", "seal_for"]
 __all__ += ["Device", "add_device", "configuration_of", "devices_in", "entrance", "remove_device"]

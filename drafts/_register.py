@@ -13,7 +13,7 @@ from ..models.documents import Reservation
 from ..models.manager import Manager
 from ..rules import LIVE, is_name, parse_extras
 from .finishing._build import Sources, finish, refuse_old_server
-from .finishing._images import image_ports
+from .finishing._images import ImageSettings
 from .finishing._sealing import Secrets
 from .inputs._defaults import DATA, PAYING, complete
 from .inputs._order_file import MOMENTS, OrderFile
@@ -206,7 +206,7 @@ class Order:
         file = self._file
         sources = self._sources
         options = self._secrets.options
-        ports = image_ports(manager, sources.logins, asks=sources.asks_registries)
+        ports = ImageSettings(manager, sources.logins, asks=sources.asks_registries).find_ports
         about = file.fields[DATA], self._with_defaults[DATA], options, sources.requirements
         draft = place_workloads(
             manager, self.customer_tid or 0, *about, Defaults(file.name or sources.requirements.network, ports)

@@ -18,7 +18,7 @@ from ._identity import Listing, check_new_names, describe_mismatch, list_reserva
 from .compose import Project, reservation_name
 from .finishing._build import Finished, Sources, finish, refuse_old_server
 from .finishing._compose_adapter import ProjectFile
-from .finishing._images import StoredLogins, image_ports
+from .finishing._images import ImageSettings, StoredLogins
 from .finishing._sealing import Secrets
 from .finishing._secret_digests import Entry, Keeper, Need, variables_set
 from .inputs._defaults import DATA, PAYING, complete
@@ -29,6 +29,7 @@ from .placement._nodes import can_change
 from .placement._place import place_workloads
 from .placement._sites import Defaults
 from .revisions._base import Customer, Present, Version, read_present
+from .revisions._data import add_data_plan
 from .revisions._matching import FIXED_KINDS, Matching
 from .revisions._propose import Change, ids_to_delete, json_of, propose
 from .revisions._sites import republish, sites_after
@@ -106,7 +107,8 @@ class App:
         self._network = network or (folder if self._is_guessed else self.name)
         self._listing = Listing([], has_names=True)
         self._published = set[str]()
-        self._defaults = Defaults(self.name, image_ports(manager, sources.logins, asks=sources.asks_registries))
+        self._images = ImageSettings(manager, sources.logins, asks=sources.asks_registries)
+        self._defaults = Defaults(self.name, self._images.find_ports)
         if not self.name:
             raise InputError("is needed, as the file has no name, and its folder gives none", path="--name")
 
@@ -275,6 +277,7 @@ class App:
             self._carry_over_options(data, matching, present, pull=pull)
             staying = {each["workload_id"] for kind in ("containers", "volumes") for each in data[kind]}
             change = propose(manager, present, data, ids_to_delete(present, delete_data, staying), self._now)
+        change = add_data_plan(manager, change, self._images.find_folders, is_from_file=True)
         remarks = [*(made.remarks if change.text else ()), *self._remarks(present, kept), *change.remarks]
         sites = sites_after(manager, change)
         added = {site.name for site in sites} - {site.name for site in present.latest_sites()}
@@ -356,6 +359,8 @@ class App:
     def _remarks(self, present: Present, kept: list[str]) -> Iterator[str]:
         if kept:
             yield f"This computer lacks {', '.join(kept)}: the reservation keeps what it has."
+            if variables := [name for name in kept if name.isidentifier()]:
+                yield f"To drop the value of a variable, and get its default, set it to nothing: {variables[0]}="
         end = self._file.fields[DATA].get("expiration_reservation")
         first = present.current.data["expiration_reservation"]
         if isinstance(end, int) and end not in (first, present.reply.status.ends):

@@ -67,7 +67,7 @@ def task_part(context: Context, case: Case, task: Task) -> Part:
     details = list[str]()
     if task.does == "look" and not case.failed():
         label = WENT_BACK
-        facts = ["Its new version failed. Data does not go back."]
+        facts = ["Its new version failed. Data is not rolled back."]
     if case.proposal and (task.does in OF_REVISION or (task.does == "pay" and case.growth)):
         details += _plan(case, case.proposal)
     if task.does in ("pay", "sign_farmer", "sign_extend_paid", *OF_REVISION):

@@ -28,6 +28,8 @@ Yes = Annotated[bool, Option("--yes", "-y", help="Sign without asking.")]
 DryRun = Annotated[bool, Option("--dry-run", help="Only show the plan; sign and store nothing.")]
 DELETE_DATA = "Delete the data of a removed volume or container, by name or id, as db or 7-2; can be repeated."
 DeleteData = Annotated[list[str] | None, Option(metavar="NAME", help=DELETE_DATA)]
+HIDE_DATA = "Go on although data of this service goes out of sight, as the plan says; can be repeated."
+HideData = Annotated[list[str] | None, Option(metavar="SERVICE", help=HIDE_DATA)]
 OF_RESERVATION = ("sign_provision", "sign_farmer")
 OF_REVISION = ("sign_change", "sign_change_paid")
 
@@ -87,6 +89,7 @@ class Run:
             {name: getattr(site, name) for name in site.__struct_fields__} for site in change.sites
         ]
         say_records(session, [site for site in change.sites if site.status != "ok"])
+        self.remark(map(str, change.data))
         self.remark(change.remarks)
         later = "is deleted with its data, by a further revision, once nothing mounts it"
         self.remark(f"Volume {volume} {later}." for volume in change.postponed)

@@ -7,10 +7,11 @@ from typing import Annotated
 
 from typer import Option
 
-from ...errors import InputError, NotFound, PermissionDenied, WorkloadManagerError
+from ...errors import InputError, NotFound, PermissionDenied, WorkloadManagerError, printable
 from .._entries import signer_of
-from .._lazy import drafts
+from .._lazy import drafts, rules
 from .._session import Session
+from ._revision_signing import revisions_of
 
 OWN_KEY = "Your key to sign with; by default that of your login, or your only key that belongs to a user."
 OwnKey = Annotated[str, Option("--key", metavar="KEY", help=OWN_KEY)]
@@ -33,6 +34,36 @@ def customer_of(session: Session, key: str, tid: int = 0) -> drafts.Customer:
     if session.key_file(name).public_key != customer.pubkey:
         raise PermissionDenied(f"this is not the key of the customer, threebot {tid} ({customer.name})", path="--key")
     return drafts.Customer(tid, session.key(name))
+
+
+def find_reservation_id(session: Session, tid: int, name: str) -> int:
+    """Return the id of a customer's reservation with some name. A live one wins over one that is being deleted."""
+    ids = list_reservation_ids(session, tid)
+    if name.lower() not in ids:
+        listed = f"; there is {', '.join(sorted(ids))}" if ids else ""
+        message = f'{session.name_of(tid)} has no reservation "{printable(name)}"{listed}'
+        raise NotFound(message, next_step="reservation list")
+    return ids[name.lower()]
+
+
+def list_reservation_ids(session: Session, tid: int) -> dict[str, int]:
+    """Return the ids of a customer's reservations that are not over, by their names."""
+    reply = session.manager.reservation_list(customer_tid=tid, state=list(rules.OPEN), status=True)
+    pairs = zip(reply.reservations, reply.statuses, strict=True)
+    live_last = sorted(pairs, key=lambda pair: pair[0].next_action in rules.LIVE)
+    return {status.name.lower(): reservation.id for reservation, status in live_last if status.name}
+
+
+def open_reservation(session: Session, key: str, typed: str) -> tuple[drafts.Customer, drafts.Present]:
+    """Return the customer of a reservation, given by its id or its name, and the base of its next revision."""
+    typed = typed.strip()
+    if typed.isdecimal():
+        reservation_id = int(typed)
+        customer = customer_of(session, key, revisions_of(session, reservation_id, current=True).customer_tid)
+    else:
+        customer = customer_of(session, key)
+        reservation_id = find_reservation_id(session, customer.tid, typed)
+    return customer, drafts.read_present(session.manager, reservation_id, customer)
 
 
 def _only_key(session: Session) -> str:

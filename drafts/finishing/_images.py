@@ -101,21 +101,34 @@ def check_images(
     return checked._replace(remarks=list(dict.fromkeys(checked.remarks)))
 
 
-def image_ports(manager: Manager, logins: Logins, *, asks: bool) -> Callable[[Mapping[str, Any]], Sequence[int]]:
-    """Return a function that looks up the TCP ports that a container's image exposes; none if unknown."""
+class ImageSettings:
+    """Looks up the settings of containers' images, each once. Registries are only contacted if ``asks``."""
 
-    @cache
-    def ports(image: str, node_id: str) -> Sequence[int]:
-        if not (asks and image_form(image) == "docker"):
-            return ()
-        if not _pulling_nodes(manager, {0: {"flist": image, "node_id": node_id}}):
-            return ()
-        answer = _ask({0: (image, logins.given.get(registry_of(image)))}, with_ports=True).get(0)
-        if answer and answer.outcome == "denied" and (login := StoredLogins(logins).find(image)):
-            answer = _ask({0: (image, login)}, with_ports=True).get(0)
+    def __init__(self, manager: Manager, logins: Logins, *, asks: bool) -> None:
+        self._manager = manager
+        self._logins = logins
+        self._asks = asks
+        self._look_up = cache(self._ask_registry)
+
+    def find_ports(self, container: Mapping[str, Any]) -> Sequence[int]:
+        """Return the TCP ports that a container's image exposes; none if they are not known."""
+        answer = self._look_up(container.get("flist") or "", container.get("node_id") or "")
         return answer.ports if answer else ()
 
-    return lambda container: ports(container.get("flist") or "", container.get("node_id") or "")
+    def find_folders(self, container: Mapping[str, Any]) -> Sequence[str] | None:
+        """Return the ``VOLUME`` folders of a container's image; None if they are not known."""
+        answer = self._look_up(container["flist"], container["node_id"])
+        return answer.folders if answer else None
+
+    def _ask_registry(self, image: str, node_id: str) -> Answer | None:
+        if not (self._asks and image_form(image) == "docker"):
+            return None
+        if not _pulling_nodes(self._manager, {0: {"flist": image, "node_id": node_id}}):
+            return None
+        answer = _ask({0: (image, self._logins.given.get(registry_of(image)))}, with_config=True).get(0)
+        if answer and answer.outcome == "denied" and (login := StoredLogins(self._logins).find(image)):
+            answer = _ask({0: (image, login)}, with_config=True).get(0)
+        return answer
 
 
 def _pulling_nodes(manager: Manager, containers: Mapping[int, Mapping[str, Any]]) -> dict[int, FoundNode]:
@@ -134,12 +147,12 @@ def _pulling_nodes(manager: Manager, containers: Mapping[int, Mapping[str, Any]]
     }
 
 
-def _ask(wanted: Mapping[int, tuple[str, RegistryLogin | None]], *, with_ports: bool = False) -> dict[int, Answer]:
+def _ask(wanted: Mapping[int, tuple[str, RegistryLogin | None]], *, with_config: bool = False) -> dict[int, Answer]:
     if not wanted:
         return {}
     from ._registry import Question, ask  # slow to load
 
-    questions = {at: Question(*each, with_ports) for at, each in wanted.items()}
+    questions = {at: Question(*each, with_config) for at, each in wanted.items()}
     answers = ask(questions.values())
     return {at: answers[question] for at, question in questions.items() if question in answers}
 

@@ -1,5 +1,6 @@
-"""Asks registries whether an image exists, and for its architectures and ports."""
+"""Asks registries whether an image exists, and for its architectures, ports and ``VOLUME`` folders."""
 
+import posixpath
 import re
 import socket
 from collections.abc import Callable, Iterable, Mapping
@@ -30,7 +31,7 @@ class Question(NamedTuple):
 
     image: str
     login: RegistryLogin | None = None
-    with_ports: bool = False  # which can take two more requests
+    with_config: bool = False  # for its ports and folders, which can take two more requests
 
 
 class Answer(NamedTuple):
@@ -39,6 +40,7 @@ class Answer(NamedTuple):
     outcome: Literal["found", "missing", "denied"]
     architectures: frozenset[str] = frozenset()  # for Linux; empty if they are not known
     ports: tuple[int, ...] = ()  # the TCP ports that it exposes, if the question asks for them
+    folders: tuple[str, ...] | None = None  # likewise its ``VOLUME`` folders
 
 
 def ask(questions: Iterable[Question]) -> dict[Question, Answer]:
@@ -93,14 +95,18 @@ def _answer(question: Question) -> Answer:
             platforms = [repository.read(f"blobs/{manifest['config']['digest']}")]
     found = (each.get("architecture") for each in platforms if each.get("os") == "linux")
     architectures = frozenset(each for each in found if re.fullmatch(r"[a-z0-9_]{1,20}", each or ""))
-    return Answer("found", architectures, _ports(repository, manifest) if question.with_ports else ())
+    if not question.with_config:
+        return Answer("found", architectures)
+    config = _read_config(repository, manifest)
+    folders = tuple(posixpath.normpath(f"/{path.lstrip('/')}") for path in config.get("Volumes") or ())
+    return Answer("found", architectures, tcp_ports_in(config.get("ExposedPorts") or ()), folders)
 
 
-def _ports(repository: Repository, manifest: Mapping[str, Any]) -> tuple[int, ...]:
-    """Return the TCP ports of an image. For a multi-architecture image, use the first one for Linux."""
+def _read_config(repository: Repository, manifest: Mapping[str, Any]) -> Mapping[str, Any]:
+    """Return the settings of an image. For a multi-architecture image, use the first one for Linux."""
     for each in manifest.get("manifests", ()):
         if each.get("platform", {}).get("os") == "linux":
             manifest = repository.read(f"manifests/{each['digest']}")
             break
-    exposed = repository.read(f"blobs/{manifest['config']['digest']}")["config"].get("ExposedPorts") or ()
-    return tcp_ports_in(exposed)
+    config: Mapping[str, Any] = repository.read(f"blobs/{manifest['config']['digest']}")["config"]
+    return config

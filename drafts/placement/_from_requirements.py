@@ -9,7 +9,7 @@ from ...errors import InputError
 from ...models.documents import NodeEntry
 from ...models.manager import Manager
 from ...rules import OPEN
-from ..finishing._images import Logins, image_ports
+from ..finishing._images import ImageSettings, Logins
 from ..inputs._requirements import Container, Requirements
 from ..inputs._types import Fields
 from ._gateways import Gateways
@@ -47,7 +47,7 @@ def draft_of(
         for each, placement in zip(requirements.containers, placements, strict=False)
     ]
     if requirements.has_network:
-        defaults = Defaults(requirements.network, image_ports(manager, Logins(), asks=asks_registries))
+        defaults = Defaults(requirements.network, ImageSettings(manager, Logins(), asks=asks_registries).find_ports)
         network, remarks = connect(manager, customer_tid, node_ids, named, requirements, defaults)
     password = token_urlsafe(15)
     data = _workloads(requirements, ((used[each.node.node_id], each.types) for each in placements), network, password)

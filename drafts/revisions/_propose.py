@@ -10,7 +10,7 @@ import msgspec
 from ...errors import Conflict, InputError, Problem, printable
 from ...models.manager import Manager
 from ...models.replies import Revision
-from ...rules import SiteStatus, format_gwid
+from ...rules import DataChange, SiteStatus, format_gwid
 from ...schema import near_miss
 from ...signing import sign
 from ..finishing._secret_digests import Entry
@@ -35,6 +35,8 @@ class Change:
     remarks: list[str] = field(default_factory=list)  # notes and warnings for the customer
     postponed: list[str] = field(default_factory=list)  # the volumes that only a further revision can delete
     sites: list[SiteStatus] = field(default_factory=list)  # the names after it; new ones are waiting
+    data: list[DataChange] = field(default_factory=list)  # the folders whose data it moves, hides or deletes
+    unasked: list[DataChange] = field(default_factory=list)  # those of them that it hides, though no file says so
 
     @property
     def awaited(self) -> tuple[int, str]:

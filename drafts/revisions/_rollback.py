@@ -9,10 +9,13 @@ from typing import Any
 from ...errors import Conflict, InputError
 from ...models.manager import Manager
 from ...rules import image_form, parse_gwid
+from ..finishing._build import Sources
+from ..finishing._images import ImageSettings
 from ..finishing._secret_digests import Entry
 from ..inputs._defaults import DATA, complete
 from ..placement._sites import keep
 from ._base import Customer, Present, Version, is_signed_by
+from ._data import add_data_plan
 from ._propose import NOT_OWN, Change, ids_to_delete, propose
 from ._sites import sites_after
 
@@ -27,10 +30,12 @@ def rollback(
     *,
     to: int = 0,
     delete_data: Iterable[str] = (),
+    sources: Sources | None = None,
 ) -> tuple[int, Change]:
     """Return the number of the target revision, and the change. The default target is the last that fully ran.
 
     Images are pinned to the digests that ran then, since a tag may have moved. Containers keep their public names.
+    ``sources`` says whether, and with which logins, registries are asked where those images keep their data.
     """
     if not present.runs:
         raise Conflict(f"reservation {present.id} does not run", next_step=f"reservation get {present.id}")
@@ -47,7 +52,10 @@ def rollback(
     volumes = present.current.of("volumes")
     data["options"] = [each.options for each in (*containers, *volumes.values())]
     deleted = ids_to_delete(present, delete_data, {*volumes, *(each.fields["workload_id"] for each in containers)})
+    sources = sources or Sources()
+    images = ImageSettings(manager, sources.logins, asks=sources.asks_registries)
     change = propose(manager, present, data, deleted, now)
+    change = add_data_plan(manager, change, images.find_folders, is_from_file=False)
     if customer and present.is_own and not is_signed_by(customer, present.id, revision):
         change = replace(change, remarks=[*change.remarks, NOT_OWN.format(present.id)])
     return number, replace(change, sites=sites_after(manager, change))

@@ -3,7 +3,7 @@
 import math
 import subprocess
 import time
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from pathlib import Path
 
@@ -15,6 +15,7 @@ from ..system._podman import ContainerState, Podman
 from ..system._process import spawn
 from ..system._tasks import KeyedSemaphore, Task, Trial, seconds_until
 from ..system._workload import Image, LocalWorkload, Record
+from ._arguments import normal_path
 from ._probes import NOT_HTTP, answers_http, listening_ports, run_healthcheck
 from ._volume_anonymous import unmounted_volumes
 
@@ -39,11 +40,21 @@ def report_of(workload: LocalWorkload, record: Record, http_ports: tuple[int, ..
     """Return the data of a container's result, without its addresses."""
     image = record.image or Image("")
     in_root = unmounted_volumes(workload, image)
-    ports, volumes = (
-        tuple(each[:_MAX_LISTED_LENGTH] for each in part[:_MAX_LISTED]) for part in (image.ports, in_root)
+    mounted = [path for path in map(normal_path, image.volumes) if path not in in_root]
+    report = ContainerReport(
+        image_digest=image.digest,
+        ports=_shorten(image.ports),
+        http_ports=http_ports,
+        image_volumes=_shorten(in_root),
+        done=record.is_done,
+        stopped=workload.options.stopped,
+        mounted_image_volumes=_shorten(mounted),
     )
-    report = ContainerReport(image.digest, ports, http_ports, volumes, record.is_done, stopped=workload.options.stopped)
     return {"id": workload.gwid, "ipv4": "", "ipv6": "", **msgspec.to_builtins(report)}
+
+
+def _shorten(texts: Sequence[str]) -> tuple[str, ...]:
+    return tuple(text[:_MAX_LISTED_LENGTH] for text in texts[:_MAX_LISTED])
 
 
 def describe_end(workload: LocalWorkload, state: ContainerState) -> str:

@@ -265,7 +265,9 @@ def _check_removal(
         return
     has_data = old.kind is WorkloadKind.volume or bool(report_of(results[0]).image_volumes)
     if has_data and number not in proposal.delete_data:
-        message = f"does not name {old.kind.name} {gwid}, whose data this revision would delete"
+        folders = brief(", ".join(report_of(results[0]).image_volumes), 200)
+        data = f"data in {folders}" if folders else "data"
+        message = f"does not name {old.kind.name} {gwid}, whose {data} this revision would delete"
         yield Problem(message, "json.delete_data")
     elif old.kind is WorkloadKind.volume:
         users = _find_possible_users(case, old, after)

@@ -47,6 +47,7 @@ def report_of(result: Result | None) -> ContainerReport:
         ports=tuple(filter(_PORT.fullmatch, report.ports[:_MAX_LISTED])),
         http_ports=tuple(filter(is_port, report.http_ports[:_MAX_LISTED])),
         image_volumes=report.image_volumes[:_MAX_LISTED],
+        mounted_image_volumes=report.mounted_image_volumes[:_MAX_LISTED],
         done=report.done,
         reverted=report.reverted,
     )

@@ -5,6 +5,7 @@ from types import MappingProxyType
 
 from ...schema import brief
 from ...words import moment
+from ..hosting._data_plan import list_folders_without_volume
 from ..hosting._offers import AVAILABLE, Availability
 from ..reservation._case import Case, is_deletion
 from ..reservation._enums import NextAction
@@ -124,8 +125,11 @@ def _iter_writers(case: Case) -> Iterator[tuple[Gwid, int]]:
 def _warn_of_image_volumes(case: Case, wording: Wording) -> Iterator[str]:
     """Yield a warning for each container whose image keeps data in a folder without a volume."""
     noun = wording.noun("container")
+    containers = {container.workload_id: container for container in case.reservation.data_reservation.containers}
     for placement, result in case.reports():
-        folders = report_of(result).image_volumes
+        if placement.workload_id not in containers or placement.workload_id in case.removed:
+            continue
+        folders = list_folders_without_volume(containers[placement.workload_id], report_of(result))
         if folders:
             who = wording.label(case, placement.workload_id)
             where = brief(", ".join(folders), 200)

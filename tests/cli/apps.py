@@ -33,6 +33,7 @@ class Shop:
     def __init__(self, manager, cli, folder):
         self.manager, self.cli, self.folder, self.did, self.runs, self.digests = manager, cli, folder, [], {}, {}
         self.is_on = True
+        self.folders = {}  # the VOLUME folders of images
         for name, tid in TIDS.items():
             manager.phonebook.add(name=name, public_key=NAMES[name].public_key, tid=tid)
         manager.directory.add_farm(name="green", farmer_tid=TIDS["alice"])
@@ -92,7 +93,11 @@ class Shop:
             raise RuntimeError("it ended with code 1")
         self.did.append(f"{verb} {name}")
         self.runs[name] = workload.content
-        return {"image_digest": self.digests[image]} if image in self.digests else None
+        report = {"image_digest": self.digests[image]} if image in self.digests else {}
+        for folder in self.folders.get(image.rpartition("/")[2], ()):
+            is_mounted = any(folder.startswith(mount["mountpoint"]) for mount in workload.content["volumes"])
+            report.setdefault("mounted_image_volumes" if is_mounted else "image_volumes", []).append(folder)
+        return report or None
 
     def _delete(self, workload):
         self.did.append(f"deletes {options_in(workload.content).name or workload.workload_id}")

@@ -151,7 +151,7 @@ def test_a_customer_hears_that_a_container_went_back_but_not_what_it_wrote(runni
     app.work(message="it ended with code 1: password hunter2", reverted=True)
     (text,) = notify()
     assert text.startswith("Order 1: Look at what went back")
-    assert ("Data does not go back." in text, "hunter2" in text) == (True, False)
+    assert ("Data is not rolled back." in text, "hunter2" in text) == (True, False)
 
 
 def test_ten_deployments_that_need_nobody_are_no_message(running, notify):

@@ -212,6 +212,17 @@ def in_short(kind: str, text: str, fields: Sequence[str] = ()) -> str:
     return text.replace(kind, noun_of(kind), 1).replace("docker.io/library/", "")
 
 
+def plan_data(case: Case, proposal: Proposal) -> tuple[list[str], list[str]]:
+    """Return a sentence for each folder that a revision takes out of sight, and the other remarks about data."""
+    present = rules.workloads_of(case.reservation.data_reservation, case.options)
+    before = [ref for ref in present if ref.workload_id not in case.removed]
+    revising = rules.Revising(case.reservation, before, rules.workloads_of(proposal.data, proposal.options))
+    folders = rules.plan_data(revising)
+    hidden = [printable(str(folder)) for folder in folders if folder.is_hidden]
+    remarks = [printable(str(folder)) for folder in folders if folder.fate in ("moved", "at risk")]
+    return hidden, [*remarks, *rules.warn_of_passwords(revising)]
+
+
 def losses_of(case: Case, proposal: Proposal) -> list[str]:
     """Return the data that a revision deletes, a line for each workload."""
     sizes = {each.workload_id: each.size for each in case.reservation.data_reservation.volumes}

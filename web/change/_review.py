@@ -16,7 +16,7 @@ from ..page._labels import line_of, title_of
 from ..page._money import amount_of, extension_price, once_accepted, payments_in
 from ..page._sign_summary import signing
 from ..page._site import PageData, PageRequest, Redirect, sign_path
-from ._diff import Change, Row, changes_in, describe_resources, losses_of, name_of, what_stays
+from ._diff import Change, Row, changes_in, describe_resources, losses_of, name_of, plan_data, what_stays
 
 _QUESTIONS = {
     Purpose.change: ("Do you agree to this change?", "Agree"),
@@ -24,7 +24,7 @@ _QUESTIONS = {
     Purpose.decline: ("Decline the added room?", "Decline"),
 }
 _FREE_QUESTION = ("Give this more room, for free?", "Accept")
-_NO_WAY_BACK = Markup("<strong>Data does not go back</strong>")
+_NO_WAY_BACK = Markup("<strong>Data is not rolled back</strong>")
 
 
 def own_review(
@@ -53,13 +53,14 @@ def own_review(
     unpaid = " Do not pay for that one." if case.growth else ""
     remarks = [f"It replaces version {case.proposal.number}, which waits.{unpaid}"] if case.proposal else []
     like = f", with the services of version {back_to}" if back_to else ""
+    review = _review(page, ahead, number, (Purpose.change, tid), text, proposal)
     return {
-        **_review(page, ahead, number, (Purpose.change, tid), text, proposal),
+        **review,
         "question": f"{verb} {line_of(case)}?",
         "lead": f"From version {case.revision} to version {number}{like}. Nothing changes before everybody has signed.",
         "remarks": remarks,
         "afterwards": list(_afterwards(case, proposal, is_rollback=bool(back_to))),
-        "button": "Sign the change",
+        "button": "Sign, and go on without that data" if review["hidden"] else "Sign the change",
         "typed": typed,
         "after": (after or f"/reservations/{case.reservation.id}").removeprefix("/"),
     }
@@ -134,6 +135,7 @@ def _review(
         changes = changes_in(case, shown, (before, drafts.devices_in(shown.data, text)))
     else:
         changes = list(_added_resources(page, growth, farmer)) if growth else []
+    hidden, data_remarks = plan_data(case, shown) if shown else ([], [])
     return {
         **signing(page, purpose, tid, signed),
         "template": "change_review",
@@ -143,6 +145,8 @@ def _review(
         "changes": changes,
         "stays": what_stays(case, shown, changes) if shown else "",
         "losses": losses_of(case, shown) if shown else [],
+        "hidden": hidden,
+        "data_remarks": data_remarks,
         "price": _price_of(page, ahead, growth, tid, farmer),
         "signers": list(_signers_of(page, ahead, growth, tid, farmer)),
         "can_decline": False,

@@ -3,19 +3,21 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
+from pathlib import Path
 from time import time
 from typing import TYPE_CHECKING, Annotated
 
-from typer import Option
+from typer import Argument, Option
 
 from ..._command import ReservationId, Timeout, command
 from ..._lazy import drafts
 from ..._session import Session
 from ..._text import Column, minute
-from ...reservations._changing import DeleteData, DryRun, Run, Yes, confirm
+from ...reservations._changing import DeleteData, DryRun, HideData, Run, Yes, confirm
 from ...reservations._confirming import next_signature
-from ...reservations._customer import OwnKey, customer_of
+from ...reservations._customer import OwnKey, open_reservation
 from ...reservations._money import total_of
+from ...reservations._order_file import sources_for
 from ...reservations._revision_signing import revisions_of
 
 if TYPE_CHECKING:
@@ -53,35 +55,37 @@ def history(session: Session, reservation: ReservationId) -> None:
         session.next_step(next_signature(session, status))
 
 
-@command("reservation rollback", "7", "7 --to 3 --key alice --yes")
+@command("reservation rollback", "shop", "7 --to 3 --key alice --yes")
 def rollback(
     session: Session,
-    reservation: ReservationId,
+    reservation: Annotated[str, Argument(metavar="ID|NAME", help="The reservation, by its id or its name.")],
     *,
     to: Annotated[int, Option(metavar="N", min=0, help=TO)] = 0,
     yes: Yes = False,
     dry_run: DryRun = False,
     key: OwnKey = "",
     delete_data: DeleteData = None,
+    hide_data: HideData = None,
     timeout: Timeout = 0,
 ) -> None:
-    """Run the containers of an earlier revision again, with the images that ran then. Data does not go back.
+    """Run the containers of an earlier revision again, with the images that ran then. Data is not rolled back.
 
     This signs a new revision, with the exit statuses of up. Volumes stay as they are. A later up runs its file again.
     """
-    customer = customer_of(session, key, revisions_of(session, reservation, current=True).customer_tid)
-    present = drafts.read_present(session.manager, reservation, customer)
+    customer, present = open_reservation(session, key, reservation)
+    sources = sources_for(Path(), (), drafts.Requirements())
     number, change = drafts.rollback(
-        session.manager, present, customer, int(time()), to=to, delete_data=delete_data or ()
+        session.manager, present, customer, int(time()), to=to, delete_data=delete_data or (), sources=sources
     )
     run = Run(session, customer, yes, dry_run, timeout)
     run.show(change, f", with the containers of revision {number}")
     if change.text:
-        run.remark(["Data does not go back: volumes keep what later versions wrote."])
+        run.remark(["Data is not rolled back: the earlier programs get what later versions wrote."])
     else:
         run.remark([f"Revision {number} has the same containers; name another one with --to."])
-    if run.ends_here(reservation):
+    if run.ends_here(present.id):
         return
+    drafts.check_hidden_data(change, hide_data or ())
     if change.text or run.own_tasks(present.reply):
         confirm(session, "Sign it?", yes=yes)
     run.finish(run.wait(run.send(change)))

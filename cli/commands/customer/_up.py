@@ -26,7 +26,7 @@ from ...reservations._access import (
     check_access_file,
     write_access_file,
 )
-from ...reservations._changing import DeleteData, DryRun, Run, Yes, confirm
+from ...reservations._changing import DeleteData, DryRun, HideData, Run, Yes, confirm
 from ...reservations._customer import OwnKey
 from ...reservations._ended_access import marked, remove_ended_access
 from ...reservations._money import payments_in, say_costs
@@ -84,6 +84,7 @@ def up(
     volume_size: Annotated[Several, Option(metavar="VOLUME=SIZE", help="The size of a volume; at first 5GiB.")] = None,
     pull: Annotated[bool, Option("--pull", help=PULL)] = False,
     delete_data: DeleteData = None,
+    hide_data: HideData = None,
     timeout: Timeout = 0,
     access: Access = "",
     no_access: NoAccess = False,
@@ -115,7 +116,7 @@ def up(
     requirements = _requirements(session, options, no_access=no_access)
     app = opened.app(session, project, sources_for(opened.folder, registry_login or (), requirements), name)
     run = Run(session, owner.find_customer(app.customer_tid), yes, dry_run, timeout)
-    flags = _Flags(delete_data or (), unpublish or (), _web_names(take_over), pull, has_duration=bool(duration))
+    flags = _Flags(delete_data or (), hide_data or (), unpublish or (), _web_names(take_over), pull, bool(duration))
     connect = None if no_access else partial(_keep_access, run, access)
     with naming_node_options(), naming_option("unpublish", "--unpublish"):
         _order_or_change(run, app, seconds, requirements, flags, connect)
@@ -125,6 +126,7 @@ class _Flags(NamedTuple):
     """The options that are about what runs already."""
 
     delete_data: Sequence[str]
+    hide_data: Sequence[str]
     unpublish: Sequence[str]
     take_over: Sequence[str]
     pull: bool
@@ -140,7 +142,7 @@ def _order_or_change(
     if found is not None and found.next_action in rules.LIVE:
         _check_placement(run, found, requirements, is_for=flags.has_duration)
         revise = partial(app.revise, run.customer, found.id, delete_data=flags.delete_data, take_over=flags.take_over)
-        _change(run, revise(unpublish=flags.unpublish, pull=flags.pull), revise, connect)
+        _change(run, revise(unpublish=flags.unpublish, pull=flags.pull), revise, connect, flags.hide_data)
     elif flags.delete_data:
         raise InputError(f"you have no reservation {app.name}, so it has no data", path="--delete-data")
     elif flags.unpublish:
@@ -249,7 +251,9 @@ def _order(run: Run, name: str, order: drafts.NewOrder, connect: Connect) -> Non
     run.finish(run.wait(signed))
 
 
-def _change(run: Run, change: drafts.Change, revise: Callable[[], drafts.Change], connect: Connect) -> None:
+def _change(
+    run: Run, change: drafts.Change, revise: Callable[[], drafts.Change], connect: Connect, hide_data: Sequence[str]
+) -> None:
     """Show what differs, and sign it if the customer agrees. A volume that is still mounted goes in a second step.
 
     ``revise`` makes the revision of that second step.
@@ -257,6 +261,7 @@ def _change(run: Run, change: drafts.Change, revise: Callable[[], drafts.Change]
     run.show(change)
     if run.ends_here(change.present.id):
         return
+    drafts.check_hidden_data(change, hide_data)
     if change.text or change.postponed or run.own_tasks(change.present.reply):
         confirm(run.session, "Sign it?", yes=run.yes)
     reply = run.send(change)

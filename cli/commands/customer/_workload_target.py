@@ -18,7 +18,7 @@ from ..._lazy import client, drafts, rules
 from ..._session import Session
 from ..._text import is_in
 from ...reservations._access import connect_hint, is_connected
-from ...reservations._customer import customer_of
+from ...reservations._customer import customer_of, find_reservation_id
 
 if TYPE_CHECKING:
     from ....models.documents import Container, Network, NetworkResource, Reservation
@@ -130,18 +130,7 @@ class Target:
 
     def _reservation_named(self, name: str) -> int:
         self._customer = customer_of(self.session, self.key)
-        reply = self.session.manager.reservation_list(
-            customer_tid=self._customer.tid, state=list(rules.OPEN), status=True
-        )
-        pairs = sorted(
-            zip(reply.reservations, reply.statuses, strict=True), key=lambda pair: pair[0].next_action in rules.LIVE
-        )
-        ids = {status.name.lower(): reservation.id for reservation, status in pairs if status.name}  # a live one wins
-        if name.lower() not in ids:
-            listed = f"; there is {', '.join(sorted(ids))}" if ids else ""
-            message = f'{self.session.name_of(self._customer.tid)} has no reservation "{printable(name)}"{listed}'
-            raise NotFound(message, next_step="reservation list")
-        return ids[name.lower()]
+        return find_reservation_id(self.session, self._customer.tid, name)
 
     def _routes(self) -> list[Route]:
         """Return the routes to its node, the best first: the tunnel, public addresses, hubs, addresses in a LAN."""

@@ -118,7 +118,7 @@ def test_a_rollback_runs_the_images_that_ran_then_and_keeps_the_volumes(shop):
     shop.run("reservation rollback 1 --yes")
     assert (shop.runs["web"]["flist"], shop.runs["db"]["flist"][-11:]) == (f"{image}:1.27", "postgres:15")
     assert shop.run("reservation rollback 1 --to 1 --json", 1).error["path"] == "--yes"
-    assert "Data does not go back" in shop.run("reservation rollback 1 --to 1 --yes").out
+    assert "Data is not rolled back" in shop.run("reservation rollback 1 --to 1 --yes").out
     assert (shop.runs["web"]["flist"], shop.runs["data"]["size"]) == (f"{image}@{OLD}", 9)
     assert outcomes(shop) == ["ok", "ok", "reverted", "ok", "ok"]
 

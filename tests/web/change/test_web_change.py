@@ -221,6 +221,17 @@ def test_only_its_customer_changes_an_app_and_only_while_it_runs(new_world, app,
     assert "has ended" in submit(CHANGE, status=409)
 
 
+def test_the_review_names_the_data_that_a_new_image_would_not_find(new_world, submit):
+    choir = Choir(new_world)
+    choir.change(choir.edited(choir.number("db"), flist="docker://docker.io/library/postgres:16"))
+    choir.work(image_volumes=["/var/lib/postgresql/data"])
+    field = f"image-{choir.number('db')}"
+    page = submit(CHANGE, inputs(submit(CHANGE)) | {field: "postgres:18"})
+    assert "The data of db in /var/lib/postgresql/data goes out of sight" in page
+    assert "Sign, and go on without that data" in page
+    assert "out of sight" not in submit(CHANGE, inputs(submit(CHANGE)) | {field: "postgres:16.4"})
+
+
 def test_rolling_back_offers_the_last_version_that_ran_and_keeps_volumes(new_world, app, submit):
     assert "no earlier version" in submit(ROLLBACK)
     for tag, state in (("2", "ok"), ("3", "error"), ("4", "ok")):
@@ -230,10 +241,10 @@ def test_rolling_back_offers_the_last_version_that_ran_and_keeps_volumes(new_wor
     app.answer("change-paid", new_world.frank)
     page = submit(f"{ROLLBACK}?to=2")
     assert [mark["value"] for _, mark in page.elements if "checked" in mark] == ["2"]
-    assert ("Version 3 failed" in page, "Data does not go back" in page) == (True, True)
+    assert ("Version 3 failed" in page, "Data is not rolled back" in page) == (True, True)
     assert ("run or wait already" in submit(ROLLBACK, to="4"), "Choose one" in submit(ROLLBACK, to="9")) == (True, True)
     page = submit(ROLLBACK, to="2")
-    assert ("with the services of version 2" in page, "Data does not go back" in page) == (True, True)
+    assert ("with the services of version 2" in page, "Data is not rolled back" in page) == (True, True)
     assert touched(sign_review(app, page)) == ["flist"]
     assert (app.draft()["containers"][1]["flist"][-5:], app.draft()["volumes"][0]["size"]) == ("web:2", 30)
 

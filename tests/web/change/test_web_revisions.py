@@ -228,7 +228,7 @@ def test_a_container_that_went_back_is_shown_with_its_reason(app, read):
     assert f"{PAGE}?service=1-4#logs" in read(PAGE).links, "the earlier version still runs"
     app.work(message="it ended with code 1: no such table", reverted=True)
     page = read(PAGE)
-    assert "Version 2 of web, 08:00 : it ended with code 1: no such table Data does not go" in page
+    assert "Version 2 of web, 08:00 : it ended with code 1: no such table Data is not rolled" in page
     assert "alice.3bot has a service that went back it ended with code 1" in read("/now")
     assert "A change of app failed web went back to its earlier version" in read("/")
     assert "1 part went back" in read("/reservations")

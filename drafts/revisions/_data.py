@@ -1,0 +1,54 @@
+"""Adds to a change what it does to data, and refuses one that hides data without the customer's word."""
+
+from collections.abc import Callable, Collection, Iterable, Mapping
+from dataclasses import replace
+from typing import Any
+
+from ...errors import Conflict, InputError, printable
+from ...models.manager import Manager
+from ...rules import Revising, list_images_to_inspect, options_of, plan_data, warn_of_passwords, workloads_of
+from ...schema import to_dict
+from ._base import data_in
+from ._propose import Change
+
+HIDE_DATA = "--hide-data"
+
+FindFolders = Callable[[Mapping[str, Any]], Collection[str] | None]
+"""Returns the ``VOLUME`` folders of a container's image; None if they are not known."""
+
+
+def add_data_plan(manager: Manager, change: Change, find_folders: FindFolders, *, is_from_file: bool) -> Change:
+    """Return a change with its ``data``. A file asks for the mounts that it takes away; a rollback does not."""
+    if not change.text:
+        return change
+    texts = (change.present.current.text, change.text)
+    before, after = (workloads_of(data_in(manager, text), options_of(text)) for text in texts)
+    revising = Revising(change.present.reply.reservation, before, after)
+    found = {ref.workload_id: find_folders(to_dict(ref.container)) for ref in list_images_to_inspect(revising)}
+    data = plan_data(revising, {number: folders for number, folders in found.items() if folders is not None})
+    unasked = [folder for folder in data if folder.is_hidden and not (is_from_file and folder.fate == "unmounted")]
+    return replace(change, data=data, unasked=unasked, remarks=[*change.remarks, *warn_of_passwords(revising)])
+
+
+def check_hidden_data(change: Change, agreed: Iterable[str]) -> None:
+    """Refuse a change that hides data unasked, unless the customer has ``agreed`` for each of these services.
+
+    Raises:
+        InputError: the reservation has no such service.
+        Conflict: she has not agreed for all.
+    """
+    present = change.present
+    containers = present.current.of("containers")
+    known = {f"{present.id}-{number}": number for number in containers}
+    known |= {entry.options["name"].lower(): number for number, entry in containers.items() if "name" in entry.options}
+    ids = set()
+    for text in agreed:
+        if text.strip().lower() not in known:
+            raise InputError(f'reservation {present.id} has no service "{printable(text)}"', path=HIDE_DATA)
+        ids.add(known[text.strip().lower()])
+    missing = [folder for folder in change.unasked if folder.workload_id not in ids]
+    if missing:
+        folders = " and ".join(f"{folder.service} in {printable(folder.path)}" for folder in missing)
+        flags = " ".join(dict.fromkeys(f"{HIDE_DATA} {folder.service}" for folder in missing))
+        message = f"the data of {folders} would go out of sight, so nothing is signed"
+        raise Conflict(f"{message}; save it with workload export, and to go on without it, give {flags}")

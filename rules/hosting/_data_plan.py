@@ -1,0 +1,295 @@
+"""What a revision does to the data in the folders of containers (``docs/changing.md``, "Data").
+
+A folder's data has one home: a volume, or the container's own disk if its image declares the folder as a ``VOLUME``.
+The node moves it between these two. Any other change of home leaves the data behind, out of sight.
+"""
+
+import posixpath
+import re
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
+from typing import Literal, NamedTuple
+
+from ...models.documents import Container, Reservation
+from ...schema import brief
+from ..reservation._case import WorkloadRef
+from ..reservation._enums import WorkloadKind
+from ..reservation._formats import format_gwid, read_local_id
+from ..reservation._options import ContainerReport, WorkloadOptions
+from ..reservation._reports import report_of
+from ._registries import program_of
+
+_POSTGRES = re.compile(r"docker://docker\.io/library/postgres:(?:([0-9]+)|latest|alpine).*")
+_POSTGRES_MOVED_IN = 18  # the version whose image has its ``VOLUME`` one folder higher
+_LOGINS = (
+    (re.compile("postgres|postgis|pgvector|timescale"), "ALTER ROLE in psql", ("POSTGRES_PASSWORD",)),
+    (
+        re.compile("mysql|mariadb|percona"),
+        "ALTER USER in its client",
+        ("MYSQL_PASSWORD", "MYSQL_ROOT_PASSWORD", "MARIADB_PASSWORD", "MARIADB_ROOT_PASSWORD"),
+    ),
+    (re.compile("mongo"), "db.changeUserPassword() in mongosh", ("MONGO_INITDB_ROOT_PASSWORD",)),
+)
+"""The databases that read passwords only at their first start: the program, how to change one, and the variables."""
+
+Fate = Literal["moved", "at risk", "unmounted", "abandoned", "deleted"]
+
+
+class DataChange(NamedTuple):
+    """What becomes of the data in one folder of a container.
+
+    It is ``unmounted`` if the revision takes its volume away, and ``abandoned`` if the new image looks elsewhere. Both
+    leave it out of sight. It is ``at risk`` if it is not known where the new image looks.
+    """
+
+    workload_id: int
+    service: str  # the container's name, or its global id
+    path: str
+    fate: Fate
+    reason: str  # continues "the data of SERVICE in PATH"
+
+    @property
+    def is_hidden(self) -> bool:
+        """Whether the data is kept, but its container no longer sees it."""
+        return self.fate in ("unmounted", "abandoned")
+
+    def __str__(self) -> str:
+        """Return a sentence."""
+        return f"The data of {self.service} in {brief(self.path, 200)} {self.reason}."
+
+
+class Revising(NamedTuple):
+    """A reservation with its results, and its workloads before and after a revision."""
+
+    reservation: Reservation
+    before: Sequence[WorkloadRef]
+    after: Sequence[WorkloadRef]
+
+    def list_containers(self) -> list["_Container"]:
+        """Return the containers that exist before the revision."""
+        after = {ref.workload_id: ref for ref in self.after}
+        reports = {result.workload_id: report_of(result) for result in self.reservation.results}
+        containers = []
+        for ref in self.before:
+            if ref.kind is WorkloadKind.container:
+                gwid = format_gwid(self.reservation.id, ref.workload_id)
+                name = _get_options(ref).name or gwid
+                containers.append(
+                    _Container(name, ref, after.get(ref.workload_id), reports.get(gwid, ContainerReport()))
+                )
+        return containers
+
+    def list_mounts(self, ref: WorkloadRef) -> dict[str, str]:
+        """Return the global ids of a container's volumes, by mount point."""
+        mounts = {}
+        for mount in ref.container.volumes:
+            local_id = read_local_id(mount.volume_id)
+            gwid = format_gwid(self.reservation.id, local_id) if local_id else mount.volume_id
+            mounts[posixpath.normpath(mount.mountpoint)] = gwid
+        return mounts
+
+    def name_volume(self, gwid: str) -> str:
+        """Return the name of a volume, or else its global id."""
+        for ref in (*self.after, *self.before):
+            if format_gwid(self.reservation.id, ref.workload_id) == gwid:
+                return _get_options(ref).name or gwid
+        return gwid
+
+
+class _Container(NamedTuple):
+    name: str
+    old: WorkloadRef
+    new: WorkloadRef | None  # None if the revision removes it
+    report: ContainerReport
+
+    @property
+    def gets_new_image(self) -> bool:
+        """Whether its next version may have another image than the one that runs."""
+        if self.new is None:
+            return False
+        if self.report.reverted or self.old.container.flist != self.new.container.flist:
+            return True
+        return _get_options(self.old).pull != _get_options(self.new).pull
+
+    @property
+    def declared(self) -> list[str]:
+        """The ``VOLUME`` folders of the image that runs."""
+        return [*self.report.image_volumes, *self.report.mounted_image_volumes]
+
+    def describe(self, path: str, fate: Fate, reason: str) -> DataChange:
+        return DataChange(self.old.workload_id, self.name, path, fate, reason)
+
+
+def list_folders_without_volume(container: Container, report: ContainerReport) -> list[str]:
+    """Return the folders in which a container keeps data on its own disk.
+
+    The report may be that of an earlier version, so folders that have got a volume since are left out. So is the
+    default folder of a PostgreSQL whose ``PGDATA`` is on a volume.
+    """
+    mountpoints = [posixpath.normpath(mount.mountpoint) for mount in container.volumes]
+    folders = list(report.image_volumes)
+    if not report.reverted:
+        folders = [path for path in folders if not _find_mountpoint(mountpoints, path)]
+    is_sealed = "PGDATA" in container.secret_environment  # `up` has said so if it is on none of the volumes
+    if (is_sealed and mountpoints) or _find_mountpoint(mountpoints, str(container.environment.get("PGDATA", "."))):
+        folders = [path for path in folders if not _is_within(path, "/var/lib/postgresql")]
+    return folders
+
+
+def list_images_to_inspect(revising: Revising) -> list[WorkloadRef]:
+    """Return the new versions of the containers for which `plan_data` has to know the image's ``VOLUME`` folders."""
+    containers = revising.list_containers()
+    return [
+        container.new for container in containers if container.new and container.declared and container.gets_new_image
+    ]
+
+
+def plan_data(revising: Revising, inspected: Mapping[int, Collection[str]] | None = None) -> list[DataChange]:
+    """Return every folder whose data a revision moves, leaves out of sight, or deletes with its container.
+
+    ``inspected`` has the ``VOLUME`` folders of new images by workload id, as far as registries have told them.
+    """
+    changes = list[DataChange]()
+    for container in revising.list_containers():
+        if container.new is None:
+            changes += _plan_removal(revising, container)
+            continue
+        declared: Collection[str] | None = container.declared
+        if container.gets_new_image:
+            declared = (inspected or {}).get(container.old.workload_id, _recall_folders(container.new.container.flist))
+        changes += _plan_own_disk(revising, container, container.new, declared)
+        changes += _plan_volumes(revising, container, container.new, declared)
+    return changes
+
+
+def _recall_folders(image: str) -> list[str] | None:
+    """Return the ``VOLUME`` folders of the one common image that has moved them; None for any other."""
+    found = _POSTGRES.fullmatch(image)
+    if not found:
+        return None
+    is_moved = not found[1] or int(found[1][:4]) >= _POSTGRES_MOVED_IN
+    return ["/var/lib/postgresql" if is_moved else "/var/lib/postgresql/data"]
+
+
+def _plan_removal(revising: Revising, container: _Container) -> Iterator[DataChange]:
+    """Yield the folders of a removed container: those on its own disk, and volumes that no other container mounts."""
+    for path in container.report.image_volumes:
+        yield container.describe(path, "deleted", "is deleted for good with its container, as it is on no volume")
+    remaining = [ref for ref in revising.after if ref.kind is WorkloadKind.container]
+    mounted = {gwid for ref in remaining for gwid in revising.list_mounts(ref).values()}
+    for path, gwid in revising.list_mounts(container.old).items():
+        if gwid not in mounted:
+            reason = f"goes out of sight: nothing mounts the volume {revising.name_volume(gwid)} any more"
+            yield container.describe(path, "unmounted", reason)
+
+
+def _plan_own_disk(
+    revising: Revising, container: _Container, new: WorkloadRef, declared: Collection[str] | None
+) -> Iterator[DataChange]:
+    """Yield what becomes of the folders that a container keeps on its own disk."""
+    mounts = revising.list_mounts(new)
+    added = mounts.keys() - revising.list_mounts(container.old).keys()
+    for path in list_folders_without_volume(container.old.container, container.report):
+        if home := _find_mountpoint(mounts, path):
+            yield container.describe(path, "moved", f"moves to the volume {revising.name_volume(mounts[home])}")
+            continue
+        if _find_mountpoint((entry.partition(":")[0] for entry in _get_options(new).tmpfs), path):
+            yield container.describe(path, "unmounted", "goes out of sight: a tmpfs takes its place")
+            continue
+        for inner in sorted(mountpoint for mountpoint in added if _is_within(mountpoint, path)):
+            yield container.describe(inner, "moved", f"moves to the volume {revising.name_volume(mounts[inner])}")
+        if declared is None:
+            reason = "is on no volume, and goes out of sight if the new image keeps its data elsewhere"
+            yield container.describe(path, "at risk", reason)
+        elif path not in declared:
+            reason = f"goes out of sight: {_describe_image(declared)}; the earlier image brings it back"
+            yield container.describe(path, "abandoned", reason)
+
+
+def _plan_volumes(
+    revising: Revising, container: _Container, new: WorkloadRef, declared: Collection[str] | None
+) -> Iterator[DataChange]:
+    """Yield what becomes of the folders that are on volumes."""
+    mounts = revising.list_mounts(new)
+    for path, gwid in revising.list_mounts(container.old).items():
+        if _find_mountpoint(container.report.image_volumes, path) and container.report.reverted:
+            continue  # the version with this mount does not run
+        volume = revising.name_volume(gwid)
+        on_volume = [folder for folder in container.report.mounted_image_volumes if _is_within(folder, path)]
+        if mounts.get(path) == gwid:
+            if declared and _has_left(on_volume, declared, container, new) and _is_off_volumes(declared, mounts):
+                reason = f"stays on the volume {volume}, but goes out of sight: {_describe_image(declared)}"
+                yield container.describe(path, "abandoned", reason)
+            continue
+        staying = [folder for folder in on_volume if declared is None or folder in declared]
+        returning = [folder for folder in staying if not _find_mountpoint(mounts, folder)]
+        for folder in returning:
+            reason = f"is copied from the volume {volume} to the container's own disk, and has to fit there"
+            yield container.describe(folder, "moved", reason)
+        if path not in returning:
+            reason = (
+                f"stays on the volume {volume}, but goes out of sight: {_describe_mount(revising, new, path, gwid)}"
+            )
+            yield container.describe(path, "unmounted", reason)
+
+
+def _has_left(folders: Collection[str], declared: Collection[str], container: _Container, new: WorkloadRef) -> bool:
+    """Return whether a new image keeps its data in a new folder instead of these, and no variable overrides that."""
+    if "PGDATA" in new.container.environment or "PGDATA" in new.container.secret_environment:
+        return False
+    return bool(set(folders) - set(declared)) and bool(set(declared) - set(container.declared))
+
+
+def _is_off_volumes(folders: Iterable[str], mounts: Collection[str]) -> bool:
+    return any(not _find_mountpoint(mounts, folder) for folder in folders)
+
+
+def _describe_image(declared: Collection[str]) -> str:
+    if not declared:
+        return "the new image keeps no data there"
+    return f"the new image keeps its data in {brief(', '.join(sorted(declared)), 200)}"
+
+
+def _describe_mount(revising: Revising, new: WorkloadRef, path: str, gwid: str) -> str:
+    """Return what a container has at a path instead of a volume."""
+    mounts = revising.list_mounts(new)
+    options = _get_options(new)
+    sealed = [label.removeprefix("files.") for label in options.secrets if label.startswith("files.")]
+    if path in mounts:
+        return f"the volume {revising.name_volume(mounts[path])} takes its place"
+    if any(_is_within(file, path) for file in (*options.files, *sealed)):
+        return "the folder becomes a copy of files"
+    if elsewhere := [mountpoint for mountpoint, volume in mounts.items() if volume == gwid]:
+        return f"that is mounted at {brief(elsewhere[0], 200)} instead"
+    return "that is no longer mounted"
+
+
+def warn_of_passwords(revising: Revising) -> Iterator[str]:
+    """Yield a warning for each database that has data, and gets a password which it reads only at its first start."""
+    for container in revising.list_containers():
+        old = container.old.container
+        if container.new is None or not (old.volumes or container.report.image_volumes):
+            continue
+        before = {**old.environment, **old.secret_environment}
+        after = {**container.new.container.environment, **container.new.container.secret_environment}
+        for program, way, variables in _LOGINS:
+            changed = [name for name in variables if before.get(name) and after.get(name, "") not in ("", before[name])]
+            if changed and program.search(program_of(old.flist)):
+                yield (
+                    f"Warning: {container.name} reads {' and '.join(changed)} only while its database is empty, so a "
+                    f"new password locks its clients out. Change it in the database, too: with {way}, through "
+                    f"workload exec {format_gwid(revising.reservation.id, old.workload_id)}."
+                )
+
+
+def _get_options(ref: WorkloadRef) -> WorkloadOptions:
+    return ref.options or WorkloadOptions()
+
+
+def _is_within(path: str, folder: str) -> bool:
+    """Return whether a path is a folder, or lies below it."""
+    return f"{path}/".startswith(f"{folder.rstrip('/')}/")
+
+
+def _find_mountpoint(mountpoints: Iterable[str], path: str) -> str:
+    """Return the innermost mount point that has a path; empty if none has."""
+    return max((mountpoint for mountpoint in mountpoints if _is_within(path, mountpoint)), key=len, default="")

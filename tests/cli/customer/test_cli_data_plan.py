@@ -1,0 +1,135 @@
+"""The plan names every folder whose data moves or goes out of sight, and what no file asks for needs a flag."""
+
+import json
+import threading
+from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
+
+import pytest
+
+from ..apps import shop_in
+from ..conftest import NODE
+
+ROWS = "/var/lib/postgresql/data"
+NO_VOLUME = "has no volume at"
+
+
+@pytest.fixture
+def shop(keys, cli, monkeypatch):
+    with shop_in(keys.parent, cli, monkeypatch) as made:
+        made.folders = {"postgres:17": [ROWS], "postgres:17.2": [ROWS], "postgres:18": ["/var/lib/postgresql"]}
+        yield made
+
+
+def write_db(shop, fields="", image="postgres:17", name="db"):
+    shop.write(f"name: shop\nservices:\n  {name}: {{image: '{image}', {fields}}}\nvolumes: {{rows: , other: }}\n")
+
+
+@pytest.mark.parametrize("fields", ["", f"volumes: ['rows:{ROWS}']"])
+def test_an_image_that_keeps_its_data_elsewhere_needs_the_flag(shop, fields):
+    write_db(shop, fields)
+    shop.up()
+    assert "out of sight" not in shop.up("--image db=postgres:17.2").out
+    write_db(shop, fields, "postgres:18")
+    assert "the new image keeps its data in /var/lib/postgresql" in shop.up("--dry-run").out
+    assert f"the data of db in {ROWS} would go out of sight" in shop.up(status=1).err
+    assert shop.up("--hide-data web --json", 1).error["path"] == "--hide-data"
+    assert shop.status().revision == 2
+    shop.up("--hide-data db")
+    assert shop.did == ["changes db"]
+
+
+def test_the_registry_says_where_a_new_image_keeps_its_data(shop, monkeypatch):
+    class Registry(BaseHTTPRequestHandler):
+        """The tag of each image is the name of its folder."""
+
+        def do_GET(self):
+            tag = self.path.rpartition("/")[2]
+            self.send_response(200)
+            self.end_headers()
+            self.wfile.write(json.dumps({"config": {"digest": tag, "Volumes": {f"/{tag}/": {}}}}).encode())
+
+        def log_message(self, *_):
+            pass
+
+    shop.folders["notes:old"] = ["/old"]
+    offer = {"kinds": ["container", "volume", "network"], "images": ["docker"], "features": ["options", "change"]}
+    shop.manager.nodes_offer(node_id=NODE.node_id, architecture="amd64", registries=["127.0.0.1"], **offer)
+    with ThreadingHTTPServer(("127.0.0.1", 0), Registry) as server:
+        threading.Thread(target=server.serve_forever, args=(0.01,)).start()
+        try:
+            image = f"127.0.0.1:{server.server_port}/notes"
+            write_db(shop, image=f"{image}:old")
+            monkeypatch.setenv("WORKLOADMANAGER_CHECK_IMAGES", "no")
+            shop.up()
+            assert "if the new image keeps its data elsewhere" in shop.up(f"--image db={image}:new --dry-run").out
+            monkeypatch.setenv("WORKLOADMANAGER_CHECK_IMAGES", "yes")
+            assert "out of sight" not in shop.up("--pull").out
+            assert "the new image keeps its data in /new" in shop.up(f"--image db={image}:new", 1).out
+        finally:
+            server.shutdown()
+
+
+def test_data_moves_to_an_added_volume_without_a_warning_and_back_at_a_rollback(shop):
+    write_db(shop)
+    assert NO_VOLUME in shop.up().out
+    write_db(shop, f"volumes: ['rows:{ROWS}']")
+    shop.is_on = False
+    out = shop.up("--timeout 0.01", 1).out
+    assert f"The data of db in {ROWS} moves to the volume rows." in out
+    assert NO_VOLUME not in out
+    shop.is_on = True
+    shop.up()
+    assert (
+        "is copied from the volume rows to the container's own disk"
+        in shop.run("reservation rollback shop --yes --key alice").out
+    )
+
+
+def test_a_database_with_pgdata_on_a_volume_gets_no_warning_and_needs_no_flag(shop):
+    write_db(shop, "volumes: ['rows:/rows'], environment: {PGDATA: /rows/17}")
+    assert NO_VOLUME not in shop.up().out
+    assert "out of sight" not in shop.up("--image db=postgres:18").out
+
+
+def test_each_mount_that_the_file_takes_away_is_named(shop):
+    write_db(shop, "volumes: ['rows:/files']", "notes")
+    shop.up()
+    (shop.folder / "files").mkdir()
+    shop.write("text", "files/a.txt")
+    reasons = {
+        "": "that is no longer mounted",
+        "volumes: ['rows:/srv']": "that is mounted at /srv instead",
+        "volumes: ['other:/files']": "the volume other takes its place",
+        "volumes: ['./files:/files']": "the folder becomes a copy of files",
+    }
+    for fields, reason in reasons.items():
+        write_db(shop, fields, "notes")
+        sentence = f"The data of db in /files stays on the volume rows, but goes out of sight: {reason}."
+        assert sentence in shop.up("--dry-run --json").document["remarks"]
+    shop.up()
+
+
+def test_a_rollback_that_takes_a_volume_away_needs_the_flag(shop):
+    write_db(shop, image="notes")
+    shop.up()
+    write_db(shop, "volumes: ['rows:/files']", "notes")
+    shop.up()
+    assert "--hide-data db" in shop.run("reservation rollback 1 --yes", 1).err
+    shop.run("reservation rollback Shop --yes --key alice --hide-data db")
+    assert shop.runs["db"]["volumes"] == []
+
+
+def test_a_renamed_service_names_the_folder_that_goes_with_its_container(shop):
+    write_db(shop)
+    shop.up()
+    write_db(shop, name="database")
+    assert f"whose data in {ROWS} this revision would delete" in shop.up(status=1).err
+    assert f"The data of db in {ROWS} is deleted for good" in shop.up("--delete-data db").out
+
+
+def test_a_new_password_of_a_database_gets_a_warning_with_the_way(shop, monkeypatch):
+    write_db(shop, "environment: {POSTGRES_PASSWORD: $PASSWORD}")
+    shop.up()
+    monkeypatch.setenv("PASSWORD", "another one")
+    assert "ALTER ROLE in psql, through workload exec 1-1" in shop.up().out
+    assert "ALTER ROLE" not in shop.up("--memory db=2GiB").out
