@@ -26,4 +26,4 @@ jobs:
       - name: Run .ci/run on Debian
         run: >-
           docker run --rm --init --privileged --volume /dev:/dev --volume /tmp --volume "$PWD:/source:ro" python:3.11-bookworm
-          bash -ec 'git config --global safe.directory "*" && git clone --quiet /source /tmp/clone && /tmp/clone/.ci/run'
+          bash -ec '/source/.ci/delegate-cgroups && git config --global safe.directory "*" && git clone --quiet /source /tmp/clone && /tmp/clone/.ci/run'

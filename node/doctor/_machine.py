@@ -40,6 +40,13 @@ MIN_PODMAN_VERSION = "4.3"
 CHECK_TIMEOUT = 20.0  # seconds for each program that a check runs
 UNSYNCHRONISED = 5  # TIME_ERROR, from adjtimex
 
+TIME_SERVICES = {
+    "lib/systemd/systemd-timesyncd": "timedatectl timesync-status",
+    "usr/sbin/chronyd": "chronyc sources",
+    "usr/sbin/ntpd": "ntpq -p",
+}
+"""The programs that set the clock, each with the command that shows its time servers."""
+
 KERNEL = {
     "dev/loop-control": ("the kernel cannot mount disks that are in files", "modprobe loop"),
     "dev/net/tun": ("the kernel has no tunnels for wireguard-go", "modprobe tun"),
@@ -51,7 +58,7 @@ KERNEL = {
 """Files that have to be writable, each with the problem and the advice if it is not."""
 FIREWALLS = {
     "table inet firewalld ": "firewall-cmd --permanent --zone=trusted --add-interface=wmh+ && firewall-cmd --reload",
-    "chain ufw-": "ufw route allow in on wmh+ && ufw route allow out on wmh+",
+    "chain ufw-": "ufw route allow in on wmh+ && ufw route allow out on wmh+ && ufw allow in on wmh+",
     "chain FORWARD ": "iptables -I FORWARD -i wmh+ -j ACCEPT && iptables -I FORWARD -o wmh+ -j ACCEPT",
     "": "let the chain with the policy drop accept iifname wmh* and oifname wmh*, as in /etc/nftables.conf",
 }
@@ -79,7 +86,7 @@ def examine(folder: Path, *, as_root: str, system: Path = Path("/"), ssh_port: i
     yield from _users(system)
     yield from _folder(folder)
     yield _space(folder)
-    yield _clock()
+    yield _clock(system)
 
 
 def _quick_checks(as_root: str, system: Path) -> Iterator[Check]:
@@ -225,8 +232,12 @@ def _firewall() -> Check:
     return Check("firewall", OK, "the firewall forwards the traffic of containers")
 
 
-def _clock() -> Check:
+def _clock(system: Path) -> Check:
     """Check that the kernel's clock is synchronised, as by systemd-timesyncd or chrony."""
     if ctypes.CDLL(None).adjtimex(ctypes.create_string_buffer(512)) != UNSYNCHRONISED:
         return Check("clock", OK, "the clock is synchronised")
+    for program, status in TIME_SERVICES.items():
+        if (system / program).exists():
+            sentence = f"the clock is not synchronised, although {Path(program).name} is installed"
+            return Check("clock", WARNING, sentence, f"check that it runs, and reaches UDP port 123: {status}")
     return Check("clock", WARNING, "the clock is not synchronised", "apt-get install systemd-timesyncd")

@@ -5,6 +5,7 @@ import shutil
 from dataclasses import dataclass
 from pathlib import Path
 from tempfile import TemporaryDirectory
+from types import SimpleNamespace
 
 import pytest
 from support.machines.real_node import configure_podman, missing
@@ -253,3 +254,12 @@ def test_a_podman_that_does_not_keep_a_root_on_its_disk_is_refused(real_podman, 
     put_before_podman(real_podman, monkeypatch, script)
     (found,) = check_containers_once(real_podman)
     assert found.sentence.endswith("cannot limit the size of its root file system")
+
+
+@pytest.mark.process
+def test_a_time_service_that_reaches_no_server_is_not_installed_again(machine, monkeypatch):
+    monkeypatch.setattr("ctypes.CDLL", lambda _: SimpleNamespace(adjtimex=lambda _: 5))  # TIME_ERROR
+    machine.remove("sbin/podman")  # so that no container is tried
+    assert machine.find("clock")[2] == "apt-get install systemd-timesyncd"
+    machine.write("lib/systemd/systemd-timesyncd", "")
+    assert machine.find("clock")[2].endswith("timedatectl timesync-status")
