@@ -9,7 +9,6 @@ import time
 from collections.abc import Callable, Mapping
 from contextlib import ExitStack, closing, suppress
 from functools import partial
-from pathlib import Path
 
 from .. import signing
 from ..client import NodeAgent, Round, Workload, ssh_protocol
@@ -18,6 +17,7 @@ from ..models.manager import Manager
 from ._machine import Machine, Options
 from .containers._images import ARCHITECTURE
 from .network._firewall import ChangeMonitor
+from .network._wireguard import used_udp_ports
 from .ssh import SshServer
 from .system._loop_disks import GIB, parse_size
 from .trust._verify import Trust
@@ -51,7 +51,7 @@ class Node(NodeAgent):
         self._capacity = capacity
         self._options = options
         self._reported = -math.inf
-        self._ports = list[int]()
+        self._ports: list[int] | None = None  # as last reported; the server can have others from an earlier agent
         self._closed = threading.Event()
         self._machine = machine = Machine(key.node_id, partial(signing.unseal, key), options, self._hosts_of)
         self._ssh = SshServer(manager, key, options.folder, machine.ssh_ports, machine.inside)
@@ -152,10 +152,7 @@ class Node(NodeAgent):
 
     def _report_ports(self) -> None:
         """Report the UDP ports in use on this machine, including those of WireGuard tunnels."""
-        tables = filter(Path.exists, (Path("/proc/thread-self/net", name) for name in ("udp", "udp6")))
-        lines = [line for table in tables for line in table.read_text("ascii").splitlines()[1:]]
-        used = {int(line.split()[1].rpartition(":")[2], 16) for line in lines}
-        ports = sorted(port for port in used if 0 < port < _FIRST_EPHEMERAL_PORT)
+        ports = sorted(port for port in used_udp_ports() if 0 < port < _FIRST_EPHEMERAL_PORT)
         if ports != self._ports:
             self._manager.nodes_publish_wg_ports(node_id=self.node_id, ports=ports)
             self._ports = ports

@@ -28,7 +28,7 @@ from ..system._process import CURRENT_NETNS, enter_netns, ip, ip_batch, short_ha
 from ..system._workload import LocalWorkload
 from ._firewall import HOST_GATEWAY, Firewall
 from ._lan import HOST_VETH_PREFIX, Lan, has_ipv6
-from ._wireguard import check_port, configure_tunnel, create_tunnel
+from ._wireguard import check_port, configure_tunnel, create_tunnel, wait_until_closed
 
 # Both pools are in 198.18.0.0/15, which RFC 2544 reserves for benchmarks, so they collide with no real network.
 EGRESS_POOL = IPv4Network("198.18.0.0/16")  # one address for each namespace
@@ -143,6 +143,7 @@ class NetworkManager:
                 return ""
             self._delete_namespace(name)
         self._firewall.remove()
+        wait_until_closed(self.resource_of(workload)["wireguard_listen_port"])
         return name
 
     def check(self, workload: LocalWorkload) -> str:

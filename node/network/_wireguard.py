@@ -2,14 +2,17 @@
 
 import re
 import subprocess
+import time
 from collections.abc import Callable, Iterable, Mapping
 from ipaddress import IPv4Address, IPv4Network, IPv6Address, IPv6Network, ip_network
+from pathlib import Path
 from typing import Any, NamedTuple
 
 from ..system._process import enter_netns, ip, ip_batch, run
 from ._lan import Lan, has_ipv6, resolve
 
 _WIREGUARD_GO_TIMEOUT = 10.0  # seconds
+_CLOSE_TIMEOUT = 5.0  # seconds; another program can have the port
 _FIRST_USER_PORT = 1024
 
 NodeHosts = Callable[[str], Iterable[str]]
@@ -26,6 +29,20 @@ def create_tunnel(interface: str, netns_name: str) -> None:
         subprocess.run(command, check=True, timeout=_WIREGUARD_GO_TIMEOUT, stdin=null, stdout=null, stderr=null)  # noqa: S603
         run("wg", "show", interface)  # wait until it is ready: it exits if the interface moves before that
     ip(f"link set {interface} netns {netns_name}")
+
+
+def used_udp_ports() -> set[int]:
+    """Return the UDP ports in use on this machine, including those of tunnels."""
+    tables = filter(Path.exists, (Path("/proc/thread-self/net", name) for name in ("udp", "udp6")))
+    lines = [line for table in tables for line in table.read_text("ascii").splitlines()[1:]]
+    return {int(line.split()[1].rpartition(":")[2], 16) for line in lines}
+
+
+def wait_until_closed(port: int) -> None:
+    """Wait a moment for the port of a deleted tunnel. wireguard-go closes it only after its interface is gone."""
+    deadline = time.monotonic() + _CLOSE_TIMEOUT
+    while port in used_udp_ports() and time.monotonic() < deadline:
+        time.sleep(0.05)
 
 
 def check_port(resource: Mapping[str, Any]) -> None:

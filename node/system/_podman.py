@@ -5,6 +5,8 @@ import os
 import re
 import threading
 from collections.abc import Mapping
+from contextlib import suppress
+from pathlib import Path
 from typing import Any, NamedTuple
 
 from ._process import COMMAND_TIMEOUT, CommandTimeout, run
@@ -70,11 +72,16 @@ class Podman:
         return found
 
     def state(self, name: str) -> ContainerState:
+        """Return the state of a container. If podman has missed its end, the status is ``lost``, without PIDs."""
         found = self.inspect("container", name)
+        if found and _has_stale_pids(found):  # it can also have ended just now, with an exit code
+            found = self.inspect("container", name)
         if found is None:
             return ContainerState()
         state = found["State"]
         config = found.get("Config") or {}
+        if _has_stale_pids(found):
+            state = {**state, "Status": "lost", "Pid": 0, "ConmonPid": 0}
         has_ended = state["Status"] in ("exited", "stopped") and not state["FinishedAt"].startswith("0001-")
         return ContainerState(
             status=state["Status"],
@@ -87,6 +94,18 @@ class Podman:
             stop_signal=str(config.get("StopSignal") or "SIGTERM"),
             grace_period=config.get("StopTimeout") or 0,
         )
+
+
+def _has_stale_pids(container: Mapping[str, Any]) -> bool:
+    """Return whether a container's program and its conmon are both gone. Other processes can have their PIDs now."""
+    state = container["State"]
+    if not state["Pid"]:
+        return False
+    for file in (f"/proc/{state['Pid']}/cgroup", f"/proc/{state.get('ConmonPid', 0)}/cmdline"):
+        with suppress(OSError):
+            if container["Id"].encode() in Path(file).read_bytes():
+                return False
+    return True
 
 
 def _number(labels: Mapping[str, str], name: str) -> int:

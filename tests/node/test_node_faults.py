@@ -164,3 +164,15 @@ def test_a_volume_that_does_not_fit_is_an_error_that_says_so(here, node, order):
     here.delete(fits)
     node.kill_agent()
     node.run("umount", path)
+
+
+def test_a_port_that_was_freed_while_no_agent_ran_is_reported_as_free(grid):
+    here = grid()
+    (node,) = here.nodes
+    here.wait_for_offers()
+    node.kill_agent()
+    manager = here.world.manager
+    manager.nodes_publish_wg_ports(node_id=node.node_id, ports=[node.port])
+    assert list(manager.nodes_get(node_id=node.node_id).wg_ports) == [node.port]
+    node.start_agent()
+    until(lambda: not manager.nodes_get(node_id=node.node_id).wg_ports, "the report of its ports")

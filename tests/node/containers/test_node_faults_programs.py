@@ -64,3 +64,18 @@ def test_a_container_whose_volume_is_deleted_stops_with_an_error(here, order):
     here.delete(disk)
     here.wait(reservation, "error")
     until(lambda: here.messages(reservation) == {"1": f"its volume {disk.id}-1 is not on this node"}, "the reason")
+
+
+def test_a_container_that_was_killed_with_its_conmon_starts_again(here, launch):
+    """Nobody tells podman then, which goes on naming their process ids."""
+    (node,) = here.nodes
+    reservation = here.wait(launch())
+    pids = here.podman(reservation, 1, "inspect --format {{.State.ConmonPid}},{{.State.Pid}}").split(",")
+    node.kill_agent()
+    node.run("kill", "-KILL", *pids)
+    node.start_agent()
+    until(lambda: here.laptop.fetch("http://10.10.1.2"), "the second start")
+
+
+def test_a_container_with_a_name_has_it_as_its_host_name(here, launch):
+    assert here.inside(here.wait(launch(options={"name": "queue"})), 1, "hostname") == "queue"
