@@ -76,7 +76,11 @@ class Machine:
         self._tasks = Tasks(changed, self.news)
         self._side_tasks = Tasks(changed, self.news)  # prepare a container's next version, or remove its old ones
         self._needs_cleanup: set[str] = set()  # the containers that can have old versions to remove
-        self.firewall = Firewall(options.nameserver, has_public_addresses=options.public_ip6 is not None)
+        self.firewall = Firewall(
+            options.nameserver,
+            has_public_addresses=options.public_ip6 is not None,
+            gateway_listen=options.gateway.listen if options.gateway else None,
+        )
         self.networks = NetworkManager(node_id, unseal, self.firewall, options.public_ip6)
         self.gateway = Gateway(node_id, folder / "gateway", options.gateway, self.networks, self._tasks.notify)
         self.logs = Logs(folder / "logs")

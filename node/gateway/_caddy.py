@@ -10,6 +10,7 @@ import subprocess
 import time
 from collections.abc import Iterator
 from contextlib import suppress
+from functools import partial
 from pathlib import Path
 from shutil import which
 from string import Template
@@ -33,6 +34,9 @@ _UID = 2**30 - 1  # unused on the host, and below the UIDs of customers
 _ASK_PORTS = range(2020, 2120)  # for Caddy's `ask` endpoint, which allows certificates on demand
 _START_TIMEOUT = 30.0  # seconds
 _STOP_TIMEOUT = 10.0  # seconds
+_NO_IDLE_TIMEOUTS = "read_body_idle -1s\nwrite_idle -1s"  # uploads and streams can pause for any time
+_ACME_ERROR = "urn:ietf:params:acme:error:"
+_MAX_REASON_LENGTH = 300  # characters
 _GO_TUNING = {"GOGC": "400", "GOMEMLIMIT": "512MiB"}
 """Caddy's heap is small, so with Go's defaults it spends much of its time on garbage collection."""
 _INHERITED_VARIABLES = ("SSL_CERT_FILE", "SSL_CERT_DIR")
@@ -59,15 +63,19 @@ _CADDYFILE = Template(r"""
     }
     servers {
         protocols h1 h2
+        max_header_size 1MiB
         timeouts {
             read_header 10s
+            $idle
         }
     }
     servers $listen:443 {
         protocols h1 h2
+        max_header_size 1MiB
         strict_sni_host on
         timeouts {
             read_header 10s
+            $idle
         }
     }
 }
@@ -132,6 +140,14 @@ class GatewayOptions(msgspec.Struct, frozen=True):
     name_price: str = ""  # of a name for 30 days, in the currency of the farm
 
 
+class _IssuerError(msgspec.Struct):
+    """A line of Caddy's log about a certificate that it did not get."""
+
+    ts: float
+    identifier: str
+    error: str
+
+
 class Setup(NamedTuple):
     """What Caddy was last started with."""
 
@@ -159,9 +175,14 @@ def find_caddy(folder: Path) -> int | None:
 def adapt(folder: Path, options: GatewayOptions, names: Path, ask_port: int) -> str:
     """Return Caddy's JSON configuration, with the farmer's own sites. Raise `RuntimeError` if they are invalid."""
     bind = options.listen and f"default_bind {options.listen}"
-    text = _CADDYFILE.substitute(bind=bind, listen=options.listen, acme=options.acme, names=names, ask=ask_port)
+    write = partial(
+        _CADDYFILE.substitute, bind=bind, listen=options.listen, acme=options.acme, names=names, ask=ask_port
+    )
+    convert = partial(run, "env", "--chdir", folder, "caddy", "adapt", "--adapter=caddyfile", "--config=/dev/stdin")
+    with suppress(RuntimeError):  # an older Caddy has neither these timeouts nor their options
+        return convert(stdin=write(idle=_NO_IDLE_TIMEOUTS))
     try:
-        return run("env", "--chdir", folder, "caddy", "adapt", "--adapter=caddyfile", "--config=/dev/stdin", stdin=text)
+        return convert(stdin=write(idle=""))
     except RuntimeError as error:
         raise RuntimeError(str(error).replace("/proc/self/cwd", str(folder))) from error
 
@@ -179,7 +200,8 @@ def port_problem(address: str, port: int) -> str:
 
 
 def is_own_address(address: str) -> bool:
-    with suppress(OSError), socket.socket() as probe:
+    family = socket.AF_INET6 if ":" in address else socket.AF_INET
+    with suppress(OSError), socket.socket(family) as probe:
         probe.bind((address, 0))
         return True
     return False
@@ -262,6 +284,19 @@ class Caddy:
 
     def has_certificate(self, name: str) -> bool:
         return any(self._home.glob(f"certificates/*/{name}/{name}.crt"))
+
+    def find_refusal(self, name: str, since: float) -> str:
+        """Return the latest reason that the authority gave against a certificate after a Unix time, or ""."""
+        try:
+            lines = (self._home / "caddy.log").read_bytes().splitlines()
+        except FileNotFoundError:
+            return ""
+        for line in (each for each in reversed(lines) if _ACME_ERROR.encode() in each):
+            with suppress(ValueError):  # it is of another kind, or still being written
+                entry = msgspec.json.decode(line, type=_IssuerError)
+                if entry.identifier == name and entry.ts >= since and _ACME_ERROR in entry.error:
+                    return entry.error.partition(_ACME_ERROR)[2][:_MAX_REASON_LENGTH]
+        return ""
 
     def _replace_configuration(self, setup: Setup) -> None:
         try:

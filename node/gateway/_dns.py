@@ -51,6 +51,18 @@ def find_proof(name: str, domain: str) -> Proof:
     return Proof("", leads_here=False)
 
 
+def find_foreign_ipv6(name: str, proof: str) -> list[str]:
+    """Return the IPv6 addresses of a name that the gateway's own name ``proof`` does not have."""
+    return sorted(_ipv6_addresses(name) - _ipv6_addresses(proof))
+
+
+def _ipv6_addresses(name: str) -> set[str]:
+    try:
+        return {str(each[4][0]) for each in socket.getaddrinfo(f"{name}.", None, socket.AF_INET6)}
+    except OSError:
+        return set()
+
+
 def _customer_in(found: DnsRecords, domain: str) -> str:
     matches = (re.fullmatch(rf"{RESERVED_PREFIX}([1-9][0-9]*)\.{re.escape(domain)}", each) for each in found.names)
     return next((match[1] for match in matches if match), "")

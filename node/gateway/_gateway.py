@@ -26,15 +26,16 @@ from ...schema import brief
 from ..network._networks import NetworkManager
 from ..system._process import short_hash
 from ..system._workload import LocalWorkload
-from ._caddy import Caddy, GatewayOptions, accepts
+from ._caddy import Caddy, GatewayOptions, accepts, is_own_address
 from ._claims import Claim, Claims, Key
-from ._dns import NoAnswer, find_proof
+from ._dns import NoAnswer, find_foreign_ipv6, find_proof
 from ._routes import Routes
 
 logger = logging.getLogger(__name__)
 
 _POLL_INTERVAL = 2.0  # seconds between reads of the file ``blocked``, and between restarts of a failing Caddy
 _CERTIFICATE_TIMEOUT = 60.0  # seconds
+_REFUSAL_PAUSE = 1800.0  # seconds without a request for a name that the authority has refused
 _CADDY_TIMEOUT = 10.0  # seconds for Caddy to come back after it exited
 
 
@@ -148,9 +149,25 @@ class Gateway:
             raise RuntimeError(f"the gateway cannot lead {name} into its network")
         if claim.state != "granted":
             self._grant(replace(claim, state="waiting"), address)
-        if not leads_here and not self._caddy.has_certificate(name):  # authorities limit the attempts that fail
-            raise RuntimeError(f"{name} leads elsewhere; give it the address of {self._proof_for(claim)}")
+        if not self._caddy.has_certificate(name):
+            self._refuse_hopeless_request(claim, leads_here=leads_here)
         self._request_certificate(name)
+
+    def _refuse_hopeless_request(self, claim: Claim, *, leads_here: bool) -> None:
+        """Raise if the authority would refuse a certificate. It allows a name only a few failures in an hour."""
+        name = claim.route.name
+        proof = self._proof_for(claim)
+        if not leads_here:
+            raise RuntimeError(f"{name} leads elsewhere; give it the address of {proof}")
+        addresses = [] if is_below(name, self._domain) else find_foreign_ipv6(name, proof)
+        if foreign := [each for each in addresses if not is_own_address(each)]:
+            raise RuntimeError(f"{name} leads elsewhere over IPv6, to {foreign[0]}; remove that AAAA record")
+        self._raise_if_refused(name)
+
+    def _raise_if_refused(self, name: str) -> None:
+        if reason := self._caddy.find_refusal(name, since=time.time() - _REFUSAL_PAUSE):
+            advice = f"the gateway asks again after {_REFUSAL_PAUSE / 60:g} minutes"
+            raise RuntimeError(f"{name} has no certificate yet, as the authority says: {reason}; {advice}")
 
     def _problem_of(self, route: Route, iprange: str) -> str:
         name = route.name
@@ -207,6 +224,7 @@ class Gateway:
                     context.wrap_socket(connection, server_hostname=name).close()
             except OSError as error:
                 if not isinstance(error, ConnectionError | ssl.SSLEOFError) or time.monotonic() > deadline:
+                    self._raise_if_refused(name)
                     advice = "the gateway retries, and its farmer finds the reason in Caddy's log"
                     raise RuntimeError(f"{name} has no certificate yet: {advice}") from error
                 time.sleep(0.2)

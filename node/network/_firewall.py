@@ -64,6 +64,7 @@ table inet workloadmanager {{
     iifname != "wmh*" accept
     ct state established,related accept
     ct mark {_DNS_MARK} accept
+    $web
     icmpv6 type {{ nd-neighbor-solicit, nd-neighbor-advert }} accept
     drop
   }}
@@ -82,6 +83,7 @@ table inet workloadmanager {{
     ct state invalid drop
     ct count over $connections drop
     ip daddr {HOST_GATEWAY} meta l4proto {{ tcp, udp }} th dport 53 accept
+    $web
     ip daddr @lan4 drop
     meta nfproto ipv4 accept
     iifname != "p*" drop
@@ -108,9 +110,13 @@ table inet workloadmanager {{
 
 
 class Firewall:
-    """Keeps the rules and the sysctls in sync with the host's routes. Thread-safe."""
+    """Keeps the rules and the sysctls in sync with the host's routes. Thread-safe.
 
-    def __init__(self, resolver: str, *, has_public_addresses: bool) -> None:
+    ``gateway_listen`` is the address of a gateway's web server, "" for all addresses, or None on other nodes.
+    """
+
+    def __init__(self, resolver: str, *, has_public_addresses: bool, gateway_listen: str | None) -> None:
+        self._gateway_listen = gateway_listen
         self._resolver = resolver
         self._has_public_addresses = has_public_addresses
         self._written: dict[str, str] = {}  # the rules by the path of their namespace
@@ -132,7 +138,8 @@ class Firewall:
                 return
             lan = Lan.read()
             resolver = self._resolver or own_resolver()
-            rules = _namespace_rules(lan)
+            web = self._web_rule(lan)
+            rules = _namespace_rules(lan, web)
             for path in [only] if only else self._written.keys() - {CURRENT_NETNS}:
                 self._write(path, rules)
             original = _original_sysctls()
@@ -140,7 +147,7 @@ class Firewall:
             _save_original(original | {name: now for name, value in wanted.items() if (now := _read(name)) != value})
             if "table inet workloadmanager\n" not in run("nft", "list", "tables"):
                 self._written.pop(CURRENT_NETNS, None)
-            self._write(CURRENT_NETNS, _host_rules(lan, resolver))
+            self._write(CURRENT_NETNS, _host_rules(lan, resolver, web))
             for name, value in (wanted | _veth_sysctls(resolver)).items():
                 _set(name, value)
 
@@ -164,6 +171,13 @@ class Firewall:
                 run("nft", "-f", "-", stdin=rules)
             self._written[netns_path] = rules
 
+    def _web_rule(self, lan: Lan) -> str:
+        """Return the rule that lets containers visit the names of this gateway, as every other computer can."""
+        addresses = [self._gateway_listen] if self._gateway_listen else lan.own
+        if self._gateway_listen is None or not addresses:
+            return ""
+        return f"ip daddr {nft_list(addresses)} tcp dport {{ 80, 443 }} accept"
+
     def _sysctls(self, lan: Lan, resolver: str) -> dict[str, str]:
         """Return the sysctls of the farmer's interfaces. ``ip_forward`` stays as it is, for programs such as Docker."""
         interfaces = {*lan.uplinks, *_interface_towards(resolver)}
@@ -177,13 +191,15 @@ class Firewall:
         return {**sysctls, _FORWARDING_6: "1"}  # IPv6 has no switch for one interface
 
 
-def _namespace_rules(lan: Lan) -> str:
+def _namespace_rules(lan: Lan, web: str) -> str:
     table_size = int(_read("netfilter/nf_conntrack_max") or 65_536)
     public = f"ip6 daddr {nft_list(lan.public)} accept" if lan.public else ""
-    return _NAMESPACE_RULES.substitute(sets=lan.nft_sets(), connections=table_size // _CONNECTION_SHARE, public=public)
+    return _NAMESPACE_RULES.substitute(
+        sets=lan.nft_sets(), connections=table_size // _CONNECTION_SHARE, public=public, web=web
+    )
 
 
-def _host_rules(lan: Lan, resolver: str) -> str:
+def _host_rules(lan: Lan, resolver: str, web: str) -> str:
     """Return the host's rules. On interfaces where the node enabled forwarding, only customer traffic is forwarded."""
     original = _original_sysctls()
     others = []
@@ -194,7 +210,7 @@ def _host_rules(lan: Lan, resolver: str) -> str:
         others += [f"meta nfproto ipv6 iifname {json.dumps(uplink)} drop" for uplink in lan.uplinks6]
         others += ['meta iifkind "bridge" accept', "meta nfproto ipv6 drop"]  # those of the farmer's own containers
     to = f"dnat ip to {resolver}" if resolver else ""
-    return _HOST_RULES.substitute(sets=lan.nft_sets(), to=to, others="\n".join(others))
+    return _HOST_RULES.substitute(sets=lan.nft_sets(), to=to, web=web, others="\n".join(others))
 
 
 def _veth_sysctls(resolver: str) -> dict[str, str]:

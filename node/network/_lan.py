@@ -28,11 +28,13 @@ class Lan(NamedTuple):
     uplinks: tuple[str, ...]  # the interfaces with an IPv4 default route
     uplinks6: tuple[str, ...]
     public: tuple[str, ...]  # the public addresses of containers
+    own: tuple[str, ...]  # the IPv4 addresses of the host, except on loopback and towards containers
 
     @classmethod
     def read(cls) -> Self:
         networks = {ip_network(each) for each in _ALWAYS}
         public = set[str]()
+        own = set[str]()
         uplinks = {4: set[str](), 6: set[str]()}
         for version in (4, 6) if has_ipv6() else (4,):
             for route in json.loads(ip(f"-{version} -json route show table all") or "[]"):
@@ -41,6 +43,8 @@ class Lan(NamedTuple):
                     public |= {route["dst"]} if version == 6 and network and network.num_addresses == 1 else set()
                 elif network and network.prefixlen >= _MIN_PREFIX:
                     networks.add(network)
+                    if route.get("type") == "local" and version == 4 and not network.is_loopback:
+                        own.add(route["dst"])
                 else:
                     uplinks[version] |= _interfaces_of(route)
         return cls(
@@ -49,6 +53,7 @@ class Lan(NamedTuple):
             tuple(sorted(uplinks[4])),
             tuple(sorted(uplinks[6])),
             tuple(sorted(each for each in public if not each.startswith("fe80:"))),
+            tuple(sorted(own)),
         )
 
     def has(self, address: IPv4Address | IPv6Address) -> bool:

@@ -190,6 +190,33 @@ def test_a_name_moves_when_the_new_port_answers_and_no_request_fails(lab):
     lab.grid.delete(new)
 
 
+def test_a_container_reaches_the_names_of_its_gateway_and_no_other_port_there(lab):
+    reservation = lab.grid.wait(lab.order(lab.alice, "itself", "itself.gw.example"))
+    script = "nc -w 1 itself.gw.example {} -e true && echo reached"
+    with lab.node.network(), socket.create_server(("", 8080)):
+        assert [lab.grid.inside(reservation, 2, script.format(port)) for port in (443, 8080)] == ["reached", ""]
+
+
+def test_a_domain_with_the_ipv6_address_of_its_earlier_host_is_not_taken_to_the_authority(lab):
+    name = "moved.example"
+    lab.dns[name] = lab.node.address
+    lab.dns[f"{name}/AAAA"] = "2001:db8:dead::80"
+    lab.dns[f"_owner.{name}"] = f"customer-{lab.alice.tid}.gw.example"
+    reservation = lab.order(lab.alice, "moved", name)
+    lab.says(reservation, "2001:db8:dead::80; remove that AAAA record")
+    assert name not in lab.public.authority.log.read_text()
+    del lab.dns[f"{name}/AAAA"]
+    lab.grid.wait(reservation)
+
+
+@pytest.mark.long
+def test_a_customer_reads_why_the_authority_refuses_her_name(lab):
+    lab.dns["astray.gw.example"] = lab.visitor.address
+    reservation = lab.order(lab.alice, "astray", "astray.gw.example")
+    until(lambda: "as the authority says: connection" in lab.grid.messages(reservation)["1"], "the reason", 120)
+    lab.grid.delete(reservation)
+
+
 def test_dns_decides_whose_a_domain_is_and_an_outage_decides_nothing(lab):
     name, alices_proof = "club.example", f"customer-{lab.alice.tid}.gw.example"
     lab.dns |= {name: "203.0.113.99", f"_owner.{name}": alices_proof}

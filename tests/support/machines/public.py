@@ -41,6 +41,7 @@ class NameServer(Host):
 
     Attributes:
         records: an address, or the target of a CNAME, by name. ``*.gw.example`` stands for all names below.
+            ``NAME/AAAA`` is a second address of a name.
     """
 
     def __init__(self, internet):
@@ -71,6 +72,9 @@ class NameServer(Host):
             labels.append(query[end + 1 : end + 1 + length].decode().lower())
             end += 1 + length
         name, wanted, answers = ".".join(labels), int.from_bytes(query[end + 1 : end + 3]), []
+        if wanted == _AAAA and f"{name}/AAAA" in self.records:
+            second = _record(self.records[f"{name}/AAAA"])[1]
+            answers.append(_encoded(name) + struct.pack("!HHIH", _AAAA, 1, 0, len(second)) + second)
         while (value := self._find(name)) and len(answers) < 8:  # CNAMEs can form a loop
             kind, data = _record(value)
             if kind in (wanted, _CNAME):
