@@ -16,7 +16,8 @@ import threading
 import tomllib
 from collections.abc import Mapping, Sequence
 from pathlib import Path
-from shutil import disk_usage
+from shlex import quote
+from shutil import disk_usage, which
 from tempfile import TemporaryDirectory
 from typing import Any
 
@@ -50,6 +51,15 @@ _CAPABILITIES = (
     *("SETFCAP", "SETGID", "SETPCAP", "SETUID", "SYS_CHROOT"),
 )
 """Docker's default capabilities. They apply only in the container's user namespace."""
+_RUNC_WRAPPER = """#!/bin/sh
+case " $* " in *" exec "*)
+    for stream in /proc/$$/fd/0 /proc/$$/fd/1 /proc/$$/fd/2; do
+        [ -p $stream ] && /bin/chmod 666 $stream
+    done
+esac
+exec {runc} "$@"
+"""
+"""conmon's pipes belong to host root, so a command of ``podman exec`` could not open /dev/stderr. crun sees to that."""
 
 
 class Storage:
@@ -144,9 +154,20 @@ def _write_settings(home: Path, runtime: Path, storage: Mapping[str, object]) ->
     settings["engine"] |= {"lock_type": "file", "tmp_dir": str(runtime / "tmp"), "static_dir": str(home / "state")}
     settings["engine"] |= {"events_logger": "none"}
     settings["containers"] |= {"default_capabilities": list(_CAPABILITIES), "default_sysctls": []}
+    _wrap_runc(home / "runc", settings["engine"])
     files = {"containers.conf": tomlkit.dumps(settings), "storage.conf": tomlkit.dumps({"storage": storage})}
     for name, text in {**files, "auth.json": "{}"}.items():
         replace_private_file(home / name, text.encode())
+
+
+def _wrap_runc(script: Path, engine: dict[str, Any]) -> None:
+    """Let podman start runc through `_RUNC_WRAPPER`, unless there is no runc, or the folder allows no programs."""
+    runtimes = engine.get("runtimes", {})
+    if runc := next(filter(None, map(which, runtimes.get("runc", ["runc"]))), None):
+        replace_private_file(script, _RUNC_WRAPPER.format(runc=quote(runc)).encode())
+        script.chmod(0o755)
+        if os.access(script, os.X_OK):
+            engine["runtimes"] = {**runtimes, "runc": [str(script), runc]}
 
 
 def _environment(home: Path) -> dict[str, str]:

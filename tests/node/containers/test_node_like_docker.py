@@ -19,6 +19,12 @@ def test_the_program_is_the_first_process_and_opens_its_standard_streams(here, l
     assert sorted(here.output(reservation).splitlines()) == ["no errors", "process 1"]
 
 
+def test_a_health_check_and_a_command_open_their_standard_streams(here, launch):
+    """As ``nginx -t`` does, whose logs are links to them."""
+    reservation = here.wait(launch(options={"healthcheck": {"test": ["CMD-SHELL", "echo fine > /dev/stderr"]}}))
+    assert here.inside(reservation, 1, "echo opened > /dev/stdout") == "opened"
+
+
 def test_a_user_who_is_not_root_listens_at_port_80_and_pings(here, launch):
     image = here.registry.push("example/baker:1", busybox({"/srv/index.html": "bread"}, User="baker"))
     reservation = here.wait(launch(flist=image))
