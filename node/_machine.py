@@ -11,6 +11,7 @@ from ipaddress import IPv6Network
 from pathlib import Path
 
 from ..client import InProgress, Workload
+from ._shutdown import stop_containers
 from ._volume_lifecycle import VolumeLifecycle
 from .containers._commands import Containers
 from .containers._dependencies import Dependencies
@@ -18,6 +19,7 @@ from .containers._images import Images
 from .containers._legacy import LegacyContainers
 from .containers._lifecycle import ContainerLifecycle
 from .containers._versions import Versions
+from .containers._watcher import is_shutting_down
 from .gateway._caddy import GatewayOptions
 from .gateway._gateway import Gateway
 from .gateway._publisher import Publisher
@@ -187,6 +189,11 @@ class Machine:
             self.delete(workload)
         else:
             self._remove(workload, self._unmount)
+
+    def stop_for_shutdown(self) -> None:
+        """Stop all containers if the machine is shutting down. Otherwise they go on running without the agent."""
+        if is_shutting_down():
+            stop_containers(self._tasks)
 
     def _name(self, workload: Workload) -> str:
         # A restored server reuses ids. The hash keeps a new workload from getting an earlier one's container.

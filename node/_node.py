@@ -114,7 +114,8 @@ class Node(NodeAgent):
         self._report_ports()
 
     def close(self) -> None:
-        """Release the journal for another agent. Workloads keep running."""
+        """Release the journal for another agent. Workloads keep running, unless the machine shuts down."""
+        self._machine.stop_for_shutdown()
         self._closed.set()
         self._ssh.close()
         self._trust.close()

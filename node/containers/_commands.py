@@ -22,12 +22,14 @@ from ._arguments import (
     isolation_arguments,
     limit_arguments,
     mount_arguments,
+    normal_path,
     program_arguments,
     read_only_mounts,
     stop_arguments,
     tmpfs_owners,
     write_files,
 )
+from ._volume_homes import Homes
 from ._volume_populate import COPY_TIMEOUT, is_empty, make_folder, open_folder, populate_volume
 
 _KILL_TIMEOUT = 10.0  # seconds for a program to end after SIGKILL
@@ -59,7 +61,10 @@ class Containers:
         volumes: Mapping[str, Path],
         log_file: Path,
     ) -> None:
-        """Run ``podman create``, and fill the container's folders. ``volumes`` are keyed by mount point."""
+        """Run ``podman create``, and bring the container's data into place.
+
+        ``volumes`` are keyed by id. They include those in which an earlier version has left data.
+        """
         disk.chmod(0o711)
         secrets = self._secrets(workload)
         folders = anonymous.make_folders(
@@ -67,11 +72,15 @@ class Containers:
         )
         arguments = [*limit_arguments(workload), *program_arguments(workload, options, image), *stop_arguments(options)]
         files = write_files(workload, options, disk, has_run=record.is_prepared)
-        arguments += mount_arguments({**files, **folders, **volumes}, read_only_mounts(options, volumes))
+        mounted = {normal_path(each["mountpoint"]): volumes[each["volume_id"]] for each in workload.spec["volumes"]}
+        arguments += mount_arguments({**files, **folders, **mounted}, read_only_mounts(options, mounted))
         self.create(workload, [*arguments, "--", image.id], environment_of(workload, image, secrets), log_file)
         self._move_upper_layer(workload, workload.name)
-        if not record.is_prepared:
-            self._prepare_folders(workload, options, image, volumes, folders)
+        if record.keeps_folders:
+            homes = Homes(workload, list(folders), volumes)
+            homes.recover()
+            self._prepare_folders(workload, options, image, homes, {} if record.is_prepared else mounted, folders)
+            homes.switch()
 
     def initialize(self, workload: LocalWorkload, options: WorkloadOptions, disk: Path) -> ContainerState:
         """Run ``podman init``, which gives a prepared container its namespaces. The program waits for `start`."""
@@ -103,7 +112,7 @@ class Containers:
                 with suppress(RuntimeError):  # it exists from an earlier start
                     self.podman("secret", "create", secret, "-", stdin=value)
                 secrets += ["--secret", f"{secret},type=env,target={name}"]
-        logs = ("--log-driver", "k8s-file", "--log-opt", f"path={log_file}", "--log-opt", "max-size=10mb")
+        logs = ("--log-driver", "k8s-file", "--log-opt", f"path={log_file}", "--log-opt", "max-size=5mb")
         variables = ("--env-file", "/dev/stdin", *secrets)
         names = ("--name", workload.name, "--label", f"{SINCE_LABEL}={workload.since}")
         argv = ("create", *names, *_NO_HOST_DEFAULTS, *logs, *variables, *arguments)
@@ -183,26 +192,25 @@ class Containers:
         workload: LocalWorkload,
         options: WorkloadOptions,
         image: Image,
+        homes: Homes,
         volumes: Mapping[str, Path],
         folders: Mapping[str, Path],
     ) -> None:
-        """Do what Docker does for a new container: populate its empty volumes, and create its working folder."""
+        """Populate empty volumes and create the working folder, as Docker does. Then move the data that has to."""
         empty = {mountpoint: volume for mountpoint, volume in volumes.items() if is_empty(volume)}
         new = {mountpoint: target for mountpoint, target in folders.items() if not anonymous.is_populated(target)}
-        if not empty and not new and not options.working_dir:
+        if not empty and not new and not options.working_dir and not homes.moves:
             return
         is_root = (options.user or image.user).partition(":")[0] in ("", "0", "root")
         with self._mounted(workload.name) as root:
             for mountpoint, volume in empty.items():
-                before = anonymous.path_of(
-                    workload.folder / "disk", mountpoint
-                )  # an earlier version had no volume here
-                source = (before, "/") if anonymous.is_populated(before) else (root, mountpoint)
-                populate_volume(volume, *source, keeps_open_for=None if is_root else workload.uid_base)
+                populate_volume(volume, root, mountpoint, keeps_open_for=None if is_root else workload.uid_base)
             for mountpoint, target in new.items():
                 anonymous.populate(target, root, mountpoint, workload.uid_base)
+                homes.note_filled(mountpoint)
             if options.working_dir:
                 make_folder(root, options.working_dir, workload.uid_base)
+            homes.move_data(root)
 
 
 def end_program(podman: Podman, name: str, state: ContainerState, grace_period: float = 0) -> None:
@@ -222,7 +230,7 @@ def end_program(podman: Podman, name: str, state: ContainerState, grace_period: 
                 raise
             except RuntimeError:  # it has ended meanwhile
                 return
-            if _wait_for_exit(pidfd, seconds):
+            if wait_for_exit(pidfd, seconds):
                 return
 
 
@@ -240,7 +248,8 @@ def pidfd_of(pid: int) -> Iterator[int | None]:
         os.close(pidfd)
 
 
-def _wait_for_exit(pidfd: int, seconds: float) -> bool:
+def wait_for_exit(pidfd: int, seconds: float) -> bool:
+    """Return whether a process exits within some seconds."""
     poll = select.poll()
     poll.register(pidfd, select.POLLIN)
     return bool(poll.poll(seconds * 1000))
@@ -253,7 +262,7 @@ def remove_container(podman: Podman, name: str, state: ContainerState, *, is_rep
     with pidfd_of(state.conmon_pid) as conmon:
         podman.run_unthrottled("rm", "--force", "--ignore", "--time", 0, name)
         if conmon is not None and state.is_running and not is_replaced:
-            _wait_for_exit(conmon, _CLEANUP_TIMEOUT)  # its cleanup runs podman, which would recreate a removed storage
+            wait_for_exit(conmon, _CLEANUP_TIMEOUT)  # its cleanup runs podman, which would recreate a removed storage
 
 
 def remove_secrets(podman: Podman, name: str) -> None:

@@ -1,6 +1,6 @@
 """What a container waits for before it starts: its networks, its volumes, and the containers of ``depends_on``."""
 
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
 from dataclasses import dataclass
 from functools import partial
 from pathlib import Path
@@ -8,7 +8,6 @@ from typing import TypeVar
 
 from ..network._networks import Namespace, NetworkManager
 from ..system._tasks import Task, Tasks
-from ._arguments import normal_path
 
 T = TypeVar("T")
 
@@ -48,13 +47,16 @@ class Dependencies:
 
         return self._wait_for(task, find, "a 0-db needs a network of its customer on this node: order one, too")
 
-    def volumes(self, task: Task) -> dict[str, Path]:
-        """Return the host paths of a container's volumes, keyed by mount point."""
-        found = {}
-        for mount in task.workload.spec["volumes"]:
-            find = partial(self._volume, task.workload.customer, mount["volume_id"])
-            found[normal_path(mount["mountpoint"])] = self._wait_for(task, find, missing_volume(mount["volume_id"]))
-        return found
+    def volumes(self, task: Task, earlier: Iterable[str] = ()) -> dict[str, Path]:
+        """Return the host paths of a container's volumes by id, and of the ``earlier`` ones that still exist."""
+        customer = task.workload.customer
+        wanted = [mount["volume_id"] for mount in task.workload.spec["volumes"]]
+        for gwid in earlier:
+            if gwid not in wanted and task.wait_until(partial(self._volume_task, customer, gwid), _ARRIVAL_TIMEOUT):
+                wanted.append(gwid)
+        return {
+            gwid: self._wait_for(task, partial(self._volume, customer, gwid), missing_volume(gwid)) for gwid in wanted
+        }
 
     def wait_for_containers(self, task: Task, *, has_run: bool, to_exist: bool = False) -> None:
         """Wait for the containers of ``depends_on``. There is no timeout, because failed ones are retried.
@@ -94,11 +96,17 @@ class Dependencies:
         return any(each.workload.kind in ("network", "volume") for each in pending)
 
     def _volume(self, customer: str, gwid: str) -> Path | None:
-        for each in self._tasks:
-            if (each.workload.kind, each.workload.customer, each.workload.gwid) == ("volume", customer, gwid):
-                disk = each.workload.folder / "disk"  # one that failed to grow is still mounted
-                return disk if each.state != "pending" and not each.deletes and disk.is_mount() else None
-        return None
+        volume = self._volume_task(customer, gwid)
+        if volume is None or volume.state == "pending":
+            return None
+        disk = volume.workload.folder / "disk"  # one that failed to grow is still mounted
+        return disk if disk.is_mount() else None
+
+    def _volume_task(self, customer: str, gwid: str) -> Task | None:
+        volumes = (each for each in self._tasks if each.workload.kind == "volume" and not each.deletes)
+        return next(
+            (each for each in volumes if (each.workload.customer, each.workload.gwid) == (customer, gwid)), None
+        )
 
     def _sibling(self, task: Task, name: str) -> Task | None:
         """Return the task of the container with this name in the same reservation."""

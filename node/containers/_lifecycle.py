@@ -25,6 +25,7 @@ from ._images import Images, image_name
 from ._legacy import LegacyContainers
 from ._probes import healthcheck_of
 from ._versions import Versions
+from ._volume_homes import adopt_homes, list_volumes_with_data
 from ._watcher import Unhealthy, Watcher, describe_end, is_shutting_down, report_of
 from ._zdb import is_configured, start_zdb, zdb_result_data
 
@@ -79,6 +80,8 @@ class ContainerLifecycle:
             state, addresses = self._start_container(task, record, found, options)
         task.has_started = True
         task.pid = state.pid
+        task.stop_signal = state.stop_signal
+        self.logs.watch(workload.gwid)
         # Version 0.2 did not run health checks, and an upgrade changes nothing for a container that runs.
         image = Image("") if record.is_inherited or not record.image else record.image
         check = healthcheck_of(options.healthcheck, image.healthcheck)
@@ -112,6 +115,9 @@ class ContainerLifecycle:
             state = self.containers.podman.state(workload.name)
         with pidfd_of(state.pid) as pidfd:
             task.result_data = zdb_result_data(workload, netns)
+            task.pid = state.pid
+            task.stop_signal = state.stop_signal
+            self.logs.watch(workload.gwid)
             task.set("ok")
             if pidfd is not None:
                 task.sleep(None, pidfd=pidfd)
@@ -152,6 +158,7 @@ class ContainerLifecycle:
         workload = task.workload
         with self._starts.take(workload.customer, task):
             record = self.versions.record_of(workload)
+            adopt_homes(workload, record)
             if not record.is_inherited:
                 self.images.hold_storage(workload)
             return record, self.podman_of(record).state(workload.name)
@@ -216,7 +223,7 @@ class ContainerLifecycle:
         workload = task.workload
         task.set("pending")
         namespaces = self.dependencies.networks(task)
-        volumes = self.dependencies.volumes(task)
+        volumes = self.dependencies.volumes(task, list_volumes_with_data(workload))
         self._end(task, record, old)
         with self._starts.take(workload.customer, task):
             self._remove(workload, record, old, is_replaced=True)

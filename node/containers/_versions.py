@@ -20,6 +20,7 @@ from ..system._workload import Image, LocalWorkload, Record
 from ._commands import Containers, end_program, remove_container, remove_secrets
 from ._images import Images, image_name
 from ._legacy import LegacyContainers
+from ._volume_homes import adopt_homes
 from ._volume_populate import COPY_TIMEOUT
 
 logger = logging.getLogger(__name__)
@@ -71,6 +72,7 @@ class Versions:
             before.fingerprint = earlier.fingerprint
             earlier.save_record(before)
         if before and before.image:
+            adopt_homes(earlier, before)
             _remember_image(workload, before.image)
         record = self.record_of(workload, before)
         options = unseal_options(workload.options, self._unseal, workload.spec)

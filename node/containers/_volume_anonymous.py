@@ -5,13 +5,14 @@ Like other volumes, each is first populated from the image.
 """
 
 import os
+import time
 from pathlib import Path, PurePosixPath
 
 from ...private_files import sync
 from ..system._process import run, short_hash
 from ..system._workload import Image, LocalWorkload
 from ._arguments import normal_path
-from ._volume_populate import COPY_TIMEOUT, open_folder
+from ._volume_populate import COPY_TIMEOUT, open_folder, path_to
 
 _FOLDER = "kept"
 _KERNEL_PATHS = ("/proc/", "/sys/", "/dev/")
@@ -52,7 +53,7 @@ def populate(folder: Path, root: Path, mountpoint: str, owner: int) -> None:
     try:
         run("rm", "-rf", fresh, timeout=COPY_TIMEOUT)
         with open_folder(root, mountpoint) as source:
-            run("cp", "--archive", f"/proc/{os.getpid()}/fd/{source}/.", fresh, timeout=COPY_TIMEOUT)
+            run("cp", "--archive", f"{path_to(source)}/.", fresh, timeout=COPY_TIMEOUT)
         run("sync", "--file-system", fresh, timeout=COPY_TIMEOUT)
     except (FileNotFoundError, NotADirectoryError):
         fresh.mkdir()
@@ -64,6 +65,13 @@ def populate(folder: Path, root: Path, mountpoint: str, owner: int) -> None:
         raise RuntimeError(f"the files in {mountpoint} cannot be kept: {reason}") from error
     fresh.rename(folder)
     sync(folder.parent)
+
+
+def set_aside(folder: Path) -> None:
+    """Take a folder out of use that a volume has hidden under a release up to 0.10. Its files stay on the disk."""
+    if is_populated(folder):
+        folder.rename(folder.with_suffix(f".hidden-{time.time_ns()}"))
+        folder.mkdir()
 
 
 def remove_folders(disk: Path) -> None:

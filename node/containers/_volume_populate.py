@@ -18,7 +18,7 @@ from ..system._process import LIBC, run
 _OPENAT2 = 437  # the number of this system call, on all architectures
 _RESOLVE_IN_ROOT = 0x10
 _RESOLVE_NO_MAGICLINKS = 0x02
-_STAGING = ".workloadmanager-copy"  # belongs to host root, so no container can enter it
+STAGING = ".workloadmanager-copy"  # belongs to host root, so no container can enter it
 COPY_TIMEOUT = 3600.0  # seconds
 
 
@@ -38,6 +38,33 @@ def open_folder(root: Path, path: str) -> Iterator[int]:
         os.close(folder)
 
 
+def path_to(folder: int) -> Path:
+    """Return the path by which this process, and the programs that it runs, reach an open folder."""
+    return Path(f"/proc/{os.getpid()}/fd/{folder}")
+
+
+@contextmanager
+def lock_volume(volume: Path) -> Iterator[None]:
+    """Let other containers that share a volume wait with their own copies."""
+    with volume.with_name("disk.img").open("rb") as lock:
+        fcntl.flock(lock, fcntl.LOCK_EX)
+        yield
+
+
+@contextmanager
+def open_staging(folder: int) -> Iterator[int]:
+    """Yield a folder inside an open one that containers cannot enter. It is created if it is missing."""
+    with suppress(FileExistsError):
+        os.mkdir(STAGING, 0o700, dir_fd=folder)
+    staging = os.open(STAGING, os.O_DIRECTORY | os.O_NOFOLLOW | os.O_CLOEXEC, dir_fd=folder)
+    try:
+        if os.fstat(staging).st_uid != 0:
+            raise RuntimeError(f"its volume cannot be filled, as it has a folder {STAGING}")
+        yield staging
+    finally:
+        os.close(staging)
+
+
 def make_folder(root: Path, path: str, owner: int) -> None:
     """Create a folder with its parents in the root file system of a container."""
     for each in (*reversed(PurePosixPath(path).parents[:-1]), PurePosixPath(path)):
@@ -50,7 +77,7 @@ def make_folder(root: Path, path: str, owner: int) -> None:
 def is_empty(volume: Path) -> bool:
     """Return whether a volume still has to be populated: it has no files, or a crash interrupted the copy."""
     with os.scandir(volume) as entries:
-        return _copied_marker(volume).exists() or all(entry.name == _STAGING for entry in entries)
+        return _copied_marker(volume).exists() or all(entry.name == STAGING for entry in entries)
 
 
 def populate_volume(volume: Path, root: Path, mountpoint: str, *, keeps_open_for: int | None) -> None:
@@ -59,8 +86,7 @@ def populate_volume(volume: Path, root: Path, mountpoint: str, *, keeps_open_for
     If the folder is missing, or is empty and belongs to the user ``keeps_open_for``, all users can write to the volume.
     """
     with ExitStack() as stack:
-        lock = stack.enter_context(volume.with_name("disk.img").open("rb"))
-        fcntl.flock(lock, fcntl.LOCK_EX)  # a container that shares the volume waits for the copy
+        stack.enter_context(lock_volume(volume))
         try:
             source = stack.enter_context(open_folder(root, mountpoint))
         except (FileNotFoundError, NotADirectoryError):
@@ -78,26 +104,20 @@ def populate_volume(volume: Path, root: Path, mountpoint: str, *, keeps_open_for
 
 def _copy(source: int, volume: Path) -> None:
     """Copy into a staging folder that containers cannot enter, then move the files up. Resumes after a crash."""
-    (volume / _STAGING).mkdir(mode=0o700, exist_ok=True)
-    stage = os.open(volume / _STAGING, os.O_DIRECTORY | os.O_NOFOLLOW | os.O_CLOEXEC)
-    try:
-        if os.stat(stage).st_uid != 0:  # noqa: PTH116 - a descriptor
-            raise RuntimeError(f"its volume cannot be filled, as it has a folder {_STAGING}")
-        files = Path(f"/proc/{os.getpid()}/fd/{stage}/files")
+    with open_folder(volume, "/") as folder, open_staging(folder) as staging:
+        files = path_to(staging) / "files"
         if not _copied_marker(volume).exists():
             run("rm", "-rf", files, timeout=COPY_TIMEOUT)
-            run("cp", "--archive", f"/proc/{os.getpid()}/fd/{source}/.", files, timeout=COPY_TIMEOUT)
+            run("cp", "--archive", f"{path_to(source)}/.", files, timeout=COPY_TIMEOUT)
             run("sync", "--file-system", volume, timeout=COPY_TIMEOUT)
             _copied_marker(volume).touch()
             sync(volume.parent)
         for entry in list(files.iterdir()) if files.exists() else ():
             entry.rename(volume / entry.name)
         run("rm", "-rf", files)
-        (volume / _STAGING).rmdir()
+        (volume / STAGING).rmdir()
         run("sync", "--file-system", volume, timeout=COPY_TIMEOUT)
         _copied_marker(volume).unlink()
-    finally:
-        os.close(stage)
 
 
 def _copied_marker(volume: Path) -> Path:

@@ -20,7 +20,7 @@ def run_test_container(folder: Path) -> None:
 
     Its image is empty, and its program is podman's init. The start also checks the size limit of its root file system.
     """
-    spec = {"entrypoint": "", "environment": {}, "secret_environment": {}, "network_connection": []}
+    spec = {"entrypoint": "", "environment": {}, "secret_environment": {}, "network_connection": [], "volumes": []}
     spec |= {"capacity": {"cpu": 1, "memory": 64}}
     workload = LocalWorkload("0-0", "container", _CUSTOMER, spec, f"wm-test-{short_hash(folder)}", folder / "container")
     storage = Storage(make_traversable(folder), _IMAGE_SPACE)

@@ -1,10 +1,13 @@
-"""The log files of containers, in podman's format ``k8s-file``. Each has 10 MB at most."""
+"""The log files of containers, in podman's format ``k8s-file``. Each has two parts of 5 MB at most."""
 
+import io
 import os
-from collections.abc import Generator, Iterable
+from collections.abc import Generator, Iterable, Iterator
 from contextlib import suppress
 from pathlib import Path
 from typing import IO
+
+from ._log_rotation import RotationWatcher, keep_previous_part, previous_part, remove_log
 
 FOLLOW_INTERVAL = 0.3  # seconds between polls for new lines
 _QUOTED_LINES = 5  # in the message about a container that ended
@@ -15,6 +18,7 @@ class Logs:
 
     def __init__(self, folder: Path) -> None:
         self._folder = folder
+        self._rotations = RotationWatcher()
 
     def folder_of(self, netns_name: str) -> Path:
         return self._folder / (netns_name or "none")
@@ -26,7 +30,13 @@ class Logs:
             self.folder_of(netns_name).mkdir(exist_ok=True, mode=0o700)
             with suppress(FileNotFoundError):  # the folder went with the last other file
                 (path := self.folder_of(netns_name) / gwid).touch(mode=0o600)
+                self._rotations.watch(path)
                 return path
+
+    def watch(self, gwid: str) -> None:
+        """Keep the newest lines of a running container's log when that is full."""
+        if path := self.file_of(gwid):
+            self._rotations.watch(path)
 
     def file_of(self, gwid: str) -> Path | None:
         """Return the log file of a container, if it has one; the latest if it has changed its network."""
@@ -35,36 +45,67 @@ class Logs:
     def last_lines(self, gwid: str, offset: int = 0) -> list[str]:
         """Return a container's last log lines that are not empty. Lines before the byte ``offset`` are skipped."""
         for path in self._folder.glob(f"*/{gwid}"):
-            with path.open("rb") as file:
-                _seek_last_lines(file, _QUOTED_LINES)
-                if file.tell() < offset <= path.stat().st_size:  # otherwise podman has rotated the file
-                    file.seek(offset)
-                lines = map(str.strip, _text_of(file).decode(errors="replace").splitlines())
-                return list(filter(None, lines))
+            content = path.read_bytes()
+            if 0 < offset <= len(content):
+                file = io.BytesIO(content[offset:])
+            else:  # podman has begun a new part since, or there was no earlier start
+                file = io.BytesIO(_read_previous_part(path) + content)
+            _seek_last_lines(file, _QUOTED_LINES)
+            lines = map(str.strip, _text_of(file).decode(errors="replace").splitlines())
+            return list(filter(None, lines))
         return []
 
     def remove(self, gwid: str) -> None:
         """Delete the logs of a container. Idempotent."""
         for path in self._folder.glob(f"*/{gwid}"):
-            path.unlink()
+            remove_log(path)
             with suppress(OSError):  # there are more logs of this network
                 path.parent.rmdir()
 
 
 def follow(path: Path, lines: int) -> Generator[bytes, None, None]:
     """Yield a log file, or its last ``lines``, and then follow it. An empty chunk means the end of the file for now."""
+    is_first = True
     while True:
         with path.open("rb") as file:
-            if lines:
-                _seek_last_lines(file, lines)
+            if is_first:
+                yield from _read_past(path, file, lines)
+            is_first = False
             is_current = True
-            lines = 0
             while is_current:  # until podman rotates the file
                 is_current = path.samefile(f"/proc/self/fd/{file.fileno()}")  # before the end is read
-                while whole := _whole_lines(file):
-                    yield from filter(None, [_text_of(whole)])
+                yield from _read_texts(file)
                 if is_current:
                     yield b""
+
+
+def _read_past(path: Path, file: IO[bytes], lines: int) -> Iterator[bytes]:
+    """Yield the last ``lines`` of both parts of a log, or with 0 its previous part. ``file`` is the current part."""
+    past = _read_previous_part(path)
+    if lines:
+        current = file.read()
+        end = current.rfind(b"\n") + 1
+        file.seek(end)
+        past += current[:end]
+    kept = io.BytesIO(past)
+    if lines:
+        _seek_last_lines(kept, lines)
+    yield from _read_texts(kept)
+
+
+def _read_previous_part(path: Path) -> bytes:
+    keep_previous_part(path)
+    try:
+        return previous_part(path).read_bytes()
+    except FileNotFoundError:
+        return b""
+
+
+def _read_texts(file: IO[bytes]) -> Iterator[bytes]:
+    """Yield what the container wrote, in chunks that are not empty, up to the last whole line of a file."""
+    while whole := _whole_lines(file):
+        if text := _text_of(whole):
+            yield text
 
 
 def _seek_last_lines(file: IO[bytes], lines: int) -> None:

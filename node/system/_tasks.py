@@ -50,6 +50,7 @@ class Task:
         self.is_created = False  # its network is set up, or its container exists and has populated its volumes
         self.has_started = False  # whether the program of its container was started
         self.pid = 0  # of that program
+        self.stop_signal = ""  # of that program
         self.waits_for: Callable[[], Task | None] = lambda: None  # returns the container that it depends on
         self.is_finished = False  # whether its thread has ended
         self.is_reported = False  # whether the agent knows that it is no longer pending

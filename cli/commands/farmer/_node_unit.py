@@ -11,6 +11,7 @@ from ....private_files import replace_private_file
 
 NAME = "workloadmanager-node"
 FILE = Path(f"/etc/systemd/system/{NAME}.service")
+DROP_IN = Path("/etc/systemd/system/libpod-.scope.d/workloadmanager.conf")
 LOG = f"journalctl --unit {NAME}"
 
 _CERTIFICATES = ("SSL_CERT_FILE", "SSL_CERT_DIR")  # of a private authority; without them the node would not connect
@@ -35,9 +36,16 @@ Restart=on-failure
 RestartSec=5
 # Containers, tunnels and a gateway's Caddy go on running when the node stops.
 KillMode=process
+# When the machine shuts down, the node stops its containers, each in its own time.
+TimeoutStopSec=15min
 
 [Install]
 WantedBy=multi-user.target
+"""
+_DROP_IN_TEXT = f"""\
+# At a shutdown, systemd leaves podman's containers alone until the node has stopped its own.
+[Unit]
+Before={NAME}.service
 """
 
 
@@ -64,8 +72,11 @@ def start_unit(server: str, node_id: str, folder: Path, command: Sequence[str]) 
         environment="".join(f"Environment={_quoted(each)}\n" for each in variables),
         command=" ".join(map(_quoted, command)),
     )
-    replace_private_file(FILE, text.encode())
-    FILE.chmod(0o644)  # it has no secret, and systemd warns of other modes
+    DROP_IN.parent.mkdir(exist_ok=True)
+    DROP_IN.parent.chmod(0o755)
+    for path, content in ((FILE, text), (DROP_IN, _DROP_IN_TEXT)):
+        replace_private_file(path, content.encode())
+        path.chmod(0o644)  # it has no secret, and systemd warns of other modes
     for argv in (("daemon-reload",), ("enable", NAME), ("restart", NAME)):
         if (done := _run("systemctl", *argv)).returncode:
             raise Unavailable(f"systemctl {' '.join(argv)} fails: {' '.join(done.stderr.split())}")

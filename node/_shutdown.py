@@ -1,0 +1,63 @@
+"""Stops the containers of a node when its machine shuts down (``docs/node-workloads.md``, "Stopping").
+
+systemd unmounts podman's storage meanwhile, so this runs no podman command: it sends the signals itself.
+"""
+
+import logging
+import signal
+from collections.abc import Iterable
+from concurrent.futures import Future, ThreadPoolExecutor, wait
+from contextlib import suppress
+from graphlib import CycleError, TopologicalSorter
+
+from ..rules import DEFAULT_GRACE_PERIOD
+from .containers._commands import pidfd_of, wait_for_exit
+from .ssh._inside import runs
+from .system._tasks import Task
+
+logger = logging.getLogger(__name__)
+
+
+def stop_containers(tasks: Iterable[Task]) -> None:
+    """End all tasks and their programs. Each program gets its stop signal when those that depend on it have ended."""
+    tasks = list(tasks)
+    running = [task for task in tasks if runs(task)]
+    if running:
+        logger.info("the machine shuts down; the containers are being stopped")
+    dependents = {task: [other for other in running if _depends_on(other, task)] for task in running}
+    try:
+        order = list(TopologicalSorter(dependents).static_order())
+    except CycleError:  # versions of different revisions
+        order = running
+    stops: dict[Task, Future[None]] = {}
+    with ThreadPoolExecutor(len(running) + 1) as threads:
+        for task in tasks:
+            task.cancel()  # so that no job takes its end for its result
+        for task in order:
+            earlier = [stops[other] for other in dependents[task] if other in stops]
+            stops[task] = threads.submit(_stop, task, earlier)
+
+
+def _depends_on(task: Task, other: Task) -> bool:
+    own = (task.workload.customer, task.workload.reservation_id)
+    is_sibling = own == (other.workload.customer, other.workload.reservation_id)
+    return is_sibling and other.workload.options.name in task.workload.options.depends_on
+
+
+def _stop(task: Task, earlier: list[Future[None]]) -> None:
+    with pidfd_of(task.pid) as pidfd, suppress(ProcessLookupError):
+        wait(earlier)
+        if pidfd is None:
+            return
+        signal.pidfd_send_signal(pidfd, _signal_number(task.stop_signal))
+        if not wait_for_exit(pidfd, task.workload.options.stop_grace_period or DEFAULT_GRACE_PERIOD):
+            logger.warning("workload %s did not end in its grace period, and is killed", task.workload.gwid)
+            signal.pidfd_send_signal(pidfd, signal.SIGKILL)
+
+
+def _signal_number(text: str) -> int:
+    """Return the number of a signal as podman names it: ``15``, ``SIGTERM`` or ``SIGRTMIN+3``."""
+    if text.isdecimal():
+        return int(text)
+    name, _, offset = text.partition("+")
+    return getattr(signal, name, signal.SIGTERM) + int(offset or 0)

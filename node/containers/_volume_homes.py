@@ -1,0 +1,228 @@
+"""Moves a folder's data when a version of a container gives it another home (``docs/node-workloads.md``).
+
+``homes.json`` beside the container's disk says where its data is now, whichever version has put it there. It changes
+only after all copies are complete, and their sources go only after that. So a failure or a crash loses nothing.
+"""
+
+from collections.abc import Iterator, Mapping
+from contextlib import ExitStack, contextmanager, suppress
+from pathlib import Path
+
+import msgspec
+
+from ...private_files import replace_private_file
+from ..system._process import run
+from ..system._workload import LocalWorkload, Record
+from . import _volume_anonymous as anonymous
+from ._arguments import normal_path
+from ._volume_copy import NO_DATA, empty_folder, fingerprint, list_entries, publish, stage_copy
+from ._volume_layout import Move, Place, list_moves, merge_layouts
+from ._volume_populate import COPY_TIMEOUT, lock_volume, make_folder, open_folder
+
+_FILE = "homes.json"
+_MAX_COPIES = 64
+
+
+class _Copy(msgspec.Struct, frozen=True):
+    """The last copy between two places. One that still has its fingerprint has no data of its own."""
+
+    places: tuple[Place, Place]
+    fingerprints: tuple[str, str]
+
+
+class _State(msgspec.Struct, omit_defaults=True):
+    """The content of ``homes.json``: do not rename its fields."""
+
+    layout: dict[str, str] = {}
+    copies: list[_Copy] = []
+    of_image: dict[str, str] = {}  # the fingerprint of each kept folder as its image filled it
+    unfinished: Place | None = None  # the target of a copy while it is neither what it was nor complete
+    leftovers: list[Place] = []  # kept folders whose data has moved, until they are removed
+
+
+def adopt_homes(workload: LocalWorkload, record: Record) -> None:
+    """Record the homes of a container that a release up to 0.10 has started, from the version that it has."""
+    if not record.is_prepared or not record.image or (workload.folder / _FILE).exists():
+        return
+    kept = anonymous.unmounted_volumes(workload, record.image)
+    _save(workload, _State(_layout_of(workload, kept)))
+
+
+def list_volumes_with_data(workload: LocalWorkload) -> set[str]:
+    """Return the ids of the volumes in which a container's data is now."""
+    return {home for home in _load(workload).layout.values() if not Place(home, "/").is_kept}
+
+
+class Homes:
+    """The homes of a container whose program has ended. ``volumes`` has the mounted ones of both layouts, by id."""
+
+    def __init__(self, workload: LocalWorkload, kept: list[str], volumes: Mapping[str, Path]) -> None:
+        self._workload = workload
+        self._volumes = volumes
+        self._wanted = _layout_of(workload, kept)
+        self._state = _load(workload)
+
+    @property
+    def moves(self) -> list[Move]:
+        """What has to move before this version starts. A volume that was deleted has nothing to give."""
+        moves = list_moves(self._state.layout, self._wanted)
+        return [each for each in moves if each.source.is_kept or each.source.home in self._volumes]
+
+    def recover(self) -> None:
+        """Undo a copy that a crash interrupted, and take stale kept folders out of the way."""
+        if self._state.unfinished:
+            self._empty(self._state.unfinished)
+            self._mark_unfinished(None)
+        self._remove_leftovers()
+        copied = {place.home for copy in self._state.copies for place in copy.places}
+        known = {*self._state.layout.values(), *self._state.of_image, *copied}
+        for move in self.moves:
+            if move.target.is_kept and move.target.home not in known:
+                anonymous.set_aside(self._root_of(move.target))
+
+    def note_filled(self, mountpoint: str) -> None:
+        """Remember a kept folder as its image has just filled it."""
+        self._state.of_image[mountpoint] = self._fingerprint(Place(mountpoint, "/"))
+        _save(self._workload, self._state)
+
+    def move_data(self, root: Path) -> None:
+        """Copy the data of all `moves`. ``root`` is the version's root file system. A conflict changes nothing."""
+        needed = [move for move in self.moves if self._needs_copy(move, root)]
+        for done, move in enumerate(needed, 1):
+            try:
+                self._copy(move, needed[:done])
+            except (RuntimeError, OSError) as error:
+                reason = error.strerror if isinstance(error, OSError) else error
+                raise RuntimeError(
+                    f"the files in {move.path} cannot move to {move.target.describe()}: {reason}"
+                ) from error
+
+    def switch(self) -> None:
+        """Make this version's homes the present ones, after `move_data`."""
+        layout = merge_layouts(self._state.layout, self._wanted)
+        if layout != self._state.layout or not (self._workload.folder / _FILE).exists():
+            self._state.leftovers = [move.source for move in self.moves if move.source.is_kept]
+            self._state.layout = layout
+            _save(self._workload, self._state)
+            self._remove_leftovers()
+
+    def _needs_copy(self, move: Move, root: Path) -> bool:
+        """Return whether the source replaces the target. Raise if both have data of their own."""
+        target = self._fingerprint(move.target)
+        if target == self._fingerprint_after_copy(move, move.target):
+            return self._exists(move.source)
+        if not self._has_entries(move.source):
+            return False
+        of_image = _fingerprint_at(root, move.path)
+        if target in (NO_DATA, of_image, self._fingerprint_when_filled(move.target)):
+            return True
+        unchanged = (self._fingerprint_after_copy(move, move.source), self._fingerprint_when_filled(move.source))
+        if self._fingerprint(move.source) in (NO_DATA, of_image, target, *unchanged):
+            return False
+        homes = f"both on {move.source.describe()} and on {move.target.describe()}"
+        raise RuntimeError(f"{move.path} has data {homes}, and one would hide the other; export one, and empty it")
+
+    def _copy(self, move: Move, done: list[Move]) -> None:
+        """Replace the target by a copy of the source. ``done`` has the moves up to this one."""
+        root = self._root_of(move.target)
+        with ExitStack() as stack:
+            if not move.target.is_kept:
+                stack.enter_context(lock_volume(root))
+            make_folder(root, move.target.folder, self._workload.uid_base)
+            source = stack.enter_context(self._open(move.source))
+            target = stack.enter_context(self._open(move.target))
+            self._mark_unfinished(move.target)
+            empty_folder(target)
+            self._mark_unfinished(None)
+            staging = stack.enter_context(stage_copy(source, target, move.others))
+            if list_entries(target):
+                raise RuntimeError("another container writes there; stop that one first")
+            self._mark_unfinished(move.target)
+            publish(staging, source, target)
+            for each in done:  # an outer folder has changed, too
+                self._remember_copy(each)
+            self._mark_unfinished(None)
+
+    def _remember_copy(self, move: Move) -> None:
+        places = (move.source, move.target)
+        others = [each for each in self._state.copies if set(each.places) != set(places)]
+        copy = _Copy(places, (self._fingerprint(move.source), self._fingerprint(move.target)))
+        self._state.copies = [*others, copy][-_MAX_COPIES:]
+
+    def _fingerprint_after_copy(self, move: Move, place: Place) -> str | None:
+        """Return what one of the places of a move had after the last copy between them, if there was one."""
+        for copy in self._state.copies:
+            if set(copy.places) == {move.source, move.target}:
+                return copy.fingerprints[copy.places.index(place)]
+        return None
+
+    def _fingerprint_when_filled(self, place: Place) -> str | None:
+        return self._state.of_image.get(place.home) if place.folder == "/" else None
+
+    def _mark_unfinished(self, place: Place | None) -> None:
+        self._state.unfinished = place
+        _save(self._workload, self._state)
+
+    def _remove_leftovers(self) -> None:
+        if not self._state.leftovers:
+            return
+        for place in self._state.leftovers:
+            self._empty(place)
+            if place.home not in self._state.layout:
+                run("rm", "-rf", "--one-file-system", self._root_of(place), timeout=COPY_TIMEOUT)
+                self._state.of_image.pop(place.home, None)
+        self._state.leftovers = []
+        _save(self._workload, self._state)
+
+    def _empty(self, place: Place) -> None:
+        if place.is_kept or place.home in self._volumes:
+            with suppress(FileNotFoundError, NotADirectoryError), self._open(place) as folder:
+                empty_folder(folder)
+
+    def _exists(self, place: Place) -> bool:
+        with suppress(FileNotFoundError, NotADirectoryError), self._open(place):
+            return True
+        return False
+
+    def _has_entries(self, place: Place) -> bool:
+        with suppress(FileNotFoundError, NotADirectoryError), self._open(place) as folder:
+            return bool(list_entries(folder))
+        return False
+
+    def _fingerprint(self, place: Place) -> str:
+        return _fingerprint_at(self._root_of(place), place.folder)
+
+    @contextmanager
+    def _open(self, place: Place) -> Iterator[int]:
+        with open_folder(self._root_of(place), place.folder) as folder:
+            yield folder
+
+    def _root_of(self, place: Place) -> Path:
+        if place.is_kept:
+            return anonymous.path_of(self._workload.folder / "disk", place.home)
+        return self._volumes[place.home]
+
+
+def _fingerprint_at(root: Path, path: str) -> str:
+    with suppress(FileNotFoundError, NotADirectoryError), open_folder(root, path) as folder:
+        return fingerprint(folder)
+    return NO_DATA
+
+
+def _layout_of(workload: LocalWorkload, kept: list[str]) -> dict[str, str]:
+    volumes = {normal_path(each["mountpoint"]): each["volume_id"] for each in workload.spec["volumes"]}
+    return {path: path for path in kept} | volumes
+
+
+def _load(workload: LocalWorkload) -> _State:
+    """Read the state. Without one, data can only be in the kept folders of versions that failed from their start."""
+    try:
+        return msgspec.json.decode((workload.folder / _FILE).read_bytes(), type=_State)
+    except FileNotFoundError:
+        images = [record.image for record in workload.records().values() if record.image and record.is_prepared]
+        paths = {normal_path(path) for image in images for path in image.volumes}
+        return _State({path: path for path in paths})
+
+
+def _save(workload: LocalWorkload, state: _State) -> None:
+    replace_private_file(workload.folder / _FILE, msgspec.json.encode(state))

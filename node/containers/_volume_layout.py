@@ -1,0 +1,66 @@
+"""Where the folders of a container are stored, and which data has to move when that changes. Pure functions."""
+
+from collections.abc import Iterator, Mapping
+from pathlib import PurePosixPath
+from typing import NamedTuple
+
+Layout = Mapping[str, str]
+"""The home of each mount point: the id of a volume, or for a kept ``VOLUME`` folder the mount point itself."""
+
+
+class Place(NamedTuple):
+    """A folder in a home."""
+
+    home: str
+    folder: str  # "/" for all of it
+
+    @property
+    def is_kept(self) -> bool:
+        """Whether it is on the container's own disk."""
+        return self.home.startswith("/")
+
+    def describe(self) -> str:
+        """Return its home in words."""
+        return "the container's own disk" if self.is_kept else f"volume {self.home}"
+
+
+class Move(NamedTuple):
+    """A path of the container whose data gets another place."""
+
+    path: str
+    source: Place
+    target: Place
+    others: tuple[str, ...]  # the folders in it, by relative path, that have or get a home of their own
+
+
+def merge_layouts(old: Layout, wanted: Layout) -> dict[str, str]:
+    """Return the layout after a change. A kept folder that nothing covers stays in it, out of sight."""
+    uncovered = {path: home for path, home in old.items() if home == path and not _find_mount(wanted, path)}
+    return {**uncovered, **wanted}
+
+
+def list_moves(old: Layout, wanted: Layout) -> Iterator[Move]:
+    """Yield the moves from one layout to another, with outer folders first."""
+    paths = sorted({*old, *wanted})
+    for path in paths:
+        before = _find_mount(old, path)
+        after = _find_mount(wanted, path)
+        if not before or not after:
+            continue
+        source = _locate(old, before, path)
+        target = _locate(wanted, after, path)
+        # A volume that takes another one's place shows its own data, unless one of the two stays around the other.
+        is_nested = wanted.get(before) == source.home or old.get(after) == target.home
+        if source.home != target.home and (source.is_kept or target.is_kept or is_nested):
+            others = tuple(each.removeprefix(f"{path}/") for each in paths if each.startswith(f"{path}/"))
+            yield Move(path, source, target, others)
+
+
+def _find_mount(layout: Layout, path: str) -> str:
+    """Return the innermost mount point at or above a path; empty if there is none."""
+    candidates = map(str, (path, *PurePosixPath(path).parents))
+    return next((each for each in candidates if each in layout), "")
+
+
+def _locate(layout: Layout, mountpoint: str, path: str) -> Place:
+    return Place(layout[mountpoint], path.removeprefix(mountpoint) or "/")
