@@ -14,7 +14,7 @@ unexport PYTHONDONTWRITEBYTECODE
 
 .DEFAULT_GOAL := help
 .PHONY: help install demo demo-gedis demo-web shell test processes browsers nodes sweeps trials
-.PHONY: long long-tests explore crash failover soak fuzz mutants coverage
+.PHONY: long long-tests explore crash data failover soak fuzz mutants coverage
 .PHONY: lint types lowest newest format docs stubs released bench clean
 
 help:  ## this list
@@ -58,11 +58,11 @@ nodes: install  ## run the tests with real nodes, as root
 sweeps: install  ## run the tests that go through many cases
 	$(TEST) -m sweep $(ARGUMENTS)
 
-trials: install  ## run the trials for a short time: crashes, random calls, planted faults, fuzzing
-	$(TEST) -n $(MORE_WORKERS) trials $(ARGUMENTS)
+trials: install  ## run the trials for a short time: crashes, random calls, data, planted faults, fuzzing
+	$(TEST) -n $(MORE_WORKERS) -m "not long" trials $(ARGUMENTS)
 	@$(MAKE) --no-print-directory --old-file install fuzz SECONDS=$(or $(SECONDS),5) ARGUMENTS="--seed 1"
 
-long: long-tests explore crash soak failover fuzz mutants  ## run all trials for hours, to find rare faults
+long: long-tests explore crash data soak failover fuzz mutants  ## run all trials for hours, to find rare faults
 
 long-tests: install  ## run the tests that take too long for CI: large applications and limits of nodes, axe on every page
 	$(TEST) -n $(MORE_WORKERS) -m long $(ARGUMENTS)
@@ -72,6 +72,9 @@ explore: install  ## test the properties with new random examples, and more of t
 
 crash: install  ## kill a writing process KILLS times, and open IMAGES files as a power cut could leave them
 	$(TEST) trials/crash --kills $(or $(KILLS),1000) --images $(or $(IMAGES),1000) $(ARGUMENTS)
+
+data: install  ## do STEPS ordinary things to an app on a real node, which must lose no record; as root
+	$(BIN)/pytest -s trials/data --data-steps $(or $(STEPS),1000) $(ARGUMENTS)
 
 soak: install  ## compare STEPS random calls with a model of the rules
 	$(TEST) trials/histories --steps $(or $(STEPS),1000000) $(ARGUMENTS)

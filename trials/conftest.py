@@ -1,11 +1,17 @@
-"""Options of all trials: how long each one runs. The defaults are short."""
+"""Options of all trials: how long each one runs, and their random seed. The defaults are short."""
+
+import os
+import time
 
 import pytest
+
+pytest.register_assert_rewrite("data.customer")
 
 AMOUNTS = {
     "kills": (40, "how often a writing process is killed"),
     "images": (100, "how many files a power cut could have left are opened"),
     "steps": (5_000, "how many calls the histories make"),
+    "data_steps": (6, "how many things a customer does to an app that writes"),
     "failovers": (3, "how often the primary of a database is killed"),
 }
 
@@ -13,10 +19,19 @@ AMOUNTS = {
 def pytest_addoption(parser):
     """Add the options, such as ``--kills 1000 --images 1000``."""
     for name, (default, help_text) in AMOUNTS.items():
-        parser.addoption(f"--{name}", type=int, default=default, help=f"{help_text} (default: {default:,})")
+        flag = name.replace("_", "-")
+        parser.addoption(f"--{flag}", type=int, default=default, help=f"{help_text} (default: {default:,})")
 
 
 @pytest.fixture(scope="session")
 def amount(request):
     """The values of the options, by name."""
     return {name: request.config.getoption(name) for name in AMOUNTS}
+
+
+@pytest.fixture
+def seed():
+    """Return and print the seed: a new one each time, unless ``CRASH_SEED`` is set."""
+    seed = int(os.environ.get("CRASH_SEED") or time.time_ns() % 1_000_000)
+    print(f"run this again with CRASH_SEED={seed}")
+    return seed

@@ -1,7 +1,8 @@
 """What a revision does to the data in the folders of containers (``docs/changing.md``, "Data").
 
 A folder's data has one home: a volume, or the container's own disk if its image declares the folder as a ``VOLUME``.
-The node moves it between these two. Any other change of home leaves the data behind, out of sight.
+The node moves it between these two, and between a volume and one inside it. Any other change of home
+leaves the data behind, out of sight.
 """
 
 import posixpath
@@ -210,7 +211,12 @@ def _plan_volumes(
 ) -> Iterator[DataChange]:
     """Yield what becomes of the folders that are on volumes."""
     mounts = revising.list_mounts(new)
-    for path, gwid in revising.list_mounts(container.old).items():
+    old_mounts = revising.list_mounts(container.old)
+    for path in sorted(mounts.keys() - old_mounts.keys()):
+        outer = _find_mountpoint(old_mounts, path)
+        if outer and mounts.get(outer) == old_mounts[outer] != mounts[path]:
+            yield container.describe(path, "moved", f"is copied to the volume {revising.name_volume(mounts[path])}")
+    for path, gwid in old_mounts.items():
         if _find_mountpoint(container.report.image_volumes, path) and container.report.reverted:
             continue  # the version with this mount does not run
         volume = revising.name_volume(gwid)
@@ -219,6 +225,11 @@ def _plan_volumes(
             if declared and _has_left(on_volume, declared, container, new) and _is_off_volumes(declared, mounts):
                 reason = f"stays on the volume {volume}, but goes out of sight: {_describe_image(declared)}"
                 yield container.describe(path, "abandoned", reason)
+            continue
+        if path not in mounts and (outer := _find_outer_home(revising, container, path, declared, mounts)):
+            yield container.describe(
+                path, "moved", f"is copied from the volume {volume} to {outer}, and has to fit there"
+            )
             continue
         staying = [folder for folder in on_volume if declared is None or folder in declared]
         returning = [folder for folder in staying if not _find_mountpoint(mounts, folder)]
@@ -230,6 +241,16 @@ def _plan_volumes(
                 f"stays on the volume {volume}, but goes out of sight: {_describe_mount(revising, new, path, gwid)}"
             )
             yield container.describe(path, "unmounted", reason)
+
+
+def _find_outer_home(
+    revising: Revising, container: _Container, path: str, declared: Collection[str] | None, mounts: Mapping[str, str]
+) -> str:
+    """Return the home around a path that gets its data when the path loses its own volume; empty if none does."""
+    if outer := _find_mountpoint(mounts, path):
+        is_staying = revising.list_mounts(container.old).get(outer) == mounts[outer]
+        return f"the volume {revising.name_volume(mounts[outer])}" if is_staying else ""
+    return "the container's own disk" if _find_mountpoint(declared or (), path) else ""
 
 
 def _has_left(folders: Collection[str], declared: Collection[str], container: _Container, new: WorkloadRef) -> bool:

@@ -1,13 +1,11 @@
 """The last release of the node, from the history of this repository: at today's server, and upgraded while it runs."""
 
-import subprocess
-import sys
-
 import pytest
 from support.machines.images import busybox
 from support.machines.node_grids import application
 from support.machines.nodes import COMMAND
 from support.machines.real_node import Revisions, sealed
+from support.machines.releases import command_of_release
 from support.waiting import until
 
 from workloadmanager.errors import InputError
@@ -21,15 +19,9 @@ LOOK = "cat /note /etc/debian_version /etc/issue /etc/moved; stat -c '%a %u %s' 
 
 
 @pytest.fixture
-def released(repository, tmp_path):
+def released(tmp_path):
     """The command ``workloadmanager`` of the release, with the libraries of today."""
-    archive = subprocess.run(
-        ["git", "archive", "--prefix=workloadmanager/", RELEASE], cwd=repository, capture_output=True
-    )
-    if archive.returncode:
-        pytest.skip(f"this needs the commit {RELEASE}, which a shallow clone or a copy without history lacks")
-    subprocess.run(["tar", "-x", "-C", tmp_path], input=archive.stdout, check=True)
-    return ("env", f"PYTHONPATH={tmp_path}", sys.executable, "-m", "workloadmanager.cli")
+    return command_of_release(RELEASE, tmp_path)
 
 
 @pytest.fixture

@@ -1,0 +1,227 @@
+"""A customer who does ordinary things to an app that writes, and a witness of what the app has acknowledged."""
+
+import re
+import subprocess
+from collections import Counter
+from dataclasses import dataclass, replace
+from pathlib import Path
+
+import yaml
+from support.machines.images import busybox
+from support.waiting import until
+
+ROWS = "/data/rows"
+"""The ``VOLUME`` of the writer's image."""
+MOUNTPOINTS = ("/data", ROWS, f"{ROWS}/part")
+FILES = (f"{ROWS}/records", f"{ROWS}/part/records")
+PATIENCE = 300  # seconds for a step, on a busy machine
+SIGNED = ("--key", "./alice.seed", "--yes")
+_FLAG = re.compile(r"(--hide-data|--delete-data) ([a-z0-9-]+)")
+
+
+class Witness:
+    """A computer outside the node, to which each writer tells what it does."""
+
+    def __init__(self, grid):
+        host = grid.add_host(77)
+        self.url = f"http://{host.address}"
+        self._log = host.home / "requests"
+        with self._log.open("ab") as log:
+            host.start("busybox", "httpd", "-f", "-vv", "-p", "80", stderr=log)
+
+    def heard(self, what):
+        """The lives that have ``began``, ``ended`` or met a ``second`` writer, or the records that one ``wrote``."""
+        return re.findall(rf"url:/{what}/([0-9a-f.-]+)\n", self._log.read_text())
+
+
+@dataclass(frozen=True)
+class Project:
+    """What the customer's Compose file says."""
+
+    service: str = "writer"
+    image: str = "1"
+    mountpoint: str = ""  # of its one volume; empty if that is not mounted
+    size: int = 1  # GiB
+
+    def as_compose(self, witness):
+        """The text of the file."""
+        service = {"image": f"example/writer:{self.image}", "environment": {"WITNESS": witness.url}, "mem_limit": "64m"}
+        file = {"name": "notes", "services": {self.service: service}}
+        if self.mountpoint:
+            service["volumes"] = [f"rows:{self.mountpoint}"]
+            file |= {"volumes": {"rows": None}, "x-workloadmanager": {"volume_size": {"rows": f"{self.size}GiB"}}}
+        return yaml.safe_dump(file)
+
+
+class Customer:
+    """Alice, with a node of her own. Each method that begins with ``step_`` is one thing that she does."""
+
+    def __init__(self, grid, random):
+        self.grid = grid
+        self.random = random
+        self.witness = Witness(grid)
+        self.counts = Counter()
+        self._push_images()
+        manager = grid.world.manager
+        grid.wait_for_offers()
+        manager.farms_edit(farm_id=manager.directory.find_farm(grid.farm).id, farmer_tid=grid.world.alice.tid)
+        grid.give_laptop_to_alice()
+
+    def _push_images(self):
+        script = Path(__file__).with_name("writer.sh").read_text()
+        writer = busybox({"/writer": script}, Cmd=["/writer"], StopSignal="SIGTERM", Volumes={ROWS: {}})
+        for tag in ("1", "2"):
+            self.grid.registry.push(f"example/writer:{tag}", writer.but({"/version": tag}))
+        crashing = script.replace("left=-1", "left=2") + "exit 3\n"  # it writes before it fails
+        self.grid.registry.push("example/writer:broken", writer.but({"/writer": crashing}))
+
+    def begin(self):
+        """Order a new app."""
+        self._excused = set(self.witness.heard("wrote"))  # the records whose loss she has agreed to
+        self._cut_off = set(self.witness.heard("began"))  # the lives that had no time to end
+        self._revisions = {}
+        self.project = Project()
+        assert self.up(self.project)
+
+    def end(self):
+        """Delete the app, and wait until it is gone."""
+        reservation = self._reservation()
+        self.type("down", *SIGNED)
+        until(lambda: self.grid.world.state(reservation) == "deleted", "the deletion", PATIENCE)
+        self._check_lives(running=0)
+
+    # The steps
+
+    def step_new_image(self):
+        self.change(image="2" if self.project.image == "1" else "1")
+
+    def step_broken_image(self):
+        mountpoint = self.project.mountpoint or self.random.choice(("", *MOUNTPOINTS))
+        assert not self.up(replace(self.project, image="broken", mountpoint=mountpoint))
+        assert self.up(self.project)
+
+    def step_add_or_take_out_volume(self):
+        self.change(mountpoint="" if self.project.mountpoint else self.random.choice(MOUNTPOINTS))
+
+    def step_move_volume(self):
+        self.change(mountpoint=self.random.choice(MOUNTPOINTS), may_lose=bool(self.project.mountpoint))
+
+    def step_grow_volume(self):
+        self.change(size=2, mountpoint=self.project.mountpoint or ROWS)
+
+    def step_rename_service(self):
+        is_on_volume = self.project.mountpoint in ("/data", ROWS)
+        self.change(service=f"writer-{self.random.randrange(1000)}", may_lose=not is_on_volume)
+
+    def step_rollback(self):
+        number = self.random.choice(sorted(self._revisions))
+        earlier = replace(self._revisions[number], size=self.project.size)
+        is_moved = earlier.mountpoint and self.project.mountpoint not in ("", earlier.mountpoint)
+        command = ("reservation", "rollback", "notes", "--to", number, *SIGNED, "--timeout", PATIENCE)
+        if not self._revise(earlier, command, may_lose=bool(is_moved) or earlier.service != self.project.service):
+            assert self.up(self.project)
+
+    def step_restart(self):
+        self.type("workload", "restart", f"notes/{self.project.service}", "--key", "./alice.seed")
+
+    def step_stop_and_start(self):
+        self.type("stop", *SIGNED, "--timeout", PATIENCE)
+        self._check_lives(running=0)
+        self.type("start", *SIGNED, "--timeout", PATIENCE)
+
+    def step_kill_agent(self):
+        """Kill the agent in the middle of a revision that moves data."""
+        (node,) = self.grid.nodes
+        mountpoint = "" if self.project.mountpoint else self.random.choice(MOUNTPOINTS)
+        records = self.random.randrange(4, 24)
+
+        def kill():
+            before = len(self.witness.heard("wrote"))
+            until(lambda: len(self.witness.heard("wrote")) > before + records, "more records", PATIENCE)
+            node.restart_agent()
+
+        self.change(mountpoint=mountpoint, meanwhile=kill)
+
+    def step_reboot(self):
+        (node,) = self.grid.nodes
+        node.reboot()
+        self._cut_off.update(self.witness.heard("began"))
+        node.start_agent()
+
+    # What has to hold after each step
+
+    def check(self):
+        """One writer runs, all before it have had their time, and each acknowledged record is in view."""
+        self.wait_for_writer()
+        self._check_lives(running=1)
+        lost = self._list_lost_records()
+        assert not lost, f"{len(lost)} acknowledged records are out of sight, such as {min(lost)}"
+
+    def wait_for_writer(self):
+        before = len(self.witness.heard("wrote"))
+        until(lambda: len(self.witness.heard("wrote")) > before + 1, "a new record", PATIENCE)
+        self.grid.wait(self._reservation(), timeout=PATIENCE)
+
+    def _check_lives(self, running):
+        assert not self.witness.heard("second"), "two writers have written at once"
+        unfinished = set(self.witness.heard("began")) - set(self.witness.heard("ended")) - self._cut_off
+        assert len(unfinished) == running, "a writer was killed before its end, or runs on"
+
+    def _list_lost_records(self):
+        acknowledged = set(self.witness.heard("wrote")) - self._excused
+        (node,) = self.grid.nodes
+        name = node.podman("ps", "--format", "{{.Names}}")
+        in_view = [set(node.podman("exec", name, "cat", file).split()) for file in FILES]
+        return acknowledged - set.intersection(*in_view)
+
+    # Commands
+
+    def change(self, *, may_lose=False, meanwhile=None, **fields):
+        if not self.up(replace(self.project, **fields), may_lose=may_lose, meanwhile=meanwhile):
+            assert self.up(self.project)
+
+    def up(self, project, **how):
+        self.project = replace(self.project, size=project.size)  # a volume grows whatever its container does
+        (self.grid.laptop.home / "compose.yaml").write_text(project.as_compose(self.witness))
+        return self._revise(project, ("up", *SIGNED, "--no-access", "--timeout", PATIENCE), **how)
+
+    def _revise(self, project, command, *, may_lose=False, meanwhile=None):
+        """Run a command, again with the flags that it asks for, and return whether the app is now as it should be.
+
+        Records can go only in a step that ``may_lose`` them, and only if its plan has said so.
+        """
+        status, printed = self._run(command, meanwhile)
+        flags = _FLAG.findall(printed.strip().rpartition("\n")[2]) if status else []
+        if flags:
+            self.counts["flags asked for"] += 1
+            status, printed = self._run([*command, *(word for flag in flags for word in flag)])
+        if status:
+            is_conflict = "has data both" in printed
+            assert project.image == "broken" or is_conflict, printed
+            self.counts["conflicts"] += is_conflict
+            return False
+        self.project = project
+        history = self.grid.world.call("reservation_revisions", reservation_id=self._reservation().id)
+        self._revisions[history.next - 1] = project
+        if may_lose and re.search("out of sight|deleted for good", printed):
+            self.wait_for_writer()
+            self._excused |= self._list_lost_records()
+            self.counts["losses that a plan named"] += 1
+        return True
+
+    def type(self, *command):
+        """Run a command that has to succeed."""
+        status, printed = self._run(command)
+        assert not status, printed
+
+    def _run(self, command, meanwhile=None):
+        pipes = {"stdout": subprocess.PIPE, "stderr": subprocess.STDOUT}
+        with self.grid.laptop.start("workloadmanager", *command, **pipes) as process:
+            if meanwhile:
+                meanwhile()
+            printed = process.communicate(timeout=2 * PATIENCE)[0].decode()
+        print(f"$ workloadmanager {' '.join(map(str, command))}\n{printed}")
+        return process.returncode, printed
+
+    def _reservation(self):
+        return max(self.grid.world.call("reservation_list").reservations, key=lambda each: each.id)

@@ -1,0 +1,28 @@
+#!/bin/sh
+# Appends numbered records to two files, and tells $WITNESS of each one that is on the disk.
+# After its stop signal, it goes on for two seconds. It tells, too, if it finds a record of another writer.
+life=$(cat /proc/sys/kernel/random/uuid)
+cd /data/rows || exit 1
+mkdir -p part
+touch records part/records
+last=$(tail -n 1 records)
+number=${last%%.*}
+left=-1
+
+tell() {
+    wget -q -O /dev/null "$WITNESS/$1/$2" 2>/dev/null
+}
+
+trap 'left=8' TERM
+tell began "$life"
+while [ "$left" != 0 ]; do
+    if [ "$(tail -n 1 records)" != "$last" ]; then
+        tell second "$life"
+    fi
+    number=$((number + 1))
+    last=$number.$life
+    echo "$last" >> records && echo "$last" >> part/records && sync records part/records && tell wrote "$last"
+    usleep 250000
+    left=$((left - 1))
+done
+tell ended "$life"
