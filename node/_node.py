@@ -19,6 +19,7 @@ from .containers._images import ARCHITECTURE
 from .network._firewall import ChangeMonitor
 from .network._wireguard import used_udp_ports
 from .ssh import SshServer
+from .system._layout import claim_layout
 from .system._loop_disks import GIB, parse_size
 from .trust._verify import Trust
 
@@ -53,6 +54,7 @@ class Node(NodeAgent):
         self._reported = -math.inf
         self._ports: list[int] | None = None  # as last reported; the server can have others from an earlier agent
         self._closed = threading.Event()
+        claim_layout(options.folder)
         self._machine = machine = Machine(key.node_id, partial(signing.unseal, key), options, self._hosts_of)
         self._ssh = SshServer(manager, key, options.folder, machine.ssh_ports, machine.inside)
         with ExitStack() as undo:

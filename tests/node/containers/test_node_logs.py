@@ -50,6 +50,9 @@ def test_a_customer_reads_and_follows_the_logs_of_containers(grid):
             break
     assert numbers == list(range(1, LINES + 1))
     assert here.laptop.fetch(f"{log}?lines=1").startswith(f"line {LINES}")
+    kept = re.findall("line ([0-9]+) ", here.laptop.fetch(log))
+    assert list(map(int, kept[-4000:])) == numbers[-4000:], "a full log keeps its newest lines"
+    assert len(here.laptop.fetch(f"{log}?lines=4000").splitlines()) == 4000
     assert all(each.poll() is None for each in slow)
 
     node.kill_agent()

@@ -159,6 +159,19 @@ class RealNode(PodmanHost):
             self.process.send_signal(signal.SIGCONT)
             os.kill(self.process.pid, signal.SIGCONT)  # nsenter stops when its child does
 
+    @contextmanager
+    def shutting_down(self):
+        """Let systemd seem to say, during a ``with`` block, that the machine is shutting down."""
+        systemctl = self.home / "bin/systemctl"
+        systemctl.write_text("#!/bin/sh\necho stopping\n")
+        systemctl.chmod(0o755)
+        self.run("mkdir", "-p", "/run/systemd/system")
+        try:
+            yield
+        finally:
+            self.run("rmdir", "/run/systemd/system")
+            systemctl.unlink()
+
     def reboot(self):
         """Cut the power, and switch it on again, but not its agent. All that was written stays, also without fsync."""
         super().close()

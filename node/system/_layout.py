@@ -1,0 +1,20 @@
+"""The version of a node's folder. A folder without one is of layout 1, which releases up to 0.10 wrote."""
+
+from pathlib import Path
+
+from ...errors import Conflict
+from ...private_files import replace_private_file
+from ._loop_disks import make_traversable
+
+LAYOUT = 2
+"""Layout 2 adds ``homes.json`` to each container, which gets it when the node first looks at it."""
+
+
+def claim_layout(folder: Path) -> None:
+    """Mark a node's folder as one of this layout, or raise `Conflict` if a later release has written it."""
+    file = make_traversable(folder) / "layout"
+    found = file.read_text("ascii", "replace").strip() if file.exists() else "1"
+    if not found.isdecimal() or int(found) > LAYOUT:
+        raise Conflict(f"{folder} is the folder of a later version of the node; install that version again")
+    if int(found) < LAYOUT:
+        replace_private_file(file, f"{LAYOUT}\n".encode())
