@@ -1,6 +1,7 @@
 """A container's data and its program's last seconds, on a real node. ``trials/data`` mixes such steps at random."""
 
 import base64
+import itertools
 import signal
 
 import pytest
@@ -10,6 +11,7 @@ from support.waiting import TIMEOUT, until
 
 pytestmark = pytest.mark.node
 
+ADDRESSES = itertools.count(2)
 FILL = """
 cd /data/rows; echo row > plain; ln plain hard; ln -s /etc/passwd link; chown -h 1000:50 link
 dd if=/dev/zero of=holes bs=1 count=1 seek=2G; chown 1000:50 .; chmod 700 .
@@ -24,8 +26,10 @@ while :; do sleep 0.1; done
 
 @pytest.fixture(scope="module")
 def here(shared_grid):
-    """A node on which a new version has to run for a second."""
-    return shared_grid(1, "--trial-time", "1")
+    """A node on which a new version has to run for a second, with a network for all containers."""
+    grid = shared_grid(1, "--trial-time", "1")
+    grid.wait(grid.order(networks=[grid.network(*grid.nodes)]))
+    return grid
 
 
 @pytest.fixture(scope="module")
@@ -34,9 +38,10 @@ def image(here):
 
 
 def service(here, name, script="sleep 1d", volumes=(), **options):
-    """A container without a network."""
+    """A container that runs a script."""
+    address = f"10.10.1.{next(ADDRESSES)}"
     options = {"name": name, "millicores": 100, **options}
-    return here.container(here.nodes[0], "", entrypoint=shell(script), volumes=list(volumes), options=options)
+    return here.container(here.nodes[0], address, entrypoint=shell(script), volumes=list(volumes), options=options)
 
 
 def volume(here):
@@ -129,6 +134,7 @@ def test_a_renamed_container_starts_when_the_earlier_one_has_left_its_volume(her
     for each in (*draft["containers"], *draft["options"]):
         each["workload_id"] = 3
     draft["options"][0]["name"] = "new"
+    draft["containers"][0]["network_connection"][0]["ipaddress"] = f"10.10.1.{next(ADDRESSES)}"
     assert app.run(draft=draft) == "ok"
     assert here.inside(reservation, 3, "cat /data/log").splitlines() == [
         "old runs",
