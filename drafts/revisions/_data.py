@@ -6,8 +6,17 @@ from typing import Any
 
 from ...errors import Conflict, InputError, printable
 from ...models.manager import Manager
-from ...rules import Revising, list_images_to_inspect, options_of, plan_data, warn_of_passwords, workloads_of
+from ...rules import (
+    DataChange,
+    Revising,
+    list_images_to_inspect,
+    options_of,
+    plan_data,
+    warn_of_passwords,
+    workloads_of,
+)
 from ...schema import to_dict
+from ..placement._nodes import features_of
 from ._base import data_in
 from ._propose import Change
 
@@ -26,8 +35,23 @@ def add_data_plan(manager: Manager, change: Change, find_folders: FindFolders, *
     revising = Revising(change.present.reply.reservation, before, after)
     found = {ref.workload_id: find_folders(to_dict(ref.container)) for ref in list_images_to_inspect(revising)}
     data = plan_data(revising, {number: folders for number, folders in found.items() if folders is not None})
+    data = [_limit_to_node(manager, revising, folder) for folder in data]
     unasked = [folder for folder in data if folder.is_hidden and not (is_from_file and folder.fate == "unmounted")]
     return replace(change, data=data, unasked=unasked, remarks=[*change.remarks, *warn_of_passwords(revising)])
+
+
+def _limit_to_node(manager: Manager, revising: Revising, folder: DataChange) -> DataChange:
+    """Return what really becomes of a folder. A node without ``mounts`` fills only a volume at the same path."""
+    if folder.fate != "moved":
+        return folder
+    old = next(ref for ref in revising.before if ref.workload_id == folder.workload_id)
+    new = next(ref for ref in revising.after if ref.workload_id == folder.workload_id)
+    kept = next(each for each in revising.list_containers() if each.old is old).report.image_volumes
+    if folder.path in kept and folder.path in revising.list_mounts(new):
+        return folder
+    if "mounts" in features_of(manager, new.container.node_id):
+        return folder
+    return folder._replace(fate="abandoned", reason="goes out of sight: its node moves it only once it is upgraded")
 
 
 def check_hidden_data(change: Change, agreed: Iterable[str]) -> None:

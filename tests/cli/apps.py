@@ -42,7 +42,7 @@ class Shop:
         manager.nodes_add(
             node={"node_id": NODE.node_id, "farm_id": 1, "address": "192.0.2.7", "total_resources": total}
         )
-        self.offer("options", "change")
+        self.offer("options", "change", "stop", "mounts", "hostname")
         self.write(COMPOSE)
 
     def offer(self, *features):

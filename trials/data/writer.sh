@@ -2,8 +2,8 @@
 # Appends numbered records to two files, and tells $WITNESS of each one that is on the disk.
 # After its stop signal, it goes on for two seconds. It tells, too, if it finds a record of another writer.
 life=$(cat /proc/sys/kernel/random/uuid)
+mkdir -p /data/rows/part
 cd /data/rows || exit 1
-mkdir -p part
 touch records part/records
 last=$(tail -n 1 records)
 number=${last%%.*}

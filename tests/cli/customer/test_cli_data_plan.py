@@ -133,3 +133,35 @@ def test_a_new_password_of_a_database_gets_a_warning_with_the_way(shop, monkeypa
     monkeypatch.setenv("PASSWORD", "another one")
     assert "ALTER ROLE in psql, through workload exec 1-1" in shop.up().out
     assert "ALTER ROLE" not in shop.up("--memory db=2GiB").out
+
+
+def test_a_node_that_cannot_move_data_needs_the_flag_for_a_volume_above_it(shop):
+    shop.offer("options", "change")
+    write_db(shop)
+    shop.up()
+    write_db(shop, "volumes: ['rows:/var/lib/postgresql']")
+    assert "give --hide-data db" in shop.up(status=1).err
+    write_db(shop, f"volumes: ['rows:{ROWS}']")
+    assert "moves to the volume rows" in shop.up().out
+
+
+def test_a_volume_inside_another_one_gets_its_data_and_gives_it_back(shop):
+    write_db(shop, "volumes: ['rows:/data']", "nginx")
+    shop.up()
+    write_db(shop, "volumes: ['rows:/data', 'other:/data/uploads']", "nginx")
+    assert "The data of db in /data/uploads is copied to the volume other." in shop.up().out
+    write_db(shop, "volumes: ['rows:/data']", "nginx")
+    assert "/data/uploads is copied from the volume other to the volume rows" in shop.up().out
+
+
+def test_a_file_that_ran_on_an_older_node_still_does_and_keeps_its_host_name(shop):
+    shop.offer("options", "change")
+    write_db(shop, "volumes: ['rows:/data:ro'], stop_grace_period: 1m, hostname: rabbit")
+    printed = shop.up().out
+    assert "db can write to its read-only mounts, until the farmer upgrades its node" in printed
+    assert "db gets 10 seconds to stop" in printed
+
+    shop.offer("options", "change", "stop", "mounts", "hostname")
+    shop.up()
+    options = shop.options("db")
+    assert (options.read_only, options.stop_grace_period, options.hostname) == (("/data",), 60, "")
