@@ -1,5 +1,6 @@
 """All deprecated names of earlier versions. Each still does its job, and warns with what to use instead."""
 
+import time
 import warnings
 from collections.abc import Callable, Mapping
 from contextlib import nullcontext
@@ -9,6 +10,7 @@ from types import SimpleNamespace
 from typing import Any, TypeVar
 
 from .errors import InputError
+from .words import DAY
 
 T = TypeVar("T", bound=type)
 
@@ -166,3 +168,9 @@ def once_together(function: Callable[[], None]) -> None:
     """Deprecated: call the function."""
     warn("once_together", "a call of the function")
     function()
+
+
+def is_gone(node: Any) -> bool:  # noqa: ANN401
+    """Deprecated: use `is_online`. Returns whether a node has been offline for a day."""
+    warn("is_gone", "is_online")
+    return bool(time.time() - node.seen > DAY)

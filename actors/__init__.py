@@ -49,7 +49,6 @@ from .runtime._call import calls_in as calls_in  # for the directory alone
 from .runtime._context import NAMED, Context, Directory, ManyNodes, ManyUsers, Phonebook, id_of
 from .runtime._documents import Documents, History
 from .runtime._metrics import ELSEWHERE, Happened, Meter, Meters, RateLimit
-from .runtime._metrics import POLL_OFFLINE_AFTER as POLL_OFFLINE_AFTER  # for the server and the dashboard
 from .runtime._tasks import Tasks as Tasks  # for the server alone
 from .runtime._tasks import paying_tasks as paying_tasks
 from .runtime._waiting import WaitingRequest as WaitingRequest  # for the server alone
@@ -62,6 +61,7 @@ from .transactions._lost_nodes import mark_node_lost as mark_node_lost  # for th
 from .transactions._lost_nodes import offline_nodes
 from .transactions._node_tasks import APPROVE as APPROVE  # for the server alone
 from .transactions._node_tasks import OFFLINE as OFFLINE
+from .transactions._node_tasks import OUTAGE as OUTAGE
 from .transactions._node_tasks import NodeTask as NodeTask
 from .transactions._node_tasks import NodeTasks as NodeTasks
 from .transactions._reading import Page, check_numbers, reserved_by_node, reserved_on_nodes

@@ -15,7 +15,7 @@ from .runtime._access import Access, sees_queues
 from .runtime._call import CallActor
 from .runtime._context import Context
 from .runtime._tasks import PAY, TaskRow, Waiting, urgency
-from .transactions._node_tasks import APPROVE, OFFLINE, NodeTask, NodeTasks
+from .transactions._node_tasks import APPROVE, OFFLINE, OUTAGE, NodeTask, NodeTasks
 from .transactions._reading import check_numbers, current_tasks
 
 _MAX_LISTED = 100
@@ -28,14 +28,14 @@ _TID = re.compile(r"[0-9]{1,18}")
 class ReservationsAttention(CallActor):
     """Return the people and nodes that reservations wait for, the most urgent first.
 
-    A task is a missing call, or one of three others: customers ``look`` at workloads that failed, and decide before the
-    ``end`` of a reservation; farmers ``refund`` time that did not run. A reservation is urgent if it becomes invalid or
-    ends within three hours, one of its workloads failed, or a node takes longer than ten minutes to report. Only the
-    operator and guests see nodes.
+    A task is a missing call, or one of four others: customers ``look`` at workloads that failed, ``free_space`` on a
+    volume that is nine tenths full, and decide before the ``end`` of a reservation; farmers ``refund`` time that did
+    not run. A reservation is urgent if it becomes invalid or ends within three hours, one of its workloads failed, a
+    volume is nearly full, or a node takes longer than ten minutes to report. Only the operator and guests see nodes.
 
     Farmers are named for their ``nodes``, too: with ``nodes_approve`` if these wait for approval, and with
-    ``node_offline`` if they have running reservations and have not polled for three hours. ``number`` counts the
-    nodes then.
+    ``node_offline`` if they have running reservations and are offline. ``number`` counts the nodes then. The
+    customers of these reservations have an ``outage``; it is listed for ``who``, or else for the logged-in user.
 
     Errors: ``permission`` for clients that are not logged in, at a closed address.
 
@@ -72,6 +72,7 @@ class ReservationsAttention(CallActor):
         sees_nodes = sees_queues(self._caller)
         silences = {node_id: int(silence) for silence, node_id in context.meters.polls.seconds_since_poll()}
         offline, unapproved = self._farmers(who, limit or _MAX_LISTED)
+        offline += self._outages(who or str(self._caller.tid))
         with current_tasks(context) as tasks:
             found = [
                 rows
@@ -119,7 +120,7 @@ class ReservationsAttention(CallActor):
     def _farmers(self, who: str, limit: int) -> tuple[list[object], list[object]]:
         """Return the entries of the farmers with nodes that are offline, and with nodes that wait for approval."""
         if not who:
-            found = self._node_tasks.by_farmer()
+            found = self._node_tasks.by_person()
         else:
             found = {int(who): self._node_tasks.of(int(who))} if _TID.fullmatch(who) else {}
 
@@ -128,6 +129,25 @@ class ReservationsAttention(CallActor):
             return list(islice((self._farmer(tid, tasks) for tid, tasks in chosen if tasks), limit))
 
         return entries(OFFLINE), entries(APPROVE)
+
+    def _outages(self, who: str) -> list[object]:
+        """Return the entry of a customer whose reservations are on offline nodes, if she has any."""
+        own = self._node_tasks.of(int(who)) if _TID.fullmatch(who) and int(who) else []
+        tasks = [task for task in own if task.does == OUTAGE]
+        if not tasks:
+            return []
+        reservations = sorted({number for task in tasks for number in task.reservations})
+        entry = self._new_actor(
+            who=who,
+            name=self._name(int(who)),
+            does=OUTAGE,
+            reservations=reservations[:_MAX_LISTED],
+            number=len(reservations),
+            until=0,
+            urgent=True,
+            silent=self._context.clock() - min(task.seen for task in tasks),
+        )
+        return [entry]
 
     def _farmer(self, tid: int, tasks: Sequence[NodeTask]) -> object:
         """Return the entry of a farmer for tasks of one kind."""

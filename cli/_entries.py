@@ -13,6 +13,7 @@ from ..errors import InputError, NotFound, WorkloadManagerError, printable
 from ..words import duration
 from ._lazy import drafts, signing
 from ._session import Session
+from ._text import NOT_SET
 
 if TYPE_CHECKING:
     from ..models.calls import CallMethods
@@ -54,9 +55,9 @@ def offline_warnings(manager: Manager, node_ids: Collection[str]) -> Iterator[st
     with suppress(WorkloadManagerError):  # a server may hide its nodes from strangers
         farms = {manager.directory.get_node(node_id).farm_id for node_id in node_ids}
         for node in [node for farm_id in sorted(farms) for node in manager.nodes_find(farm_id=farm_id).nodes]:
-            if node.node_id in node_ids and drafts.is_gone(node):
+            if node.node_id in node_ids and not drafts.is_online(node):
                 name = node.name or node.node_id
-                since = duration(int(time.time()) - node.seen)
+                since = duration(int(time.time()) - node.seen if node.age == NOT_SET else node.age)
                 yield f"{name} was last seen {since} ago: ask its farmer whether it runs, or use another node."
 
 

@@ -68,7 +68,7 @@ Request = Exec | Logs | Restart | Export | Import | Usage
 
 
 class Amount(msgspec.Struct, frozen=True):
-    """How much of something is used: in cores, or in bytes."""
+    """How much of something is used: in cores, bytes or files."""
 
     used: int | float
     limit: int | float
@@ -81,6 +81,7 @@ class UsageReport(msgspec.Struct, frozen=True):
     cores: Amount
     memory: Amount
     disks: dict[str, Amount]  # by mount point; / is its root file system
+    files: dict[str, Amount] = {}  # likewise; older nodes do not count them
 
 
 class Hop(NamedTuple):

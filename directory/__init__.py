@@ -13,6 +13,10 @@ from ._currencies import MODEL_CURRENCIES as MODEL_CURRENCIES
 from ._currencies import digits_of as digits_of
 from ._directory import Directory
 from ._earnings import Earnings as Earnings
+from ._finding import NodeCapacity, capacity_of_nodes, total_capacity
+from ._finding import NodeQuery as NodeQuery
+from ._finding import NodeSnapshot as NodeSnapshot
+from ._finding import find_nodes as find_nodes
 from ._phonebook import Phonebook
 from ._preferences import ADDRESS as ADDRESS
 from ._preferences import KINDS as KINDS
@@ -32,10 +36,6 @@ from .calls import _notifications as _notification_calls
 from .calls import _tokens as _token_calls
 from .calls import _users as _user_calls
 from .calls._base import Relay as Relay
-from .calls._base import is_located as is_located
-from .calls._find import ENTRY_OFFLINE_AFTER as ENTRY_OFFLINE_AFTER
-from .calls._find import NodeCapacity, capacity_of_nodes, total_capacity
-from .calls._find import best_nodes as best_nodes
 from .calls._tokens import token_in as token_in
 
 __all__ = ["CALLS", "DIRECTORY_CALLS", "PHONEBOOK_CALLS", "Directory", "FarmEntry", "NodeCapacity", "NodeEntry"]

@@ -59,7 +59,7 @@ class NodeLookups:
         availability = AVAILABILITY.among(found[offers].items())
         for node_id, node in nodes.items():
             ports[node_id] = node.wg_ports
-            if any(0 < amount < NOT_SET for amount in astuple(node.total_resources)):
+            if _has_capacity(node):
                 hardware[node_id] = node.total_resources
             if node.farm_id in farms:
                 farmers[node_id] = farms[node.farm_id].threebot_id
@@ -86,12 +86,21 @@ class NodeLookups:
     def last_polls(self, node_ids: Collection[str], /) -> Mapping[str, int]:
         """Return when nodes last polled or updated their entries, as Unix time. Nodes that never polled are absent.
 
-        A poll is stored only once an hour; later ones are only in the server's metrics.
+        A poll is stored only every ten minutes; later ones are only in the server's metrics.
         """
         found = self._store.get_documents({"node": node_ids, AVAILABILITY.collection: node_ids})
         nodes = summaries_of(found["node"])
         offers = AVAILABILITY.among(found[AVAILABILITY.collection].items())
         return {key: max(nodes[key].updated, each.seen) for key, each in offers.items() if each.seen and key in nodes}
+
+    def last_seen(self, node_ids: Collection[str], /) -> Mapping[str, int]:
+        """Return the result of `last_polls`, and the last report of nodes that have only reported their capacity."""
+        seen = dict(self.last_polls(node_ids))
+        others = self._store.get_documents({"node": [node_id for node_id in node_ids if node_id not in seen]})
+        for node_id, node in summaries_of(others["node"]).items():
+            if _has_capacity(node):
+                seen[str(node_id)] = node.updated
+        return seen
 
     def _with_farms(
         self, node_ids: Collection[str], of_farms: Collection[str], others: Mapping[str, Iterable[Key]]
@@ -105,6 +114,10 @@ class NodeLookups:
                 found[collection] |= documents
             self._farm_ids.update((node_id, node.farm_id) for node_id, node in nodes.items())
         return nodes, found
+
+
+def _has_capacity(node: EntrySummary) -> bool:
+    return any(0 < amount < NOT_SET for amount in astuple(node.total_resources))
 
 
 def _rules_by_node(nodes: Mapping[str, EntrySummary], terms: Mapping[int, FarmTerms]) -> dict[str, AcceptRule]:

@@ -16,6 +16,7 @@ Steps; the ``__init__`` of each folder says where to begin
     revisions/                    compares with the running reservation, and writes its next revision
 """
 
+from ..released import is_gone
 from ._from_pasted import ProjectDraft
 from ._identity import find_deployed
 from ._register import Order
@@ -50,7 +51,7 @@ from .inputs._syntax import format_of, write_order_text
 from .inputs._variables import split_command
 from .placement._from_requirements import Draft, draft_of
 from .placement._network import access_of, configuration_of, make_network
-from .placement._nodes import default_image, farms_with_capacity, is_gone
+from .placement._nodes import default_image, farms_with_capacity, is_online
 from .placement._sites import DnsRecord, Route, dns_records, route_of
 from .revisions._base import Customer, Present, data_in, read_present
 from .revisions._data import check_hidden_data
@@ -61,7 +62,15 @@ from .revisions._rollback import rollback
 
 # From requirements:
 __all__ = ["DATA", "PAYING", "Container", "Draft", "Requirements", "complete", "default_image", "draft_of"]
-__all__ += ["check_images", "farms_with_capacity", "image_address", "is_gone", "make_network", "ssh_keys_of"]
+__all__ += [
+    "check_images",
+    "farms_with_capacity",
+    "image_address",
+    "is_gone",
+    "is_online",
+    "make_network",
+    "ssh_keys_of",
+]
 __all__ += ["variables_of"]
 # From files:
 __all__ += ["DATA_MODEL", "NAMED", "OPTIONS", "RESERVATION", "Logins", "Order", "Sources", "files_in", "format_of"]

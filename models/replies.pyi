@@ -247,6 +247,8 @@ class FoundNode(Protocol):
     used: NodeResources
     free: NodeResources
     seen: int
+    online: bool
+    age: int
     kinds: list[str]
     images: list[str]
     public_ip6: bool

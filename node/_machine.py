@@ -12,6 +12,7 @@ from pathlib import Path
 
 from ..client import InProgress, Workload
 from ._shutdown import stop_containers
+from ._volume_alarm import update_alarm
 from ._volume_lifecycle import VolumeLifecycle
 from .containers._commands import Containers
 from .containers._dependencies import Dependencies
@@ -176,6 +177,8 @@ class Machine:
     def describe(self, workload: Workload) -> Mapping[str, object] | None:
         """Return the current result data of a workload, even a failed one, or None if there is none yet."""
         task = self._tasks.get(self._name(workload))
+        if task and task.workload.kind == "volume":
+            return update_alarm(task)
         return task.result_data if task else None
 
     def delete(self, workload: Workload) -> None:

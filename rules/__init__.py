@@ -138,7 +138,9 @@ from .reservation._options import (
 from .reservation._options import Options as Options
 from .reservation._quorum import Quorum, can_extend, quorum, signers_of
 from .reservation._quorum import is_shell_allowed as is_shell_allowed
+from .reservation._reports import FULL as FULL
 from .reservation._reports import append_log_lines as append_log_lines
+from .reservation._reports import full_volumes as full_volumes
 from .reservation._reports import report_of, reverted, without_logs
 from .reservation._reports import split_log_lines as split_log_lines
 from .reservation._resources import (
@@ -177,6 +179,8 @@ from .reservation._signatures import (
 from .reservation._terms import Acceptance, Answer, Growth, Price, Site, Stamp, Terms
 from .reservation._terms import Sites as Sites
 from .status._addresses import answers_at
+from .status._nodes import OFFLINE_AFTER as OFFLINE_AFTER
+from .status._nodes import is_online as is_online
 from .status._sites import SiteStatus, site_statuses
 from .status._workloads import WorkloadStatus, outcome_of, statuses_of, summary_of, with_progress
 from .validation._known import (

@@ -5,7 +5,7 @@ from decimal import Decimal
 from typing import NamedTuple
 from urllib.parse import quote
 
-from ..actors import APPROVE, Context, NodeTask, payments_for
+from ..actors import APPROVE, OUTAGE, Context, NodeTask, payments_for
 from ..directory import Preferences
 from ..rules import (
     PURPOSE_OF,
@@ -15,8 +15,10 @@ from ..rules import (
     PaymentState,
     Proposal,
     Task,
+    full_volumes,
     get_changes,
     is_free,
+    label_of,
     plan_of,
     refunds_of,
     site_statuses,
@@ -68,6 +70,11 @@ def task_part(context: Context, case: Case, task: Task) -> Part:
     if task.does == "look" and not case.failed():
         label = WENT_BACK
         facts = ["Its new version failed. Data is not rolled back."]
+    if task.does == "free_space":
+        details += [
+            f"Disk {label_of(case, number)}: nine tenths of its {used_up} are used."
+            for number, used_up in full_volumes(case).items()
+        ]
     if case.proposal and (task.does in OF_REVISION or (task.does == "pay" and case.growth)):
         details += _plan(case, case.proposal)
     if task.does in ("pay", "sign_farmer", "sign_extend_paid", *OF_REVISION):
@@ -132,13 +139,21 @@ def _amount(payment: Payment, amount: str) -> str:
 
 
 def node_part(context: Context, task: NodeTask) -> Part:
-    """Return what a farmer has to do about a node."""
+    """Return what a farmer has to do about a node, or that the node of a customer is offline."""
     name = brief(context.names_of([task.node_id]).get(task.node_id, task.node_id), 44)
     path = f"/nodes/{quote(task.node_id, safe='')}"
     if task.does == APPROVE:
         return Part(f"Machine {name}: Approve it, if it is yours", ["It gets no orders until then."], f"{path}/approve")
-    facts = [f"Last poll: {date(task.seen)}", f"It should run {count(len(task.reservations), 'order')}."]
-    return Part(f"Machine {name}: It is offline", facts, path)
+    last_poll = f"Last poll: {date(task.seen)}"
+    if task.does == OUTAGE:
+        first, *others = task.reservations
+        orders = f"Order {first} and {len(others)} more: Their" if others else f"Order {first}: Its"
+        facts = [last_poll, "What runs on it may have stopped. Its data is out of reach until it is back."]
+        details = [f"Machine: {name}. Ask its farmer when it will be back."]
+        return Part(f"{orders} machine is offline", facts, f"/reservations/{first}", details, waits=False)
+    return Part(
+        f"Machine {name}: It is offline", [last_poll, f"It should run {count(len(task.reservations), 'order')}."], path
+    )
 
 
 def news_part(context: Context, case: Case, news: News) -> Part:

@@ -11,13 +11,13 @@ from typing import NamedTuple
 import pykka
 from msgspec.structs import replace
 
-from ..actors import OFFLINE, POLL_OFFLINE_AFTER, Context, NodeTask, NodeTasks, RateLimit, current_tasks, paying_tasks
+from ..actors import APPROVE, OFFLINE, OUTAGE, Context, NodeTask, NodeTasks, RateLimit, current_tasks, paying_tasks
 from ..bcdb import Reader, Transaction
 from ..directory import PREFERENCES, Preferences, preferences_in
 from ..errors import WorkloadManagerError
 from ..rules import Case, NextAction, reverted, tasks_of
 from ..web import TASK_LABELS
-from ..words import DAY
+from ..words import DAY, HOUR
 from ._apprise import send
 from ._delivery import (
     USER_RATE,
@@ -53,9 +53,11 @@ _FIRST_BACKOFF = 60  # seconds
 _MAX_DOUBLINGS = 6  # of the backoff
 _MAX_SEPARATE = 5  # more items than this are combined in one message
 _STOP_TIMEOUT = 2  # seconds for the messages that are being sent when the server stops
+_OFFLINE_DELAY = HOUR  # from the last poll of a node to the messages about it; a reboot or a short outage makes none
+_START_DELAY = 600  # seconds after a start of the server in which nodes can poll again
 _ANSWERS = ("sign_extend", "sign_extend_paid")
 
-_CATEGORY_OF = {"look": "fails", OFFLINE: "fails", "end": "ends"}
+_CATEGORY_OF = {"look": "fails", "free_space": "fails", OFFLINE: "fails", OUTAGE: "fails", "end": "ends"}
 """The category of each task in a user's preferences; the default is ``waits``."""
 
 
@@ -174,7 +176,7 @@ class Notifier(pykka.ThreadingActor):
                 tid for tid in states.keys() - topics.keys() if not preferences[tid].asked or _endings(states[tid])
             ]
             found = {tid: _Due((), {}) for tid in sorted(asked) if has_allowance(reader, preferences[tid].address, now)}
-        node_tasks = self._node_tasks.by_farmer()
+        node_tasks = self._node_tasks.by_person()
         for tid in sorted(states.keys() & topics.keys()):
             nodes = self._node_topics(node_tasks.get(tid, ()), preferences[tid], states[tid], now)
             changed = {number for number, _ in (topics[tid] | nodes.keys()) ^ states[tid].topics}
@@ -185,14 +187,15 @@ class Notifier(pykka.ThreadingActor):
     def _node_topics(
         self, tasks: Iterable[NodeTask], prefs: Preferences, delivery: DeliveryState, now: int
     ) -> dict[Topic, NodeTask]:
-        """Return a farmer's tasks about nodes. Just after a start, no node is newly offline: it may not have polled."""
-        is_early = 0 <= now - self._started_at < POLL_OFFLINE_AFTER
-        topics = {(0, f"{task.does} {task.node_id}"): task for task in tasks if _wants(prefs, task.does)}
-        return {
-            topic: task
-            for topic, task in topics.items()
-            if not (is_early and task.does == OFFLINE) or topic in delivery.topics
-        }
+        """Return a person's tasks about nodes. Offline ones are left out until their delay is over."""
+        is_early = 0 <= now - self._started_at < _START_DELAY
+        topics = {}
+        for task in tasks:
+            topic = (0, f"{task.does} {task.node_id}")
+            is_delayed = task.does != APPROVE and (is_early or self._context.clock() - task.seen < _OFFLINE_DELAY)
+            if _wants(prefs, task.does) and (not is_delayed or topic in delivery.topics):
+                topics[topic] = task
+        return topics
 
     def _notify_all(self, waiting: Mapping[int, _Due], preferences: Mapping[int, Preferences]) -> None:
         """Send the messages of one service."""

@@ -50,7 +50,7 @@ from .order._secrets import after_login
 from .page._labels import in_page_words
 from .page._menu import menu_of, plain_menu
 from .page._site import Download, PageData, PageRequest, Redirect, Site, path_of
-from .page._state import DONE, ENDED, RUNNING, SILENT
+from .page._state import DONE, ENDED, OFFLINE, RUNNING
 
 _SLASH = "\0"
 """Stands for an encoded slash while a path is matched. No name can contain this character."""
@@ -279,7 +279,7 @@ def _templates() -> Environment:
     found = Environment(loader=loader, autoescape=True, undefined=StrictUndefined, trim_blocks=True, lstrip_blocks=True)
     found.filters.update(number="{:,}".format, time=_time, span=span, date=date, in_page_words=in_page_words)
     found.filters["urlencode"] = lambda text: quote(str(text), safe="")  # a node id can have a slash
-    found.globals.update(static=f"/static/{_digest()}", ENDED=ENDED, SILENT=SILENT, RUNNING=RUNNING, DONE=DONE)
+    found.globals.update(static=f"/static/{_digest()}", ENDED=ENDED, OFFLINE=OFFLINE, RUNNING=RUNNING, DONE=DONE)
     return found
 
 

@@ -162,6 +162,10 @@ class Context:
         """Return when nodes last polled, by node id, if the directory knows it."""
         return self._optional("last_polls", node_ids)
 
+    def last_seen(self, node_ids: Collection[str]) -> Mapping[str, int]:
+        """Return when nodes last polled or reported, by node id, if the directory knows it."""
+        return self._optional("last_seen" if hasattr(self.directory, "last_seen") else "last_polls", node_ids)
+
     def farm_of(self, node_id: str) -> int:
         """Return the id of a node's farm; 0 if the directory does not know the node."""
         return next((node.farm_id for node in _found(self.directory.get_node, (node_id,)).values()), 0)

@@ -10,6 +10,7 @@ import msgspec
 from ...bcdb import Record
 from ...errors import InputError, Internal
 from ...rules import (
+    FULL,
     Answer,
     Case,
     NextAction,
@@ -102,6 +103,7 @@ def _body_of(case: Case, reservation: msgspec.Raw, proposal: _Proposal | None) -
 
 class _State(msgspec.Struct):
     state: int = int(ResultState.error)
+    data_json: str = ""
 
 
 class _Part(msgspec.Struct):
@@ -178,9 +180,9 @@ class Documents:
             raise _unreadable(record.id) from error
 
     def all_run(self, record: Record) -> bool:
-        """Return whether a reservation is in deploy with all workloads ok and nothing pending. It decodes only a part.
+        """Return whether a reservation is in deploy with all workloads ok, none full and nothing pending.
 
-        It is False if the record is damaged.
+        It decodes only a part. It is False if the record is damaged.
         """
         if record.state != NextAction.deploy:
             return False
@@ -194,7 +196,7 @@ class Documents:
             terms.requests or terms.retries or terms.stopped or terms.lost or terms.dropped or terms.changes
         )
         does_run = len(results) == len(body.placements) and all(result.state == ResultState.ok for result in results)
-        return is_quiet and does_run
+        return is_quiet and does_run and not any(FULL in result.data_json for result in results)
 
     def readable(self, record: Record) -> Case | None:
         """Return the case of a record for a list; None if it is damaged, which is logged."""

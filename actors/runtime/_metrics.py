@@ -8,7 +8,8 @@ from time import monotonic
 from typing import NamedTuple
 
 from ...bcdb import Histogram, Store
-from ...words import DAY, HOUR
+from ...rules import OFFLINE_AFTER
+from ...words import DAY
 
 SLOW_CALL = 1.0
 """The log has a warning for each call that takes more seconds than this."""
@@ -20,7 +21,7 @@ _BUCKETS = (
 _KINDS = ("input", "not_found", "permission", "conflict", "overloaded", "unavailable", "internal")
 _OTHER = "other"
 _MAX_NAME_LENGTH = 128
-POLL_OFFLINE_AFTER = 600  # seconds without a poll after which pages and events flag a node
+_STORE_INTERVAL = OFFLINE_AFTER // 2  # seconds, so that other processes never take a polling node for offline
 
 
 class Meter:
@@ -43,7 +44,7 @@ class Meter:
 
 
 class Polls:
-    """When each node polled last, by `time.monotonic`.
+    """When each node polled last: in ``seen`` by `time.monotonic`, and in ``times`` as Unix time.
 
     ``left_out`` counts polls of further nodes after the limit was reached. ``waiting`` is the number of polls that
     wait for work now.
@@ -51,31 +52,34 @@ class Polls:
 
     def __init__(self, limit: int = 100_000, clock: Callable[[], float] = monotonic) -> None:
         self.seen: dict[str, float] = {}
-        self.left_out = self.waiting = 0
+        self.times: dict[str, int] = {}
+        self.left_out = 0
+        self.waiting = 0
         self._limit = limit
         self._clock = clock
         self._store_at: dict[str, tuple[float, int]] = {}  # when to store the next poll; the Unix time of the last
 
     def note(self, node_id: str, now: int = 0) -> bool:
-        """Remember that a node polled just now. Return whether to store it: at its first poll, and then every hour.
+        """Remember that a node polled just now. Return whether to store it: at first, and then every ten minutes.
 
-        ``now`` is the Unix time. If that has jumped by an hour, the poll is to be stored, too.
+        ``now`` is the Unix time. If that has jumped by as much, the poll is to be stored, too.
         """
-        steady = self._clock()
-        due, stored = self._store_at.get(node_id, (0.0, 0))
-        if steady < due and abs(now - stored) <= HOUR:
-            self.seen[node_id] = steady
-            return False
         if node_id not in self.seen and (len(self.seen) >= self._limit or len(node_id) > _MAX_NAME_LENGTH):
             self.left_out += 1
             return False
+        steady = self._clock()
         self.seen[node_id] = steady
-        self._store_at[node_id] = (steady + HOUR, now)
+        self.times[node_id] = now
+        due, stored = self._store_at.get(node_id, (0.0, 0))
+        if steady < due and abs(now - stored) <= _STORE_INTERVAL:
+            return False
+        self._store_at[node_id] = (steady + _STORE_INTERVAL, now)
         return True
 
     def forget(self, node_id: str) -> None:
         """Forget a node. Its next poll is its first."""
         self.seen.pop(node_id, None)
+        self.times.pop(node_id, None)
         self._store_at.pop(node_id, None)
 
     def seconds_since_poll(self) -> list[tuple[float, str]]:

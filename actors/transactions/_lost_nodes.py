@@ -6,19 +6,24 @@ from functools import partial
 
 from ...bcdb import Filter, Transaction
 from ...errors import Conflict, Internal, Overloaded, Unavailable
-from ...rules import OPEN, NodeFound, NodeLost
+from ...rules import OPEN, NodeFound, NodeLost, is_online
 from ..runtime._context import Context
 from ._changes import Cause, change_one, in_parts
 
-OFFLINE_AFTER = 3 * 3600
-"""The seconds without a poll after which a node counts as offline. Polls are stored only once an hour."""
 LOST = "node_lost"  # the collection with an empty document for each node that is marked as lost
 
 
 def offline_nodes(context: Context, node_ids: Collection[str]) -> dict[str, int]:
-    """Return the nodes that are offline, each with the Unix time of its last poll."""
-    before = context.clock() - OFFLINE_AFTER
-    return {node_id: seen for node_id, seen in context.last_polls(node_ids).items() if seen < before}
+    """Return the nodes that are offline, each with the Unix time of its last poll or report.
+
+    A node that was never seen is not among them.
+    """
+    now = context.clock()
+    polled = context.meters.polls.times
+    suspects = [node_id for node_id in node_ids if not is_online(polled.get(node_id, 0), now)]
+    stored = context.last_seen(suspects) if suspects else {}
+    seen = {node_id: max(time, polled.get(node_id, 0)) for node_id, time in stored.items()}
+    return {node_id: time for node_id, time in seen.items() if not is_online(time, now)}
 
 
 def mark_node_lost(context: Context, node_id: str, who: str) -> None:
@@ -33,7 +38,7 @@ def mark_node_lost(context: Context, node_id: str, who: str) -> None:
 
 
 def mark_node_found(context: Context, node_id: str, call: str, *, is_proved: bool) -> None:
-    """Store a node's sign of life: at its first poll, then once an hour, and when a lost one reports.
+    """Store a node's sign of life: at its first poll, then every ten minutes, and when a lost one reports.
 
     Only the node itself can clear the mark as lost: ``is_proved`` says that it logged in, or signed.
     """

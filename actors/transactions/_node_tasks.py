@@ -1,19 +1,20 @@
-"""The nodes that their farmers have to approve, or to look after."""
+"""The nodes that their farmers have to approve, and the offline ones, which concern farmers and customers."""
 
 from collections import defaultdict
-from collections.abc import Collection, Iterable, Mapping
-from itertools import islice
+from collections.abc import Iterable, Mapping
+from itertools import chain
 from typing import NamedTuple
 
 import msgspec
 
 from ...bcdb import Filter, Key, Reader
-from ...rules import Availability, NextAction
+from ...rules import Availability, NextAction, is_online
 from ..runtime._context import Context
-from ._lost_nodes import LOST, OFFLINE_AFTER, offline_nodes
+from ._lost_nodes import LOST, offline_nodes
 
 APPROVE = "nodes_approve"  # a farmer's task: to approve a node
 OFFLINE = "node_offline"  # a farmer's task: to look after an offline node
+OUTAGE = "outage"  # a customer's task: to ask the farmer about an offline node, or to go elsewhere
 _AVAILABILITY = "node_availability"  # a collection of the directory
 _NODES_PER_SECOND = 200  # the table is reused for one second for each this many nodes
 _MAX_RESERVATIONS = 100
@@ -22,12 +23,12 @@ _decode = msgspec.msgpack.Decoder(Availability).decode
 
 
 class NodeTask(NamedTuple):
-    """What a farmer has to do about one node."""
+    """What a person has to do about one node."""
 
     node_id: str
-    does: str  # `APPROVE` or `OFFLINE`
+    does: str  # `APPROVE`, `OFFLINE` or `OUTAGE`
     seen: int = 0  # when an offline node polled last, in Unix time
-    reservations: tuple[int, ...] = ()  # the first ones that run on an offline node
+    reservations: tuple[int, ...] = ()  # the first ones that run on an offline node; for a customer, of hers
 
 
 class NodeTasks:
@@ -41,42 +42,54 @@ class NodeTasks:
         self._found: Mapping[int, list[NodeTask]] = {}
         self._valid_during = range(0)  # the times at which this is reused
 
-    def by_farmer(self) -> Mapping[int, list[NodeTask]]:
-        """Return the tasks of all farmers, by threebot id."""
+    def by_person(self) -> Mapping[int, list[NodeTask]]:
+        """Return the tasks of all farmers and customers, by threebot id."""
         now = self._context.clock()
         if now not in self._valid_during:
             with self._context.store.read() as reader:
                 stored = list(reader.documents(_AVAILABILITY))
-                tasks = self._tasks_among(reader, stored)
-            self._found = self._group(tasks)
+            self._found = self._find_tasks(stored)
             self._valid_during = range(now, now + len(stored) // _NODES_PER_SECOND)
         return self._found
 
-    def of(self, farmer_tid: int) -> list[NodeTask]:
-        """Return the tasks of one farmer. They are checked again, so that finished ones are gone at once."""
-        node_ids = {task.node_id for task in self.by_farmer().get(farmer_tid, ())}
+    def of(self, tid: int) -> list[NodeTask]:
+        """Return the tasks of one person. They are checked again, so that finished ones are gone at once."""
+        node_ids = {task.node_id for task in self.by_person().get(tid, ())}
         if not node_ids:
             return []
-        with self._context.store.read() as reader:
-            return self._tasks_among(reader, sorted(reader.get_documents(_AVAILABILITY, node_ids).items()))
+        stored = self._context.store.get_documents({_AVAILABILITY: node_ids})[_AVAILABILITY]
+        return self._find_tasks(sorted(stored.items())).get(tid, [])
 
-    def _tasks_among(self, reader: Reader, stored: Iterable[tuple[Key, bytes]]) -> list[NodeTask]:
-        """Return the tasks about some nodes, given their stored availability."""
+    def _find_tasks(self, stored: Iterable[tuple[Key, bytes]]) -> Mapping[int, list[NodeTask]]:
+        """Return the tasks about some nodes by threebot id, given the stored availability of the nodes."""
+        context = self._context
+        now = context.clock()
         nodes = {str(key): _decode(body) for key, body in stored}
-        before = self._context.clock() - OFFLINE_AFTER
-        tasks = [NodeTask(node_id, APPROVE) for node_id, node in nodes.items() if node.waits]
-        suspects = [node_id for node_id, node in nodes.items() if 0 < node.seen < before]
-        offline = offline_nodes(self._context, suspects) if suspects else {}
-        for node_id in sorted(offline.keys() - reader.get_documents(LOST, offline).keys()):
-            running = reader.find_ids(Filter(node_id=node_id, states=(NextAction.deploy,)))
-            if reservations := tuple(islice(running, _MAX_RESERVATIONS)):
-                tasks.append(NodeTask(node_id, OFFLINE, offline[node_id], reservations))
-        return tasks
-
-    def _group(self, tasks: Collection[NodeTask]) -> Mapping[int, list[NodeTask]]:
-        farmers = self._context.farmers_of({task.node_id for task in tasks}) if tasks else {}
+        unapproved = [node_id for node_id, node in nodes.items() if node.waits]
+        suspects = [node_id for node_id, node in nodes.items() if node.seen and not is_online(node.seen, now)]
+        if not unapproved and not suspects:
+            return {}
+        offline = offline_nodes(context, suspects)
+        with context.store.read() as reader:
+            lost = reader.get_documents(LOST, offline)
+            running = {node_id: _find_running(reader, node_id) for node_id in sorted(offline) if node_id not in lost}
+        farmers = context.farmers_of({*unapproved, *running})
         found = defaultdict[int, list[NodeTask]](list)
-        for task in tasks:
-            if task.node_id in farmers:
-                found[farmers[task.node_id]].append(task)
+        for node_id in unapproved:
+            if node_id in farmers:
+                found[farmers[node_id]].append(NodeTask(node_id, APPROVE))
+        for node_id, by_customer in running.items():
+            tasks = {tid: (OUTAGE, numbers) for tid, numbers in by_customer.items()}
+            if by_customer and node_id in farmers:  # a farmer who is a customer there, too, gets only this task
+                tasks[farmers[node_id]] = OFFLINE, sorted(chain(*by_customer.values()))
+            for tid, (does, numbers) in tasks.items():
+                found[tid].append(NodeTask(node_id, does, offline[node_id], tuple(numbers[:_MAX_RESERVATIONS])))
         return found
+
+
+def _find_running(reader: Reader, node_id: str) -> Mapping[int, list[int]]:
+    """Return the ids of the deployed reservations on a node, by customer."""
+    found = defaultdict[int, list[int]](list)
+    for record in reader.find(Filter(node_id=node_id, states=(NextAction.deploy,))):
+        found[record.customer_tid].append(record.id)
+    return found

@@ -107,17 +107,17 @@ class Statuses:
     def of(self, case: rules.Case, until: int = 0, warnings: Sequence[str] = (), deleted_by: str = "") -> object:
         """Return the status of a reservation. ``until`` and ``deleted_by`` are as `reservation_get` takes them."""
         settled = rules.as_deleted(case, self._now, by_operator=deleted_by == "operator") if deleted_by else case
-        statuses = rules.statuses_of(case)
+        offline = set(filter(self._is_offline, _running_nodes(case)))
+        statuses = rules.statuses_of(case, offline)
         workloads = [msgspec.convert(each, self._new_workload, from_attributes=True) for each in statuses]
         tasks = [
             self._new_task(**{name: getattr(each, name) for name in _OF_TASK}, free=each.is_free)
             for each in rules.tasks_of(case, now=self._now)
         ]
         requests = case.terms.requests
-        offline = sum(map(self._is_offline, _running_nodes(case)))
         payments = [self._accounts.added_to(case, each) for each in rules.payments_of(settled, self._now)]
         return self._new(
-            summary=rules.summary_of(case, statuses, self._now, self._name, offline=offline),
+            summary=rules.summary_of(case, statuses, self._now, self._name, offline=len(offline)),
             workloads=workloads,
             sites=self._sites(case, statuses) if case.terms.sites else [],
             tasks=tasks,

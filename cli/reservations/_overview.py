@@ -62,4 +62,8 @@ def _choose_verb(reservation: Reservation, reply: ReservationWithStatus | None) 
     found = {workload.status for workload in reply.status.workloads}
     if "error" in found:
         return "has failed"
+    if "offline" in found:
+        return "is offline"
+    if "lost" in found:
+        return "has lost a node"
     return "runs" if found == {"ok"} else "is starting"

@@ -12,9 +12,8 @@ from typing import TypeVar, cast
 from ...actors import Access, CallActor, Caller, Documents, Role, takes_part
 from ...bcdb import Change, Filter, Reader
 from ...errors import Conflict, PermissionDenied
-from ...models.documents import Location, NodeEntry
+from ...models.documents import NodeEntry
 from ...rules import OPEN, Settings
-from .._checks import same_name
 from .._directory import Directory
 from .._phonebook import Phonebook
 
@@ -81,14 +80,6 @@ class EntryCall(CallActor):
     def _write(self, change: Change[T], reply: Callable[[T], object] = lambda result: result) -> Future[object]:
         """Run a change in the store. ``reply`` turns its result into the reply."""
         return self._context.store.submit(lambda transaction: reply(change(transaction)), origin=self._request.number)
-
-
-def is_located(location: Location, city: str, country: str) -> bool:
-    """Return whether a location is in a city and a country, ignoring case. Empty strings match all."""
-    return not (city or country) or all(
-        not text or same_name(text) == same_name(known)
-        for text, known in ((city, location.city), (country, location.country))
-    )
 
 
 def first_few(items: Iterable[object]) -> str:

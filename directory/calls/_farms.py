@@ -16,8 +16,9 @@ from ...schema import schema_of, to_dict
 from .._checks import MAX_LIST_LENGTH, name_problems, refuse, value_problems
 from .._currencies import MODEL_CURRENCIES, digits_of
 from .._entries import check_farm_name, without_unset_values
+from .._finding import is_located
 from .._terms import NO_RULE, TERMS, OtherPrice, change_terms, tariff_of
-from ._base import EntryCall, first_few, is_located
+from ._base import EntryCall, first_few
 
 _RULE = """\
 farm_id = (I)      # the farm

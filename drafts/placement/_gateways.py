@@ -13,7 +13,7 @@ from ...schema import near_miss
 from ..inputs._lookup import node_of
 from ..inputs._requirements import NO_GATEWAY
 from ._network import gateway_hosts, is_behind_nat, sealed
-from ._nodes import is_gone, is_online
+from ._nodes import is_online
 
 _OLD_SERVER = "this server is an earlier version, which has no gateways; ask its operator to upgrade it"
 _PATH = "gateway"  # the path of errors about the requested gateway
@@ -96,7 +96,7 @@ class Gateways:
     def nodes(self) -> list[NodeEntry]:
         """Return the nodes of a new network, the hub first. Nodes behind NAT get a gateway even without names."""
         if not (self.used or self._is_off) and any(is_behind_nat(self._entry(each)) for each in self._members):
-            alive = [each for each in self._all.values() if each.node_id in self._members or not is_gone(each)]
+            alive = [each for each in self._all.values() if each.node_id in self._members or is_online(each)]
             if best := next(self._ranked(alive), None):
                 self._use(best)
         return [self._entry(each) for each in dict.fromkeys([*self.used, *self._members])]
@@ -163,7 +163,7 @@ class Gateways:
 
         def rank(node: FoundNode) -> tuple[bool, ...]:
             is_new = node.node_id not in self.used, node.node_id not in self._members
-            risks = is_behind_nat(self._entry(node.node_id)), is_gone(node), not is_online(node)
+            risks = is_behind_nat(self._entry(node.node_id)), not is_online(node)
             return *is_new, *risks, self._is_foreign(node)
 
         return (each for each in sorted(nodes, key=rank) if not self._refusal(each))

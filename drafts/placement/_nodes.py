@@ -8,19 +8,15 @@ from functools import reduce
 from itertools import cycle, groupby
 from typing import NamedTuple
 
+from ... import rules
 from ...errors import InputError, NotFound, Unavailable
 from ...models.manager import Manager
 from ...models.replies import FoundNode, NodeResources
 from ...rules import IMAGES, Resources, WorkloadKind, cores_of, root_resources
 from ...schema import NOT_SET
-from ...words import DAY
 from ..inputs._requirements import FLIST, IMAGE, Part, Requirements
 
 UNLIMITED = Resources(*[2**60] * len(Resources._fields))
-
-# Seconds without a poll or a report.
-GONE_AFTER = DAY
-OFFLINE_AFTER = 20 * 60
 
 OFFERS = {
     "container": "containers",
@@ -93,9 +89,7 @@ def farms_with_capacity(
         farm_id: placements for farm_id, placements in able.items() if not any(each.is_unsure for each in placements)
     } or able
     alive = {
-        farm_id: placements
-        for farm_id, placements in sure.items()
-        if not any(is_gone(each.node) for each in placements)
+        farm_id: placements for farm_id, placements in sure.items() if all(is_online(each.node) for each in placements)
     }
     return {
         farm_id: [(each.node, each.resources) for each in placements]
@@ -103,14 +97,11 @@ def farms_with_capacity(
     }
 
 
-def is_gone(node: FoundNode) -> bool:
-    """Return whether a node has been offline for a day."""
-    return time.time() - node.seen > GONE_AFTER
-
-
 def is_online(node: FoundNode) -> bool:
-    """Return whether a node was seen recently. Nodes report at least every ten minutes."""
-    return time.time() - node.seen <= OFFLINE_AFTER
+    """Return whether a node is online. The server decides; only an older one leaves it to this computer's clock."""
+    if node.age == NOT_SET:
+        return rules.is_online(node.seen, time.time())
+    return node.online
 
 
 def choose_nodes(manager: Manager, requirements: Requirements, parts: Sequence[Part]) -> list[Placement]:
@@ -178,7 +169,7 @@ def _candidates(manager: Manager, requirements: Requirements, parts: Sequence[Pa
     found = [
         node
         for node in fitting.values()
-        if _is_schedulable(node) and whole.needs <= _offer_of(node) and not is_gone(node)
+        if _is_schedulable(node) and whole.needs <= _offer_of(node) and is_online(node)
         if min(_place(node, whole, _free(node))[1]) >= 0
     ]
     if not any(node.known for node in found):  # several nodes together may have the capacity
@@ -208,7 +199,7 @@ def _gateways_among(manager: Manager, nodes: Sequence[FoundNode], requirements: 
 
 
 def _risks(node: FoundNode) -> tuple[bool, bool]:
-    return is_gone(node), not node.known
+    return not is_online(node), not node.known
 
 
 def _fitting(nodes: Sequence[FoundNode], parts: Sequence[Part]) -> list[Placement]:

@@ -1,12 +1,12 @@
 """Measures what a container uses, from its cgroups (v1 or v2) and its disks."""
 
-import os
 import time
 from collections.abc import Callable, Mapping
 from pathlib import Path
 
 from ...client import ssh_protocol as protocol
 from ...rules import container_resources
+from ..system._loop_disks import measure_fill
 from ..system._tasks import Task
 from ._inside import runs
 
@@ -28,11 +28,13 @@ def usage_of(task: Task, volumes: Mapping[str, Path], wait: Callable[[float], ob
         cores = (_processor_seconds(groups) - before) / (time.monotonic() - started)
         memory = _memory(groups)
     disks = {"/": task.workload.folder / "disk", **volumes}
+    fills = {mountpoint: measure_fill(path) for mountpoint, path in disks.items() if path.is_mount()}
     return protocol.UsageReport(
         is_running,
         protocol.Amount(round(cores, 3), resources.cpu),
         protocol.Amount(memory, resources.memory * 2**20),
-        {mountpoint: _disk(path) for mountpoint, path in disks.items() if path.is_mount()},
+        {mountpoint: protocol.Amount(fill.used_bytes, fill.max_bytes) for mountpoint, fill in fills.items()},
+        {mountpoint: protocol.Amount(fill.used_files, fill.max_files) for mountpoint, fill in fills.items()},
     )
 
 
@@ -57,9 +59,3 @@ def _memory(groups: Mapping[str, Path]) -> int:
 
 def _stat_value(file: Path, name: str) -> int:
     return int(dict(map(str.split, file.read_text("ascii").splitlines()))[name])
-
-
-def _disk(path: Path) -> protocol.Amount:
-    status = os.statvfs(path)
-    used = status.f_blocks - status.f_bfree
-    return protocol.Amount(used * status.f_frsize, (used + status.f_bavail) * status.f_frsize)

@@ -5,6 +5,7 @@ import re
 import shutil
 from contextlib import suppress
 from pathlib import Path
+from typing import NamedTuple
 
 from ._process import run
 
@@ -82,6 +83,27 @@ def mount_disk(folder: Path, size: int, owner: int) -> Path:
             (disk / "lost+found").rmdir()  # databases refuse a folder that is not empty
             disk.chmod(0o777)  # for the programs of this customer that do not run as root
     return disk
+
+
+class Fill(NamedTuple):
+    """How much a mounted file system holds, and how much it can."""
+
+    used_bytes: int
+    max_bytes: int
+    used_files: int
+    max_files: int
+
+
+def measure_fill(mountpoint: Path) -> Fill:
+    """Return how full a file system is. Folders and symlinks count as files."""
+    status = os.statvfs(mountpoint)
+    used_blocks = status.f_blocks - status.f_bfree
+    return Fill(
+        used_bytes=used_blocks * status.f_frsize,
+        max_bytes=(used_blocks + status.f_bavail) * status.f_frsize,
+        used_files=status.f_files - status.f_ffree,
+        max_files=status.f_files,
+    )
 
 
 def remove_folder(folder: Path, *, lazy: bool = False) -> None:

@@ -26,7 +26,7 @@ class Availability(msgspec.Struct, frozen=True, omit_defaults=True):
     public_ip6: bool = False  # whether its containers can have public IPv6 addresses
     waits: bool = False  # whether it waits for approval, and gets no reservations
     paused: bool = False  # whether its farmer paused it, so that it gets no new reservations
-    seen: int = 0  # its last poll, in Unix time; stored at its first poll, and then every hour
+    seen: int = 0  # its last poll, in Unix time; stored at its first poll, and then every ten minutes
     features: tuple[str, ...] = ()  # what else it can do, such as ``options`` and ``networks``
     root_size: int = 0  # the GiB of its disk that the root of each container takes
     architecture: str = ""  # of its processor, as images name it: amd64, arm64

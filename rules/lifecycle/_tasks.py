@@ -9,7 +9,7 @@ from ..money._refunds import refunds_of
 from ..reservation._case import Case
 from ..reservation._enums import PURPOSE_OF, NextAction, Purpose
 from ..reservation._quorum import quorum
-from ..reservation._reports import reverted
+from ..reservation._reports import full_volumes, reverted
 from ._states import next_deadline
 
 SIGNING = {NextAction.create: Purpose.customer, NextAction.sign: Purpose.provision, NextAction.pay: Purpose.farmer}
@@ -30,7 +30,7 @@ class Task(msgspec.Struct, frozen=True):
     """The next action of a person or a node on a reservation."""
 
     who: str  # the threebot id of a person, or the id of a node
-    does: str  # the call that is waited for; ``look`` if a workload failed, ``refund`` for money, ``end`` for the end
+    does: str  # the call that is waited for; or ``look`` at a failure, ``free_space``, ``refund`` or ``end``
     until: int  # when the reservation becomes invalid, in Unix time; 0 for never
     urgent_from: int  # the time from which the reservation is urgent; 0 for at once
     done: int = 0  # how many people have signed so far, or how many workloads were reported
@@ -59,6 +59,8 @@ def tasks_of(case: Case, since: Callable[[], int] = lambda: 0, *, now: int = 0) 
     if case.state is NextAction.deploy:
         if case.failed() or reverted(case):
             tasks.append(Task(customer, "look", until=0, urgent_from=0))
+        if full_volumes(case):
+            tasks.append(Task(customer, "free_space", until=0, urgent_from=0))
         tasks += _list_signing_tasks(case)
         ending = ends_soon(case.reservation.customer_tid, case.reservation.epoch, next_deadline(case))
         if ending.begins <= now:

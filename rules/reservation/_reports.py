@@ -2,6 +2,8 @@
 
 import re
 from collections.abc import Sequence
+from contextlib import suppress
+from typing import Literal
 
 import msgspec
 
@@ -10,6 +12,9 @@ from ._case import Case, Placement, with_fields
 from ._enums import CATEGORY_OF, ResultState, WorkloadKind
 from ._formats import is_port, read_address
 from ._options import ContainerReport
+
+FULL = "nearly_full"
+"""The field in the result of a volume that says what is nine tenths used: ``bytes`` or ``files``."""
 
 _NO_REPORT = ContainerReport()
 _MAX_LISTED = 32
@@ -102,6 +107,29 @@ def reverted(case: Case) -> list[Placement]:
         and report_of(result).reverted
         and placement.node_id not in case.terms.lost
     ]
+
+
+class _Fill(msgspec.Struct):
+    """The field `FULL` in the ``data_json`` of a volume's result."""
+
+    used_up: Literal["", "bytes", "files"] = msgspec.field(default="", name=FULL)
+
+
+_decode_fill = msgspec.json.Decoder(_Fill).decode
+
+
+def full_volumes(case: Case) -> dict[int, str]:
+    """Return the volumes in use that are nearly full, by workload id, each with ``bytes`` or ``files``."""
+    found = dict[int, str]()
+    for placement, result in case.reports():
+        if result is None or FULL not in result.data_json or placement.kind != WorkloadKind.volume:
+            continue
+        if placement.node_id in case.terms.lost or case.is_over or case.is_ending(*placement.row):
+            continue
+        with suppress(ValueError, RecursionError):
+            if used_up := _decode_fill(result.data_json).used_up:
+                found[placement.workload_id] = used_up
+    return found
 
 
 def append_log_lines(reason: str, lines: Sequence[str]) -> str:

@@ -1,19 +1,19 @@
 """The status of each workload of a reservation, and a summary of them."""
 
 from collections import Counter
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Collection, Sequence
 
 import msgspec
 
 from ...errors import Conflict
 from ...models.documents import Data, Result
-from ...words import time_left
+from ...words import count, time_left
 from ..lifecycle._states import next_deadline
 from ..lifecycle._tasks import SIGNING, describe_signers, tasks_of, who_signs, why_invalid
 from ..reservation._case import Case, Placement, Progress, is_deletion, with_fields
 from ..reservation._enums import NextAction, Purpose, ResultState
 from ..reservation._formats import format_gwid
-from ..reservation._reports import read_reported_address, report_of
+from ..reservation._reports import full_volumes, read_reported_address, report_of
 
 _CHANGING = (Purpose.change, Purpose.change_paid)
 
@@ -23,7 +23,7 @@ class WorkloadStatus(msgspec.Struct, frozen=True):
 
     workload_id: str  # its global id
     node_id: str
-    status: str  # waiting (not in deploy yet), pending (its node has not reported yet), ok, error, deleted or lost
+    status: str  # waiting (for deploy), pending (for its node), ok, offline (its node is), error, deleted or lost
     message: str = ""  # of the node's result, or its progress while the workload is pending
     address: str = ""  # where it can be reached: an IP address, for a zdb with its port; empty if there is none
     name: str = ""  # of a container or volume, if its options give it one
@@ -35,8 +35,11 @@ class WorkloadStatus(msgspec.Struct, frozen=True):
     reverted: bool = False  # whether that failed, and an earlier version runs; its status is ok, its message says why
 
 
-def statuses_of(case: Case) -> tuple[WorkloadStatus, ...]:
-    """Return the status of each workload on each of its nodes, in the order of the model."""
+def statuses_of(case: Case, offline: Collection[str] = ()) -> tuple[WorkloadStatus, ...]:
+    """Return the status of each workload on each of its nodes, in the order of the model.
+
+    ``offline`` has the nodes that are offline. What they reported as ok may have stopped since.
+    """
     statuses = []
     addresses = collect_addresses(case.reservation.data_reservation)
     progress = {(workload_id, node_id): message for workload_id, node_id, message in case.progress}
@@ -44,6 +47,8 @@ def statuses_of(case: Case) -> tuple[WorkloadStatus, ...]:
     for placement, result in case.reports():
         workload_id, _, node_id = placement
         status = _decide_status(case, placement, result)
+        if status == "ok" and node_id in offline:
+            status = "offline"
         is_ok = status == "ok"
         stamp = case.stamp_of(node_id, workload_id)
         message = progress.get((workload_id, node_id), "")
@@ -139,7 +144,7 @@ def summary_of(
         return why_invalid(case, name_of) or "was not deployed in time"
     counted = Counter(workload.status for workload in statuses)
     goal = "ok" if state is NextAction.deploy else "deleted"
-    others = [f"{number} {status}" for status, number in sorted(counted.items()) if status != goal]
+    others = [f"{number} {status}" for status, number in sorted(counted.items()) if status not in (goal, "offline")]
     reverted = [workload for workload in statuses if workload.reverted]
     if reverted:
         others.append(f"{len(reverted)} reverted")
@@ -148,6 +153,8 @@ def summary_of(
     if offline:
         noun = "nodes" if offline > 1 else "node"
         others.append(f"{offline} {noun} offline")
+    if full := full_volumes(case):
+        others.append(f"{count(len(full), 'volume')} nearly full")
     if any(task.does == "end" for task in tasks_of(case, now=now)):
         others.append(f"ends in {time_left(case.ends - now)}")
     return ", ".join([f"{counted[goal]} of {len(statuses)} {goal}", *others])

@@ -10,7 +10,7 @@ from ..hosting._offers import AVAILABLE, Availability
 from ..reservation._case import Case, is_deletion
 from ..reservation._enums import NextAction
 from ..reservation._formats import Gwid, format_gwid, read_gwid, read_local_id
-from ..reservation._reports import report_of
+from ..reservation._reports import full_volumes, report_of
 from ._known import iter_foreign_mounts, list_foreign_members
 
 
@@ -65,6 +65,7 @@ def warnings_of(
         return []
     others = list(others)
     warnings = [
+        *_warn_of_full_volumes(case, wording),
         *_warn_of_shared_volumes(case, others, wording),
         *_warn_of_borrowing(case, others, wording),
         *_warn_of_image_volumes(case, wording),
@@ -92,6 +93,14 @@ def label_of(case: Case, workload_id: int) -> str:
     number = format_gwid(case.reservation.id, workload_id) if case.reservation.id else str(workload_id)
     name = next((options.name for options in case.options if options.workload_id == workload_id), "")
     return f"{number} ({name})" if name else number
+
+
+def _warn_of_full_volumes(case: Case, wording: Wording) -> Iterator[str]:
+    """Yield a warning for each volume that is nearly full."""
+    for workload_id, used_up in full_volumes(case).items():
+        volume = f"{wording.noun('volume')} {wording.label(case, workload_id)}"
+        problem = "is nearly full" if used_up == "bytes" else "holds nearly as many files as it can"
+        yield f"{volume} {problem}; make it larger, or delete files"
 
 
 def _warn_of_shared_volumes(case: Case, others: Sequence[Case], wording: Wording) -> Iterator[str]:

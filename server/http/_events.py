@@ -13,10 +13,10 @@ import msgspec
 from starlette.requests import Request
 from starlette.responses import Response, StreamingResponse
 
-from ...actors import ASSUMED, ELSEWHERE, POLL_OFFLINE_AFTER, Caller, Context, Happened, Role, id_of, sees_queues
+from ...actors import ASSUMED, ELSEWHERE, Caller, Context, Happened, Role, id_of, sees_queues
 from ...bcdb import Reader, Record, origin_name
 from ...errors import InputError, Overloaded, PermissionDenied, Problem, WorkloadManagerError
-from ...rules import NextAction
+from ...rules import OFFLINE_AFTER, NextAction
 from ...schema import to_human
 from .._state import ServerState
 from ._identity import caller_of, host_of
@@ -146,7 +146,7 @@ class EventLog:
     def _offline_changes(self) -> Iterator[Event]:
         """Yield an event for each node that went offline, or polls again, since the last call."""
         silences = self._context.meters.polls.seconds_since_poll()
-        offline = frozenset(node_id for silence, node_id in silences if silence > POLL_OFFLINE_AFTER)
+        offline = frozenset(node_id for silence, node_id in silences if silence > OFFLINE_AFTER)
         for node_id in sorted(offline ^ self._offline):
             yield _of_node("node", node_id, silent=node_id in offline)
         self._offline = offline

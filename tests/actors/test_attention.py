@@ -238,20 +238,46 @@ def test_a_farmer_is_named_while_her_nodes_wait_for_approval(world):
     assert about_nodes(world) == []
 
 
-def test_a_farmer_is_named_when_a_node_that_runs_something_has_not_polled_for_three_hours(world):
+def test_a_farmer_is_named_when_a_node_that_runs_something_has_not_polled_for_twenty_minutes(world):
     """Neither for a node without reservations, nor for one that never polled."""
     one = world.bring("deploy", world.order(**in_days(1)))
     world.bring("deploy", world.order(volumes=[{"workload_id": 1, "node_id": "node-1", "size": 1}], **in_days(1)))
     poll(world, world.north)
     poll(world, world.south)
-    world.clock.now += 3 * 3600
+    world.clock.now += 20 * 60
     assert about_nodes(world) == []
     world.clock.now += 1
     assert about_nodes(world) == [("frank.3bot", "node_offline", [world.north.node_id], [one.id])]
     (actor,) = world.call("reservations_attention", who=str(world.frank.tid)).actors
-    assert (actor.urgent, actor.silent, actor.number) == (True, 3 * 3600 + 1, 1)
+    assert (actor.urgent, actor.silent, actor.number) == (True, 20 * 60 + 1, 1)
     poll(world, world.north)
     assert about_nodes(world) == []
+
+
+def test_a_customer_is_named_and_nothing_is_ok_while_her_node_is_offline(world):
+    one = world.bring("deploy", world.order(**in_days(1)))
+    poll(world, world.north)
+    world.report(f"{one.id}-1", world.north)
+    world.clock.now += 20 * 60 + 1
+    assert ("alice.3bot", "outage", [one.id], True) in waiting(world, user(world.alice))
+    assert "outage" not in [does for _, does, *_ in waiting(world, user(world.bob))]
+    status = world.call("reservation_get", reservation_id=one.id, status=True).status
+    assert (status.summary, status.workloads[0].status) == ("0 of 1 ok, 1 node offline", "offline")
+    poll(world, world.north)
+    assert waiting(world, user(world.alice)) == []
+    assert world.call("reservation_get", reservation_id=one.id, status=True).status.summary == "1 of 1 ok"
+
+
+@pytest.mark.parametrize(("used_up", "words"), [("bytes", "is nearly full"), ("files", "as many files as it can")])
+def test_a_customer_is_named_while_her_volume_is_nearly_full(world, used_up, words):
+    one = world.bring("deploy", world.order(**in_days(1)))
+    world.report(f"{one.id}-1", world.north, data_json=f'{{"nearly_full": "{used_up}"}}')
+    assert waiting(world) == [("alice.3bot", "free_space", [one.id], True)]
+    status = world.call("reservation_get", reservation_id=one.id, status=True).status
+    assert status.summary == "1 of 1 ok, 1 volume nearly full"
+    assert words in status.warnings[0]
+    world.report(f"{one.id}-1", world.north)
+    assert waiting(world) == []
 
 
 def test_a_large_grid_reads_all_nodes_only_every_few_seconds(world):

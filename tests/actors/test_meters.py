@@ -57,8 +57,8 @@ def test_polls_of_nodes_without_end_are_bounded():
     assert {node_id for _, node_id in polls.seconds_since_poll()} == {"b", "c"}
 
 
-def test_a_poll_is_stored_at_first_and_then_every_hour():
-    now = iter([0, 1, 3599, 3600, 3601, 3602])
+def test_a_poll_is_stored_at_first_and_then_every_ten_minutes():
+    now = iter([0, 1, 599, 600, 601, 602])
     polls = Polls(clock=lambda: next(now))
     assert [polls.note("a") for _ in range(5)] == [True, False, False, True, False]
     polls.forget("a")

@@ -59,6 +59,20 @@ def test_a_node_that_was_not_seen_lately_comes_behind_the_others_until_it_polls(
     assert [node.seen for node in world.call("nodes_find", ssd=10).nodes] == [NOW + 3600, NOW + 3600, NOW]
 
 
+def test_the_server_says_that_a_node_is_offline_twenty_minutes_after_its_last_poll(world):
+    world.call("workloads_list", node_id=world.north.node_id)
+    for seconds, is_online in ((20 * 60, True), (20 * 60 + 1, False)):
+        world.clock.now = NOW + seconds
+        (node,) = world.call("nodes_find", node_id=world.north.node_id).nodes
+        assert (node.online, node.age) == (is_online, seconds)
+
+
+def test_nodes_are_found_by_their_features_and_a_few_of_each_farm(world):
+    world.call("nodes_offer", node_id=world.named.node_id, kinds=["volume"], features=["options", "change"])
+    assert found(world, features=["change"]) == [world.named.node_id]
+    assert found(world, per_farm=1) == [each for each in found(world) if each != world.named.node_id]
+
+
 def test_nodes_are_found_by_farm_and_location(world):
     farm = world.manager.directory.get_node(world.south.node_id).farm_id
     entry = {"node_id": world.south.node_id, "farm_id": farm, "location": {"city": "Gent", "country": "BE"}}

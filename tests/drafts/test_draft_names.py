@@ -170,7 +170,7 @@ class Offline(Between):
     def nodes_find(self, **arguments):
         reply = self._manager.nodes_find(**arguments)
         for node in reply.nodes:
-            node.seen -= 3600 * (node.name == "harbour")
+            node.online = node.name != "harbour"
         return reply
 
 

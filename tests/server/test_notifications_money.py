@@ -176,3 +176,25 @@ def test_a_farmer_hears_of_each_time_that_a_node_goes_offline_but_not_right_afte
         assert [text.splitlines()[0] for text in notify()] == ["Machine node-1: It is offline"]
         check(grid.notifier(mail=mail.url))
         assert notify() == []
+
+
+def test_a_customer_hears_once_that_her_node_is_offline_but_not_of_a_short_outage(grid, notify):
+    grid.subscribe(grid.alice, about=["fails"])
+    grid.bring("deploy", disks(grid, {grid.named: 1}))
+    grid.call("workloads_list", node_id="node-1")
+    grid.manager.store.write(lambda _: None)  # after the poll is stored
+    assert notify() == []
+    grid.clock.now += 30 * 60
+    assert notify() == []
+    grid.clock.now += 30 * 60
+    assert [text.splitlines()[0] for text in notify()] == ["Order 1: Its machine is offline"]
+    assert notify() == []
+
+
+def test_a_customer_hears_once_that_her_volume_is_nearly_full(grid, notify):
+    grid.subscribe(grid.alice, about=["fails"])
+    grid.bring("deploy", disks(grid, {grid.north: 1}))
+    grid.report("1-1", grid.north, data_json='{"nearly_full": "files"}')
+    (text,) = notify()
+    assert "Disk 1-1: nine tenths of its files are used." in text
+    assert notify() == []

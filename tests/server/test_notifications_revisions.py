@@ -172,6 +172,8 @@ def test_a_customer_hears_where_it_runs_and_before_its_end_how_to_copy_its_data(
     assert text.startswith("Order 1: It runs\n")
     assert "\nWeb address: https://choir.gw.example\n" in text
     grid.clock.now = app.status().ends - DAY
+    for machine in (grid.north, grid.south):
+        grid.call("workloads_list", node_id=machine.node_id)
     (text,) = notify()
     login = f"--role user:{grid.alice.tid} --login ./KEY-FILE --connect {GRID}"
     assert f"\nworkloadmanager workload export 1/SERVICE FOLDER data.tar {login}\n" in text

@@ -201,7 +201,7 @@ def test_nobody_says_that_all_runs_while_a_node_is_offline(new_world, get_new_pa
     assert "Nobody No signature is missing, and no report of a node is late." in get_new_page("/now")
     listed, page = get_new_page("/reservations"), get_new_page(f"/reservations/{made.id}")
     assert (", offline for 1 h" in listed, "all run" in listed) == (True, False)
-    assert ("Silent" in page, "has not answered for 1 h" in page, "Running" in page) == (True, True, False)
+    assert ("Offline" in page, "has not answered for 1 h" in page, "Running" in page) == (True, True, False)
 
 
 def test_a_pending_workload_says_what_its_node_is_doing(new_world, get_new_page):

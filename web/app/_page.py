@@ -14,7 +14,7 @@ from ..page._money import costs_nothing, once_accepted, without_proposal
 from ..page._parts import Item, items_of, part_data
 from ..page._signatures import describe_deletion, signatures_wanted, signings_of
 from ..page._site import REVISING, PageData, PageRequest, sign_path, task_path
-from ..page._state import CHANGING, SILENT, STARTING, app_state, can_extend, can_retry
+from ..page._state import CHANGING, OFFLINE, STARTING, app_state, can_extend, can_retry
 from ..page._warnings import warnings_in
 from ._logs import log_data
 from ._payments import payment_data
@@ -113,7 +113,7 @@ def _notices(page: PageRequest, case: Case, items: Sequence[Item]) -> Iterator[P
 
 
 def _while_running(page: PageRequest, case: Case, items: Sequence[Item]) -> Iterator[PageData]:
-    for node_id, state in {each.node_id: each.state for each in items if each.state.word == SILENT}.items():
+    for node_id, state in {each.node_id: each.state for each in items if each.state.word == OFFLINE}.items():
         lost = "Nobody waits for it any more. If it comes back, it goes on."
         note = lost if node_id in case.terms.lost else "What runs on it may have stopped."
         yield _notice(as_sentence(state.reason).removesuffix("."), note, node_id, is_bad=True)

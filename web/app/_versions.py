@@ -13,6 +13,7 @@ from ..page._labels import as_typed
 from ..page._money import payments_in, sum_of
 from ..page._parts import Item
 from ..page._site import PageData, PageRequest, sign_path
+from ..page._state import OFFLINE
 
 _OUTCOMES = {"waiting": "waits", "starting": "is starting", "unfinished": "did not finish", "reverted": "failed"}
 """The outcomes that pages word differently."""
@@ -38,9 +39,12 @@ def revision_data(page: PageRequest, case: Case, ahead: Case, items: Sequence[It
     ]
     good = max((revision.number for revision in counted if revision.outcome == "ok"), default=0)
     runs = good if any(item.status.revision == case.revision for item in reverted) else case.revision
+    is_offline = any(item.state.word == OFFLINE for item in items)
     return {
         "waiting": proposal and _waiting(page, case, ahead, proposal, is_party=is_party),
-        "versions": [_listed(case, revision, runs if is_running else 0) for revision in reversed(revisions)],
+        "versions": [
+            _listed(case, revision, runs if is_running and not is_offline else 0) for revision in reversed(revisions)
+        ],
         "reverted": reverted if is_running else [],
         "earlier_images": dict(_earlier_images(page, counted, reverted)),
         "has_earlier": bool(counted),

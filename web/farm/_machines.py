@@ -6,21 +6,20 @@ from ...models.documents import NodeEntry
 from ...words import as_sentence, span
 from ..page._farm_access import ask_to_manage
 from ..page._site import PageData, PageRequest, Redirect, node_path
-from ..page._state import SILENT
+from ..page._state import OFFLINE
 
 _UNAPPROVED = "Waiting for approval"
 _PAUSED = "Paused"
 _ONLINE = "Online"
-_MARKS = {_UNAPPROVED: "wait", SILENT: "bad", _PAUSED: "open", _ONLINE: "ok"}
+_MARKS = {_UNAPPROVED: "wait", OFFLINE: "bad", _PAUSED: "open", _ONLINE: "ok"}
 """The states of a machine with their symbols, the most urgent first."""
 _GIB = 1024  # in MiB
 
 
 def liveness_of(page: PageRequest, node: NodeCapacity) -> str:
     """Return ``offline``, ``never`` (seen), or "" for a node that polls."""
-    if node.node_id in page.poll_ages:
-        return "offline" if page.offline_for(node.node_id) else ""
-    if not any(node.total):
+    has_polled = node.availability.seen or node.node_id in page.site.context.meters.polls.times
+    if not has_polled and not any(node.total):
         return "never"
     return "offline" if node.is_silent else ""
 
@@ -28,7 +27,7 @@ def liveness_of(page: PageRequest, node: NodeCapacity) -> str:
 def _word(page: PageRequest, node: NodeCapacity) -> str:
     if node.availability.waits:
         return _UNAPPROVED
-    return SILENT if liveness_of(page, node) else _PAUSED if node.availability.paused else _ONLINE
+    return OFFLINE if liveness_of(page, node) else _PAUSED if node.availability.paused else _ONLINE
 
 
 def urgency(page: PageRequest, node: NodeCapacity) -> int:

@@ -51,6 +51,7 @@ def now_page(page: PageRequest) -> PageData:
     counts = page.attention.counts
     is_all = "all" in page.request.query_params
     listed = page.calls.reservations_attention(limit=NO_LIMIT).actors if is_all else attention.actors
+    listed = [actor for actor in listed if actor.does != "outage"]  # the row of the farmer says it
     actors = [actor for actor in listed if actor.urgent or actor.nodes or actor.does in _DOES]
     shown = actors[: _MAX_ROWS if is_all else _FIRST_ROWS]
     first = next((actor for actor in actors if actor.until), None)
@@ -87,6 +88,7 @@ def _otherwise(page: PageRequest, actor: AttentionActor, invalid: str) -> str:
 
 _DOES = {
     "look": ("has a {} that {}", ""),
+    "free_space": ("has a volume that is nearly full", "has nearly full volumes in {} reservations"),
     "sign_customer": ("has to sign a reservation", "has to sign {} reservations"),
     "sign_provision": ("is asked to agree to a reservation", "is asked to agree to {} reservations"),
     "sign_farmer": ("has to confirm a payment", "has to confirm {} payments"),
@@ -116,6 +118,7 @@ _FREE = {
     ),
 }
 """The same for free reservations. The third form is for a mix of free and paid ones."""
+_WITHOUT_MONEY = ("sign_customer", "sign_provision", "sign_extend", "sign_change", "end", "free_space")
 _FOR_NODES = {
     "nodes_approve": ("has to approve a node", "has to approve {} nodes"),
     "node_offline": ("has an offline node with running orders", "has {} offline nodes with running orders"),
@@ -152,9 +155,7 @@ def _actor(page: PageRequest, actor: AttentionActor) -> Actor:
         link = task_path(cases[0], purpose, page.caller.tid)
         button = "Sign…"
     return Actor(
-        icon="person"
-        if actor.does in ("sign_customer", "sign_provision", "sign_extend", "sign_change", "end") or any(free)
-        else "coin",
+        icon="person" if actor.does in _WITHOUT_MONEY or any(free) else "coin",
         who=name,
         does=one if actor.number == 1 else several.format(actor.number),
         reservations=[(case.reservation.id, line_of(case)) for case in cases],

@@ -40,8 +40,9 @@ def _progress_of(page: PageRequest, case: Case) -> Progress:
         return Progress(problem=f"it {rules.why_invalid(case, page.person) or 'was not signed in time'}")
     if case.state is NextAction.deleted:
         return Progress()
-    statuses = [workload.status for workload in rules.statuses_of(case)]
     is_running = case.state is NextAction.deploy
+    away = {placement.node_id for placement in case.placements if page.offline_for(placement.node_id)}
+    statuses = [workload.status for workload in rules.statuses_of(case, away)]
     done = statuses.count("ok" if is_running else "deleted")
     failed = statuses.count("error") if is_running else 0
     open_nodes = [task.who for task in tasks if not task.is_of_person]
@@ -52,7 +53,7 @@ def _progress_of(page: PageRequest, case: Case) -> Progress:
         if placement.node_id not in lost and not case.is_ending(*placement.row)
     ]
     offline = next(filter(page.offline_for, [*open_nodes, *used]), "")  # what it reported before may no longer be true
-    all_run = is_running and done == len(statuses) and not offline
+    all_run = is_running and done == len(statuses)
     went_back = len(rules.reverted(case)) if is_running else 0
     part = "all run" if all_run and not went_back else f"{done} of {len(statuses)}"
     if failed:

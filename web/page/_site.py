@@ -3,7 +3,7 @@
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from functools import cache, cached_property
-from typing import NamedTuple, TypeAlias, cast
+from typing import NamedTuple, TypeAlias
 from urllib.parse import quote, urlencode
 
 from starlette.datastructures import QueryParams
@@ -11,7 +11,6 @@ from starlette.requests import Request as HttpRequest
 from starlette.responses import Response
 
 from ...actors import (
-    POLL_OFFLINE_AFTER,
     Caller,
     Context,
     Request,
@@ -22,13 +21,12 @@ from ...actors import (
 )
 from ...address import parse_address
 from ...bcdb import origin_name
-from ...directory import ENTRY_OFFLINE_AFTER
 from ...errors import InputError, NotFound, WorkloadManagerError
 from ...host import Health
 from ...models import documents
 from ...models.manager import CallProxy
 from ...models.replies import Attention, AttentionActor
-from ...rules import Case, Purpose, total_of
+from ...rules import Case, Purpose
 from ...schema import brief
 from ...words import span
 from ._labels import isolated, short
@@ -134,8 +132,7 @@ class PageRequest:
         self.seen = origin_name(site.context.feed.number)  # the page shows at least the changes up to this one
         self.person = cache(self._person)
         self.location = cache(self._location)
-        self._age = cache(self._age_of)
-        self._offline = cache(self._stored_offline_for)
+        self._offline_since: dict[str, int] = {}
         self._names: dict[str, str] = {}
 
     @cached_property
@@ -172,13 +169,6 @@ class PageRequest:
     def urgent(self) -> frozenset[int]:
         """The ids of the reservations that need attention."""
         return frozenset(each.reservation_id for each in self.attention.waiting if each.urgent)
-
-    @cached_property
-    def poll_ages(self) -> Mapping[str, int]:
-        """The seconds since each node's last poll; empty if the user may not see them."""
-        if not self.sees_nodes:
-            return {}
-        return {node_id: int(silence) for silence, node_id in self.site.context.meters.polls.seconds_since_poll()}
 
     @property
     def path_id(self) -> int:
@@ -283,30 +273,10 @@ class PageRequest:
         return self.nodes([node_id])[node_id]
 
     def offline_for(self, node_id: str) -> int:
-        """Return for how many seconds a node has been offline, or 0.
-
-        The operator sees it after `POLL_OFFLINE_AFTER`. Users see it only once `offline_nodes` lists the node.
-        """
-        if not self.sees_nodes:
-            return self._offline(node_id)
-        if (seconds := self.poll_ages.get(node_id)) is not None:
-            return seconds if seconds > POLL_OFFLINE_AFTER else 0
-        # Polls are forgotten after a day, and at a restart of the server.
-        return age if (age := self._age(node_id)) > ENTRY_OFFLINE_AFTER else self._offline(node_id)
-
-    def _stored_offline_for(self, node_id: str) -> int:
-        """Return for how many seconds a node has been offline according to the store, or 0."""
-        return self.now - offline_nodes(self.site.context, (node_id,)).get(node_id, self.now)
-
-    def _age_of(self, node_id: str) -> int:
-        """Return the seconds since a node updated its entry; 0 if it never did."""
-        try:
-            node = self.site.context.directory.get_node(node_id)
-        except NotFound:
-            return 0
-        # The host's own directory may have neither capacities nor times.
-        total: documents.Amount | None = getattr(node, "total_resources", None)
-        return self.now - cast("documents.NodeEntry", node).updated if total and any(total_of(total)) else 0
+        """Return for how many seconds a node has been offline, or 0."""
+        if node_id not in self._offline_since:
+            self._offline_since[node_id] = offline_nodes(self.site.context, (node_id,)).get(node_id, self.now)
+        return self.now - self._offline_since[node_id]
 
     def link(self, **changes: object) -> str:
         """Return the path of this page with changed parameters. None removes a parameter."""

@@ -14,13 +14,13 @@ STARTING = "Starting"
 RUNNING = "Running"
 CHANGING = "Changing"
 FAILED = "Failed"
-SILENT = "Silent"
+OFFLINE = "Offline"
 ENDED = "Ended"
 DONE = "Done"
 """Only for a service: a job that exited successfully."""
 
-_MARKS = {RUNNING: "ok", DONE: "ok", FAILED: "bad", SILENT: "bad", ENDED: "open"}
-_WORST_FIRST = (FAILED, SILENT, CHANGING, STARTING)
+_MARKS = {RUNNING: "ok", DONE: "ok", FAILED: "bad", OFFLINE: "bad", ENDED: "open"}
+_WORST_FIRST = (FAILED, OFFLINE, CHANGING, STARTING)
 _MAX_REASON_LENGTH = 200
 
 
@@ -46,7 +46,7 @@ def app_state(page: PageRequest, case: Case) -> State:
     for word in _WORST_FIRST:
         for status, state in parts:
             if state.word == word:
-                is_about_part = word != SILENT and state.reason
+                is_about_part = word != OFFLINE and state.reason
                 return State(word, f"{part_name(case, status)}: {state.reason}") if is_about_part else state
     went_back = next((status for status, _ in parts if status.reverted), None)
     return State(RUNNING, f"{part_name(case, went_back)} went back to its earlier version" if went_back else "")
@@ -63,13 +63,13 @@ def service_state(page: PageRequest, case: Case, status: WorkloadStatus) -> Stat
     if case.is_ending(node_id, number) and not is_retried:
         return State(ENDED, "its machine has not removed it yet" * (status.status == "pending"))
     if status.status == "lost":
-        return State(SILENT, f"the machine {page.node(node_id)} was marked as lost")
+        return State(OFFLINE, f"the machine {page.node(node_id)} was marked as lost")
     if status.status == "error" and not (case.terms.sites and not can_retry(page, case, number)):  # or only a name
         return State(FAILED, message or "its machine gave no reason")
     if status.status == "deleted":
         return State(FAILED, "its machine has removed it")
     if seconds := page.offline_for(node_id):
-        return State(SILENT, f"the machine {page.node(node_id)} has not answered for {span(seconds)}")
+        return State(OFFLINE, f"the machine {page.node(node_id)} has not answered for {span(seconds)}")
     if status.status == "pending":
         return State(CHANGING if status.revision > 1 and not is_retried else STARTING, message)
     return State(DONE if status.done else RUNNING, "it went back to its earlier version" * status.reverted)

@@ -6,8 +6,8 @@ from typing import NamedTuple
 from ... import rules
 from ...models.replies import AttentionActor
 from ...rules import PURPOSE_OF, SIGNING, Case, Payment, PaymentState, Purpose, WorkloadKind, next_deadline
-from ...words import span
-from ._labels import line_of, present
+from ...words import as_sentence, span
+from ._labels import line_of, part_label, present
 from ._menu import FARMERS_TASKS
 from ._money import costs_nothing, monthly_price, payments_in, sum_of
 from ._site import PAYMENTS, REVISING, PageRequest, node_path, task_path
@@ -21,6 +21,7 @@ TASK_LABELS = {
     "sign_farmer": ("pay", "Confirm the payment of {customer}", "Confirm…"),
     "pay": ("pay", "Pay {farmers}", "Pay…"),
     "look": ("container", "Look at what failed", "View…"),
+    "free_space": ("volume", "A disk is nearly full: make it larger, or delete files", "View…"),
     "end": ("clock", "Extend it, or copy your data", "Extend…"),
     "sign_extend": ("person", "Agree that {customer} uses it longer", "Agree…"),
     "sign_extend_paid": ("pay", "Confirm the payment of {customer} for more time", "Confirm…"),
@@ -90,7 +91,7 @@ def _machines(page: PageRequest, actor: AttentionActor, _tid: int) -> Iterator[T
         else:
             head = f"The machine {name} does not answer"
             seconds = page.offline_for(node_id)
-            due = f"silent for {span(seconds)}" if seconds else ""
+            due = f"offline for {span(seconds)}" if seconds else ""
             yield Task("node", head, f"Apps run on it, at {farm}.", "View…", path, path, due, is_urgent=True)
 
 
@@ -99,12 +100,14 @@ def _apps(page: PageRequest, actor: AttentionActor, tid: int) -> Iterator[Task]:
     for case in page.cases(actor.reservations[:_MAX_TASKS]):
         number = case.reservation.id
         until = actor.until and next_deadline(case)
-        make = {"look": _failure, "end": _end, "pay": _payment}.get(actor.does)
+        make = {"look": _failure, "free_space": _full_disk, "outage": _outage, "end": _end, "pay": _payment}.get(
+            actor.does
+        )
         task = make(page, case) if make else _answer(page, case, actor.does, tid)
         due = f"{'within' if case.state in SIGNING else 'ends in'} {page.left(until)}" if until else ""
         due = "" if actor.does == "end" else due
         link = f"/reservations/{number}"
-        is_urgent = number in page.urgent
+        is_urgent = number in page.urgent or actor.does == "outage"
         yield task._replace(link=link, due=due, until=until, id=number, is_urgent=is_urgent)
 
 
@@ -117,6 +120,19 @@ def _failure(page: PageRequest, case: Case) -> Task:
     if any(each.kind == WorkloadKind.container for each in case.failed()):
         return Task("container", f"{name} does not run", note, "Change…", f"{path}/change")
     return Task("container", f"{name} does not run", note, "View…", path)
+
+
+def _full_disk(_page: PageRequest, case: Case) -> Task:
+    disks = " and ".join(part_label(case, number) for number in rules.full_volumes(case))
+    note = f"Make {disks} larger, or delete files."
+    return Task(
+        "volume", f"A disk of {line_of(case)} is nearly full", note, "View…", f"/reservations/{case.reservation.id}"
+    )
+
+
+def _outage(page: PageRequest, case: Case) -> Task:
+    note = as_sentence(app_state(page, case).reason)
+    return Task("node", f"{line_of(case)} is offline", note, "View…", f"/reservations/{case.reservation.id}")
 
 
 def _end(page: PageRequest, case: Case) -> Task:

@@ -190,7 +190,7 @@ def _path_of(folder: str) -> bytes:
 
 @command("workload usage", "7-2", "choir/db --json")
 def usage(session: Session, gwid: Gwid, *, key: Key = "") -> None:
-    """Show what a container uses of its cores, its memory and its volumes."""
+    """Show what a container uses of its cores, its memory, and the space and files of its volumes."""
     import msgspec  # slow to load
 
     text = bytearray()
@@ -203,6 +203,8 @@ def usage(session: Session, gwid: Gwid, *, key: Key = "") -> None:
     sizes = {"memory": report.memory} | {f"disk {mountpoint}": amount for mountpoint, amount in report.disks.items()}
     rows = [("cores", f"{report.cores.used:.2f}", f"{report.cores.limit:g}", report.cores)]
     rows += [(name, _size(amount.used), _size(amount.limit), amount) for name, amount in sizes.items()]
+    for mountpoint, files in report.files.items():
+        rows.append((f"files {mountpoint}", f"{files.used:,}", f"{files.limit:,}", files))
     columns: list[Column[tuple[str, str, str, client.ssh_protocol.Amount]]] = [
         Column("", lambda row: row[0]),
         Column("used", lambda row: row[1], right=True),

@@ -14,6 +14,7 @@ from typer import Argument, Option
 
 from ....words import duration
 from ..._command import COMPLETE, NO_JSON, NO_SETTINGS, PROGRAM, command
+from ..._lazy import rules
 from ..._session import Session
 from ..._text import Column, time_text
 
@@ -27,6 +28,8 @@ DOES = {
     "set_workload_result": "report on workloads",
     "workload_deleted": "delete workloads",
     "look": "look at a workload that failed",
+    "free_space": "enlarge a volume that is nearly full, or delete files",
+    "outage": "ask the farmer about an offline node",
     "sign_extend": "agree to an extension",
     "sign_extend_paid": "sign that an extension is paid",
     "sign_change": "agree to a change",
@@ -48,8 +51,11 @@ SHORT_ID = 12  # how much of a node's id is shown; commands take its beginning
 
 
 def _who(actor: AttentionActor) -> str:
-    offline = f" (offline for {duration(actor.silent)})" if actor.silent >= 60 else ""
-    return f"{actor.name} ({actor.who})" if actor.name else f"{actor.who}{offline}"
+    if actor.name:
+        return f"{actor.name} ({actor.who})"
+    if actor.silent > rules.OFFLINE_AFTER:
+        return f"{actor.who} (offline for {duration(actor.silent)})"
+    return actor.who
 
 
 def _first(things: Sequence[object], number: int) -> str:
@@ -87,7 +93,8 @@ def attention(session: Session) -> None:
     """Show who has to act next, the most urgent first.
 
     A ! marks what needs attention: a reservation that becomes invalid within three hours, a failed workload, a
-    node that takes more than ten minutes to report, or one that should run something and is offline.
+    volume that is nine tenths full, a node that takes more than ten minutes to report, or one that should run
+    something and is offline.
     """
     reply = session.manager.reservations_attention()
     session.rows(reply, reply.actors, columns=COLUMNS, empty="Nobody has to act.")

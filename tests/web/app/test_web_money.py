@@ -190,7 +190,7 @@ def test_a_reservation_on_an_offline_node_does_not_look_fine_to_its_customer(new
     new_world.polled(new_world.north, paid(new_world))
     assert "Running" in read("/reservations/1")
     new_world.clock.now += 20 * DAY
-    assert "has not answered for 20 days Silent" in read("/apps")
+    assert "has not answered for 20 days Offline" in read("/apps")
     for path in ("/reservations", "/reservations/1"):
         assert ("for 20 days" in read(path), "Running" in read(path), "all run" in read(path)) == (True, False, False)
 

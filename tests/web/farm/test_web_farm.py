@@ -144,7 +144,7 @@ def test_a_machine_is_paused_and_resumed_and_every_page_says_so(new_world, read,
         assert "workloadmanager " not in node.response.text
     assert "attic Online" in send(link(page, "/resume"))
     new_world.clock.now += 3600
-    assert "attic Silent 0 apps · last heard 1 h ago" in read("/farm")
+    assert "attic Offline 0 apps · last heard 1 h ago" in read("/farm")
 
 
 def test_a_machine_that_came_by_itself_is_approved_or_removed(new_world, read, send):

@@ -1,0 +1,242 @@
+"""Finds the nodes that have free capacity, and ranks them. The call `nodes_find` and the order form share this."""
+
+from collections import defaultdict
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from functools import cached_property
+from itertools import islice
+from math import ceil, floor
+from operator import itemgetter
+from typing import Any
+
+import msgspec
+from msgspec.structs import astuple
+
+from ..actors import Context, reserved_on_nodes
+from ..models.documents import Amount, Location
+from ..models.replies import FoundNode, NodeResources
+from ..rules import AVAILABLE, NOTHING, Availability, Resources, cores_of, is_online, root_resources, total_of
+from ..schema import NOT_SET
+from ._checks import same_name
+from ._directory import Directory
+from ._entries import AVAILABILITY
+
+_Rank = tuple[bool, bool, bool, float, str]
+
+
+class NodeCapacity(msgspec.Struct, gc=False):
+    """The capacity of a node. It has only the needed fields, as decoding whole entries takes several times as long."""
+
+    node_id: str
+    farm_id: int
+    updated: int
+    location: Location
+    total_resources: Amount
+    used_resources: Amount
+    reserved: Resources = NOTHING  # the reserved amount, with the roots of containers
+    seen: int = 0  # when it last polled or updated its entry, in Unix time
+    is_silent: bool = False  # whether it is offline
+    availability: Availability = AVAILABLE  # which reservations it takes
+
+    @property
+    def total(self) -> Resources:
+        """The capacity of the node; 0 if it never reported it."""
+        return total_of(self.total_resources)
+
+    @property
+    def used(self) -> Resources:
+        """The use by running workloads, as reported by the node."""
+        return total_of(self.used_resources)
+
+    @property
+    def root(self) -> Resources:
+        """The disk space for the root file system of each container."""
+        return root_resources(self.availability.root_size, self.total_resources.sru)
+
+
+_decode = msgspec.msgpack.Decoder(NodeCapacity).decode
+
+
+def capacity_of_nodes(context: Context, farm_id: int = 0) -> list[NodeCapacity]:
+    """Return the capacity of the nodes of a farm, or of all nodes, sorted by id."""
+    reserved = reserved_on_nodes(context)
+    now = context.clock()
+    polled = context.meters.polls.times
+    with context.store.read() as reader:
+        nodes = [_decode(stored) for _, stored in reader.documents("node")]
+        availability = AVAILABILITY.among(reader.documents(AVAILABILITY.collection))
+    if farm_id:
+        nodes = [node for node in nodes if node.farm_id == farm_id]
+    for node in nodes:
+        node.availability = availability.get(node.node_id, AVAILABLE)
+        if kept := reserved.get(node.node_id):
+            node.reserved = kept.with_roots(node.root) if node.availability.root_size else kept.resources
+        node.seen = max(node.updated, node.availability.seen, polled.get(node.node_id, 0))
+        node.is_silent = not is_online(node.seen, now)
+    return nodes
+
+
+def total_capacity(nodes: Sequence[NodeCapacity]) -> tuple[Resources, Resources, Resources]:
+    """Return the total capacity of some nodes, and how much of it is reserved and used."""
+    total, used = (  # sum up first, as it is slow to make a `Resources` for each node
+        total_of(Amount(*_sums(astuple(getattr(node, part)) for node in nodes)))
+        for part in ("total_resources", "used_resources")
+    )
+    return total, NOTHING.plus(Resources(*_sums(node.reserved for node in nodes))), used  # `plus` rounds the cores
+
+
+def _sums(amounts: Iterable[Sequence[Any]]) -> Iterable[Any]:
+    return map(sum, zip(*amounts, strict=True))
+
+
+def is_located(location: Location, city: str, country: str) -> bool:
+    """Return whether a location is in a city and a country, ignoring case. Empty strings match all."""
+    return not (city or country) or all(
+        not text or same_name(text) == same_name(known)
+        for text, known in ((city, location.city), (country, location.country))
+    )
+
+
+class NodeQuery(msgspec.Struct, frozen=True):
+    """The arguments of `nodes_find` that choose nodes."""
+
+    cpu: int = 0
+    memory: int = 0
+    hdd: int = 0
+    ssd: int = 0
+    country: str = ""
+    city: str = ""
+    farm_id: int = 0
+    millicores: int = 0
+    containers: int = 0
+    node_id: str = ""
+    gateways: bool = False
+    features: frozenset[str] = frozenset()
+    per_farm: int = 0
+
+    def admits(self, node: NodeCapacity) -> bool:
+        """Return whether a node meets the conditions that are not about its capacity or its farm."""
+        offer = node.availability
+        if self.gateways and not offer.gateway:
+            return False
+        if self.node_id not in ("", node.node_id) or not self.features.issubset(offer.features):
+            return False
+        return is_located(node.location, self.city, self.country)
+
+
+class NodeSnapshot:
+    """The nodes of a farm, or of all farms, at one moment. It answers many queries with one read."""
+
+    def __init__(self, context: Context, directory: Directory, farm_id: int = 0) -> None:
+        self._directory = directory
+        self._now = context.clock()
+        self._new_node: Callable[..., Any] = context.registry.get("tfgrid.directory.node.found.1").type
+        self._new_resources: Callable[..., Any] = context.registry.get("tfgrid.directory.node.room.1").type
+        self._replies: dict[str, FoundNode] = {}
+        self.nodes = capacity_of_nodes(context, farm_id)
+
+    @cached_property
+    def farms(self) -> Sequence[Sequence[NodeCapacity]]:
+        """The nodes of each farm, the best for an empty request first."""
+        farms = defaultdict[int, list[NodeCapacity]](list)
+        for _, node in sorted(_rank_fitting(self.nodes, NodeQuery()), key=itemgetter(0)):
+            farms[node.farm_id].append(node)
+        return list(farms.values())
+
+    @cached_property
+    def _farm_names(self) -> dict[int, str]:
+        return {farm.id: farm.name for farm in self._directory.list_farms()}
+
+    def describe(self, nodes: Sequence[NodeCapacity]) -> list[FoundNode]:
+        """Return nodes as the reply of `nodes_find` has them."""
+        new = [node for node in nodes if node.node_id not in self._replies]
+        names = self._directory.names_of([node.node_id for node in new])
+        for node in new:
+            self._replies[node.node_id] = self._describe_node(node, names.get(node.node_id, ""))
+        return [self._replies[node.node_id] for node in nodes]
+
+    def _describe_node(self, node: NodeCapacity, name: str) -> FoundNode:
+        offer = node.availability
+        total = node.total
+        found: FoundNode = self._new_node(
+            node_id=node.node_id,
+            name=name,
+            farm_id=node.farm_id,
+            farm=self._farm_names.get(node.farm_id, ""),
+            city=node.location.city,
+            country=node.location.country,
+            known=any(total),
+            total=self._describe_resources(total),
+            reserved=self._describe_resources(node.reserved, ceil),
+            used=self._describe_resources(node.used),
+            free=self._describe_resources(total.minus(node.reserved)),
+            seen=node.seen,
+            online=not node.is_silent,
+            age=_clamp(self._now - node.seen),
+            kinds=list(offer.kinds),
+            images=list(offer.images),
+            public_ip6=offer.public_ip6,
+            approved=not offer.waits,
+            paused=offer.paused,
+            features=list(offer.features),
+            root_size=offer.root_size,
+            architecture=offer.architecture,
+            registries=list(offer.registries),
+            gateway=offer.gateway,
+            name_price=offer.name_price,
+            ssh_port=offer.ssh_port,
+        )
+        return found
+
+    def _describe_resources(self, resources: Resources, round_cores: Callable[[float], int] = floor) -> NodeResources:
+        described: NodeResources = self._new_resources(
+            cpu=_clamp(round_cores(resources.cpu)),
+            memory=_clamp(resources.memory),
+            hdd=_clamp(resources.hdd),
+            ssd=_clamp(resources.ssd),
+            millicores=_clamp(resources.millicores),
+        )
+        return described
+
+
+def _clamp(number: int) -> int:
+    """Return the nearest number that a reply can hold. Some nodes report wrong units."""
+    return min(max(number, 0), NOT_SET - 1)
+
+
+def find_nodes(snapshot: NodeSnapshot, query: NodeQuery) -> list[NodeCapacity]:
+    """Return the nodes that meet a query, the best first."""
+    ranked = list[tuple[_Rank, NodeCapacity]]()
+    if query.per_farm:
+        for nodes in snapshot.farms:
+            ranked += _rank_fitting((node for node in nodes if node.availability.gateway), query)
+            others = (node for node in nodes if not node.availability.gateway)
+            ranked += islice(_rank_fitting(others, query), query.per_farm)
+    else:
+        ranked += _rank_fitting(snapshot.nodes, query)
+    return [node for _, node in sorted(ranked, key=itemgetter(0))]
+
+
+def _rank_fitting(nodes: Iterable[NodeCapacity], query: NodeQuery) -> Iterator[tuple[_Rank, NodeCapacity]]:
+    """Yield the nodes that meet a query, each with its rank."""
+    wanted = Resources(cores_of(query.millicores) or query.cpu, query.memory, query.hdd, query.ssd)
+    for node in nodes:
+        if query.farm_id in (0, node.farm_id) and query.admits(node):
+            rank = _rank(node, wanted, query.containers)
+            if rank:
+                yield rank, node
+
+
+def _rank(node: NodeCapacity, wanted: Resources, containers: int) -> _Rank | None:
+    """Return the sort key of a node, lowest first, or None if the request does not fit."""
+    total = node.total
+    taken = 0.0  # the largest share that is taken, including the request
+    is_known = any(total)
+    if containers and node.availability.root_size:
+        wanted = wanted.plus(node.root, containers)
+    for capacity, reserved, amount in zip(total, node.reserved, wanted, strict=True):
+        if is_known and amount and round(reserved + amount, 3) > capacity:
+            return None
+        if capacity and (amount or not any(wanted)):
+            taken = max(taken, (reserved + amount) / capacity)
+    is_unavailable = node.availability.waits or node.availability.paused
+    return is_unavailable, not is_known, node.is_silent, taken, node.node_id
