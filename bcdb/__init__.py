@@ -49,7 +49,7 @@ if TYPE_CHECKING:
         examine_store,
         recognise_store,
     )
-    from ._maintenance import Compacted, Copy, back_up_store, compact_store, copy_store, restore_store, upgrade_store
+    from ._maintenance import Compacted, Copy, back_up_store, compact_store, copy_store, keeping_layout, restore_store, upgrade_store
 
 # Opening a store, and its state:
 __all__ = ["MAP_SIZE", "Histogram", "Statistics", "Store", "StoreSize", "Timekeeper", "Vitals", "WriterFigures"]
@@ -61,7 +61,7 @@ __all__ += ["SignatureUse", "Transaction", "next_origin", "origin_name", "stored
 __all__ += ["LAYOUT", "Backup", "Compacted", "Contents", "Copy", "DatabaseExamination", "Examination", "Examined"]
 __all__ += ["OldReader", "OldWork", "Progress", "Promise", "Recognised", "Upgraded", "compact_store", "copy_store"]
 __all__ += ["examine_database", "examine_store", "recognise_store", "restore_store", "upgrade_store"]
-__all__ += ["Pruned", "back_up_store", "newest_backup", "prune_backups"]
+__all__ += ["Pruned", "back_up_store", "keeping_layout", "newest_backup", "prune_backups"]
 # Released names of `Listener` and `StoreSize`:
 __all__ += ["Hear", "Room"]
 # Without effect, for programs that were written for version 0.1.0:

@@ -2,12 +2,13 @@
 
 import heapq
 from collections.abc import Iterable, Iterator, Sequence
-from contextlib import ExitStack, suppress
+from contextlib import ExitStack, contextmanager, suppress
 from dataclasses import dataclass
 from functools import partial
 from itertools import groupby, islice
 from operator import itemgetter
 from pathlib import Path
+from tempfile import TemporaryDirectory
 from typing import NamedTuple
 
 from ..errors import Conflict, InputError, NotFound, Unavailable, WorkloadManagerError
@@ -41,7 +42,7 @@ def back_up_store(
     path: str | Path, folder: Path, *, compact: bool = False, verify: bool = True, progress: Progress | None = None
 ) -> Backup:
     """Back up a store, as `Store.backup` does. A store of an earlier layout is copied without an upgrade."""
-    if not _has_earlier_layout(path):
+    if not _find_earlier_layout(path):
         with open_store(path, allow_read_only=True) as store:
             return store.backup(folder, compact=compact, verify=verify, progress=progress)
     with (
@@ -52,10 +53,41 @@ def back_up_store(
         return made
 
 
-def _has_earlier_layout(path: str | Path) -> bool:
+def _find_earlier_layout(path: str | Path) -> int:
+    """Return the layout of a store on disk that opening it would upgrade; 0 for any other store."""
     with suppress(WorkloadManagerError):  # it is no folder, or `open_store` says what is wrong with it
-        return recognise_store(path, full=None).layout in UPGRADABLE
-    return False
+        layout = recognise_store(path, full=None).layout
+        if layout in UPGRADABLE:
+            return int(layout)
+    return 0
+
+
+class Readable(NamedTuple):
+    """Where a store can be opened without a change of its layout."""
+
+    location: str | Path
+    earlier_layout: int = 0  # that of the store, if the location is an upgraded copy of it
+
+
+@contextmanager
+def keeping_layout(path: str | Path) -> Iterator[Readable]:
+    """Yield where a program that only reads opens a store: its own path, or a temporary copy that is upgraded.
+
+    Raises:
+        NotFound: a database has no tables, which opening it would create.
+    """
+    if is_database(path):
+        import_postgres().require_tables(str(path))
+    layout = _find_earlier_layout(path)
+    if not layout:
+        yield Readable(path)
+        return
+    with TemporaryDirectory(prefix="bcdb-") as name:
+        copy = Path(name, "store")
+        back_up_store(path, copy, verify=False)
+        with open_exclusively(copy) as (tables, _):
+            upgrade_tables(tables)
+        yield Readable(copy, layout)
 
 
 def restore_store(source: str | Path, target: str | Path, progress: Progress | None = None) -> Contents:

@@ -43,6 +43,9 @@ FIRST = frozenset({"user add"})
 READING = frozenset({"list", "get", "show", "find", "watch", "history", "logs", "attention", "earnings"})
 """The verbs that only read. They find the user's own store empty until a first command creates it."""
 
+LOOKING = READING | {"check", "stats", "export", "copy", "explain", "metrics", "usage", "forward", "whoami"}
+"""The verbs that never create a store or upgrade its layout, after which an earlier version could not open it."""
+
 LOCAL = ("store", "config")
 """The shared options that name a store."""
 
@@ -160,7 +163,7 @@ class Session(typer.Context):
         elif not any(map(self.given, LOCAL)) and self.info_name in READING and not bcdb.store_exists(self.location()):
             location = ":memory:"
         else:
-            location = self.existing_location()
+            location = self._keep_layout(self.existing_location())
         return self.with_resource(launcher.start(path=location, packages=None, **settings))
 
     @cached_property
@@ -223,7 +226,20 @@ class Session(typer.Context):
             location = self.location() if new else self.existing_location()
         elif not bcdb.store_exists(location):
             raise NotFound(f"there is no folder {location}; check the path of the store")
-        return bcdb.open_store(location, allow_read_only=not new)
+        return bcdb.open_store(self._keep_layout(location), allow_read_only=not new)
+
+    def _keep_layout(self, location: str | Path) -> str | Path:
+        """Return where to open a store. A command that only looks gets a copy of one with an earlier layout."""
+        if self.info_name not in LOOKING and not self.params.get("dry_run"):
+            return location
+        readable = self.with_resource(bcdb.keeping_layout(location))
+        if readable.earlier_layout:
+            problem = f"the store has the earlier layout {readable.earlier_layout}"
+            if self.info_name == "watch":  # a copy never changes
+                raise InputError(f"{problem}; upgrade it first", next_step="bcdb upgrade")
+            self.obj["layout"] = readable.earlier_layout
+            sys.stderr.write(f"Note: {problem}, and is read from a copy. `bcdb upgrade` converts it.\n")
+        return readable.location
 
     def existing_location(self) -> str | Path:
         """Return where the store is, for a command that creates none. The path may be mistyped."""

@@ -4,8 +4,9 @@ Start with `_store`. `_layout` has the tables, and `_transaction` commits each c
 """
 
 from ._connections import Connections
-from ._layout import LAYOUT, prepare
+from ._layout import LAYOUT, prepare, require_tables
 from ._reader import PostgresReader
 from ._store import PostgresStore, examining, open_postgres
 
 __all__ = ["LAYOUT", "Connections", "PostgresReader", "PostgresStore", "examining", "open_postgres", "prepare"]
+__all__ += ["require_tables"]

@@ -256,4 +256,6 @@ def translated(error: psycopg.Error) -> Unavailable:
     if isinstance(error, psycopg.errors.UndefinedTable):  # every layout has a table that no other has
         return Unavailable("the store has another layout now; restart this server with the version that upgraded it")
     reason = str(error).strip().partition("\n")[0] or type(error).__name__
+    if isinstance(error, psycopg.errors.InsufficientPrivilege):
+        return Unavailable(f"the database refuses this role: {reason}; connect as the role that owns the tables")
     return Unavailable(f"the database failed, or does not answer: {reason}")

@@ -8,7 +8,7 @@ There are no triggers, sequences, foreign keys or JSON columns, which other engi
 import psycopg
 from psycopg import errors
 
-from ...errors import InputError
+from ...errors import InputError, NotFound
 from ._connections import SCAN_TIMEOUT, Connection, Connections, translated
 
 LAYOUT = 7  # the version of the tables
@@ -91,6 +91,17 @@ def prepare(connections: Connections, *, upgrade: bool = False) -> int:
         message = f"the store has layout {before}; this version reads layout {LAYOUT}; {then}"
         raise InputError(message, next_step="bcdb upgrade" if before < LAYOUT else "")
     return before
+
+
+def require_tables(url: str) -> None:
+    """Raise `NotFound` if a database has no store."""
+    try:
+        with Connections(url).open(SCAN_TIMEOUT) as connection:
+            layout = find_layout(connection)
+    except psycopg.Error as error:
+        raise translated(error) from error
+    if not layout:
+        raise NotFound("the database has no store yet; check its address, or create one", next_step="bcdb upgrade")
 
 
 def _create(connection: Connection) -> int:

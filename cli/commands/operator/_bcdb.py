@@ -196,7 +196,7 @@ def stats(session: Session) -> None:
         figures = store.statistics()
     states = {rules.NextAction(state).name: count for state, count in sorted(figures.reservations.items())}
     document = {
-        "layout": figures.layout,
+        "layout": session.obj.get("layout", figures.layout),
         "reservations": states,
         "pending": figures.pending,
         "collections": dict(figures.collections),

@@ -185,6 +185,28 @@ def test_a_store_of_an_earlier_layout_is_upgraded(cli, folder, repository):
 
 
 @pytest.mark.parametrize("layout", [3, LAYOUT - 1])
+def test_commands_that_only_look_leave_a_store_of_an_earlier_layout_as_it_is(cli, folder, repository, layout):
+    old = lzma.decompress((repository / "tests" / "bcdb" / "layouts" / f"layout-{layout}.mdb.xz").read_bytes())
+    (folder / "store").mkdir(mode=0o700)
+    (folder / "store" / "data.mdb").write_bytes(old)
+    (folder / "store" / "data.mdb").chmod(0o600)
+    for command in ("bcdb check", "bcdb export all.bcdb", "bcdb copy store other", "farm list", "metrics"):
+        finished = cli(*command.split())
+        assert (finished.status, f"earlier layout {layout}" in finished.err) == (0, True), finished.err
+    assert cli("bcdb", "stats", "--json").document["layout"] == layout
+    assert "bcdb upgrade" in cli("reservation", "watch", "1").err
+    assert (folder / "store" / "data.mdb").read_bytes() == old
+
+
+@pytest.mark.process
+def test_commands_that_only_look_create_no_tables_in_a_database(cli, new_database):
+    database = new_database()
+    for command in ("bcdb check", "bcdb stats", "reservation list"):
+        assert "has no store yet" in cli(*command.split(), "--store", database).err
+    assert cli("bcdb", "upgrade", "--json", "--store", database).document["before"] == 0
+
+
+@pytest.mark.parametrize("layout", [3, LAYOUT - 1])
 def test_a_backup_leaves_a_store_of_an_earlier_layout_as_it_is(cli, folder, repository, layout):
     """An operator who installs the new version first still gets a backup that the old one opens."""
     (folder / "store").mkdir()
