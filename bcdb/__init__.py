@@ -49,7 +49,16 @@ if TYPE_CHECKING:
         examine_store,
         recognise_store,
     )
-    from ._maintenance import Compacted, Copy, back_up_store, compact_store, copy_store, keeping_layout, restore_store, upgrade_store
+    from ._maintenance import (
+        Compacted,
+        Copy,
+        back_up_store,
+        compact_store,
+        copy_store,
+        keeping_layout,
+        restore_store,
+        upgrade_store,
+    )
 
 # Opening a store, and its state:
 __all__ = ["MAP_SIZE", "Histogram", "Statistics", "Store", "StoreSize", "Timekeeper", "Vitals", "WriterFigures"]

@@ -109,6 +109,9 @@ class Gateways:
             yield f"{who}, so the network is reached through the gateway {self.name_of(self.used[0])}."
         elif len(hidden) == len(self._members):
             yield f"Warning: {who}, and no other node connects it: nobody can reach it from the internet."
+            for gateway in () if self._is_off else self._ranked([*self._all.values()]):
+                if not is_online(gateway):
+                    yield f"The gateway {self.name_of(gateway.node_id)} is offline, so it is not used."
         for node_id in (each for each in self.used if each not in self._members):
             if self._is_foreign(self._all[node_id]):
                 yield f"The gateway {self.name_of(node_id)} has another farmer, who has to accept the reservation, too."

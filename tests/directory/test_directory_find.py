@@ -70,7 +70,10 @@ def test_the_server_says_that_a_node_is_offline_twenty_minutes_after_its_last_po
 def test_nodes_are_found_by_their_features_and_a_few_of_each_farm(world):
     world.call("nodes_offer", node_id=world.named.node_id, kinds=["volume"], features=["options", "change"])
     assert found(world, features=["change"]) == [world.named.node_id]
-    assert found(world, per_farm=1) == [each for each in found(world) if each != world.named.node_id]
+    north = world.call("nodes_get", node_id=world.north.node_id)
+    world.manager.directory.add_node(node_id="unmeasured", farm_id=north.farm_id)
+    assert found(world, farm_id=north.farm_id) == [north.node_id, "unmeasured"]
+    assert found(world, per_farm=1) == [each for each in found(world) if each != "unmeasured"]
 
 
 def test_nodes_are_found_by_farm_and_location(world):

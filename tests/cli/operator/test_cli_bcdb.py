@@ -184,9 +184,9 @@ def test_a_store_of_an_earlier_layout_is_upgraded(cli, folder, repository):
     assert cli("bcdb", "restore", "kept", "--store", "again").status == 0
 
 
-@pytest.mark.parametrize("layout", [3, LAYOUT - 1])
-def test_commands_that_only_look_leave_a_store_of_an_earlier_layout_as_it_is(cli, folder, repository, layout):
-    old = lzma.decompress((repository / "tests" / "bcdb" / "layouts" / f"layout-{layout}.mdb.xz").read_bytes())
+@pytest.mark.parametrize(("version", "layout"), [("d7722aa", 3), ("711fa72", 5)])
+def test_commands_that_only_look_leave_an_earlier_layout_as_it_is(cli, folder, repository, version, layout):
+    old = lzma.decompress((repository / "tests" / "actors" / "released" / f"{version}.mdb.xz").read_bytes())
     (folder / "store").mkdir(mode=0o700)
     (folder / "store" / "data.mdb").write_bytes(old)
     (folder / "store" / "data.mdb").chmod(0o600)
