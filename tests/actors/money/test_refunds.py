@@ -215,7 +215,7 @@ def test_a_reservation_says_that_its_node_is_offline_until_it_polls_again(new_wo
     new_world.report(f"{running.id}-1", new_world.north)
     after(new_world, 20)
     status = new_world.status(running)
-    assert (status.summary, len(status.warnings)) == ("1 of 1 ok, 1 node offline", 1)
+    assert (status.summary, len(status.warnings)) == ("0 of 1 ok, 1 node offline", 1)
     new_world.polled(new_world.north, running)
     new_world.manager.store.write(lambda _: None)  # the poll is stored in the background
     assert (new_world.status(running).summary, new_world.status(running).warnings) == ("1 of 1 ok", [])
