@@ -172,13 +172,26 @@ def _dry_run(manager: Manager, present: Present, text: Fields, remarks: list[str
     try:
         dry_run = manager.reservation_change(reservation_id=present.id, json=json_of(text), dry_run=True)
     except InputError as error:
-        raise InputError.of(map(_with_flag_path, error.problems)) from error
+        refusal = InputError.of(map(_with_flag_path, error.problems))
+        flags = " ".join(f"{DELETE_DATA} {name}" for name in _list_refused_removals(present, error.problems))
+        if flags:
+            refusal.add_note(f"Put that folder on a volume first. To delete its data for good, give {flags}")
+        raise refusal from error
     prices = [
         {"farm": each.farm_id, "amount": each.amount, "currency": each.currency, "account": each.account}
         for each in dry_run.prices
         if each.amount
     ]
     return Change(present, json_of(text | ({"prices": prices} if prices else {})), dry_run, remarks)
+
+
+def _list_refused_removals(present: Present, problems: Iterable[Problem]) -> Iterator[str]:
+    """Yield the names of the containers that the server does not remove, as their data would go with them."""
+    messages = " ".join(problem.message for problem in problems if problem.path == "json.delete_data")
+    for number, container in present.current.of("containers").items():
+        gwid = format_gwid(present.id, number)
+        if f"container {gwid}," in messages:
+            yield container.options.get("name") or gwid
 
 
 def _with_flag_path(problem: Problem) -> Problem:

@@ -191,7 +191,7 @@ class Customer:
         Records can go only in a step that ``may_lose`` them, and only if its plan has said so.
         """
         status, printed = self._run(command, meanwhile)
-        flags = _FLAG.findall(printed.strip().rpartition("\n")[2]) if status else []
+        flags = _FLAG.findall(printed.rpartition(" give ")[2]) if status and " give --" in printed else []
         if flags:
             self.counts["flags asked for"] += 1
             status, printed = self._run([*command, *(word for flag in flags for word in flag)])

@@ -124,6 +124,7 @@ def test_a_renamed_service_names_the_folder_that_goes_with_its_container(shop):
     shop.up()
     write_db(shop, name="database")
     assert f"whose data in {ROWS} this revision would delete" in shop.up(status=1).err
+    assert "To delete its data for good, give --delete-data db" in shop.up(status=1).err
     assert f"The data of db in {ROWS} is deleted for good" in shop.up("--delete-data db").out
 
 
