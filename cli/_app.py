@@ -41,6 +41,7 @@ MODULES = {
     "node": "farmer._node",
     "package": "_package",
     "reservation": "customer._reservation",
+    "run": "customer._run",
     "serve": "operator._serve",
     "setup": "operator._setup",
     "shell": "operator._top",

@@ -46,7 +46,7 @@ SUMMARIES = {
 }
 """The first line of the help of commands that are slow to load. Their docstrings have the rest."""
 ROLES = {
-    "For customers": ("up", "down", "workload", "reservation", "explain"),
+    "For customers": ("up", "down", "run", "workload", "reservation", "explain"),
     "For farmers": ("node", "farm"),
     "For operators": ("setup", "serve", "doctor", "bcdb", "metrics", "clock"),
     "For everybody": ("demo", "user", "login", "whoami", "logout", "attention", "key", "completion"),

@@ -36,6 +36,14 @@ class Exec(_Request, frozen=True):
     user: Annotated[str, msgspec.Meta(pattern=rf"\A({USER})?\Z")] = ""
 
 
+class Run(_Request, frozen=True):
+    """Runs a command behind the container's entry point, or behind ``entrypoint``; also if its program does not run."""
+
+    argv: tuple[bytes, ...] = ()
+    user: Annotated[str, msgspec.Meta(pattern=rf"\A({USER})?\Z")] = ""
+    entrypoint: bytes = b""
+
+
 class Logs(_Request, frozen=True):
     """Writes the logs: all, or the last lines."""
 
@@ -55,16 +63,17 @@ class Export(_Request, frozen=True):
 
 
 class Import(_Request, frozen=True):
-    """Unpacks its input into a folder."""
+    """Unpacks its input into a folder. With ``stop``, the container's program is stopped meanwhile."""
 
     path: bytes
+    stop: bool = False
 
 
 class Usage(_Request, frozen=True):
     """Writes a `UsageReport`, as JSON."""
 
 
-Request = Exec | Logs | Restart | Export | Import | Usage
+Request = Exec | Run | Logs | Restart | Export | Import | Usage
 
 
 class Amount(msgspec.Struct, frozen=True):

@@ -49,7 +49,7 @@ def isolation_arguments(workload: LocalWorkload) -> tuple[str, ...]:
 
 def program_arguments(workload: LocalWorkload, options: WorkloadOptions, image: Image) -> Iterator[object]:
     """Yield the arguments for a container's program, user, working folder and tmpfs mounts."""
-    yield from ("--hostname", workload.hostname, "--entrypoint", json.dumps(_argv(workload, options, image)))
+    yield from ("--hostname", workload.hostname, "--entrypoint", json.dumps(build_argv(workload, options, image)))
     yield from ("--init",) if options.init else ()
     for flag, value in (("--user", options.user), ("--workdir", options.working_dir), ("--shm-size", options.shm_size)):
         yield from (flag, value) if value else ()
@@ -91,7 +91,7 @@ def mount_arguments(mounts: Mapping[str, Path], read_only: Collection[str] = ())
         yield from ("--volume", f"{source}:{target}:{mode}")
 
 
-def _argv(workload: LocalWorkload, options: WorkloadOptions, image: Image) -> list[str]:
+def build_argv(workload: LocalWorkload, options: WorkloadOptions, image: Image) -> list[str]:
     """Return the container's argv. As under Docker, overriding the entry point also clears the image's command."""
     try:
         entrypoint = shlex.split(workload.spec["entrypoint"]) or options.entrypoint

@@ -33,6 +33,7 @@ from ._zdb import is_configured, start_zdb, zdb_result_data
 _STARTS_PER_CUSTOMER = 2
 _STOPS_PER_CUSTOMER = 8
 _CHECKS_PER_CUSTOMER = 4
+IDLE_MARKER = "idle"  # the file that says that podman's container is one of `_idle`
 _BOOT_ID = Path("/proc/sys/kernel/random/boot_id")
 _NO_PROGRAM = re.compile(r'exec: "(?P<runc>.*?)": |executable file `(?P<crun>.*?)`')
 
@@ -161,6 +162,9 @@ class ContainerLifecycle:
             adopt_homes(workload, record)
             if not record.is_inherited:
                 self.images.hold_storage(workload)
+            if (workload.folder / IDLE_MARKER).exists():
+                self._remove(workload, record, self.podman_of(record).state(workload.name), is_replaced=True)
+                (workload.folder / IDLE_MARKER).unlink()
             return record, self.podman_of(record).state(workload.name)
 
     def _start_container(

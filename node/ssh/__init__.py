@@ -1,4 +1,4 @@
-"""The node's SSH server, which gives customers logs, exec, export, import and port forwarding (``docs/tools.md``).
+"""The node's SSH server, which gives customers logs, commands, archives and port forwarding (``docs/tools.md``).
 
 ::
 
@@ -6,8 +6,8 @@
                        unprivileged               authorises      outlives the agent, to clean up
                           └──────────── pipes ──────────────────────────────────────┘
 
-Begin with `_server`, the agent's side. `_listener` and `_keeper` are separate programs. Only the listener imports
-asyncssh.
+Begin with `_server`, the agent's side. `_listener`, `_keeper` and `_unpacker` are separate programs. Only the listener
+imports asyncssh.
 """
 
 from ._inside import Inside

@@ -1,22 +1,31 @@
-"""Gives the SSH tools access to this machine's workloads: their tasks, processes and volumes, and restarts."""
+"""Gives the SSH tools access to this machine's workloads: their tasks, processes and volumes, restarts and holds."""
 
 import os
 import threading
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Collection, Iterator
 from contextlib import contextmanager
 from dataclasses import dataclass, field
+from functools import partial
 from pathlib import Path
 
+import msgspec
+
 from ...errors import Conflict
-from ..containers._arguments import normal_path
+from ...rules import unseal_options
+from ..containers._arguments import build_argv, normal_path, read_only_mounts
+from ..containers._idle import start_idle
 from ..containers._lifecycle import ContainerLifecycle
 from ..containers._volume_anonymous import is_populated, path_of
 from ..network._networks import NetworkManager
 from ..system._logs import Logs
 from ..system._podman import Podman
 from ..system._tasks import Task, Tasks
-from ..system._workload import LocalWorkload, Record
+from ..system._workload import Image, LocalWorkload, Record
 from ..trust._store import Origin
+
+HELD = "it is held for a command of its customer"
+"""The progress of a container that is idle."""
+POLL_INTERVAL = 0.1  # seconds between two looks at a container that a tool waits for
 
 
 @dataclass(slots=True)
@@ -24,6 +33,7 @@ class Restart:
     """A customer's request to restart a container."""
 
     old: Task
+    work: Callable[[Task], None]
     new: Task | None = None  # once the agent's thread has started it
 
 
@@ -35,6 +45,7 @@ class Inside:
     _lifecycle: ContainerLifecycle
     _news: threading.Event
     _restarts: dict[str, Restart] = field(default_factory=dict)  # by the name of the container
+    _lock: threading.RLock = field(default_factory=threading.RLock)  # for `_restarts`
 
     @property
     def logs(self) -> Logs:
@@ -66,20 +77,97 @@ class Inside:
         folders = {each: path_of(workload.folder / "disk", each) for each in listed}
         return {each: folder for each, folder in folders.items() if is_populated(folder)} | self.volumes_of(workload)
 
+    def find_writers(self, workload: LocalWorkload, volumes: Collection[Path]) -> list[LocalWorkload]:
+        """Return the other running containers that can write to some volumes."""
+        writers = []
+        for task in self._tasks:
+            other = task.workload
+            if other.customer != workload.customer or other.kind != "container" or other.name == workload.name:
+                continue
+            mounts = self.volumes_of(other)
+            writable = mounts.keys() - read_only_mounts(other.options, mounts)
+            if runs(task) and any(mounts[mountpoint] in volumes for mountpoint in writable):
+                writers.append(other)
+        return writers
+
+    def build_command(self, workload: LocalWorkload, command: list[str]) -> list[str]:
+        """Return a container's entry point, followed by another command than its own."""
+        options = unseal_options(workload.options, self._lifecycle.unseal, workload.spec)
+        image = (workload.load_record() or Record()).image or Image("")
+        return build_argv(workload, msgspec.structs.replace(options, command=tuple(command)), image)
+
     def ask_for_restart(self, task: Task) -> Restart:
         """Ask the agent to restart a container in its next round, unless the task is replaced before."""
-        restart = self._restarts.get(task.workload.name)
-        if restart is None or restart.old is not task:
-            restart = self._restarts[task.workload.name] = Restart(task)
-        self._news.set()
-        return restart
+        return self._ask(task, self._restart)
 
     def start_restart(self, task: Task) -> tuple[Task, bool]:
         """Start a requested restart, if any. Return the container's current task, and whether it is a restart."""
-        restart = self._restarts.get(task.workload.name)
-        if restart and restart.old is task:
-            task = restart.new = self._tasks.start(task.workload, self._restart)
+        with self._lock:
+            restart = self._restarts.get(task.workload.name)
+            if restart and restart.old is task:
+                task = restart.new = self._tasks.start(task.workload, restart.work)
         return task, bool(restart and restart.new is task)
+
+    @contextmanager
+    def holding(self, find_task: Callable[[], Task], wait: Callable[[float], object]) -> Iterator[Task]:
+        """Stop a container's program, and yield the task of its idle container. Afterwards, it starts as usual.
+
+        A revision or a deletion ends the hold. ``wait`` sleeps, and can raise to give up.
+        """
+        released = threading.Event()
+        work = partial(self._hold, released)
+        task = find_task()
+        name = task.workload.name
+        if not (task.workload.load_record() or Record()).is_prepared:
+            raise Conflict(f"{task.workload.gwid} has not been set up yet: {task.status[1] or 'it is starting'}")
+        try:
+            yield self._await_hold(work, find_task, wait)
+        finally:
+            released.set()
+            self._tasks.notify()
+            with self._lock:
+                restart = self._restarts.get(name)
+                if restart and restart.work is work and restart.new is None:
+                    del self._restarts[name]
+
+    def _await_hold(
+        self, work: Callable[[Task], None], find_task: Callable[[], Task], wait: Callable[[float], object]
+    ) -> Task:
+        """Ask for a hold until the agent has begun it, as it can replace a failed task at any moment."""
+        restart: Restart | None = None
+        while True:
+            with self._lock:
+                if restart and restart.new:
+                    held = restart.new
+                    break
+                task = find_task()
+                restart = None if task.status[1] == HELD else self._ask(task, work)
+            if restart is None or restart.work is not work:
+                raise Conflict(f"{task.workload.gwid} is busy with another of your commands; try again after it")
+            wait(POLL_INTERVAL)
+        while held.status[1] != HELD:
+            if held.is_finished:
+                reason = held.status[1] or "it is being changed or deleted"
+                raise Conflict(f"{held.workload.gwid} cannot be started without its program: {reason}")
+            wait(POLL_INTERVAL)
+        return held
+
+    def _ask(self, task: Task, work: Callable[[Task], None]) -> Restart:
+        """Ask the agent to replace a task. An earlier request for the same task stays, and is returned."""
+        with self._lock:
+            restart = self._restarts.get(task.workload.name)
+            if restart is None or restart.old is not task:
+                restart = self._restarts[task.workload.name] = Restart(task, work)
+        self._news.set()
+        return restart
+
+    def _hold(self, released: threading.Event, task: Task) -> None:
+        task.pid = start_idle(self._lifecycle, task)
+        task.set("pending", HELD)
+        task.wait_until(released.is_set)
+        task.pid = 0
+        task.set("pending")
+        self._lifecycle.run_container(task)
 
     def forget(self, workload: LocalWorkload) -> None:
         self._restarts.pop(workload.name, None)
@@ -98,10 +186,16 @@ def runs(task: Task) -> bool:
     return not task.is_finished and ranges[1:2] == [str(task.workload.uid_base)]  # otherwise the PID was reused
 
 
+def is_up(task: Task) -> bool:
+    """Return whether the program of a container runs, and is past its start."""
+    return task.state == "ok" and runs(task)
+
+
 def require_running(task: Task) -> None:
     if not runs(task):
         state, message = task.status
-        reason = message or ("it is a job that is done" if state == "ok" else "it is starting")
+        ended = "it is stopped" if task.workload.options.stopped else "it is a job that is done"
+        reason = message or (ended if state == "ok" else "it is starting")
         raise Conflict(f"{task.workload.gwid} does not run: {reason}")
 
 

@@ -38,6 +38,7 @@ class Job(NamedTuple):
     folder: int = -1  # if set, the command runs in this folder, and not as host root
     users: str = ""  # then it runs as root of a user namespace with this UID map
     frozen: str = ""  # the container that is paused meanwhile
+    on_host: bool = False  # whether the command is no ``podman exec``, so that killing it is enough
 
 
 def keep(job: Job) -> int:
@@ -70,7 +71,7 @@ def _run(job: Job) -> int:
     for descriptor in (job.lifeline, os.pidfd_open(child.pid)):
         poll.register(descriptor, select.POLLIN)
     poll.poll()
-    if prepare:
+    if job.on_host:
         child.kill()
     _hang_up(child)
     child.kill()

@@ -2,10 +2,9 @@
 
 import os
 import socket
-from collections.abc import Callable, Iterator
-from contextlib import ExitStack, closing, contextmanager, suppress
+from collections.abc import Iterator
+from contextlib import closing, contextmanager, suppress
 from dataclasses import dataclass
-from pathlib import Path, PurePosixPath
 
 import msgspec
 
@@ -13,14 +12,14 @@ from ...client import ssh_protocol as protocol
 from ...errors import Conflict, InputError, NotFound, PermissionDenied, Unavailable
 from ...rules import node_address
 from ..containers._arguments import normal_path
-from ..containers._volume_populate import open_folder
 from ..system._logs import FOLLOW_INTERVAL, follow
 from ..system._process import enter_netns
 from ..system._tasks import Task
-from ..system._workload import UIDS_PER_CUSTOMER, Record
+from ..system._workload import Record
 from ..trust._store import Origin
-from ._inside import Inside, process_of, require_running, runs
-from ._keeper import NOT_FROZEN, Job
+from ._archives import Archives
+from ._inside import HELD, POLL_INTERVAL, Inside, is_up, process_of, require_running, runs
+from ._keeper import Job
 from ._keys import Keys
 from ._messages import Answer
 from ._ports import marked
@@ -28,12 +27,7 @@ from ._usage import usage_of
 from ._work import Work
 
 _SHELL = ("sh", "-c", "command -v bash >/dev/null && exec bash; exec sh")
-_TAR_CREATE = ("tar", "--create", "--file=-", "--numeric-owner", "--warning=no-file-ignored", "--anchored")
-_EXCLUDE_KERNEL_PATHS = ("--exclude=./proc", "--exclude=./sys", "--exclude=./dev")
-_FILES_CHANGED = 1  # the exit status of tar if files changed while it read them
-_NO_PROGRAM = (126, 127)  # the exit statuses of podman
 _CONNECT_TIMEOUT = 10.0  # seconds
-_RESTART_INTERVAL = 0.1  # seconds between polls of a restarting container
 _LOOPBACK = ("127.0.0.1", "::1")
 
 
@@ -53,14 +47,20 @@ class Tools:
         except msgspec.DecodeError as error:
             raise InputError(f"the node does not understand the request: {error}") from error
         task = self._task()
-        status = 0
-        if task.workload.kind not in ("container", *["zdb"] * isinstance(request, protocol.Logs)):
+        kinds = ("container", "zdb") if isinstance(request, protocol.Logs) else ("container",)
+        if task.workload.kind not in kinds:
             raise InputError(f"{self.gwid} is a {task.workload.kind}, not a container")
-        if work.terminal and not isinstance(request, protocol.Exec):
+        if work.terminal and not isinstance(request, protocol.Exec | protocol.Run):
             raise InputError("only commands can have a terminal")
+        work.report(Answer(self._serve(work, task, request)))
+
+    def _serve(self, work: Work, task: Task, request: protocol.Request) -> int:
+        """Run the tool that a request names, and return its exit status."""
         match request:
             case protocol.Exec():
-                status = self._exec(work, task, [*map(_decode, request.argv)] or [*_SHELL], request.user)
+                return self._exec(work, task, [*map(_decode, request.argv)] or [*_SHELL], request.user)
+            case protocol.Run():
+                return self._run(work, task, request)
             case protocol.Logs():
                 self._logs(work, request)
             case protocol.Restart():
@@ -68,10 +68,10 @@ class Tools:
             case protocol.Export():
                 self._export(work, task, _folder_in(request.path), pauses=request.pause)
             case protocol.Import():
-                self._import(work, task, _folder_in(request.path))
+                self._import(work, task, _folder_in(request.path), stops=request.stop)
             case protocol.Usage():
                 work.write(msgspec.json.encode(usage_of(task, self._inside.volumes_of(task.workload), work.wait)))
-        work.report(Answer(status))
+        return 0
 
     def connect(self, work: Work, host: str, port: int) -> None:
         """Open a TCP connection for the listener: to a container's port or, for a network, to another node's SSH."""
@@ -91,15 +91,46 @@ class Tools:
             return task
         raise NotFound(f"{self.gwid} is not on this node any more")
 
-    def _exec(self, work: Work, task: Task, argv: list[str], user: str, *, reads: bool = True) -> int:
+    def _require_consent(self) -> None:
         if not self._keys.allows_exec(self.gwid, self.origin):
-            reason = f"others sign the changes of {self.gwid}, so exec and import need their consent"
+            reason = f"others sign the changes of {self.gwid}, so exec, run and import need their consent"
             raise PermissionDenied(f"{reason}: sign a revision with `interactive: yes` for this container")
+
+    def _exec(self, work: Work, task: Task, argv: list[str], user: str) -> int:
+        self._require_consent()
         require_running(task)
         command = ["podman", "exec", "--interactive", "--detach-keys=", *([f"--user={user}"] if user else [])]
         command += ["--tty", f"--env=TERM={work.terminal}"] if work.terminal else []
         job = Job(0, [*command, "--", task.workload.name, *argv])
-        return work.run(job, self._inside.podman_of(task.workload).env, reads=reads)
+        return work.run(job, self._inside.podman_of(task.workload).env, reads=True)
+
+    def _run(self, work: Work, task: Task, request: protocol.Run) -> int:
+        """Run a command behind the container's entry point: beside its program, or in its idle container."""
+        self._require_consent()
+        command = [*map(_decode, request.argv)]
+        if not (command or request.entrypoint):
+            raise InputError("name the command to run")
+        with self._entered(work, stops=False) as entered:
+            if request.entrypoint:
+                argv = [_decode(request.entrypoint), *command]
+            else:
+                argv = self._inside.build_command(task.workload, command)
+            return self._exec(work, entered, argv, request.user)
+
+    @contextmanager
+    def _entered(self, work: Work, *, stops: bool) -> Iterator[Task]:
+        """Yield the task of the running container. Hold it idle instead if it does not run, or with ``stops``."""
+        task = self._task()
+        while not stops and runs(task) and task.state == "pending" and task.status[1] != HELD:
+            work.wait(POLL_INTERVAL)  # it is starting, and may crash
+            task = self._task()
+        if is_up(task) and not stops:
+            yield task
+            return
+        with self._inside.holding(self._task, work.wait) as held:
+            yield held
+        while held.status[1] == HELD:  # so that the customer's next command does not find it held
+            work.wait(POLL_INTERVAL)
 
     def _logs(self, work: Work, request: protocol.Logs) -> None:
         if (path := self._inside.logs.file_of(self.gwid)) is None:
@@ -115,77 +146,39 @@ class Tools:
         record = task.workload.load_record() or Record()
         if record.is_done or record.failure:
             raise Conflict(f"{self.gwid} is a job that has ended; a revision with a higher `attempt` runs it again")
+        if task.workload.options.stopped:
+            raise Conflict(f"{self.gwid} is stopped; start it with `workloadmanager start`")
         if task.state == "pending":
             raise Conflict(f"{self.gwid} is starting already: {task.status[1] or 'try again in a moment'}")
         restart = self._inside.ask_for_restart(task)
         # The agent can replace a task that has failed at any moment. That starts the container anew, too.
         while (latest := restart.new or self._task()) is task or (latest.state == "pending" and not latest.is_finished):
-            work.wait(_RESTART_INTERVAL)
+            work.wait(POLL_INTERVAL)
         state, message = latest.status
         if state != "ok":
             raise Conflict(f"{self.gwid} did not come back: {message or 'it is being changed or deleted'}")
 
     def _export(self, work: Work, task: Task, path: str, *, pauses: bool) -> None:
-        """Archive a folder with the host's tar, which needs nothing from the image and works on a paused container."""
-        workload = task.workload
-        with self._folder(task, path) as (folder, is_root, watch):
-            argv = [*_TAR_CREATE, *(_EXCLUDE_KERNEL_PATHS if is_root else ()), "."]
-            frozen = workload.name if pauses and runs(task) else ""
-            job = Job(0, argv, folder, f"0 {workload.uid_base} {UIDS_PER_CUSTOMER}", frozen)
-            status = work.run(job, self._inside.podman_of(workload).env, watch, reads=False)
-        if status == NOT_FROZEN:
-            raise Conflict(f"{self.gwid} cannot be paused; another export may have paused it")
-        if status not in (0, _FILES_CHANGED):
-            raise Unavailable(f"{path} could not be read completely: tar ended with status {status}")
+        archives = Archives(self._inside, work, self._task, path)
+        may_write = task.state != "ok" or not task.is_finished  # unlike one that is stopped, or a job that is done
+        if not is_up(task) and not (pauses and may_write) and (volume := archives.find_volume(task.workload)):
+            archives.export_from_volume(task, *volume)
+            return
+        with self._entered(work, stops=False) as entered:
+            archives.export_from_container(entered, pauses=pauses)
 
-    @contextmanager
-    def _folder(self, task: Task, path: str) -> Iterator[tuple[int, bool, Callable[[], None]]]:
-        """Open a container's folder. Yield its descriptor, whether it is /, and a check that raises to abort."""
-
-        def watch() -> None:  # an open folder would block the volume's resize or deletion
-            if not is_there() or ((now := self._task()).paused_for and now.state == "pending"):
-                raise Conflict(f"{self.gwid} was stopped during the export")
-
-        with ExitStack() as stack:
-            if runs(task):
-                process, is_there = stack.enter_context(process_of(task))
-                root = process / "root"
-                inner = path
-            else:
-                root, inner = self._persistent_source(task, path)
-                is_there = root.exists
-            try:
-                folder = stack.enter_context(open_folder(root, inner))
-            except FileNotFoundError:
-                raise NotFound(f"{self.gwid} has no folder {path}") from None
-            except OSError as error:
-                raise InputError(f"{path} in {self.gwid} cannot be exported: {error.strerror}") from error
-            yield folder, runs(task) and os.path.samestat(os.fstat(folder), root.stat()), watch
-
-    def _persistent_source(self, task: Task, path: str) -> tuple[Path, str]:
-        """For a stopped container, return the volume that contains a path, and the path within that volume."""
-        folders = self._inside.persistent_folders(task.workload)
-        for each in map(str, (PurePosixPath(path), *PurePosixPath(path).parents)):
-            if each in folders:
-                return folders[each], str(PurePosixPath(path).relative_to(each))
-        listed = ", ".join(folders) or "it has none"
-        raise Conflict(f"{self.gwid} does not run, so only its volumes can be exported: {listed}")
-
-    def _import(self, work: Work, task: Task, path: str) -> None:
-        """Unpack with the image's own tar. It runs in the container, so no archive can reach a file of the host."""
-        status = 0
-        try:
-            with process_of(task) as (process, _), open_folder(process / "root", path):
-                pass
-        except OSError:
-            status = self._exec(work, task, ["mkdir", "-p", path], "0:0", reads=False)
-        status = status or self._exec(work, task, ["tar", "-x", "-p", "--numeric-owner", "-f", "-", "-C", path], "0:0")
-        if status in _NO_PROGRAM:
-            raise Conflict(
-                f"the image of {self.gwid} lacks tar or mkdir; mount its volume in a container that has them"
-            )
-        if status:
-            raise Unavailable(f"the import into {path} is incomplete: it ended with status {status}")
+    def _import(self, work: Work, task: Task, path: str, *, stops: bool) -> None:
+        self._require_consent()
+        archives = Archives(self._inside, work, self._task, path)
+        was_up = is_up(task)
+        if stops:
+            archives.check_quiet(task.workload)
+        with self._entered(work, stops=stops) as entered:
+            archives.unpack(entered)
+        while was_up and entered.state == "pending" and not entered.is_finished:
+            work.wait(POLL_INTERVAL)
+        if was_up and entered.state == "failed":
+            raise Conflict(f"the archive is imported, but {self.gwid} did not come back: {entered.status[1]}")
 
     def _jump(self, task: Task, host: str, port: int) -> socket.socket:
         workload = task.workload

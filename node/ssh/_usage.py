@@ -20,8 +20,7 @@ def usage_of(task: Task, volumes: Mapping[str, Path], wait: Callable[[float], ob
     cores = 0.0
     memory = 0
     if is_running := runs(task):
-        lines = (line.split(":", 2) for line in Path(f"/proc/{task.pid}/cgroup").read_text("utf-8").splitlines())
-        groups = {name: _CGROUPS / name / path.lstrip("/") for _, names, path in lines for name in names.split(",")}
+        groups = find_cgroups(Path(f"/proc/{task.pid}"))
         started = time.monotonic()
         before = _processor_seconds(groups)
         wait(_SAMPLE_TIME)
@@ -36,6 +35,12 @@ def usage_of(task: Task, volumes: Mapping[str, Path], wait: Callable[[float], ob
         {mountpoint: protocol.Amount(fill.used_bytes, fill.max_bytes) for mountpoint, fill in fills.items()},
         {mountpoint: protocol.Amount(fill.used_files, fill.max_files) for mountpoint, fill in fills.items()},
     )
+
+
+def find_cgroups(process: Path) -> dict[str, Path]:
+    """Return the cgroups of a process by their controllers, given its /proc folder. That of version 2 has none."""
+    lines = (line.split(":", 2) for line in (process / "cgroup").read_text("utf-8").splitlines())
+    return {name: _CGROUPS / name / path.lstrip("/") for _, names, path in lines for name in names.split(",")}
 
 
 def _processor_seconds(groups: Mapping[str, Path]) -> float:

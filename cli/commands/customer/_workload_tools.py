@@ -27,6 +27,8 @@ Key = Annotated[str, Option("--key", metavar="KEY", help=KEY)]
 Follow = Annotated[bool, Option("--follow", "-f", help="Go on with new lines, until Ctrl-C.")]
 Lines = Annotated[int, Option("--lines", "-n", metavar="N", min=0, max=999_999, help="Only the last lines; 0 for all.")]
 Folder = Annotated[str, Argument(metavar="FOLDER", help="The folder in the container, as /data.")]
+User = Annotated[str, Option("--user", "-u", metavar="USER[:GROUP]", help="By default the container's.")]
+NoTty = Annotated[bool, Option("--no-tty", "-T", help="Give it no terminal, also if this is one.")]
 PORTS = "A port of this computer and one of the container, as 8080:80. One number is both; 0:80 takes a free port."
 MAX_PORT = 65_535
 MAX_REPORT = 2**20  # bytes
@@ -101,17 +103,27 @@ def execute(
     gwid: Gwid,
     argv: Annotated[list[str] | None, Argument(metavar="-- COMMAND", help="The command; by default a shell.")] = None,
     *,
-    user: Annotated[str, Option("--user", "-u", metavar="USER[:GROUP]", help="By default the container's.")] = "",
-    no_tty: Annotated[bool, Option("--no-tty", "-T", help="Give it no terminal, also if this is one.")] = False,
+    user: User = "",
+    no_tty: NoTty = False,
     key: Key = "",
 ) -> None:
     """Run a command or a shell in a container, and end with its exit status.
 
     It gets a terminal if stdin and stdout are one; otherwise all bytes pass as they are. It ends with this command.
     """
+    request = client.ssh_protocol.Exec(tuple(map(os.fsencode, argv or ())), check_user(user))
+    run_command(session, gwid, key, request, no_tty=no_tty)
+
+
+def check_user(user: str) -> str:
+    """Return the value of ``--user``, or refuse it."""
     if user and not re.fullmatch(client.ssh_protocol.USER, user):
         raise InputError(f'"{printable(user)}" is not a user; examples: postgres, 1000:1000', path="--user")
-    request = client.ssh_protocol.Exec(tuple(map(os.fsencode, argv or ())), user)
+    return user
+
+
+def run_command(session: Session, gwid: str, key: str, request: client.ssh_protocol.Request, *, no_tty: bool) -> None:
+    """Connect a command in a container to this terminal or these pipes, and end with its exit status."""
     streams = writer_of(sys.stdout), writer_of(sys.stderr)
     with _connected(session, gwid, key) as connection, ExitStack() as stack:
         how: dict[str, Any] = {"stdin": chunks_of(sys.stdin.buffer) if sys.stdin else ()}
@@ -120,6 +132,17 @@ def execute(
             how |= {"terminal": os.environ.get("TERM") or "xterm", "size": os.get_terminal_size}
         status = connection.run(request, *streams, **how)
     raise Exit(status)
+
+
+@contextmanager
+def advising_of_older_node(advice: str) -> Iterator[None]:
+    """Say what to do if a node does not know a request. Released nodes send no other sign of it than this message."""
+    try:
+        yield
+    except InputError as error:
+        if error.message.startswith("the node does not understand"):
+            raise Unavailable(f"its node has an older version, which cannot do this; {advice}") from error
+        raise
 
 
 @command("workload restart", "7-2", "choir/web")
@@ -147,7 +170,7 @@ def export(
 ) -> None:
     """Copy what is in a folder of a container to this computer, as tar.
 
-    Of a container that does not run, it copies volumes. For a database, run its dump command with `workload exec`.
+    The container need not run. For a database, run its dump command with `workload exec`.
     """
     request = client.ssh_protocol.Export(_path_of(folder), pause)
     with new_archive(file) as write, _connected(session, gwid, key) as connection:
@@ -168,16 +191,18 @@ def import_archive(
     folder: Folder,
     file: Annotated[str, Argument(metavar="FILE", help="The tar archive; by default stdin.")] = STANDARD,
     *,
+    live: Annotated[bool, Option("--live", help="Write under the running program, and do not stop it.")] = False,
     key: Key = "",
 ) -> None:
-    """Unpack a tar archive into a folder of a container, with its owners and modes.
+    """Unpack a tar archive into a folder of a container, with its owners, modes and holes.
 
-    Files of the same name are replaced, and others stay. The image needs tar.
+    Its program is stopped meanwhile, and then started again. Files of the same name are replaced, and others stay.
     """
-    request = client.ssh_protocol.Import(_path_of(folder))
+    request = client.ssh_protocol.Import(_path_of(folder), stop=not live)
     with open_input(file) as stream:
         archive = Archive(stream, "the input" if file == STANDARD else file)
-        with _connected(session, gwid, key) as connection:
+        advice = "--live imports under the running program"
+        with advising_of_older_node(advice), _connected(session, gwid, key) as connection:
             _run(connection, request, stdin=archive)
     session.say(None, f"Imported it into {folder} of {connection.gwid}.")
 

@@ -28,6 +28,7 @@ from workloadmanager.signing import sign_user
 pytestmark = pytest.mark.node
 
 DATA = [{"volume_id": "-2", "mountpoint": "/data"}]
+PIPES = {"stdin": subprocess.DEVNULL, "stdout": subprocess.PIPE, "stderr": subprocess.PIPE}
 SERVER = "echo the shop opens; echo inner > index.html; httpd -p 127.0.0.1:81; exec httpd -f -p 80"
 
 
@@ -45,7 +46,7 @@ def here(shared_grid):
 
 def start(here, verb, *argv, **how):
     """Start a command of alice."""
-    how = {"stdin": subprocess.DEVNULL, "stdout": subprocess.PIPE, "stderr": subprocess.PIPE} | how
+    how = PIPES | how
     return here.laptop.start(*COMMAND, "workload", verb, "--key", "./alice.seed", *argv, **how)
 
 
@@ -188,22 +189,22 @@ def test_a_folder_travels_with_its_owners_and_a_failed_export_leaves_nothing(her
     inside(
         here,
         "mkdir -m 700 /data/in; cd /data/in; echo bread > 'a ü'; ln -s /etc/passwd link; ln 'a ü' twin; "
-        "chown 999:998 . 'a ü'; chmod 640 'a ü'",
+        "chown -h 999:998 . 'a ü' link; chmod 640 'a ü'; truncate -s 200M holes; echo end >> holes",
     )
     assert typed(here, "export", "1-3", "/data/in/", "in.tar", "--pause")[0] == 0
     with tarfile.open(here.laptop.home / "in.tar") as archive:
         owners = {each.name: (each.uid, each.gid) for each in archive}
-    assert owners == {".": (999, 998), "./a ü": (999, 998), "./link": (0, 0), "./twin": (999, 998)}
+    assert owners == dict.fromkeys((".", "./a ü", "./link", "./twin"), (999, 998)) | {"./holes": (0, 0)}
     whole = (here.laptop.home / "in.tar").read_bytes()
     assert typed(here, "import", "1-3", "/data/new/out", "in.tar")[0] == 0
-    assert typed(here, "import", "1-3", "/srv/piped", stdin=whole)[0] == 0
+    assert typed(here, "import", "1-3", "/srv/piped", "--live", stdin=whole)[0] == 0
     listings = {
-        inside(here, f"cd {each}; stat -c '%N %u %g %a %h' . *; cat twin")
+        inside(here, f"cd {each}; stat -c '%N %u %g %a %h %s %b' . *; cat twin")
         for each in ("/data/in", "/data/new/out", "/srv/piped")
     }
     assert len(listings) == 1, listings
 
-    status, _, err = typed(here, "import", "1-3", "/data/cut", stdin=whole[:1536])
+    status, _, err = typed(here, "import", "1-3", "/data/cut", "--live", stdin=whole[:1536])
     assert (status, "cut off" in err) == (1, True), err
     status, _, err = typed(here, "export", "1-3", "/data/none", "none.tar")
     assert (status, "no folder /data/none" in err, list(here.laptop.home.glob("none*"))) == (1, True, [])
@@ -222,6 +223,7 @@ def test_logs_usage_forward_and_a_restart_that_connects_the_network_again(here):
     used = json.loads(typed(here, "usage", "1-3", "--json")[1])
     assert (used["running"], used["memory"]["limit"], [*used["disks"]]) == (True, 64 * 2**20, ["/", "/data"])
     assert 0 < used["memory"]["used"] <= 64 * 2**20
+    assert 0 < used["files"]["/data"]["used"] < used["files"]["/data"]["limit"]
     assert re.search(r"disk /data +[0-9]+ MiB +[0-9.]+ [MG]iB +[0-9]+%", typed(here, "usage", "1-3")[1].decode())
 
     with start(here, "forward", "1-3", "8080:80", "8081:81", "8082:82") as forward:
@@ -244,6 +246,50 @@ def test_logs_usage_forward_and_a_restart_that_connects_the_network_again(here):
     assert len(here.nodes[0].log.read_text().split("does not run")) == results, "a restart counted as a failure"
 
 
+def archive_of(**members):
+    """A tar archive of files, given their texts; a text that begins with ``->`` is the target of a symlink."""
+    stream = io.BytesIO()
+    with tarfile.open(fileobj=stream, mode="w") as archive:
+        for name, text in members.items():
+            member = tarfile.TarInfo(name)
+            if text.startswith("->"):
+                member.type = tarfile.SYMTYPE
+                member.linkname = text[2:]
+            else:
+                member.size = len(text)
+            archive.addfile(member, io.BytesIO(text.encode()))
+    return stream.getvalue()
+
+
+def test_an_imported_link_leads_only_into_the_container(here, tmp_path):
+    inside(here, f"mkdir -p {tmp_path}")
+    linked = archive_of(away=f"->{tmp_path}", **{"away/note": "inside"})
+    assert typed(here, "import", "1-3", "/srv/linked", "--live", stdin=linked)[0] == 0
+    assert (inside(here, f"cat {tmp_path}/note"), list(tmp_path.iterdir())) == ("inside", [])
+    status, _, err = typed(here, "import", "1-3", "/srv/linked", "--live", stdin=archive_of(**{"../up": "x"}))
+    assert (status, "leads out of the folder" in err) == (1, True), err
+
+
+def test_a_crashing_container_runs_a_command_and_its_program_does_not_overwrite_an_import(here):
+    (node,) = here.nodes
+    program = "test -e /data/config || exit 3; trap 'echo stale > /data/rows; exit' TERM; sleep 999 & wait"
+    options = {"entrypoint": ["sh", "-c"], "command": [program], "millicores": 100}
+    mount = [{"volume_id": "-1", "mountpoint": "/data"}]
+    crashing = here.container(node, "10.10.1.4", entrypoint="", volumes=mount, options=options)
+    order = here.order(volumes=[{"node_id": node.node_id, "size": 1}], containers=[crashing])
+    gwid = f"{order.id}-2"
+    until(lambda: here.status(order)["2"] == "error", "the crash")
+    generate = "wget -qO- http://10.10.1.2 | tee /data/config; exit 7"
+    with here.laptop.start(*COMMAND, "run", gwid, "--key", "./alice.seed", "--", generate, **PIPES) as process:
+        assert (process.communicate(timeout=TIMEOUT), process.returncode) == ((b"inner\n", b""), 7)
+    until(lambda: here.status(order)["2"] == "ok", "its start")
+    assert typed(here, "import", gwid, "/data", stdin=archive_of(rows="restored"))[0] == 0
+    assert inside(here, "cat /data/rows", gwid) == "restored"
+    inside(here, "fallocate -l 900M /data/large", gwid)
+    until(lambda: "1 volume nearly full" in here.world.status(order).summary, "the alarm")
+    here.delete(order)
+
+
 def test_a_container_that_failed_gives_its_logs_and_its_volume(here):
     (node,) = here.nodes
     failing = "sh -c 'echo rescued > /data/note; echo no such table; exit 4'"
@@ -256,7 +302,8 @@ def test_a_container_that_failed_gives_its_logs_and_its_volume(here):
     with log_in(here, f"{order.id}-2") as connection:
         assert ask(connection, ssh_protocol.Logs()) == b"no such table\n"
         assert b"rescued" in ask(connection, ssh_protocol.Export(b"/data", pause=True))
-        for request in (script("true"), ssh_protocol.Export(b"/etc"), ssh_protocol.Restart()):
+        assert b"./hosts" in ask(connection, ssh_protocol.Export(b"/etc"))
+        for request in (script("true"), ssh_protocol.Restart()):
             with pytest.raises(Conflict):
                 ask(connection, request)
         here.delete(order)
@@ -306,7 +353,7 @@ def test_where_others_sign_changes_exec_and_import_need_interactive(here):
     world.sign(order, "farmer", world.frank)
     here.wait(order)
     with log_in(here, f"{order.id}-1") as connection:
-        for request in (script("true"), ssh_protocol.Import(b"/srv"), ssh_protocol.Import(b"/new")):
+        for request in (script("true"), ssh_protocol.Import(b"/srv"), ssh_protocol.Run((b"true",))):
             with pytest.raises(PermissionDenied, match="interactive"):
                 ask(connection, request)
         assert ask(connection, ssh_protocol.Export(b"/srv"))

@@ -1,0 +1,40 @@
+"""Idle containers: a container with its files, variables, volumes and networks, but without its program.
+
+The tools run commands and unpack archives in one while the program must not write, or cannot run. It takes the place of
+the real container in podman. A marker file tells `ContainerLifecycle` to remove it, also after a crash of the agent.
+"""
+
+from dataclasses import replace
+
+import msgspec
+
+from ...rules import unseal_options
+from ..system._loop_disks import mount_disk
+from ..system._tasks import Task
+from ..system._workload import Record
+from ._lifecycle import IDLE_MARKER, ContainerLifecycle
+from ._volume_homes import list_volumes_with_data
+
+_PAUSE = ("/run/podman-init", "-P")  # podman mounts catatonit there, so the image needs no program for this
+
+
+def start_idle(lifecycle: ContainerLifecycle, task: Task) -> int:
+    """Stop a container, and start it without its program. Return the id of its first process."""
+    workload = replace(task.workload, spec={**task.workload.spec, "entrypoint": ""})
+    lifecycle.stop(task)
+    record = workload.load_record() or Record()
+    if record.image is None or not record.is_prepared or record.is_inherited:
+        raise RuntimeError("it has to be started once first")
+    own = unseal_options(workload.options, lifecycle.unseal, task.workload.spec)
+    options = msgspec.structs.replace(own, entrypoint=_PAUSE, command=(), init=True, stop_signal="SIGKILL")
+    namespaces = lifecycle.dependencies.networks(task)
+    volumes = lifecycle.dependencies.volumes(task, list_volumes_with_data(workload))
+    disk = mount_disk(workload.folder, lifecycle.root_size, workload.uid_base)
+    log_file = lifecycle.logs.create(namespaces[0].name if namespaces else "", workload.gwid)
+    (workload.folder / IDLE_MARKER).touch()
+    containers = lifecycle.containers
+    containers.prepare(workload, options, record, record.image, disk=disk, volumes=volumes, log_file=log_file)
+    pid = containers.initialize(workload, options, disk).pid
+    lifecycle.networks.attach(workload, namespaces, pid)
+    containers.start(workload)
+    return pid

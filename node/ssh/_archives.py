@@ -1,0 +1,109 @@
+"""Exports folders of a container as tar, and imports them. Neither needs a program from the image."""
+
+import os
+import sys
+from collections.abc import Callable
+from contextlib import ExitStack
+from dataclasses import dataclass
+from pathlib import Path, PurePosixPath
+
+from ...errors import Conflict, InputError, NotFound, Unavailable
+from ..containers._arguments import normal_path
+from ..containers._volume_populate import open_folder
+from ..system._tasks import Task
+from ..system._workload import UIDS_PER_CUSTOMER, LocalWorkload
+from . import _unpacker
+from ._inside import Inside, is_up, process_of, runs
+from ._keeper import NOT_FROZEN, Job
+from ._usage import find_cgroups
+from ._work import Work
+
+_TAR_CREATE = ("tar", "--create", "--file=-", "--numeric-owner", "--sparse", "--warning=no-file-ignored", "--anchored")
+_EXCLUDE_KERNEL_PATHS = ("--exclude=./proc", "--exclude=./sys", "--exclude=./dev")
+_FILES_CHANGED = 1  # the exit status of tar if files changed while it read them
+
+
+@dataclass(frozen=True, slots=True)
+class Archives:
+    """The export and the import of one folder."""
+
+    _inside: Inside
+    _work: Work
+    _find_task: Callable[[], Task]
+    _path: str  # in the container
+
+    def find_volume(self, workload: LocalWorkload) -> tuple[Path, str] | None:
+        """Return the volume that has the whole folder, and the path within it; None if there is no such volume."""
+        folders = self._inside.persistent_folders(workload)
+        path = PurePosixPath(self._path)
+        if any(path in PurePosixPath(mountpoint).parents for mountpoint in folders):
+            return None
+        for mountpoint in map(str, (path, *path.parents)):
+            if mountpoint in folders:
+                return folders[mountpoint], str(path.relative_to(mountpoint))
+        return None
+
+    def export_from_volume(self, task: Task, volume: Path, inner: str) -> None:
+        """Archive the folder as the node sees it. That works whatever is wrong with the container."""
+        self._export(task, volume, inner, volume.exists)
+
+    def export_from_container(self, task: Task, *, pauses: bool) -> None:
+        """Archive the folder as a running or idle container sees it."""
+        with process_of(task) as (process, is_there):
+            frozen = task.workload.name if pauses and is_up(task) else ""
+            self._export(task, process / "root", self._path, is_there, frozen)
+
+    def _export(self, task: Task, root: Path, inner: str, is_there: Callable[[], bool], frozen: str = "") -> None:
+        workload = task.workload
+        with ExitStack() as stack:
+            try:
+                folder = stack.enter_context(open_folder(root, inner))
+            except FileNotFoundError:
+                raise NotFound(f"{workload.gwid} has no folder {self._path}") from None
+            except OSError as error:
+                raise InputError(f"{self._path} in {workload.gwid} cannot be exported: {error.strerror}") from error
+            is_root = root.name == "root" and os.path.samestat(os.fstat(folder), root.stat())
+            argv = [*_TAR_CREATE, *(_EXCLUDE_KERNEL_PATHS if is_root else ()), "."]
+            job = Job(0, argv, folder, f"0 {workload.uid_base} {UIDS_PER_CUSTOMER}", frozen, on_host=True)
+            watch = self._watch(is_there, "export")
+            status = self._work.run(job, self._inside.podman_of(workload).env, watch, reads=False)
+        if status == NOT_FROZEN:
+            raise Conflict(f"{workload.gwid} cannot be paused; another export may have paused it")
+        if status not in (0, _FILES_CHANGED):
+            raise Unavailable(f"{self._path} could not be read completely: tar ended with status {status}")
+
+    def check_quiet(self, workload: LocalWorkload) -> None:
+        """Refuse an import for which stopping this container is not enough, or is no use."""
+        path = PurePosixPath(self._path)
+        if any(path.is_relative_to(normal_path(text.partition(":")[0])) for text in workload.options.tmpfs):
+            raise Conflict(f"{path} is a tmpfs, which is emptied when {workload.gwid} stops; use --live")
+        volumes = [
+            volume
+            for mountpoint, volume in self._inside.volumes_of(workload).items()
+            if path.is_relative_to(mountpoint) or PurePosixPath(mountpoint).is_relative_to(path)
+        ]
+        if writers := self._inside.find_writers(workload, volumes):
+            names = ", ".join(writer.options.name or writer.gwid for writer in writers)
+            raise Conflict(f"other running containers can write to {path}: {names}; stop them first, or use --live")
+
+    def unpack(self, task: Task) -> None:
+        """Unpack the input in a running or idle container."""
+        with process_of(task) as (process, is_there):
+            groups = find_cgroups(process)
+            limits = [groups[name] for name in ("memory", "cpu") if name in groups] or [groups[""]]
+            shared = f"/proc/{os.getpid()}/fd/{process.name}"
+            argv = [sys.executable, "-I", "-S", "-X", "utf8", _unpacker.__file__, shared, self._path, *map(str, limits)]
+            env = {"PATH": os.environ["PATH"]}
+            status = self._work.run(Job(0, argv, on_host=True), env, self._watch(is_there, "import"), reads=True)
+        if status:
+            raise Unavailable(f"the import into {self._path} is incomplete: it ended with status {status}")
+
+    def _watch(self, is_there: Callable[[], bool], what: str) -> Callable[[], None]:
+        """Return a check that raises to abort. An open folder would block the resize or the deletion of a volume."""
+
+        def watch() -> None:
+            task = self._find_task()
+            if not is_there() or (task.paused_for and task.state == "pending" and not runs(task)):
+                raise Conflict(f"{task.workload.gwid} was stopped during the {what}")
+
+        return watch
