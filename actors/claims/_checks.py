@@ -36,8 +36,8 @@ def claim(context: Context, transaction: Transaction, event: Event, before: Case
     holders = find_holders(context, transaction, reservation, now)
     reasons = [each.message for each in check_held(reservation, holders, {})]
     if sites := after.terms.sites:
-        nodes = context.parties((), {each.node_id for each in sites}).availability
-        reasons += [each.message for each in check_names(transaction, reservation.customer_tid, sites, nodes, now)]
+        gateways = context.parties((), {each.node_id for each in sites})
+        reasons += [each.message for each in check_names(transaction, reservation.customer_tid, sites, gateways, now)]
     if not before.holds:
         wanted = rules.needs(reservation, after.options)
         known = msgspec.structs.replace(context.parties((), wanted.node_ids), needs=wanted)
@@ -74,5 +74,5 @@ def revision_problems(
     if any(each.kind == "container" and (each.action == "add" or "volumes" in each.fields) for each in plan):
         problems += check_used(context, reader, revised, wanted, now)
     if proposal.sites != case.terms.sites:
-        problems += check_names(reader, revised.customer_tid, proposal.sites, known.availability, now)
+        problems += check_names(reader, revised.customer_tid, proposal.sites, known, now)
     return [*problems, *rules.check_revision_nodes(case, proposal, known)]

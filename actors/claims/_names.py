@@ -1,9 +1,10 @@
 """Who holds the names below the domains of gateways (``docs/publish.md``, "Rules").
 
-Each name at a gateway has a document with the reservations that publish it, and with those that did recently.
+Each name has a document with the reservations that publish it, and with those that did recently, the earliest first.
+A claim counts at its gateway and at all others of the same farmer, so it outlives a machine. It counts nowhere else, as
+any farmer can name any domain.
 """
 
-from collections.abc import Mapping
 from hashlib import blake2b
 from typing import NamedTuple
 
@@ -11,10 +12,23 @@ import msgspec
 
 from ...bcdb import Reader, Transaction
 from ...errors import Problem
-from ...rules import AVAILABLE, SITES_PATH, Availability, Case, NextAction, Site, Sites, is_below
+from ...rules import (
+    AVAILABLE,
+    SITES_PATH,
+    Case,
+    KnownEntries,
+    NextAction,
+    Site,
+    Sites,
+    is_below,
+    site_statuses,
+    statuses_of,
+)
 
-NAMES = "gateway_names"
-"""The collection, by gateway and name."""
+NAMES = "public_names"
+"""The collection, by name."""
+NAMES_BY_GATEWAY = "gateway_names"
+"""The collection of versions up to 0.10, by gateway and name. See `migrate_names`."""
 KEPT_FOR = 30 * 86400
 """The seconds for which a name stays with its customer after it last ran, as links to it live on."""
 
@@ -23,47 +37,88 @@ class _Holder(NamedTuple):
     customer_tid: int
     reservation_id: int  # 0 once it no longer publishes the name
     until: int = 0  # then, until when the name is kept
+    node_id: str = ""  # the gateway
+    farmer_tid: int = 0  # of the gateway
 
 
 _encode = msgspec.msgpack.Encoder().encode
 _decode = msgspec.msgpack.Decoder(list[_Holder]).decode
 
 
-def check_names(
-    reader: Reader, customer_tid: int, sites: Sites, nodes: Mapping[str, Availability], now: int
-) -> list[Problem]:
+def check_names(reader: Reader, customer_tid: int, sites: Sites, known: KnownEntries, now: int) -> list[Problem]:
     """Find the names that another customer holds. For custom domains, DNS decides. ``now`` is the time of deadlines."""
-    stored = reader.get_documents(NAMES, list(map(_key, sites))) if sites else {}
-    return [
-        Problem(f"{site.name} belongs to another customer; choose another name", f"{SITES_PATH}[{position}].name")
-        for position, site in enumerate(sites)
-        if _key(site) in stored and is_below(site.name, nodes.get(site.node_id, AVAILABLE).gateway)
-        if any(each.customer_tid != customer_tid and _holds(reader, each, now) for each in _decode(stored[_key(site)]))
-    ]
+    problems = []
+    for position, site in enumerate(sites):
+        if not is_below(site.name, known.availability.get(site.node_id, AVAILABLE).gateway):
+            continue
+        farmer_tid = known.farmers.get(site.node_id)
+        holders = _read(reader, NAMES_BY_GATEWAY, _key_by_gateway(site))
+        for holder in _read(reader, NAMES, _key(site.name)):
+            if holder.node_id == site.node_id or holder.farmer_tid == farmer_tid:
+                holders.append(holder)
+        first = next((holder for holder in holders if _holds(reader, holder, now)), None)
+        if first and first.customer_tid != customer_tid:
+            message = f"{site.name} belongs to another customer; choose another name"
+            problems.append(Problem(message, f"{SITES_PATH}[{position}].name"))
+    return problems
 
 
 def update_names(transaction: Transaction, before: Case | None, after: Case, now: int) -> None:
     """Claim the names that a reservation holds now, and release those that it no longer holds."""
-    old = _held_by(before)
-    new = _held_by(after)
-    own = _Holder(after.reservation.customer_tid, after.reservation.id)
-    for key in old ^ new:
-        stored = _decode(transaction.document(NAMES, key) or _encode([]))
-        holders = [each for each in stored if each != own and (each.reservation_id or each.until > now)]
-        if key in new:
-            holders.append(own)
-        elif before and before.state in (NextAction.deploy, NextAction.delete):
-            holders = [each for each in holders if each.reservation_id or each.customer_tid != own.customer_tid]
-            holders.append(_Holder(own.customer_tid, 0, now + KEPT_FOR))
-        if holders:
-            transaction.put_document(NAMES, key, _encode(holders))
+    old = _list_held(before)
+    new = _list_held(after)
+    reservation = after.reservation
+    for name, node_id in sorted(old ^ new):
+        stored = _read(transaction, NAMES, _key(name))
+        holders = [holder for holder in stored if holder.reservation_id or holder.until > now]
+        if (name, node_id) in new:
+            holders.append(_Holder(reservation.customer_tid, reservation.id, 0, node_id, after.owner_of(node_id)))
         else:
-            transaction.delete_document(NAMES, key)
+            until = now + KEPT_FOR if before and _has_run(before, after, name) else 0
+            holders = _release(holders, reservation.id, node_id, until)
+        if holders:
+            transaction.put_document(NAMES, _key(name), _encode(holders))
+        else:
+            transaction.delete_document(NAMES, _key(name))
 
 
-def _held_by(case: Case | None) -> set[str]:
-    is_holding = case is not None and case.holds and case.state is not NextAction.create
-    return set(map(_key, case.terms.sites)) if case and is_holding else set()
+def migrate_names(transaction: Transaction, case: Case) -> None:
+    """Move the claims of a reservation's names from `NAMES_BY_GATEWAY`. Idempotent.
+
+    The old keys are digests, so names that a revision replaced are not found. They stay, and count at their gateway.
+    """
+    for site in case.terms.sites:
+        if earlier := _read(transaction, NAMES_BY_GATEWAY, _key_by_gateway(site)):
+            farmer_tid = case.owner_of(site.node_id)
+            moved = [holder._replace(node_id=site.node_id, farmer_tid=farmer_tid) for holder in earlier]
+            holders = [*_read(transaction, NAMES, _key(site.name)), *moved]
+            transaction.put_document(NAMES, _key(site.name), _encode(holders))
+            transaction.delete_document(NAMES_BY_GATEWAY, _key_by_gateway(site))
+
+
+def _release(holders: list[_Holder], reservation_id: int, node_id: str, until: int) -> list[_Holder]:
+    """Return the holders after a reservation gave up the name. With ``until``, its customer keeps her place."""
+    left = []
+    for holder in holders:
+        if (holder.reservation_id, holder.node_id) != (reservation_id, node_id):
+            left.append(holder)
+        elif until:
+            left.append(holder._replace(reservation_id=0, until=until))
+    return left
+
+
+def _has_run(before: Case, after: Case, name: str) -> bool:
+    """Return whether a released name stays with its customer. One that a revision replaces must have been served."""
+    if after.state is NextAction.deploy:
+        return any(site.name == name and site.status == "ok" for site in site_statuses(before, statuses_of(before), {}))
+    return before.state in (NextAction.deploy, NextAction.delete)
+
+
+def _list_held(case: Case | None) -> set[tuple[str, str]]:
+    """Return the names that a reservation holds, each with its gateway."""
+    if case is None or not case.holds or case.state is NextAction.create:
+        return set()
+    return {(site.name, site.node_id) for site in case.terms.sites}
 
 
 def _holds(reader: Reader, holder: _Holder, now: int) -> bool:
@@ -74,6 +129,15 @@ def _holds(reader: Reader, holder: _Holder, now: int) -> bool:
     return record is not None and not (is_unpaid and record.deadline <= now)  # the deadline may not be applied yet
 
 
-def _key(site: Site) -> str:
-    """Return a digest, as a name and a node id are too long for a key."""
+def _read(reader: Reader, collection: str, key: str) -> list[_Holder]:
+    stored = reader.document(collection, key)
+    return _decode(stored) if stored else []
+
+
+def _key(name: str) -> str:
+    """Return a digest, as a name can be too long for a key."""
+    return blake2b(name.encode(), digest_size=16).hexdigest()
+
+
+def _key_by_gateway(site: Site) -> str:
     return blake2b(_encode((site.node_id, site.name)), digest_size=16).hexdigest()

@@ -36,7 +36,14 @@ def store_revision(transaction: Transaction, case: Case, revision: Revision) -> 
     """Store the text of a new revision, and forget an old one."""
     _put(transaction, case, revision)
     if (old := revision.number - KEPT) > 1 and old != case.revision:
-        transaction.delete_document(REVISIONS, _key(case, old))
+        _forget(transaction, case, old, revision.epoch)
+
+
+def _forget(transaction: Transaction, case: Case, number: int, now: int) -> None:
+    """Delete the text of a revision, unless a farmer needs it to confirm a payment that is on credit."""
+    on_credit = (payment for payment in rules.payments_of(case, now) if payment.state is rules.PaymentState.credit)
+    if not any(payment.revision == number for payment in on_credit):
+        transaction.delete_document(REVISIONS, _key(case, number))
 
 
 def note_outcomes(transaction: Transaction, before: Case, after: Case) -> None:
@@ -48,7 +55,7 @@ def note_outcomes(transaction: Transaction, before: Case, after: Case) -> None:
         _note(transaction, after, before.revision, outcome=outcome, digests=_digests(before))
         _note(transaction, after, after.revision, since=changes.since)
         if 1 < before.revision <= changes.latest - KEPT:
-            transaction.delete_document(REVISIONS, _key(after, before.revision))
+            _forget(transaction, after, before.revision, changes.since)
     if waiting and waiting.number not in (after.revision, after.proposal.number if after.proposal else 0):
         if changes.declined:
             _note(transaction, after, waiting.number, outcome="declined", reason=changes.declined.reason)

@@ -1,6 +1,7 @@
-"""Migrates reservations of versions before 0.4.0 by adding the terms that they lack. Runs at the first start."""
+"""Migrates the terms of reservations and the claims of names of earlier versions. Runs at the first start."""
 
 import logging
+from collections.abc import Callable
 from contextlib import suppress
 from functools import partial
 from itertools import islice
@@ -9,6 +10,7 @@ from ... import rules
 from ...bcdb import Change, Filter, Transaction
 from ...errors import Overloaded, Unavailable
 from ...rules import Case
+from ..claims._names import NAMES_BY_GATEWAY, migrate_names
 from ..runtime._context import Context
 from ..runtime._tasks import REFUNDS
 from ._changes import TERMS_COUNTER, TERMS_VERSION, record_of
@@ -16,6 +18,7 @@ from ._changes import TERMS_COUNTER, TERMS_VERSION, record_of
 logger = logging.getLogger(__name__)
 
 _BATCH = 1000
+_NAMES_COUNTER = "public_names_migrated"  # 1 once that is done
 
 
 def upgrade_reservations(context: Context) -> None:
@@ -25,20 +28,29 @@ def upgrade_reservations(context: Context) -> None:
     """
     with context.store.read() as reader:
         newest = reader.number("reservation")
-        if not newest or reader.number(TERMS_COUNTER) >= TERMS_VERSION:
-            return
-        if newest > 10 * _BATCH:
-            logger.warning("upgrading %d reservations, which takes a minute or two for a million", newest)
+        lacks_terms = reader.number(TERMS_COUNTER) < TERMS_VERSION
+        has_old_names = any(islice(reader.documents(NAMES_BY_GATEWAY), 1)) and not reader.number(_NAMES_COUNTER)
     with suppress(Overloaded, Unavailable):
-        after = 0
-        while after < newest:
-            with context.store.read() as reader:
-                records = list(islice(reader.find(Filter(from_id=after + 1)), _BATCH))
-            cases = [case for case in map(context.documents.readable, records) if case]
-            if changes := [change for case in cases if (change := _change_for(context, case))]:
-                context.store.write(partial(_run, changes))
-            after = records[-1].id if records else newest
-        context.store.write(lambda transaction: transaction.raise_number(TERMS_COUNTER, TERMS_VERSION))
+        if newest and lacks_terms:
+            _change_all(context, newest, partial(_change_for, context))
+            context.store.write(lambda transaction: transaction.raise_number(TERMS_COUNTER, TERMS_VERSION))
+        if has_old_names:
+            _change_all(context, newest, lambda case: partial(migrate_names, case=case) if case.terms.sites else None)
+            context.store.write(lambda transaction: transaction.raise_number(_NAMES_COUNTER, 1))
+
+
+def _change_all(context: Context, newest: int, change_for: Callable[[Case], Change[None] | None]) -> None:
+    """Write the change that each reservation up to the id ``newest`` needs, in batches."""
+    if newest > 10 * _BATCH:
+        logger.warning("upgrading %d reservations, which takes a minute or two for a million", newest)
+    after = 0
+    while after < newest:
+        with context.store.read() as reader:
+            records = list(islice(reader.find(Filter(from_id=after + 1)), _BATCH))
+        cases = [case for case in map(context.documents.readable, records) if case]
+        if changes := [change for case in cases if (change := change_for(case))]:
+            context.store.write(partial(_run, changes))
+        after = records[-1].id if records else newest
 
 
 def _run(changes: list[Change[None]], transaction: Transaction) -> None:

@@ -30,6 +30,7 @@ RUNNING = Goal("running")
 POLL_INTERVAL = 0.2  # seconds between two polls while a command waits
 NAME_TIMEOUT = 120  # seconds that a gateway may retry a name before a wait without --timeout fails
 WENT_BACK = "went back to its earlier version"
+_ABSENT = ("lost", "offline")
 
 Reply = TypeVar("Reply", bound="ReservationWithStatus | ReservationWithHistory")
 
@@ -146,6 +147,8 @@ def follow(
             raise _failure(reservation_id, failed, in_one_line=session.as_json)
         if (status and _is_running(status) and state == State.deploy and RUNNING in wanted) or state in wanted:
             return
+        if status and state == State.deploy and RUNNING in wanted:
+            _refuse_absent_nodes(session, reservation_id, status)
         if not unserved or (status and any(workload.status == "pending" for workload in status.workloads)):
             last_try = monotonic() + NAME_TIMEOUT
         if unserved and state == State.deploy and monotonic() >= (deadline if timeout else last_try):
@@ -160,6 +163,17 @@ def follow(
             message = f"reservation {reservation_id} {is_in(state)} after {timeout:g} s{waits}"
             raise Unavailable(f"{message}; retry with a longer --timeout", next_step=next_step)
         sleep(min(interval, left))
+
+
+def _refuse_absent_nodes(session: Session, reservation_id: int, status: Status) -> None:
+    """Raise if all that is left to wait for is on nodes that are lost or offline."""
+    absent = {workload.node_id: workload.status for workload in status.workloads if workload.status in _ABSENT}
+    if not absent or any(workload.status == "pending" for workload in status.workloads):
+        return
+    names = session.manager.directory.names_of(absent)
+    reasons = ", ".join(f"node {names.get(node_id, node_id)} is {word}" for node_id, word in absent.items())
+    message = f"reservation {reservation_id} does not run in full: {reasons}; ask its farmer"
+    raise Conflict(message, next_step=f"reservation get {reservation_id}")
 
 
 def _is_running(status: Status) -> bool:

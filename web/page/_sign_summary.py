@@ -106,9 +106,12 @@ def keep_in_mind(warnings: Sequence[str], remarks: Sequence[str] = ()) -> list[t
 def _contents(case: Case, node_ids: Collection[str]) -> Iterator[tuple[str, Iterable[str]]]:
     """Yield the images and options of the containers on some nodes. Those without options share two rows."""
     plain = []
+    shells = []
     for ref in rules.workloads_of(case.reservation.data_reservation, case.options):
         if ref.kind is not WorkloadKind.container or ref.container.node_id not in node_ids:
             continue
+        if ref.container.interactive and rules.image_form(ref.container.flist) == "docker":
+            shells.append(part_label(case, ref.workload_id))
         if ref.options or ref.container.entrypoint:
             lines = [f"{label}: {text}" for label, text in contents_of(ref)]
             yield f"Service {part_label(case, ref.workload_id)}", lines
@@ -118,6 +121,9 @@ def _contents(case: Case, node_ids: Collection[str]) -> Iterator[tuple[str, Iter
     for name, lines in {"Images": [image_of(each) for each in plain], "Settings": variables}.items():
         if lines:
             yield name, dict.fromkeys(lines)
+    data = case.reservation.data_reservation
+    if shells and (data.signing_request_provision.signers or data.signing_request_delete.signers):
+        yield "Shell", [f"Its customer can run commands and change files in {', '.join(shells)} without other signers."]
 
 
 def who_else(page: PageRequest, case: Case, purpose: Purpose) -> Iterator[str]:

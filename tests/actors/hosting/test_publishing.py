@@ -1,13 +1,17 @@
 """Published names: what can be ordered, who holds a name, what it costs, and what the gateway gets."""
 
 import json
+from hashlib import blake2b
+from types import SimpleNamespace
 
+import msgspec
 import pytest
 from support.money import DAY, books, owed
 from support.revisions import container, offer_change
 from support.sites import Website, offer_gateway, site, website
 from support.world import World
 
+from workloadmanager.actors import upgrade_reservations
 from workloadmanager.errors import Conflict, InputError
 from workloadmanager.rules import sites_of
 
@@ -161,6 +165,39 @@ def test_a_name_stays_with_its_customer_for_thirty_days_after_it_ran(world):
     assert not is_free(world)
     world.clock.now += 1
     assert is_free(world)
+
+
+def give_claims_their_earlier_form(world, name):
+    """Store the claims of a name at south as version 0.10 did, and start again."""
+    old_key = blake2b(msgspec.msgpack.encode((world.south.node_id, name)), digest_size=16).hexdigest()
+
+    def change(transaction):
+        ((key, body),) = transaction.documents("public_names")
+        holders = [holder[:3] for holder in msgspec.msgpack.decode(body)]
+        transaction.delete_document("public_names", key)
+        transaction.put_document("gateway_names", old_key, msgspec.msgpack.encode(holders))
+
+    world.manager.store.write(change)
+    upgrade_reservations(world.manager._runtime.context)
+
+
+@pytest.mark.parametrize("is_migrated", [False, True])
+def test_a_name_stays_with_its_customer_at_another_gateway_of_the_same_farmer_only(world, is_migrated):
+    delete(world, Website(world, site(world)))
+    if is_migrated:
+        give_claims_their_earlier_form(world, "choir.gw.example")
+    for node_id, farm_id, is_held in (("same farmer", 2, True), ("other farmer", 1, False)):
+        world.manager.directory.add_node(node_id=node_id, farm_id=farm_id)
+        world.south = SimpleNamespace(node_id=node_id)
+        offer_gateway(world, world.south)
+        assert is_free(world) is not is_held
+
+
+def test_a_name_that_a_revision_replaces_is_kept_only_if_it_was_served(world):
+    app = Website(world, site(world))
+    for name in ("second", "third"):
+        app.change(app.publishing(site(world, name)))
+    assert [is_free(world, name) for name in ("choir", "second", "third")] == [False, True, False]
 
 
 def test_a_customer_moves_a_name_by_ordering_it_again_and_keeps_it_when_the_first_reservation_goes(world):

@@ -145,6 +145,16 @@ def test_a_trusted_customer_grows_on_credit(new_world, app):
     assert [each.state for each in app.status().payments] == ["paid", "paid"]
 
 
+def test_the_text_of_a_revision_is_kept_while_its_payment_is_on_credit(new_world, app, monkeypatch):
+    monkeypatch.setattr("workloadmanager.actors.transactions._revisions.KEPT", 2)
+    new_world.call("farms_accept", farm_id=1, add=[new_world.alice.tid])
+    app.change(with_cores(app, 3))
+    for build in range(4):
+        app.change(app.edited(4, environment={"BUILD": str(build)}))
+    app.answer("change-paid", new_world.frank, number=2)
+    assert [each.state for each in app.status().payments] == ["paid", "paid"]
+
+
 def test_everybody_grows_within_the_limits(new_world):
     new_world.call("farms_accept", farm_id=1, everybody=True, millicores=3000)
     app = App(new_world)

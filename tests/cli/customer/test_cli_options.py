@@ -146,6 +146,13 @@ def test_a_watch_prints_progress_once_and_ends_with_the_message_of_the_node(cli,
 
 
 @pytest.mark.usefixtures("paid")
+def test_a_wait_ends_when_only_a_lost_node_is_left_to_wait_for(cli):
+    assert cli("node", "remove", NODE.node_id, "--lost", "--yes").status == 0
+    finished = cli("reservation", "watch", "1", "--until", "running", "--timeout", "5")
+    assert (finished.status, "is lost; ask its farmer" in finished.err) == (1, True), finished.err
+
+
+@pytest.mark.usefixtures("paid")
 def test_only_a_port_that_speaks_http_is_named_as_a_url(cli):
     report(cli, "db", ports=["5432/tcp", "8000/tcp"], http_ports=[8000])
     report(cli, "data"), report(cli, "3")

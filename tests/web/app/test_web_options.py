@@ -123,3 +123,12 @@ def test_the_page_of_nodes_counts_fractions_of_cores(new_world, get_new_page, da
     )
     new_world.register(data)
     assert "0.75 cores free" in get_new_page("/nodes")
+
+
+@pytest.mark.parametrize("interactive", [True, False])
+def test_a_co_signer_sees_whether_the_customer_gets_a_shell_of_her_own(new_world, get_new_page, data, interactive):
+    for container in data["containers"]:
+        container["interactive"] = interactive
+    made = new_world.register_signed(data)
+    page = get_new_page(f"/reservations/{made.id}/sign?purpose=provision&as={new_world.carol.tid}")
+    assert ("Ordered by" in page, "can run commands and change files in" in page) == (True, interactive)
