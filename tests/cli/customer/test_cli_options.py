@@ -147,7 +147,7 @@ def test_a_watch_prints_progress_once_and_ends_with_the_message_of_the_node(cli,
 
 @pytest.mark.usefixtures("paid")
 def test_a_wait_ends_when_only_a_lost_node_is_left_to_wait_for(cli):
-    assert cli("node", "remove", NODE.node_id, "--lost", "--yes").status == 0
+    assert cli("node", "remove", NODE.node_id, "--lost").status == 0
     finished = cli("reservation", "watch", "1", "--until", "running", "--timeout", "5")
     assert (finished.status, "is lost; ask its farmer" in finished.err) == (1, True), finished.err
 

@@ -13,6 +13,7 @@ OF_THE_MACHINE = {"node run", "node doctor"}  # they examine it first, and then 
 WITHOUT_MANAGER = {"whoami", "doctor", "explain", "bcdb copy", "bcdb compact", "bcdb upgrade"}
 VALUES = {"PURPOSE": "farmer", "STATE": "ok", "KEY": "alice", "FILE": "new.yaml", "GWID": "1-1"}
 MORE = {"user edit": ["--name", "a"], "farm edit": ["--name", "a"], "node edit": ["--name", "a"], "node add": ["a"]}
+MORE |= {"run": ["--name", "shop", "--entrypoint", "sh"]}
 MORE |= {"farm add": ["--farmer", "alice"], "workload export": ["out.tar"], "workload import": ["in.tar"]}
 
 

@@ -290,6 +290,33 @@ def test_a_crashing_container_runs_a_command_and_its_program_does_not_overwrite_
     here.delete(order)
 
 
+def test_a_stopped_container_takes_an_import_and_a_command_and_its_program_never_starts(here):
+    (node,) = here.nodes
+    options = {"command": ["touch", "/data/started"], "stopped": True, "millicores": 100}
+    mount = [{"volume_id": "-1", "mountpoint": "/data"}]
+    stopped = here.container(node, "10.10.1.5", entrypoint="", volumes=mount, options=options)
+    order = here.order(volumes=[{"node_id": node.node_id, "size": 1}], containers=[stopped])
+    until(lambda: here.status(order)["2"] not in ("waiting", "pending"), "its result")
+    with log_in(here, f"{order.id}-2") as connection:
+        ask(connection, ssh_protocol.Import(b"/data", stop=True), [archive_of(rows="restored")])
+        assert ask(connection, ssh_protocol.Run((b"/data",), entrypoint=b"ls")) == b"rows\n"
+        with tarfile.open(fileobj=io.BytesIO(ask(connection, ssh_protocol.Export(b"/data")))) as archive:
+            assert archive.getnames() == [".", "./rows"]
+        with pytest.raises(Conflict):
+            ask(connection, script("true"))
+    here.delete(order)
+
+
+def test_an_import_is_refused_while_another_container_can_write_to_its_volume(here):
+    (node,) = here.nodes
+    mount = [{"volume_id": "1-2", "mountpoint": "/shared"}]
+    other = here.container(node, "10.10.1.6", volumes=mount, options={"millicores": 100})
+    order = here.wait(here.order(volumes=[], containers=[other]))
+    status, _, err = typed(here, "import", f"{order.id}-1", "/shared", stdin=archive_of(rows="restored"))
+    assert (status, "web; stop them first, or use --live" in err) == (1, True), err
+    here.delete(order)
+
+
 def test_a_container_that_failed_gives_its_logs_and_its_volume(here):
     (node,) = here.nodes
     failing = "sh -c 'echo rescued > /data/note; echo no such table; exit 4'"

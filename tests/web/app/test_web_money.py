@@ -208,3 +208,11 @@ def test_the_form_has_prices_in_any_currency(new_world, form):
     set_price(new_world, 3)
     new_world.call("farms_edit", farm_id=1, resource_prices=[{"currency": "JPY", "hru": 25}])
     assert "From 250 JPY for 30 days" in form("")
+
+
+def test_the_pages_say_that_a_disk_is_nearly_full(new_world, read):
+    paid(new_world)
+    new_world.report("1-1", new_world.north, data_json='{"nearly_full": "bytes"}')
+    assert "is nearly full Make 1-1 larger, or delete files." in read("/apps")
+    assert "1-1 is nearly full; make it larger" in read("/reservations/1")
+    assert "has a volume that is nearly full" in read("/now")
