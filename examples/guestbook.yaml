@@ -39,7 +39,7 @@ containers:
     shm_size: 128m
     secret_environment:
       POSTGRES_PASSWORD: ${DB_PASSWORD}
-    volumes: [db-data:/var/lib/postgresql/data]
+    volumes: [db-data:/var/lib/postgresql/data]  # from postgres:18 on: /var/lib/postgresql
     healthcheck:
       test: pg_isready -h 127.0.0.1 -U postgres
       interval: 5s

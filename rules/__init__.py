@@ -35,7 +35,9 @@ from ..models.documents import (
 from ..released import Plain, VolumeFact, plainly_right
 from .hosting._data_plan import DataChange as DataChange
 from .hosting._data_plan import Revising as Revising
+from .hosting._data_plan import find_mountpoint as find_mountpoint
 from .hosting._data_plan import list_images_to_inspect as list_images_to_inspect
+from .hosting._data_plan import list_known_folders as list_known_folders
 from .hosting._data_plan import plan_data as plan_data
 from .hosting._data_plan import warn_of_passwords as warn_of_passwords
 from .hosting._networks import client_peers, node_address, node_address_beside

@@ -14,6 +14,7 @@ Shared by these
     _interpolation  ``${NAME}``, and files such as ``.env``
     _folder         the files beside the Compose file
     _project        the result: `Project`, `Service`, `Volume`
+    _pitfalls       notes on heaps, on ports that cannot be public, and on the folder of PostgreSQL
     _checks         the limits of servers and nodes, checked last
     _pasted         the entry point for the dashboard's form
 """

@@ -28,12 +28,24 @@ def read_environment(reader: Reader, service: Service) -> None:
             with reader.at(part):
                 entries |= _of_file(reader, service, part, of_files)
     with reader.at(listed):
-        entries |= _listed(reader, listed)
+        own = dict(_listed(reader, listed))
+        if len(entries | own) > _LIMITS.maximum_environment_entries:
+            entries = _drop_empty(reader, files, entries)
+        entries |= own
     for name, (part, value) in entries.items():
         with reader.at(part):
             _set(reader, service, name, part, value)
     if (count := len(service.environment)) > (limit := _LIMITS.maximum_environment_entries):
         reader.refuse(listed, f"has {count} variables; the maximum is {limit}: mount the others as a file")
+
+
+def _drop_empty(reader: Reader, files: Part, entries: dict[str, _Entry]) -> dict[str, _Entry]:
+    """Leave out the lines ``NAME=`` of files. Projects ship examples with hundreds of them."""
+    kept = {name: (part, value) for name, (part, value) in entries.items() if value is None or value.written}
+    if dropped := len(entries) - len(kept):
+        limit = _LIMITS.maximum_environment_entries
+        reader.note(files, f"its empty variables are left out, {dropped} in all, as a service has at most {limit}")
+    return kept
 
 
 def _of_file(reader: Reader, service: Service, part: Part, known: dict[str, Value]) -> dict[str, _Entry]:

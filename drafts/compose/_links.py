@@ -37,14 +37,12 @@ class _Links:
         self._reader = reader
         self._services = reader.project.services
         self._left_out = left_out
-        self._owners: dict[str, str] = {name.lower(): "" for name in reader.project.volumes}  # services, by each name
+        self._owners: dict[str, str] = {}  # services, by each name
         for name, service in self._services.items():
             if reason := name_problem(name, MAX_NAME):
                 reader.refuse(service.part, f"rename this service: its name {reason}")
             elif (other := self._owners.setdefault(name.lower(), name)) != name:
-                reader.refuse(
-                    service.part, f"rename this service: {other or 'a volume'} has its name, but for the case"
-                )
+                reader.refuse(service.part, f"rename this service: {other} has its name, but for the case")
 
     def _alias(self, service: Service, part: Part, alias: str) -> None:
         if reason := alias and name_problem(alias, MAX_ALIAS):
@@ -52,9 +50,7 @@ class _Links:
         elif alias and alias.lower() not in self._owners:
             self._owners[alias.lower()] = service.name
             service.settings.setdefault("aliases", []).append(alias)
-        elif alias and not (owner := self._owners[alias.lower()]):
-            self._reader.refuse(part, f"a volume has the name {alias}, too; rename one of them")
-        elif alias and owner != service.name:
+        elif alias and (owner := self._owners[alias.lower()]) != service.name:
             self._reader.note(part, f"is ignored: {alias} is a name of the service {owner}")
 
     def names(self, service: Service) -> None:

@@ -18,6 +18,7 @@ from ._environment import read_environment
 from ._folder import COMPOSE_FILES, OVERRIDE_FILES, Folder, folder_of
 from ._links import read_links
 from ._mounts import Mounts
+from ._pitfalls import note_pitfalls
 from ._project import Choices, Deployed, Project, Reading, Service, Volume
 from ._publish_key import read_names
 from ._reader import MAX_PROBLEMS, PROJECT_NAME, LimitExceeded, Reader
@@ -153,10 +154,12 @@ def _read_project(reader: Reader, choices: Choices) -> None:
     left_out = _choose_services(reader, choices.profiles)
     if len(project.services) > _MAX_SERVICES:
         raise LimitExceeded(top.get("services").problem(f"a project has at most {_MAX_SERVICES} services"))
-    mounts = Mounts(reader)
     for service in project.services.values():
         read_settings(reader, service)
         read_environment(reader, service)
+    read_links(reader, left_out)
+    mounts = Mounts(reader)
+    for service in project.services.values():
         mounts.read(service)
         if len(project.services) + len(project.volumes) > _MAX_WORKLOADS:
             raise LimitExceeded(
@@ -165,9 +168,10 @@ def _read_project(reader: Reader, choices: Choices) -> None:
         if service.part.get(_EXTENSION).content:
             reader.refuse(service.part.get(_EXTENSION), "belongs at the top level, beside services")
     mounts.finish()
-    read_links(reader, left_out)
     _apply_choices(reader, choices, left_out)
     read_names(reader, top.get(_EXTENSION).get("publish"), choices.publish, left_out)
+    for service in project.services.values():
+        note_pitfalls(reader, service)
     reader.problems += check_project(project)
 
 
@@ -279,7 +283,10 @@ def _read_image(reader: Reader, service: Service) -> None:
     build = service.part.get("build")
     image = service.part.get("image")
     if build.content is not None:
-        refusal = build.problem(f"nodes build nothing; push the image, and give --image {service.name}=IMAGE")
+        advice = f"push the image, and give --image {service.name}=IMAGE"
+        if isinstance(image.content, str):
+            advice += f"; if {brief(image.content, 100)} is in a registry already, remove build to run that image"
+        refusal = build.problem(f"nodes build nothing; {advice}")
         reader.lacks(Reading(service.name, "image", unset=("--image",)), refusal)
         reader.note(build, f"nothing is built: for a new version, push it, and give --image {service.name}=IMAGE")
     elif image.content is not None:

@@ -40,13 +40,17 @@ class _Mount(NamedTuple):
 
 
 class Mounts:
-    """Reads the mounts of all services, which share volumes and the size limit for files."""
+    """Reads the mounts of all services, which share volumes and the size limit for files. Their aliases come first."""
 
     def __init__(self, reader: Reader) -> None:
         self._reader = reader
         self._text = reader.text
         self._remaining_bytes = MAX_FILES_BYTES
         self._volumes: dict[str, Volume] = {}  # by how they are written
+        services = reader.project.services.values()
+        self._host_names = {
+            name.lower() for service in services for name in (service.name, *service.settings.get("aliases", ()))
+        }
 
     def read(self, service: Service) -> None:
         """Add the mounts of a service. As in Docker, a later one replaces one at its path, and hides what is below."""
@@ -175,7 +179,9 @@ class Mounts:
     def _add_volume(self, service: Service, part: Part, written: str, target: str) -> None:
         volumes = self._reader.project.volumes
         if written not in self._volumes:
-            name, other_name = volume_names(written, self._reader.project.services)
+            name, other_name = volume_names(written, self._host_names)
+            if name.lower() in self._host_names:
+                raise part.error(f"its volume would have the name {name}, which a service has; rename one")
             if taken := next((each for each in volumes.values() if each.name.lower() == name.lower()), None):
                 raise part.error(f"{brief(written)} and {brief(taken.written)} would have one name; rename one")
             self._volumes[written] = volumes[name] = Volume(name, written, part, other_name)

@@ -12,7 +12,7 @@ from ...errors import InputError
 from ...rules import MAX_GRACE_PERIOD
 from ...schema import brief
 from ..inputs._options import signal_in, whole_number
-from ..inputs._site_syntax import MAX_PORT, tcp_ports_in
+from ..inputs._site_syntax import MAX_PORT, NOT_HTTP, tcp_ports_in
 from . import _keys as keys
 from ._interpolation import Value, together
 from ._project import Sealed, Service
@@ -28,7 +28,7 @@ _RESTARTS |= {"on-failure": "on-failure"}
 _MIN_MILLICORES = 10
 _MAX_CORES = 1024
 _MIN_MEMORY = 6  # MiB, as in Docker
-_MAX_MEMORY = 2**24  # MiB
+MAX_MEMORY = 2**24  # MiB
 
 
 def read_settings(reader: Reader, service: Service) -> None:
@@ -55,8 +55,8 @@ def set_millicores(service: Service, millicores: int) -> None:
 
 def set_memory(service: Service, mebibytes: int) -> None:
     """Set the memory of a service."""
-    if not _MIN_MEMORY <= mebibytes <= _MAX_MEMORY:
-        raise InputError(f"must be {_MIN_MEMORY} MiB to {_MAX_MEMORY // 2**20} TiB")
+    if not _MIN_MEMORY <= mebibytes <= MAX_MEMORY:
+        raise InputError(f"must be {_MIN_MEMORY} MiB to {MAX_MEMORY // 2**20} TiB")
     service.memory = mebibytes
     service.stated.add("memory")
 
@@ -163,7 +163,8 @@ class _Settings:
         self._service.ports = self.listed(part)
         if self._service.ports:
             note = part.problem("nothing becomes public: they answer in your network, at the container's own port")
-            way = f"up --publish {self._service.name}" if tcp_ports_in(self._service.ports) else ""
+            may_be_website = set(tcp_ports_in(self._service.ports)) - NOT_HTTP
+            way = f"up --publish {self._service.name}" if may_be_website else ""
             self._reader.project.notes.append(replace(note, next_step=way))
 
     def listed(self, part: Part) -> list[str]:

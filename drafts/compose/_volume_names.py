@@ -7,8 +7,8 @@ from collections.abc import Iterable
 from ...rules import MAX_NAME, name_problem
 
 
-def volume_names(written: str, services: Iterable[str]) -> tuple[str, str]:
-    """Return the name of a volume, and its name if a service of the same name is added or removed.
+def volume_names(written: str, host_names: Iterable[str]) -> tuple[str, str]:
+    """Return the name of a volume, and its name if a service or an alias of the same name is added or removed.
 
     Containers and volumes share their names in a reservation, but not in Compose.
     """
@@ -18,7 +18,7 @@ def volume_names(written: str, services: Iterable[str]) -> tuple[str, str]:
     longer = _valid(written, "volume", written)
     if name_problem(written, MAX_NAME):
         return longer, ""
-    return (longer, written) if written.lower() in map(str.lower, services) else (written, longer)
+    return (longer, written) if written.lower() in map(str.lower, host_names) else (written, longer)
 
 
 def _valid(stem: str, kind: str, written: str) -> str:

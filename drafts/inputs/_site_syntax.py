@@ -14,6 +14,15 @@ from ._options import folded
 
 TOO_MANY = f"a reservation has at most {MAX_SITES} names"
 MAX_PORT = 65535
+NOT_HTTP = frozenset(
+    {21, 22, 2222}  # FTP and SSH
+    | {25, 110, 143, 465, 587, 993, 995, 4190}  # mail
+    | {53, 853, 389, 636}  # DNS and LDAP
+    | {1883, 8883, 3478, 5349, 5060, 5222, 5269, 6667, 6697, 64738}  # messages and calls
+    | {1935, 6881, 22000, 51413}  # streams and file sharing
+    | {7777, 25565, 27015}  # games
+)
+"""The usual TCP ports of public services that do not speak HTTP."""
 
 _FIELDS = ("name", "port", "gateway")
 _SCHEME = re.compile(r"^https?://", re.IGNORECASE)

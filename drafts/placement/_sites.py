@@ -13,7 +13,7 @@ from ...errors import InputError, Problem
 from ...models.manager import Manager
 from ...models.replies import StatusSite
 from ...rules import MAX_SITES, Site, SiteStatus, is_below
-from ..inputs._site_syntax import TOO_MANY, Publication, label_from
+from ..inputs._site_syntax import NOT_HTTP, TOO_MANY, Publication, label_from
 from ..inputs._types import Fields
 from ._gateways import Gateways
 from ._network import gateway_hosts, is_behind_nat
@@ -146,6 +146,7 @@ def _port(wanted: Publication, container: Fields, ports_of: PortsOf, present: in
     if len(ports) != 1 and present:
         return present
     ports = ports or _plain(ports_of(container))
+    ports = [port for port in ports if port not in NOT_HTTP] or ports
     if len(ports) == 1:
         return ports[0]
     listed = ", ".join(map(str, ports[:_MAX_LISTED]))

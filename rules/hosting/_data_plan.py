@@ -129,9 +129,9 @@ def list_folders_without_volume(container: Container, report: ContainerReport) -
     mountpoints = [posixpath.normpath(mount.mountpoint) for mount in container.volumes]
     folders = list(report.image_volumes)
     if not report.reverted:
-        folders = [path for path in folders if not _find_mountpoint(mountpoints, path)]
+        folders = [path for path in folders if not find_mountpoint(mountpoints, path)]
     is_sealed = "PGDATA" in container.secret_environment  # `up` has said so if it is on none of the volumes
-    if (is_sealed and mountpoints) or _find_mountpoint(mountpoints, str(container.environment.get("PGDATA", "."))):
+    if (is_sealed and mountpoints) or find_mountpoint(mountpoints, str(container.environment.get("PGDATA", "."))):
         folders = [path for path in folders if not _is_within(path, "/var/lib/postgresql")]
     return folders
 
@@ -156,13 +156,15 @@ def plan_data(revising: Revising, inspected: Mapping[int, Collection[str]] | Non
             continue
         declared: Collection[str] | None = container.declared
         if container.gets_new_image:
-            declared = (inspected or {}).get(container.old.workload_id, _recall_folders(container.new.container.flist))
+            declared = (inspected or {}).get(
+                container.old.workload_id, list_known_folders(container.new.container.flist)
+            )
         changes += _plan_own_disk(revising, container, container.new, declared)
         changes += _plan_volumes(revising, container, container.new, declared)
     return changes
 
 
-def _recall_folders(image: str) -> list[str] | None:
+def list_known_folders(image: str) -> list[str] | None:
     """Return the ``VOLUME`` folders of the one common image that has moved them; None for any other."""
     found = _POSTGRES.fullmatch(image)
     if not found:
@@ -190,10 +192,10 @@ def _plan_own_disk(
     mounts = revising.list_mounts(new)
     added = mounts.keys() - revising.list_mounts(container.old).keys()
     for path in list_folders_without_volume(container.old.container, container.report):
-        if home := _find_mountpoint(mounts, path):
+        if home := find_mountpoint(mounts, path):
             yield container.describe(path, "moved", f"moves to the volume {revising.name_volume(mounts[home])}")
             continue
-        if _find_mountpoint((entry.partition(":")[0] for entry in _get_options(new).tmpfs), path):
+        if find_mountpoint((entry.partition(":")[0] for entry in _get_options(new).tmpfs), path):
             yield container.describe(path, "unmounted", "goes out of sight: a tmpfs takes its place")
             continue
         for inner in sorted(mountpoint for mountpoint in added if _is_within(mountpoint, path)):
@@ -213,11 +215,11 @@ def _plan_volumes(
     mounts = revising.list_mounts(new)
     old_mounts = revising.list_mounts(container.old)
     for path in sorted(mounts.keys() - old_mounts.keys()):
-        outer = _find_mountpoint(old_mounts, path)
+        outer = find_mountpoint(old_mounts, path)
         if outer and mounts.get(outer) == old_mounts[outer] != mounts[path]:
             yield container.describe(path, "moved", f"is copied to the volume {revising.name_volume(mounts[path])}")
     for path, gwid in old_mounts.items():
-        if _find_mountpoint(container.report.image_volumes, path) and container.report.reverted:
+        if find_mountpoint(container.report.image_volumes, path) and container.report.reverted:
             continue  # the version with this mount does not run
         volume = revising.name_volume(gwid)
         on_volume = [folder for folder in container.report.mounted_image_volumes if _is_within(folder, path)]
@@ -232,7 +234,7 @@ def _plan_volumes(
             )
             continue
         staying = [folder for folder in on_volume if declared is None or folder in declared]
-        returning = [folder for folder in staying if not _find_mountpoint(mounts, folder)]
+        returning = [folder for folder in staying if not find_mountpoint(mounts, folder)]
         for folder in returning:
             reason = f"is copied from the volume {volume} to the container's own disk, and has to fit there"
             yield container.describe(folder, "moved", reason)
@@ -247,10 +249,10 @@ def _find_outer_home(
     revising: Revising, container: _Container, path: str, declared: Collection[str] | None, mounts: Mapping[str, str]
 ) -> str:
     """Return the home around a path that gets its data when the path loses its own volume; empty if none does."""
-    if outer := _find_mountpoint(mounts, path):
+    if outer := find_mountpoint(mounts, path):
         is_staying = revising.list_mounts(container.old).get(outer) == mounts[outer]
         return f"the volume {revising.name_volume(mounts[outer])}" if is_staying else ""
-    return "the container's own disk" if _find_mountpoint(declared or (), path) else ""
+    return "the container's own disk" if find_mountpoint(declared or (), path) else ""
 
 
 def _has_left(folders: Collection[str], declared: Collection[str], container: _Container, new: WorkloadRef) -> bool:
@@ -261,7 +263,7 @@ def _has_left(folders: Collection[str], declared: Collection[str], container: _C
 
 
 def _is_off_volumes(folders: Iterable[str], mounts: Collection[str]) -> bool:
-    return any(not _find_mountpoint(mounts, folder) for folder in folders)
+    return any(not find_mountpoint(mounts, folder) for folder in folders)
 
 
 def _describe_image(declared: Collection[str]) -> str:
@@ -311,6 +313,6 @@ def _is_within(path: str, folder: str) -> bool:
     return f"{path}/".startswith(f"{folder.rstrip('/')}/")
 
 
-def _find_mountpoint(mountpoints: Iterable[str], path: str) -> str:
+def find_mountpoint(mountpoints: Iterable[str], path: str) -> str:
     """Return the innermost mount point that has a path; empty if none has."""
     return max((mountpoint for mountpoint in mountpoints if _is_within(path, mountpoint)), key=len, default="")

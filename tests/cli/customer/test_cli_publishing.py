@@ -106,6 +106,14 @@ def test_later_runs_keep_add_change_and_remove_names(shop):
     assert (shop.gateway.routes, shop.status().sites) == ({}, [])
 
 
+def test_the_port_of_ssh_is_neither_published_nor_proposed(shop):
+    shop.write("services: {git: {image: gitea/gitea, ports: ['222:22', 3000, 6060]}}")
+    assert "as in git:3000" in shop.up("--publish git", 1).err
+    shop.edit(", 6060", "")
+    assert "22/tcp cannot become public" in shop.up("--publish git").out
+    assert shop.gateway.routes == {"shop.gw.example": 3000}
+
+
 def test_a_second_app_takes_the_name_of_a_running_one_only_with_the_flag_for_that(shop):
     shop.up("--publish web=choir")
     refused = shop.up("--name staging --publish web=choir", 1).err

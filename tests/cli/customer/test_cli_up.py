@@ -204,6 +204,17 @@ def test_a_default_swallows_no_new_value_and_a_missing_variable_no_edit(shop, mo
     assert shop.up("--json", 1).error["path"] == "services.web.environment.NEW"
 
 
+def test_a_line_that_is_removed_from_dotenv_stays_in_force_and_up_says_how_to_drop_it(shop):
+    shop.edit("${PASSWORD:?}", "${SIGNUP:-false}")
+    shop.write("SIGNUP=true", ".env")
+    shop.up()
+    shop.write("", ".env")
+    assert "set it to nothing: SIGNUP=" in shop.up().out
+    shop.write("SIGNUP=", ".env")
+    shop.up()
+    assert shop.variables("db") == {"PASSWORD": "false"}
+
+
 def test_files_that_a_computer_lacks_stay_unless_what_is_sealed_with_them_changes(shop):
     shop.write("A=1\n", "web.env")
     shop.write("key", "tls.key")

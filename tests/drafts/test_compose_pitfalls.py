@@ -1,0 +1,63 @@
+"""Ordinary Compose files are taken, and what would go wrong on a node is said before anybody pays."""
+
+import pytest
+from support.composing import problems_of, project_of, service_with
+
+from workloadmanager.drafts import Deployed
+
+
+def notes_of(text, files=None, **more):
+    return "\n".join(note.message for note in project_of(text, files, **more).notes)
+
+
+@pytest.mark.parametrize(
+    ("fields", "memory"),
+    [
+        ("environment: {ES_JAVA_OPTS: -Xms1g -Xmx2g}", 3072),
+        ("command: java -Xmx1024M -jar app.jar", 1536),
+        ("environment: {NODE_OPTIONS: --max-old-space-size=4096}", 6144),
+        ("environment: {JAVA_OPTS: -Xmx512m}", 1024),
+    ],
+)
+def test_a_new_service_gets_the_memory_for_its_heap(fields, memory):
+    assert project_of(service_with(fields)).services["web"].memory == memory
+
+
+def test_memory_that_was_stated_or_paid_for_stays_with_a_note_if_the_heap_does_not_fit():
+    text = service_with("environment: {JAVA_OPTS: -Xmx2g}")
+    assert "but has 512 MiB of memory" in notes_of(text + "    mem_limit: 512m")
+    assert "but has 1024 MiB of memory" in notes_of(text, find_deployed=lambda _: Deployed(memory={"web": 1024}))
+    assert notes_of(text, find_deployed=lambda _: Deployed(memory={"web": 4096})) == ""
+
+
+def test_ports_for_mail_and_games_get_a_note_and_those_of_websites_and_databases_do_not():
+    notes = notes_of(service_with("ports: ['25:25', '19132:19132/udp', 80, '443:443/udp', 5432]"))
+    assert "25/tcp, 19132/udp cannot become public" in notes
+
+
+def test_a_postgresql_whose_volume_is_not_where_it_keeps_its_rows_gets_a_note():
+    text = "services: {db: {image: 'postgres:17', volumes: [/var/lib/postgresql/data]}}"
+    assert notes_of(text) == ""
+    for tag in ("18-alpine", "latest"):
+        assert "mount the volume at /var/lib/postgresql," in notes_of(text.replace("17", tag))
+    assert "PGDATA is on none of the volumes" in notes_of(text.replace("volumes", "environment: [PGDATA=/a], volumes"))
+
+
+def test_a_volume_can_have_the_name_of_a_container_and_is_still_found_by_its_own():
+    project = project_of(service_with("container_name: books\nvolumes: [books:/data]") + "volumes: {books: }")
+    assert project.services["web"].settings["aliases"] == ["books"]
+    assert [(volume.name, volume.other_name) for volume in project.volumes.values()] == [("books.volume", "books")]
+
+
+def test_the_empty_lines_of_an_env_file_are_left_out_only_if_there_are_too_many_variables():
+    def environment_with(count):
+        lines = "URL=x\nTOKEN=$UNSET\n" + "".join(f"PROVIDER_{number}=\n" for number in range(count))
+        return project_of(service_with("env_file: a.env"), {"a.env": lines}).services["web"].environment
+
+    assert len(environment_with(200)) == 202
+    assert environment_with(334) == {"URL": "x", "TOKEN": ""}
+
+
+def test_a_service_with_build_and_an_image_is_told_how_to_run_that_image():
+    (refusal,) = problems_of("services: {chat: {image: 'ghcr.io/example/chat:12', build: .}}")
+    assert "if ghcr.io/example/chat:12 is in a registry already, remove build" in refusal.message
