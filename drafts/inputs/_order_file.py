@@ -149,6 +149,8 @@ class OrderFile:
             located = sorted(dict.fromkeys(map(self._located, error.errors)), key=lambda problem: problem.line)
             refusal = InputError.of(located, call=error.call)
             refusal.next_step = error.next_step
+            for note in getattr(error, "__notes__", ()):
+                refusal.add_note(note)
             raise refusal from error
 
     def _gathered(self) -> dict[str, Any]:
