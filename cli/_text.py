@@ -178,6 +178,8 @@ def is_in(state: object) -> str:
 
 def status_of(workload: StatusWorkload) -> str:
     """Return the status of a workload in one word, given its entry in the status of its reservation."""
+    if workload.status == "offline":
+        return workload.status
     if workload.reverted:
         return "reverted"
     return "done" if workload.done else workload.status

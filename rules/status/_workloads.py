@@ -47,9 +47,9 @@ def statuses_of(case: Case, offline: Collection[str] = ()) -> tuple[WorkloadStat
     for placement, result in case.reports():
         workload_id, _, node_id = placement
         status = _decide_status(case, placement, result)
-        if status == "ok" and node_id in offline:
-            status = "offline"
         is_ok = status == "ok"
+        if is_ok and node_id in offline:
+            status = "offline"
         stamp = case.stamp_of(node_id, workload_id)
         message = progress.get((workload_id, node_id), "")
         if not message and result and not stamp.is_pending:

@@ -44,7 +44,14 @@ class Running:
             assert found.revision == changes.versions[number], f"{found} is of revision {changes.versions[number]}"
             if order.is_live(one.node) and order.gwid(number) not in order.tried:
                 word = word if version == found.revision else "pending"
-                assert ("reverted" if found.reverted else str(found.status)) == word, f"{found} should be {word}"
+                assert found.reverted == (word == "reverted"), f"{found} should be {word}"
+                if word in ("ok", "reverted"):
+                    word = "ok" if self._is_online(found.node_id) else "offline"
+                assert str(found.status) == word, f"{found} should be {word}"
+
+    def _is_online(self, node_id):
+        (node,) = self.year.world.call("nodes_find", node_id=node_id).nodes
+        return node.online
 
     def history(self, order):
         """Check what the manager says has become of each revision."""
