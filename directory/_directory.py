@@ -207,10 +207,11 @@ class Directory(NodeLookups):
 
     def note_poll(self, node_id: str, /) -> None:
         """Store that a node polls now, if it is in the directory."""
+        now = self._clock()  # the change is written later
 
         def change(transaction: Transaction) -> None:
             if transaction.document("node", node_id) is not None:
-                change_availability(transaction, node_id, seen=self._clock())
+                change_availability(transaction, node_id, seen=now)
 
         self._store.submit(change)
 
