@@ -45,6 +45,8 @@ MODULES = {
     "serve": "operator._serve",
     "setup": "operator._setup",
     "shell": "operator._top",
+    "start": "customer._stop",
+    "stop": "customer._stop",
     "up": "customer._up",
     "user": "_user",
     "whoami": "_login",

@@ -42,11 +42,14 @@ NOUNS = {
 SUMMARIES = {
     "up": "Run a Compose file or an order file, or change what runs to what the file says now.",
     "down": "Delete the reservation of a file, with its volumes and their data.",
+    "stop": "Stop an app, or some of its services.",
+    "start": "Start an app again, or some of its services.",
+    "run": "Run a one-off command with the image, the variables and the volumes of a service.",
     "setup": "Make this machine the server of a grid, with TLS, mail and backups.",
 }
 """The first line of the help of commands that are slow to load. Their docstrings have the rest."""
 ROLES = {
-    "For customers": ("up", "down", "run", "workload", "reservation", "explain"),
+    "For customers": ("up", "down", "stop", "start", "run", "workload", "reservation", "explain"),
     "For farmers": ("node", "farm"),
     "For operators": ("setup", "serve", "doctor", "bcdb", "metrics", "clock"),
     "For everybody": ("demo", "user", "login", "whoami", "logout", "attention", "key", "completion"),

@@ -44,7 +44,8 @@ def simulated_report(workload: Workload) -> dict[str, Any] | None:
         return {"urls": [f"https://{route.name}" for route in routes]}
     if str(workload.type) != "container":
         return None
-    report = rules.ContainerReport(done=rules.options_in(workload.content).restart != "always")
+    options = rules.options_in(workload.content)
+    report = rules.ContainerReport(done=options.restart != "always", stopped=options.stopped)
     return msgspec.to_builtins(report) or None
 
 

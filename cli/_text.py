@@ -180,6 +180,8 @@ def status_of(workload: StatusWorkload) -> str:
     """Return the status of a workload in one word, given its entry in the status of its reservation."""
     if workload.status == "offline":
         return workload.status
+    if workload.stopped and not workload.done:
+        return "stopped"
     if workload.reverted:
         return "reverted"
     return "done" if workload.done else workload.status

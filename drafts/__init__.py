@@ -59,6 +59,7 @@ from .revisions._devices import Device, devices_in
 from .revisions._edits import Edit, Edits, add_device, edit, entrance, may_be_sealed, remove_device, seal_for
 from .revisions._propose import DELETE_DATA, Change
 from .revisions._rollback import rollback
+from .revisions._stopping import find_containers, start_containers, stop_containers
 
 # From requirements:
 __all__ = ["DATA", "PAYING", "Container", "Draft", "Requirements", "complete", "default_image", "draft_of"]
@@ -86,6 +87,7 @@ __all__ += ["App", "Change", "Customer", "NewOrder", "Present", "check_order_fil
 __all__ += ["access_of", "check_hidden_data", "data_in", "find_deployed"]
 # Changes without a file, and devices:
 __all__ += ["DELETE_DATA", "Edit", "Edits", "Entry", "edit", "may_be_sealed", "seal_for"]
+__all__ += ["find_containers", "start_containers", "stop_containers"]
 __all__ += ["Device", "add_device", "configuration_of", "devices_in", "entrance", "remove_device"]
 # Publishing:
 __all__ += ["NO_GATEWAY", "DnsRecord", "Publication", "dns_records", "publication_of", "web_name"]

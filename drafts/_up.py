@@ -33,6 +33,7 @@ from .revisions._data import add_data_plan
 from .revisions._matching import FIXED_KINDS, Matching
 from .revisions._propose import Change, ids_to_delete, json_of, propose
 from .revisions._sites import republish, sites_after
+from .revisions._stopping import stays_stopped
 
 DURATION = 30 * DAY
 _OLD_SERVER = "this server is an earlier version, which cannot change what runs"
@@ -340,10 +341,13 @@ class App:
         listed = {each["workload_id"]: each for each in data["options"]}
         current = present.current.of("containers")
         for at, container in enumerate(data["containers"]):
+            number = container["workload_id"]
+            options = listed[number]
+            if stays_stopped(present, number):
+                options["stopped"] = True
             if (latest := matching.pairs.get(("containers", at))) is None:
                 continue
-            options = listed[number := container["workload_id"]]
-            old = current.get(container["workload_id"], latest)
+            old = current.get(number, latest)
             kept = {"pull": latest.options.get("pull"), "attempt": old.options.get("attempt")}
             if _ran_without_its_hostname(latest, options):
                 del options["hostname"]

@@ -113,6 +113,7 @@ class StatusWorkload(Protocol):
     done: bool
     revision: int
     reverted: bool
+    stopped: bool
 
 class StatusSite(Protocol):
     name: str

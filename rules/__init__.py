@@ -185,6 +185,7 @@ from .status._nodes import OFFLINE_AFTER as OFFLINE_AFTER
 from .status._nodes import is_online as is_online
 from .status._sites import SiteStatus, site_statuses
 from .status._workloads import WorkloadStatus, outcome_of, statuses_of, summary_of, with_progress
+from .status._workloads import is_stopped as is_stopped
 from .validation._known import (
     KnownEntries,
     Lookups,

@@ -18,6 +18,7 @@ from ..rules import (
     full_volumes,
     get_changes,
     is_free,
+    is_stopped,
     label_of,
     plan_of,
     refunds_of,
@@ -196,7 +197,10 @@ def revision_part(context: Context, case: Case, news: News) -> Part | None:
         details += _credit(context, [each for each in payments_for(context, case) if each.revision == number])
         if not details:
             return None
-    title = f"Order {news.reservation_id}: {_NEWS[news.kind].format(revision=number)}"
+    headline = _NEWS[news.kind].format(revision=number)
+    if news.kind == CHANGED and is_stopped(case.reservation.data_reservation, statuses_of(case)):
+        headline = f"It is stopped, as version {number}"
+    title = f"Order {news.reservation_id}: {headline}"
     return Part(title, facts, f"/reservations/{news.reservation_id}", details, waits=news.kind == ON_CREDIT)
 
 

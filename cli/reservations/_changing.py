@@ -1,4 +1,4 @@
-"""What ``up``, ``down`` and ``reservation rollback`` share: the plan, the question, the signatures and the wait."""
+"""What the commands that change an app share: the plan, the question, the signatures and the wait."""
 
 from __future__ import annotations
 
@@ -17,6 +17,7 @@ from .._session import Session
 from .._text import NOT_SET, Style
 from ._confirming import next_signature
 from ._money import cost_of, say_how_to_pay
+from ._overview import is_stopped
 from ._revision_signing import answer_revision, say_plan
 from ._sites import say_records
 from ._waiting import await_running, say_that_it_runs, say_warnings
@@ -46,7 +47,7 @@ def confirm(session: Session, question: str, *, yes: bool) -> None:
 
 @dataclass
 class Run:
-    """One run of ``up``, ``down`` or ``reservation rollback``, with the customer who signs.
+    """One run of ``up``, ``down``, ``stop``, ``start`` or ``reservation rollback``, with the customer who signs.
 
     Attributes:
         document: what ``--json`` prints at the end, beside the status.
@@ -141,8 +142,11 @@ class Run:
         if others := [tid for tid in dict.fromkeys((*signers, *farmers)) if tid != self.customer.tid]:
             self.session.note(f"It needs further signatures: {', '.join(map(self.session.name_of, others))}.", "")
 
-    def wait(self, reply: ReservationWithStatus) -> ReservationWithStatus:
-        """Return a reservation once it runs. If others have to sign first, say who, and end with `OTHERS_SIGN`."""
+    def wait(self, reply: ReservationWithStatus, *, only: Collection[str] = ()) -> ReservationWithStatus:
+        """Return a reservation once it runs. If others have to sign first, say who, and end with `OTHERS_SIGN`.
+
+        ``only`` is as for `await_running`.
+        """
         session = self.session
         if any(task.does in (*OF_RESERVATION, *OF_REVISION) for task in reply.status.tasks):
             colon = ":" if 0 < reply.status.waiting < NOT_SET else ""
@@ -153,17 +157,18 @@ class Run:
             raise typer.Exit(OTHERS_SIGN)
         if any(workload.status == "pending" for workload in reply.status.workloads):
             say_warnings(session, reply)  # such as that its node is offline
-        return await_running(session, reply.reservation.id, self.timeout)
+        return await_running(session, reply.reservation.id, self.timeout, only=only)
 
     def finish(self, reply: ReservationWithStatus) -> None:
         """Say that a reservation runs, and how to reach it."""
         if self.session.as_json:
-            self.session.result(self._ending("running", reply))
+            outcome = "stopped" if is_stopped(reply) else "running"
+            self.session.result(self._ending(outcome, reply))
         else:
             say_how_to_pay(self.session, reply)
             say_that_it_runs(self.session, reply)
 
     def _ending(self, outcome: str, reply: ReservationWithStatus) -> dict[str, Any]:
-        sites = {"sites": reply.status.sites} if outcome == "running" else {}
+        sites = {"sites": reply.status.sites} if outcome != "waiting" else {}
         about = {"outcome": outcome, "reservation_id": reply.reservation.id}
         return {**about, **self.document, **sites, "status": reply.status}

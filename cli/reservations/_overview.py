@@ -6,6 +6,7 @@ from collections.abc import Mapping, Sequence
 from typing import TYPE_CHECKING
 
 from ...errors import printable
+from .._lazy import rules
 from .._session import Session
 from .._text import NOT_SET, RESERVATION_COLUMNS, Column, is_in, minute, status_of, table
 from ._money import end_of, summary_of
@@ -52,10 +53,10 @@ def describe_state(reservation: Reservation, reply: ReservationWithStatus | None
     waits = f": {printable(reply.status.summary)}" if reply else ""
     name = f" ({printable(reply.status.name)})" if reply and reply.status.name else ""
     revision = f", as revision {reply.status.revision}" if reply and 1 < reply.status.revision < NOT_SET else ""
-    return f"Reservation {reservation.id}{name} {_choose_verb(reservation, reply)}{revision}{waits}."
+    return f"Reservation {reservation.id}{name} {choose_verb(reservation, reply)}{revision}{waits}."
 
 
-def _choose_verb(reservation: Reservation, reply: ReservationWithStatus | None) -> str:
+def choose_verb(reservation: Reservation, reply: ReservationWithStatus | None) -> str:
     """Return a verb for how a reservation is doing. Once it is deployed, that depends on its workloads."""
     if not reply or str(reservation.next_action) != "deploy":
         return is_in(reservation.next_action)
@@ -66,4 +67,11 @@ def _choose_verb(reservation: Reservation, reply: ReservationWithStatus | None) 
         return "is offline"
     if "lost" in found:
         return "has lost a node"
+    if is_stopped(reply):
+        return "is stopped"
     return "runs" if found == {"ok"} else "is starting"
+
+
+def is_stopped(reply: ReservationWithStatus) -> bool:
+    """Return whether its customer has stopped a whole reservation."""
+    return rules.is_stopped(reply.reservation.data_reservation, reply.status.workloads)

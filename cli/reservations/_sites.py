@@ -79,7 +79,9 @@ def record_lines(session: Session, sites: Sequence[StatusSite | rules.SiteStatus
 
 def say_urls(session: Session, reply: ReservationWithStatus) -> None:
     """Say at which names a reservation is served."""
-    if urls := ", ".join(dict.fromkeys(site.url for site in reply.status.sites if site.status == "ok")):
+    stopped = {workload.workload_id for workload in reply.status.workloads if workload.stopped}
+    served = [site.url for site in reply.status.sites if site.status == "ok" and site.workload_id not in stopped]
+    if urls := ", ".join(dict.fromkeys(served)):
         name = reply.status.name
         session.show(printable(f"{name} runs at {urls}" if name else f"It answers everybody at {urls}"))
 

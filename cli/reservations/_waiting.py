@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 import sys
-from collections.abc import Iterator, Sequence
+from collections.abc import Collection, Iterable, Iterator, Sequence
+from copy import copy
 from enum import StrEnum
 from time import monotonic, sleep
 from typing import TYPE_CHECKING, NamedTuple, TypeGuard, TypeVar
@@ -16,6 +17,7 @@ from .._session import Session
 from .._text import NOT_SET, Style, is_in
 from ._access import say_how_to_reach
 from ._money import say_end
+from ._overview import choose_verb
 from ._sites import record_lines
 
 if TYPE_CHECKING:
@@ -70,10 +72,15 @@ def wait_until_running(session: Session, reservation_id: int, timeout: float) ->
     say_that_it_runs(session, await_running(session, reservation_id, timeout))
 
 
-def await_running(session: Session, reservation_id: int, timeout: float) -> ReservationWithStatus:
-    """Wait until everything runs, and return the reservation with its status. Meanwhile, show what its nodes do."""
+def await_running(
+    session: Session, reservation_id: int, timeout: float, *, only: Collection[str] = ()
+) -> ReservationWithStatus:
+    """Wait until everything runs, and return the reservation with its status. Meanwhile, show what its nodes do.
+
+    With ``only``, it waits for the workloads with these global ids, and for no public name.
+    """
     polls = _poll_status(session, reservation_id)
-    replies = follow(session, polls, frozenset({RUNNING}), timeout=timeout, interval=POLL_INTERVAL)
+    replies = follow(session, polls, frozenset({RUNNING}), timeout=timeout, interval=POLL_INTERVAL, only=only)
     if session.as_json or not sys.stderr.isatty():
         before = list[str]()
         for reply in replies:
@@ -100,9 +107,12 @@ def progress_of(reply: ReservationWithStatus) -> list[str]:
 
 
 def say_that_it_runs(session: Session, reply: ReservationWithStatus) -> None:
-    """Say that a reservation runs, until when, and how to reach it."""
+    """Say that a reservation runs or is stopped, until when, and how to reach it."""
     revision = f" as revision {reply.status.revision}" if 1 < reply.status.revision < NOT_SET else ""
-    session.note(f"Reservation {reply.reservation.id} runs{revision}.")
+    session.note(f"Reservation {reply.reservation.id} {choose_verb(reply.reservation, reply)}{revision}.")
+    if stopped := [label_of(workload) for workload in reply.status.workloads if workload.stopped and not workload.done]:
+        start = session.command_line(f"start {reply.reservation.id}")
+        session.note(f"Stopped: {', '.join(stopped)}. To run again: {start}", "")
     say_end(session, reply)
     say_warnings(session, reply)
     say_how_to_reach(session, reply)
@@ -129,7 +139,13 @@ def poll_history(session: Session, reservation_id: int, *, needs_status: bool) -
 
 
 def follow(
-    session: Session, polls: Iterator[Reply], wanted: frozenset[str], *, timeout: float, interval: float
+    session: Session,
+    polls: Iterator[Reply],
+    wanted: frozenset[str],
+    *,
+    timeout: float,
+    interval: float,
+    only: Collection[str] = (),
 ) -> Iterator[Reply]:
     """Yield one reply of ``polls`` in each interval, until the reservation reaches a wanted state."""
     deadline = monotonic() + timeout if timeout else float("inf")
@@ -140,7 +156,7 @@ def follow(
         reservation_id = reservation.id
         next_step = f"reservation get {reservation_id}"
         state = str(reservation.next_action)
-        status = reply.status if has_status(reply) else None
+        status = _narrow(reply.status, only) if has_status(reply) else None
         unserved = [site for site in status.sites if site.status == "error"] if status and RUNNING in wanted else []
         failed = _find_failures(reservation, status, unserved, with_reverted=RUNNING in wanted)
         if failed and state == State.deploy and wanted & {RUNNING, State.deploy}:
@@ -165,15 +181,31 @@ def follow(
         sleep(min(interval, left))
 
 
+def _narrow(status: Status, gwids: Collection[str]) -> Status:
+    """Return a status with only some workloads, and no public names; all of it if none is given."""
+    if not gwids:
+        return status
+    narrowed = copy(status)
+    narrowed.workloads = [workload for workload in status.workloads if workload.workload_id in gwids]
+    narrowed.sites = []
+    return narrowed
+
+
 def _refuse_absent_nodes(session: Session, reservation_id: int, status: Status) -> None:
     """Raise if all that is left to wait for is on nodes that are lost or offline."""
-    absent = {workload.node_id: workload.status for workload in status.workloads if workload.status in _ABSENT}
-    if not absent or any(workload.status == "pending" for workload in status.workloads):
-        return
-    names = session.manager.directory.names_of(absent)
-    reasons = ", ".join(f"node {names.get(node_id, node_id)} is {word}" for node_id, word in absent.items())
-    message = f"reservation {reservation_id} does not run in full: {reasons}; ask its farmer"
-    raise Conflict(message, next_step=f"reservation get {reservation_id}")
+    absent = {workload.node_id for workload in status.workloads if workload.status in _ABSENT}
+    awaited = {workload.node_id for workload in status.workloads if workload.status == "pending"}
+    if absent and awaited <= absent:
+        reasons = describe_absent_nodes(session, status.workloads)
+        message = f"reservation {reservation_id} does not run in full: {reasons}; ask its farmer"
+        raise Conflict(message, next_step=f"reservation get {reservation_id}")
+
+
+def describe_absent_nodes(session: Session, workloads: Iterable[StatusWorkload]) -> str:
+    """Return which nodes of some workloads are lost or offline; empty if none is."""
+    absent = {workload.node_id: workload.status for workload in workloads if workload.status in _ABSENT}
+    names = session.manager.directory.names_of(absent) if absent else {}
+    return ", ".join(f"node {names.get(node_id, node_id)} is {word}" for node_id, word in absent.items())
 
 
 def _is_running(status: Status) -> bool:

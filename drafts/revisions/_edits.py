@@ -39,6 +39,8 @@ class Edit:
     environment: Mapping[str, str] | None = None  # replaces all variables
     secret_environment: Mapping[str, str] | None = None  # likewise; already sealed
     publish: Sequence[Publication] | None = None  # replaces all public names
+    stopped: bool | None = None
+    is_new_attempt: bool = False  # its node tries it again, although nothing else differs
 
 
 @dataclass
@@ -111,6 +113,10 @@ def _apply(container: Entry, own: Edit) -> None:
         fields["capacity"]["memory"] = own.memory
     if own.command is not None:
         _set(options, "command", [*own.command])
+    if own.stopped is not None:
+        _set(options, "stopped", own.stopped)
+    if own.is_new_attempt:
+        options["attempt"] = options.get("attempt", 0) + 1
     if own.environment is not None:
         fields["environment"] = {**own.environment}
     if own.secret_environment is not None:  # a digest must not outlive its value, or `up` would take it for its own

@@ -8,6 +8,7 @@ from typing import Any
 
 from ...errors import Conflict, InputError
 from ...models.manager import Manager
+from ...models.replies import Revision
 from ...rules import image_form, parse_gwid
 from ..finishing._build import Sources
 from ..finishing._images import ImageSettings
@@ -18,6 +19,7 @@ from ._base import Customer, Present, Version, is_signed_by
 from ._data import add_data_plan
 from ._propose import NOT_OWN, Change, ids_to_delete, propose
 from ._sites import sites_after
+from ._stopping import stays_stopped
 
 _COUNTERS = ("attempt", "pull")
 
@@ -62,12 +64,19 @@ def rollback(
 
 
 def _last_good(manager: Manager, present: Present) -> int:
+    """Return the last revision that fully ran before the latest change. A stop or a start is no change."""
     revisions = manager.reservation_revisions(reservation_id=present.id).revisions
-    good = [each.number for each in revisions if each.outcome == "ok" and each.number < present.current.number]
+    changes = [revision.number for revision in revisions if revision.since and not _only_stops_or_starts(revision)]
+    latest = max(changes, default=1)
+    good = [revision.number for revision in revisions if revision.outcome == "ok" and revision.number < latest]
     if not good:
         message = f"reservation {present.id} has no earlier revision that ran completely; name one with --to"
         raise Conflict(message, next_step=f"reservation history {present.id}")
     return int(max(good))
+
+
+def _only_stops_or_starts(revision: Revision) -> bool:
+    return bool(revision.plan) and all(step.fields == ["stopped"] for step in revision.plan)
 
 
 def _containers(present: Present, earlier: Version, digests: Mapping[int, str]) -> Iterator[Entry]:
@@ -86,7 +95,9 @@ def _containers(present: Present, earlier: Version, digests: Mapping[int, str]) 
             pinned = f"{_without_version(fields['flist'])}@{digest}"
             is_there = running.get(number) == digest and same.fields.get("flist") == fields["flist"]
             fields["flist"] = fields["flist"] if is_there else pinned
-        kept = {name: value for name, value in options.items() if name not in _COUNTERS}
+        kept = {name: value for name, value in options.items() if name not in (*_COUNTERS, "stopped")}
+        if stays_stopped(present, number):
+            kept["stopped"] = True
         counters = {name: same.options[name] for name in _COUNTERS if name in same.options}
         yield Entry(fields, {**kept, **counters, "workload_id": number})
 

@@ -155,6 +155,8 @@ def _describe_changes(fields: list[str], old: WorkloadRef, new: WorkloadRef) -> 
         group, _, name = field.partition(".")
         if field in _UNITS and field in before and field in after:
             parts[f"{_format_field(field, before[field])} → {_format_value(field, after[field])}"] = []
+        elif field == "stopped":
+            parts["it stops" if after[field] else "it starts"] = []
         elif field == "sealed":
             parts["sealed options"] = _list_changed_secrets(old, new)
         else:

@@ -100,12 +100,14 @@ def is_removal(case: Case, event: events.Reported, _now: int) -> bool:
 
 
 def _check_proposal(case: Case, proposal: Proposal) -> None:
-    """Refuse a revision that cannot be carried out now."""
+    """Refuse a revision that cannot be carried out now. A lost node can get a stop, which it finds if it returns."""
     InputError.raise_if_any(check_plan(case, proposal))
+    stopped = {options.workload_id for options in proposal.options if options.stopped}
     for difference in plan_of(case, proposal):
+        is_stop = difference.fields == ("stopped",) and difference.workload_id in stopped
         gwid = format_gwid(case.reservation.id, difference.workload_id)
         for node_id in difference.node_ids:
-            if node_id in case.lost_nodes():
+            if node_id in case.lost_nodes() and not is_stop:
                 raise make_conflict(case, f"cannot change workload {gwid}: its node is lost")
             if case.is_ending(node_id, difference.workload_id):
                 raise make_conflict(case, f"cannot change workload {gwid}: it is being deleted or retried")

@@ -55,6 +55,7 @@ def report_of(result: Result | None) -> ContainerReport:
         mounted_image_volumes=report.mounted_image_volumes[:_MAX_LISTED],
         done=report.done,
         reverted=report.reverted,
+        stopped=report.stopped,
     )
 
 

@@ -7,12 +7,13 @@ import msgspec
 
 from ...errors import Conflict
 from ...models.documents import Data, Result
+from ...models.replies import StatusWorkload
 from ...words import count, time_left
 from ..lifecycle._states import next_deadline
 from ..lifecycle._tasks import SIGNING, describe_signers, tasks_of, who_signs, why_invalid
 from ..reservation._case import Case, Placement, Progress, is_deletion, with_fields
 from ..reservation._enums import NextAction, Purpose, ResultState
-from ..reservation._formats import format_gwid
+from ..reservation._formats import format_gwid, parse_gwid
 from ..reservation._reports import full_volumes, read_reported_address, report_of
 
 _CHANGING = (Purpose.change, Purpose.change_paid)
@@ -33,6 +34,7 @@ class WorkloadStatus(msgspec.Struct, frozen=True):
     done: bool = False  # whether it is a job that ended with code 0; its status is ok
     revision: int = 1  # the one that last changed it
     reverted: bool = False  # whether that failed, and an earlier version runs; its status is ok, its message says why
+    stopped: bool = False  # whether its node keeps the container stopped; its status is ok
 
 
 def statuses_of(case: Case, offline: Collection[str] = ()) -> tuple[WorkloadStatus, ...]:
@@ -70,6 +72,7 @@ def statuses_of(case: Case, offline: Collection[str] = ()) -> tuple[WorkloadStat
                 done=is_ok and report.done,
                 revision=stamp.number,
                 reverted=is_ok and report.reverted,
+                stopped=is_ok and report.stopped,
             )
         )
     return tuple(statuses)
@@ -86,6 +89,14 @@ def _decide_status(case: Case, placement: Placement, result: Result | None) -> s
     if result is None or case.is_pending(placement, result):
         return "pending"
     return ResultState(result.state).name
+
+
+def is_stopped(data: Data, workloads: Sequence[WorkloadStatus | StatusWorkload]) -> bool:
+    """Return whether all containers of a reservation are stopped, but for jobs that are done."""
+    if not any(workload.stopped for workload in workloads):
+        return False
+    idle = {parse_gwid(workload.workload_id).workload_id for workload in workloads if workload.stopped or workload.done}
+    return all(container.workload_id in idle for container in data.containers)
 
 
 def outcome_of(case: Case) -> str:
@@ -148,6 +159,9 @@ def summary_of(
     reverted = [workload for workload in statuses if workload.reverted]
     if reverted:
         others.append(f"{len(reverted)} reverted")
+    stopped = [workload for workload in statuses if workload.stopped and not workload.done]
+    if stopped:
+        others.append(f"{len(stopped)} stopped")
     if case.proposal:
         others.append(f"revision {case.proposal.number} waits for {describe_signers(case, name_of, _CHANGING)}")
     if offline:

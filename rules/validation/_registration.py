@@ -85,7 +85,8 @@ def check_revision(case: Case, proposal: Proposal, text: str, known: KnownEntrie
         if ref.kind is WorkloadKind.container and ref not in changed:
             problems += check_kept_mounts(ref, by_id)
     problems += check_options(known.needs.options, by_id)
-    problems += check_option_support(changed, known.availability)
+    reachable = [ref for ref in changed if case.lost_nodes().isdisjoint(ref.node_ids)]  # a lost node has no offer
+    problems += check_option_support(reachable, known.availability)
     problems += check_networks(proposal.data)
     problems += check_sites(proposal.sites, proposal.data, known.availability, kept=case.terms.sites)
     problems += _find_private_keys(with_fields(case.reservation, json=text, data_reservation=proposal.data))

@@ -33,6 +33,7 @@ class Shop:
     def __init__(self, manager, cli, folder):
         self.manager, self.cli, self.folder, self.did, self.runs, self.digests = manager, cli, folder, [], {}, {}
         self.is_on = True
+        self.crashing = set()  # the services whose programs fail at their start
         self.folders = {}  # the VOLUME folders of images
         for name, tid in TIDS.items():
             manager.phonebook.add(name=name, public_key=NAMES[name].public_key, tid=tid)
@@ -89,11 +90,14 @@ class Shop:
 
     def _deploy(self, workload, verb="runs"):
         name, image = options_in(workload.content).name or workload.workload_id, workload.content.get("flist", "")
-        if "broken" in image:
+        is_stopped = options_in(workload.content).stopped
+        if ("broken" in image or name in self.crashing) and not is_stopped:
             raise RuntimeError("it ended with code 1")
-        self.did.append(f"{verb} {name}")
+        self.did.append(f"stops {name}" if is_stopped else f"{verb} {name}")
         self.runs[name] = workload.content
         report = {"image_digest": self.digests[image]} if image in self.digests else {}
+        if is_stopped:
+            report["stopped"] = True
         for folder in self.folders.get(image.rpartition("/")[2], ()):
             is_mounted = any(folder.startswith(mount["mountpoint"]) for mount in workload.content["volumes"])
             report.setdefault("mounted_image_volumes" if is_mounted else "image_volumes", []).append(folder)

@@ -77,6 +77,20 @@ def test_a_co_signer_is_told_the_plan_without_values_and_the_customer_that_it_ru
     assert notify() == []
 
 
+def test_a_customer_hears_that_a_co_signed_stop_has_stopped_her_app(grid, running, notify):
+    app = running(**with_bob(grid))
+    draft = app.draft()
+    for options in draft["options"][1:]:
+        options["stopped"] = True
+    app.change(draft)
+    (text,) = notify()
+    assert "- change container web: it stops" in text
+    for person in (grid.bob, grid.carol):
+        app.answer("change", person)
+    app.work(stopped=True)
+    assert titles(notify()) == ["Order 1: It is stopped, as version 2"]
+
+
 def test_a_revision_that_replaces_another_is_told_with_the_data_that_it_deletes(grid, running, notify):
     app = running(**with_bob(grid))
     app.change(app.edited(4, entrypoint="serve"))

@@ -14,7 +14,7 @@ from ..page._money import costs_nothing, once_accepted, without_proposal
 from ..page._parts import Item, items_of, part_data
 from ..page._signatures import describe_deletion, signatures_wanted, signings_of
 from ..page._site import REVISING, PageData, PageRequest, sign_path, task_path
-from ..page._state import CHANGING, OFFLINE, STARTING, app_state, can_extend, can_retry
+from ..page._state import CHANGING, OFFLINE, STARTING, STOPPED, app_state, can_extend, can_retry
 from ..page._warnings import warnings_in
 from ._logs import log_data
 from ._payments import payment_data
@@ -123,6 +123,9 @@ def _while_running(page: PageRequest, case: Case, items: Sequence[Item]) -> Iter
         notes = [f"{each.name}: {each.state.reason}." for each in starting if each.state.reason]
         headline = f"Version {case.revision} is starting" if is_change else "It is starting"
         yield _notice(headline, "\n".join(notes) or f"Waits for {_machines(nodes)} to report.")
+    if stopped := [item.name for item in items if item.state.word == STOPPED]:
+        note = f"Data and price stay. To run again: workloadmanager start {case.reservation.id}"
+        yield _notice(f"Stopped: {', '.join(stopped)}", note)
     for tid, at in case.terms.stopped.items():
         yield _notice(f"The part at {page.person(tid)} has ended", f"It ran until {date(at)}.")
     if case.ends <= page.deadline_time:

@@ -40,11 +40,12 @@ def revision_data(page: PageRequest, case: Case, ahead: Case, items: Sequence[It
     good = max((revision.number for revision in counted if revision.outcome == "ok"), default=0)
     runs = good if any(item.status.revision == case.revision for item in reverted) else case.revision
     is_offline = any(item.state.word == OFFLINE for item in items)
+    is_stopped = rules.is_stopped(case.reservation.data_reservation, [item.status for item in items])
+    if is_offline or is_stopped or not is_running:
+        runs = 0
     return {
         "waiting": proposal and _waiting(page, case, ahead, proposal, is_party=is_party),
-        "versions": [
-            _listed(case, revision, runs if is_running and not is_offline else 0) for revision in reversed(revisions)
-        ],
+        "versions": [_listed(case, revision, runs) for revision in reversed(revisions)],
         "reverted": reverted if is_running else [],
         "earlier_images": dict(_earlier_images(page, counted, reverted)),
         "has_earlier": bool(counted),

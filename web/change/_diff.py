@@ -95,8 +95,7 @@ def changes_in(case: Case, proposal: Proposal, devices: Devices) -> list[Change]
         if old and new:
             fields = [field for field in dict.fromkeys((*becomes, *step.fields)) if field in step.fields]
             rows = [row for each in fields for row in _differing(each, was.get(each), becomes.get(each), old, new)]
-            effect = "starts" if step.workload_id in failed else "restarts"
-            effect = effect if step.kind == "container" else "cannot shrink again" * ("size" in fields)
+            effect = _describe_effect(step, new, has_failed=step.workload_id in failed)
         else:
             shown = [each for field, each in was.items() if field in ("flist", "size")]
             shown = shown or [each for field, each in becomes.items() if field != "name"]
@@ -109,6 +108,15 @@ def changes_in(case: Case, proposal: Proposal, devices: Devices) -> list[Change]
             Change("list", "Description", "", _compared("text", *([text] * bool(text) for text in described)))
         )
     return changes
+
+
+def _describe_effect(step: Difference, new: WorkloadRef, *, has_failed: bool) -> str:
+    """Return what a container or a volume does when it changes."""
+    if step.kind != "container":
+        return "cannot shrink again" if "size" in step.fields else ""
+    if new.options and new.options.stopped:
+        return "stops" if "stopped" in step.fields else "stays stopped"
+    return "starts" if has_failed or "stopped" in step.fields else "restarts"
 
 
 def _network_changes(

@@ -222,17 +222,23 @@ def _remarks(page: PageRequest, purpose: Purpose, number: int) -> list[str]:
 def _afterwards(case: Case, proposal: Proposal, *, is_rollback: bool = False) -> Iterator[str]:
     """Yield what happens once everybody has signed a revision."""
     plan = rules.plan_of(case, proposal)
-    failed = {failure.workload_id for failure in case.failed()}
-    changed = [step for step in plan if (step.kind, step.action) == ("container", "change")]
+    idle = {failure.workload_id for failure in case.failed()}
+    idle |= {options.workload_id for options in case.options if options.stopped}
+    stopped = {options.workload_id for options in proposal.options if options.stopped}
+    touched = [step for step in plan if (step.kind, step.action) == ("container", "change")]
+    changed = [step for step in touched if step.workload_id not in stopped]
     if is_rollback:
         yield _NO_WAY_BACK + ": disks keep their size and all that was written since. Web addresses stay, too."
-    if running := [step for step in changed if step.workload_id not in failed]:
+    if running := [step for step in changed if step.workload_id not in idle]:
         has_new_image = any("flist" in step.fields for step in running)
         fetched = "The new image is fetched while the old one serves. " if has_new_image else ""
         names = [name_of(case, step.workload_id) for step in running]
         yield f"{fetched}Then {' and '.join(names)} {'are' if names[1:] else 'is'} away for a moment."
         yield "If the new version fails to start, the old one starts again by itself. " + _NO_WAY_BACK + "."
     yield from (f"Then {name_of(case, step.workload_id)} starts anew." for step in changed if step not in running)
+    for step in touched:
+        if step not in changed:
+            yield f"Then {name_of(case, step.workload_id)} is stopped, and keeps its data."
     keys = [
         {peer.public_key for peer in rules.client_peers(data)}
         for data in (case.reservation.data_reservation, proposal.data)
@@ -241,7 +247,7 @@ def _afterwards(case: Case, proposal: Proposal, *, is_rollback: bool = False) ->
         yield "A new device reaches all services in the private network, with its WireGuard file."
     if keys[0] - keys[1]:
         yield "The file of a removed device stops working."
-    if not changed:
+    if not touched:
         yield "No service restarts." if plan else "Everything runs on as it is."
 
 

@@ -13,13 +13,14 @@ WAITING = "Waiting"
 STARTING = "Starting"
 RUNNING = "Running"
 CHANGING = "Changing"
+STOPPED = "Stopped"
 FAILED = "Failed"
 OFFLINE = "Offline"
 ENDED = "Ended"
 DONE = "Done"
 """Only for a service: a job that exited successfully."""
 
-_MARKS = {RUNNING: "ok", DONE: "ok", FAILED: "bad", OFFLINE: "bad", ENDED: "open"}
+_MARKS = {RUNNING: "ok", DONE: "ok", FAILED: "bad", OFFLINE: "bad", STOPPED: "open", ENDED: "open"}
 _WORST_FIRST = (FAILED, OFFLINE, CHANGING, STARTING)
 _MAX_REASON_LENGTH = 200
 
@@ -48,6 +49,8 @@ def app_state(page: PageRequest, case: Case) -> State:
             if state.word == word:
                 is_about_part = word != OFFLINE and state.reason
                 return State(word, f"{part_name(case, status)}: {state.reason}") if is_about_part else state
+    if rules.is_stopped(case.reservation.data_reservation, [status for status, _ in parts]):
+        return State(STOPPED)
     went_back = next((status for status, _ in parts if status.reverted), None)
     return State(RUNNING, f"{part_name(case, went_back)} went back to its earlier version" if went_back else "")
 
@@ -61,7 +64,7 @@ def service_state(page: PageRequest, case: Case, status: WorkloadStatus) -> Stat
     if case.state in SIGNING:
         return State(WAITING)
     if case.is_ending(node_id, number) and not is_retried:
-        return State(ENDED, "its machine has not removed it yet" * (status.status == "pending"))
+        return State(ENDED, "its machine has not removed it yet" if status.status == "pending" else "")
     if status.status == "lost":
         return State(OFFLINE, f"the machine {page.node(node_id)} was marked as lost")
     if status.status == "error" and not (case.terms.sites and not can_retry(page, case, number)):  # or only a name
@@ -72,7 +75,15 @@ def service_state(page: PageRequest, case: Case, status: WorkloadStatus) -> Stat
         return State(OFFLINE, f"the machine {page.node(node_id)} has not answered for {span(seconds)}")
     if status.status == "pending":
         return State(CHANGING if status.revision > 1 and not is_retried else STARTING, message)
-    return State(DONE if status.done else RUNNING, "it went back to its earlier version" * status.reverted)
+    return _describe_settled(status)
+
+
+def _describe_settled(status: WorkloadStatus) -> State:
+    """Return the state of a workload whose status is ok."""
+    reason = "it went back to its earlier version" if status.reverted else ""
+    if status.done:
+        return State(DONE, reason)
+    return State(STOPPED if status.stopped else RUNNING, reason)
 
 
 def can_retry(page: PageRequest, case: Case, workload_id: int) -> bool:

@@ -6,22 +6,21 @@ from typing import TYPE_CHECKING
 
 import typer
 
-from ....errors import InputError, NotFound, PermissionDenied, printable
+from ....errors import PermissionDenied, printable
 from ....words import count
 from ..._command import OTHERS_SIGN, command
 from ..._entries import counted_signatures, sign_reservation, with_current_revision
-from ..._lazy import drafts, rules
+from ..._lazy import rules
 from ..._session import Session
 from ..._text import Style, is_in, paint
 from ...reservations._changing import DryRun, Run, Yes, confirm
 from ...reservations._containers import current_text
 from ...reservations._customer import OwnKey
 from ...reservations._money import after_deletion
-from ...reservations._order_file import sources_for
 from ...reservations._preview import workload_lines
 from ...reservations._sites import say_sites
 from ...reservations._waiting import say_warnings
-from ._up_files import FileName, Name, Owner, open_file
+from ._up_files import FileName, Name, Owner, find_reservation, open_app
 
 if TYPE_CHECKING:
     from ....models.documents import Reservation
@@ -43,22 +42,9 @@ def down(
     The exit status is 3 if others have to sign the deletion, too.
     """
     owner = Owner(session, key)
-    if name and not file:
-        app = drafts.App(session.manager, drafts.Project(), "", 0, drafts.Sources(), name, "")
-    else:
-        opened = open_file(file)
-        try:
-            project = opened.project(drafts.Choices(name=name), owner)
-        except InputError as error:
-            error.add_note(f"Without the file: {session.command_line('down --name NAME')}")
-            raise
-        app = opened.app(session, project, sources_for(opened.folder, (), drafts.Requirements()), name)
-    run = Run(session, owner.find_customer(app.customer_tid), yes, dry_run, 0, {"remarks": []})
-    found = app.find(run.customer.tid)
-    if found is None:
-        raise NotFound(
-            f"{session.name_of(run.customer.tid)} has no reservation {app.name}", next_step="reservation list"
-        )
+    app = open_app(session, owner, file, name)
+    customer, found = find_reservation(session, owner, app)
+    run = Run(session, customer, yes, dry_run, 0, {"remarks": []})
     if found.next_action not in rules.LIVE:
         session.say({"outcome": "deleting", "reservation_id": found.id}, f"Reservation {found.id} is being deleted.")
         return

@@ -7,7 +7,7 @@ from collections.abc import Iterable, Mapping
 from functools import cache, partial
 from pathlib import Path
 from time import time
-from typing import Annotated, NamedTuple
+from typing import TYPE_CHECKING, Annotated, NamedTuple
 
 from typer import Argument, Option
 
@@ -19,6 +19,9 @@ from ..._session import Session
 from ..._text import Column, Style, table
 from ...reservations._customer import customer_of
 from ...reservations._order_file import sources_for
+
+if TYPE_CHECKING:
+    from ....models.documents import Reservation
 
 FILE = "A Compose file or an order file; - is stdin. By default compose.yaml, here or in a folder above."
 FileName = Annotated[str, Argument(metavar="[FILE]", help=FILE)]
@@ -100,14 +103,45 @@ def open_file(typed: str) -> File:
         if not os.path.lexists(typed):
             raise NotFound(f"there is no file {printable(typed)}")
         return File(typed, read_text(typed), Path(typed))
-    folders = [Path(typed)] if typed else [Path(), *Path.cwd().parents]
-    path = next(filter(None, map(drafts.compose_file_in, folders)), None)
+    path = drafts.compose_file_in(Path(typed)) if typed else _find_nearest_file()
     if path is None:
         where = f"in {printable(typed)}" if typed else "in this folder or above it"
         error = NotFound(f"there is no compose.yaml {where}; write one, or name a Compose file or an order file")
         error.add_note("This one runs a web server: services: {web: {image: nginx}}")
         raise error
     return File(str(path), read_text(str(path)), path, is_found=True)
+
+
+def _find_nearest_file() -> Path | None:
+    return next(filter(None, map(drafts.compose_file_in, [Path(), *Path.cwd().parents])), None)
+
+
+def list_services_here(owner: Owner) -> list[str]:
+    """Return the services of the nearest Compose file, in lower case; none if there is no such file."""
+    project = open_file("").project(drafts.Choices(), owner) if _find_nearest_file() else None
+    return [service.lower() for service in project.services] if project else []
+
+
+def open_app(session: Session, owner: Owner, file: str, name: str) -> drafts.App:
+    """Return the app of a file, for a command that orders nothing of it. With a name, no file is needed."""
+    if name and not file:
+        return drafts.App(session.manager, drafts.Project(), "", 0, drafts.Sources(), name, "")
+    opened = open_file(file)
+    try:
+        project = opened.project(drafts.Choices(name=name), owner)
+    except InputError as error:
+        error.add_note(f"Without the file: {session.command_line(f'{session.info_name} --name NAME')}")
+        raise
+    return opened.app(session, project, sources_for(opened.folder, (), drafts.Requirements()), name)
+
+
+def find_reservation(session: Session, owner: Owner, app: drafts.App) -> tuple[drafts.Customer, Reservation]:
+    """Return the customer of an app, and its reservation. Another project's with the same name is refused."""
+    customer = owner.find_customer(app.customer_tid)
+    found = app.find(customer.tid)
+    if found is None:
+        raise NotFound(f"{session.name_of(customer.tid)} has no reservation {app.name}", next_step="reservation list")
+    return customer, found
 
 
 def by_name(option: str, texts: Iterable[str] | None, example: str) -> Mapping[str, str]:

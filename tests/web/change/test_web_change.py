@@ -321,3 +321,19 @@ def test_co_signers_sign_devices_and_no_later_version_loses_one(new_world, submi
 def test_more_than_the_machine_has_is_refused_in_the_form(choir, submit):
     field = f"memory-{choir.number('web')}"
     assert field in wrong(submit(CHANGE, {field: "64 GB"}))
+
+
+def test_a_stopped_app_says_so_and_stays_stopped_through_a_change(submit, app):
+    assert "app Running" in submit("/reservations/1")
+    draft = app.draft()
+    for options in draft["options"][1:]:
+        options["stopped"] = True
+    app.change(draft)
+    app.work(stopped=True)
+    page = submit("/reservations/1")
+    assert "app Stopped" in page
+    assert "workloadmanager start 1" in page
+    assert "Running" not in submit("/apps")
+    review = submit(CHANGE, inputs(submit(CHANGE)) | {"image-4": "registry.example/web:2"})
+    assert "stays stopped" in review
+    assert "Then web is stopped, and keeps its data." in review

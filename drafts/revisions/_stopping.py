@@ -1,0 +1,89 @@
+"""Revisions that stop containers, or start them again (``docs/changing.md``, "Stopping and starting")."""
+
+from collections.abc import Collection, Iterable
+
+from ...errors import Conflict, NotFound, printable
+from ...models.manager import Manager
+from ...rules import format_gwid, parse_gwid
+from ._base import Present, Version
+from ._edits import Edit, Edits, edit
+from ._propose import Change, label_of
+
+
+def find_containers(present: Present, names: Iterable[str], *, with_dependencies: bool = False) -> set[int]:
+    """Return the ids of the containers with some names or ids; of all containers if none is named.
+
+    Raises:
+        NotFound: the reservation has no such container.
+    """
+    containers = present.current.of("containers")
+    if not containers:
+        raise NotFound(f"reservation {present.id} has no containers")
+    by_label = {entry.options.get("name", str(number)).lower(): number for number, entry in containers.items()}
+    known = {str(number): number for number in containers} | by_label
+    wanted = list(names)
+    found = set[int]()
+    while wanted:
+        name = wanted.pop()
+        number = known.get(name.lower())
+        if number is None:
+            raise NotFound(f'reservation {present.id} has no service "{printable(name)}"; it has {", ".join(by_label)}')
+        if with_dependencies and number not in found:
+            wanted += containers[number].options.get("depends_on", ())
+        found.add(number)
+    return found or set(containers)
+
+
+def stop_containers(manager: Manager, present: Present, numbers: Collection[int], now: int) -> Change:
+    """Build the revision that stops some containers.
+
+    Raises:
+        Conflict: one runs an earlier version. The revision would replace that by the one which has failed.
+    """
+    gwids = {format_gwid(present.id, number) for number in numbers}
+    for workload in present.reply.status.workloads:
+        if workload.workload_id in gwids and workload.reverted and not workload.stopped:
+            label = label_of(present, parse_gwid(workload.workload_id).workload_id)
+            message = f"{label} runs an earlier version, as its change has failed; roll back or correct that first"
+            raise Conflict(message, next_step=f"reservation rollback {present.id}")
+    edits = {number: Edit(stopped=True) for number in _list_differing(present, numbers, stopped=True)}
+    return _propose_edits(manager, present, edits, now)
+
+
+def start_containers(manager: Manager, present: Present, numbers: Collection[int], now: int) -> Change:
+    """Build the revision that starts some containers. One whose last start has failed gets a new attempt."""
+    edits = {number: Edit(stopped=False) for number in _list_differing(present, numbers, stopped=False)}
+    for workload in present.reply.status.workloads:
+        number = parse_gwid(workload.workload_id).workload_id
+        if number in numbers and workload.stopped:
+            edits.setdefault(number, Edit(is_new_attempt=True))
+    return _propose_edits(manager, present, edits, now)
+
+
+def stays_stopped(present: Present, number: int) -> bool:
+    """Return whether a container is stopped after any other revision. A new one is, if all that exist are."""
+    latest = present.waiting or present.current
+    stopped = _list_stopped(latest)
+    containers = latest.of("containers")
+    if number in containers:
+        return number in stopped
+    return bool(stopped) and stopped == containers.keys()
+
+
+def _list_stopped(version: Version) -> set[int]:
+    return {number for number, options in version.options.items() if options.get("stopped")}
+
+
+def _list_differing(present: Present, numbers: Iterable[int], *, stopped: bool) -> list[int]:
+    """Return the containers that the current or the waiting revision has the other way."""
+    versions = [_list_stopped(version) for version in (present.current, present.waiting) if version]
+    return [number for number in numbers if any((number in version) != stopped for version in versions)]
+
+
+def _propose_edits(manager: Manager, present: Present, edits: dict[int, Edit], now: int) -> Change:
+    if not present.runs:
+        message = f"reservation {present.id} is not deployed: it {present.reply.status.summary}"
+        raise Conflict(message, next_step=f"reservation get {present.id}")
+    if not edits:  # an empty revision would take back the one that waits
+        return Change(present)
+    return edit(manager, present, Edits(edits), now)

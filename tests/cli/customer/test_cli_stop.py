@@ -1,0 +1,146 @@
+"""`stop` and `start` act on the app or the services that were meant, and no other command starts what is stopped."""
+
+import pytest
+
+from ..apps import shop_in
+from ..conftest import NODE
+
+COMPOSE = """\
+services:
+  web: {image: "nginx:1.27", depends_on: [db]}
+  db: {image: "postgres:15", volumes: ["rows:/rows"]}
+volumes: {rows: }
+"""
+
+
+@pytest.fixture
+def shop(keys, cli, monkeypatch):
+    with shop_in(keys.parent, cli, monkeypatch) as made:
+        made.write(COMPOSE)
+        made.up()
+        yield made
+
+
+def sign(shop, line, status=0):
+    shop.did.clear()
+    return shop.run(f"{line} --yes --key alice --timeout 20", status)
+
+
+def stopped(shop):
+    return {workload.name for workload in shop.status().workloads if workload.stopped}
+
+
+def test_an_app_stops_in_the_reverse_order_of_its_start(shop):
+    said = sign(shop, "stop").out
+    assert shop.did == ["stops web", "stops db"]
+    assert "change container db: it stops" in said
+    assert "Reservation 1 is stopped as revision 2." in said
+    assert "It answers" not in said
+    assert "is stopped, as revision 2: 4 of 4 ok, 2 stopped" in shop.run("reservation get 1").out
+    assert shop.run("workload get 1/db").out.endswith(": stopped\n")
+    assert "It answers" in sign(shop, "start").out
+    assert shop.did == ["changes db", "changes web"]
+
+
+@pytest.mark.parametrize(
+    ("words", "meant"),
+    [
+        ("DB", {"db"}),
+        ("web db", {"web", "db"}),
+        ("shop", {"web", "db"}),
+        ("1", {"web", "db"}),
+        ("Shop/web", {"web"}),
+        ("--name shop web", {"web"}),
+    ],
+)
+def test_a_word_means_a_service_of_this_folder_or_else_an_app(shop, words, meant):
+    sign(shop, f"stop {words}")
+    assert stopped(shop) == meant
+
+
+def test_an_app_or_a_container_is_named_in_any_folder(shop, monkeypatch):
+    monkeypatch.chdir(shop.folder.parent)
+    (gwid,) = (workload.workload_id for workload in shop.status().workloads if workload.name == "web")
+    assert sign(shop, f"stop {gwid} --json").document["outcome"] == "running"
+    assert stopped(shop) == {"web"}
+    assert sign(shop, "stop shop --json").document["outcome"] == "stopped"
+
+
+@pytest.mark.parametrize(
+    ("words", "kind"),
+    [("wbe", "not_found"), ("web rows", "not_found"), ("shop/web blog/db", "input"), ("shop/db --name blog", "input")],
+)
+def test_a_word_that_means_nothing_stops_nothing(shop, words, kind):
+    assert sign(shop, f"stop {words} --json", 1).error["kind"] == kind
+    assert shop.status().revision == 1
+
+
+@pytest.mark.parametrize("line", ["stop --yes", "stop db --yes", "start --yes", "run db --entrypoint true"])
+def test_another_project_in_a_folder_of_the_same_name_is_left_alone(shop, line):
+    shop.write("services: {db: {image: mariadb, volumes: ['tables:/tables']}}\nvolumes: {tables: }")
+    assert "seems to be another project" in shop.run(f"{line} --key alice", 1).err
+
+
+def test_a_dry_run_and_a_repeated_command_sign_nothing(shop):
+    sign(shop, "stop --dry-run")
+    sign(shop, "start")
+    sign(shop, "stop")
+    sign(shop, "stop")
+    assert shop.status().revision == 2
+
+
+def test_a_service_starts_with_what_it_depends_on(shop):
+    sign(shop, "stop")
+    sign(shop, "start db")
+    assert stopped(shop) == {"web"}
+    sign(shop, "stop")
+    sign(shop, "start web")
+    assert stopped(shop) == set()
+
+
+def test_up_and_a_rollback_keep_an_app_stopped_with_its_new_services(shop):
+    sign(shop, "stop")
+    shop.edit("web:", "front:")
+    assert "workloadmanager start 1" in shop.up("--image db=postgres:16").out
+    assert stopped(shop) == {"front", "db"}
+    sign(shop, "reservation rollback shop --to 1")
+    assert stopped(shop) == {"web", "db"}
+
+
+def test_a_rollback_undoes_the_last_change_and_neither_a_stop_nor_a_start(shop):
+    sign(shop, "stop")
+    shop.up("--image web=nginx:1.28")
+    sign(shop, "start")
+    sign(shop, "reservation rollback shop")
+    assert shop.runs["web"]["flist"].endswith("nginx:1.27")
+    assert stopped(shop) == set()
+
+
+def test_a_service_that_fails_to_start_stays_stopped_until_the_next_start(shop):
+    sign(shop, "stop web")
+    shop.crashing.add("web")
+    assert "it ended with code 1" in sign(shop, "start", 1).err
+    assert stopped(shop) == {"web"}
+    shop.crashing.clear()
+    sign(shop, "start")
+    assert stopped(shop) == set()
+
+
+def test_a_stop_does_not_replace_the_version_that_runs_by_one_that_has_failed(shop):
+    shop.up("--image web=broken", 1)
+    assert "reservation rollback 1" in sign(shop, "stop", 1).err
+    sign(shop, "stop db")
+    assert stopped(shop) == {"db"}
+
+
+def test_a_lost_node_finds_the_stop_if_it_comes_back(shop):
+    shop.is_on = False
+    shop.run(f"node remove {NODE.node_id} --lost")
+    assert "revision 2 is signed, but node" in sign(shop, "stop", 1).err
+    polled = shop.manager.workloads_list(node_id=NODE.node_id, cursor=2).workloads
+    assert [workload.content["options"]["stopped"] for workload in polled] == [True, True]
+
+
+def test_a_node_that_cannot_stop_containers_is_named(shop):
+    shop.offer("options", "change")
+    assert "its farmer has to upgrade it" in sign(shop, "stop", 1).err
