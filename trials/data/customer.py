@@ -61,6 +61,10 @@ class Customer:
         self.random = random
         self.witness = Witness(grid)
         self.counts = Counter()
+        self.project = Project()
+        self._revisions = {}
+        self._excused = set()  # the records whose loss she has agreed to
+        self._cut_off = set()  # the lives that had no time to end
         self._push_images()
         manager = grid.world.manager
         grid.wait_for_offers()
@@ -76,11 +80,7 @@ class Customer:
         self.grid.registry.push("example/writer:broken", writer.but({"/writer": crashing}))
 
     def begin(self):
-        """Order a new app."""
-        self._excused = set(self.witness.heard("wrote"))  # the records whose loss she has agreed to
-        self._cut_off = set(self.witness.heard("began"))  # the lives that had no time to end
-        self._revisions = {}
-        self.project = Project()
+        """Order the app."""
         assert self.up(self.project)
 
     def end(self):

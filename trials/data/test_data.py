@@ -11,18 +11,20 @@ __all__ = ["grid", "podman"]
 NODE = ("--trial-time", "2")
 STEPS = sorted(name for name in vars(Customer) if name.startswith("step_"))
 STEPS_OF_AN_APP = 25
-"""Then she begins another one, as a volume neither shrinks nor becomes new again."""
+"""More steps take more apps, each on its own node: a volume neither shrinks nor becomes new again."""
 
 
-def test_every_acknowledged_record_stays_in_view_through_random_steps(grid, amount, seed):
-    random = chance(seed, "data")
+def pytest_generate_tests(metafunc):
+    if "first_step" in metafunc.fixturenames:
+        metafunc.parametrize("first_step", range(0, metafunc.config.getoption("data_steps"), STEPS_OF_AN_APP))
+
+
+def test_every_acknowledged_record_stays_in_view_through_random_steps(grid, amount, seed, first_step):
+    random = chance(seed, "data", first_step)
     alice = Customer(grid(1, *NODE), random)
+    alice.begin()
     deck = []
-    for number in range(amount["data_steps"]):
-        if number % STEPS_OF_AN_APP == 0:
-            if number:
-                alice.end()
-            alice.begin()
+    for number in range(first_step, min(first_step + STEPS_OF_AN_APP, amount["data_steps"])):
         deck = deck or random.sample(STEPS, len(STEPS))  # so that a short run repeats no kind of step
         step = deck.pop()
         print(f"--- {number + 1}: {step} with {alice.project}")
