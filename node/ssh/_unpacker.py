@@ -45,6 +45,12 @@ def _unpack(folder: Path) -> None:
                 raise tarfile.ReadError("the archive is damaged")
 
 
+def _sync_working_folder() -> None:
+    """Write its file system to the disk, as the customer may delete her archive once it is imported."""
+    if _LIBC.syncfs(os.open(".", os.O_DIRECTORY)):
+        raise OSError(ctypes.get_errno(), os.strerror(ctypes.get_errno()))
+
+
 def _prepare_members(archive: tarfile.TarFile) -> Iterator[tarfile.TarInfo]:
     """Yield each member with a relative name, after removing the file that it replaces."""
     while member := archive.next():
@@ -75,6 +81,7 @@ def main(process: str, folder: str, *cgroups: str) -> str | None:
     try:
         _confine(Path(process), list(cgroups))
         _unpack(Path(folder))
+        _sync_working_folder()
     except (OSError, ValueError, KeyError, OverflowError, tarfile.TarError) as error:
         return str(error)
     return None
