@@ -49,15 +49,15 @@ class Keys:
         key = self._customer(origin.tid)[1].key if origin else ""
         return (origin, key) if origin and key else None
 
-    def allows_exec(self, gwid: str, origin: Origin) -> bool:
+    def allows_exec(self, gwid: str, origin: Origin, *, predates_shells: bool) -> bool:
         """Return whether the customer may run commands in a container without the consent of its co-signers."""
         with self._lock, self._store.transaction():
             text = self._store.text(origin)
         if text is None or not text.json:
             return False
-        return rules.is_shell_allowed(
-            data_in(self._manager.registry, text), origin.tid, rules.parse_gwid(gwid).workload_id
-        )
+        data = data_in(self._manager.registry, text)
+        workload_id = rules.parse_gwid(gwid).workload_id
+        return rules.is_shell_allowed(data, origin.tid, workload_id, predates_shells=predates_shells)
 
     def look_up(self, origin: Origin, line: socket.socket | None = None) -> None:
         """Queue a lookup of a customer's key rotations at the server. ``line`` is closed when it is done."""

@@ -92,9 +92,11 @@ class Tools:
         raise NotFound(f"{self.gwid} is not on this node any more")
 
     def _require_consent(self) -> None:
-        if not self._keys.allows_exec(self.gwid, self.origin):
+        record = self._task().workload.load_record() or Record()
+        predates_shells = record.is_prepared and not record.keeps_folders  # until its first revision
+        if not self._keys.allows_exec(self.gwid, self.origin, predates_shells=predates_shells):
             reason = f"others sign the changes of {self.gwid}, so exec, run and import need their consent"
-            raise PermissionDenied(f"{reason}: sign a revision with `interactive: yes` for this container")
+            raise PermissionDenied(f"{reason}: sign a revision that changes this container, with `interactive: yes`")
 
     def _exec(self, work: Work, task: Task, argv: list[str], user: str) -> int:
         self._require_consent()

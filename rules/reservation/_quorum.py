@@ -169,11 +169,16 @@ def _get_signing_request(case: Case, purpose: Purpose) -> SigningRequest | None:
     return request if request.signers else None
 
 
-def is_shell_allowed(data: Data, customer_tid: int, workload_id: int) -> bool:
-    """Return whether a customer may run commands in a container. A shell must not bypass the co-signers."""
+def is_shell_allowed(data: Data, customer_tid: int, workload_id: int, *, predates_shells: bool = False) -> bool:
+    """Return whether a customer may run commands in a container. A shell must not bypass the co-signers.
+
+    If the container ``predates_shells``, they have signed ``interactive`` while it did nothing, so it is no consent.
+    """
     requests = (data.signing_request_provision, data.signing_request_delete)
     if not any(_needs_cosigners(request, customer_tid) for request in requests):
         return True
+    if predates_shells:
+        return False
     return any(container.interactive for container in data.containers if container.workload_id == workload_id)
 
 

@@ -1,4 +1,4 @@
-"""The last release of the node, from the history of this repository: at today's server, and upgraded while it runs."""
+"""Earlier releases of the node, from the history of this repository: at today's server, and upgraded while it runs."""
 
 import pytest
 from support.machines.images import busybox
@@ -32,6 +32,14 @@ def here(grid, released):
     node.program = released
     node.start_agent()
     return found
+
+
+def upgrade(here):
+    """Replace the agent by today's, and wait for its offer."""
+    (node,) = here.nodes
+    node.program = COMMAND
+    node.restart_agent("--image-space", "2GiB", "--trial-time", "1")
+    until(lambda: here.world.manager.nodes_find(features=["stop"]).nodes, "the new offer")
 
 
 def test_the_released_node_runs_reservations_of_the_new_server_and_gets_none_that_it_cannot_do(here):
@@ -139,12 +147,7 @@ def test_a_container_of_the_release_keeps_the_data_in_its_volume_folder_over_cha
     def pages(*paths):
         return [here.laptop.fetch(f"http://10.10.1.2/{path}", "--fail") for path in paths]
 
-    def features():
-        return next(each.features for each in here.world.manager.nodes_find().nodes if each.node_id == node.node_id)
-
-    node.program = COMMAND
-    node.restart_agent("--image-space", "2GiB", "--trial-time", "1")
-    until(lambda: "change" in features(), "the new offer")
+    upgrade(here)
     app = Revisions(here, reservation)
     assert app.run({2: {"flist": second, "entrypoint": "false"}}) == "reverted"
     assert pages("", "root", "notes/second") == ["1", "mine", "mine"]
@@ -152,6 +155,57 @@ def test_a_container_of_the_release_keeps_the_data_in_its_volume_folder_over_cha
     assert pages("", "root", "notes/first", "notes/second") == ["2", "", "1", "mine"]
     here.delete(reservation)
     assert (here.traces(), node.run("podman", "ps", "-aq"), node.run("podman", "images", "-aq")) == ([], "", "")
+
+
+def test_what_was_co_signed_before_there_was_a_shell_gets_one_only_with_a_co_signed_revision(here):
+    world = here.world
+    (node,) = here.nodes
+    here.wait_for_offers()
+    here.give_laptop_to_alice()
+    data = world.order(
+        networks=[here.network(node) | {"workload_id": 1}],
+        volumes=[],
+        containers=[here.container(node, workload_id=2)],
+        signing_request_provision={"signers": [], "quorum_min": 0},
+        signing_request_delete={"signers": [world.bob.tid], "quorum_min": 1},
+    )
+    reservation = world.register_signed(data)
+    world.sign(reservation, "farmer", world.frank)
+    here.wait(reservation)
+    upgrade(here)
+
+    def type_tool(words):
+        return here.laptop.run("sh", "-c", f"workloadmanager workload {words} --key ./alice.seed 2>&1", check=False)
+
+    until(lambda: "memory" in type_tool("usage 1-2"), "the tools")
+    assert "need their consent" in type_tool("exec 1-2 whoami")
+    app = Revisions(here, reservation)
+    app.change(app.edited(2, environment={"VERSION": "2"}))
+    app.answer("change", world.bob)
+    here.wait(reservation)
+    assert type_tool("exec 1-2 whoami") == "root"
+
+
+def test_a_container_of_release_0_9_runs_on_and_its_kept_folder_moves_to_a_volume_above_it(grid, tmp_path):
+    here = grid(0)
+    node = here.add_node()
+    node.program = command_of_release("fb017cad", tmp_path)
+    node.start_agent()
+    image = here.registry.push("example/notes:1", busybox(Volumes={"/data/notes": {}}))
+    container = here.container(node, flist=image, options={"name": "notes"})
+    volume = {"node_id": node.node_id, "size": 1}
+    reservation = here.wait(here.order(networks=[here.network(node)], volumes=[volume], containers=[container]))
+    here.inside(reservation, 3, "echo mine | tee /data/notes/first /srv/root")
+    before = node.podman("ps", "--format", "{{.Pid}}")
+    upgrade(here)
+    here.delete(here.wait(here.order(volumes=[volume])))  # so the new agent has polled
+    assert node.podman("ps", "--format", "{{.Pid}}") == before
+
+    app = Revisions(here, reservation)
+    assert [app.run(options={3: {"stopped": stopped}}) for stopped in (True, False)] == ["ok", "ok"]
+    assert here.inside(reservation, 3, "cat /data/notes/first /srv/root") == "mine\nmine"
+    assert app.run({3: {"volumes": [{"volume_id": "-2", "mountpoint": "/data"}]}}) == "ok"
+    assert here.inside(reservation, 3, "cat /data/notes/first") == "mine"
 
 
 def test_the_new_node_works_at_the_released_server_and_says_what_is_missing(grid, released):
