@@ -273,6 +273,15 @@ def described(database):
 
 
 @pytest.mark.process
+def test_a_role_that_does_not_own_the_tables_is_told_so_by_an_upgrade(new_database):
+    database = new_database()
+    execute(database, RELEASED)
+    execute(database, "CREATE ROLE clerk LOGIN IN ROLE pg_read_all_data, pg_write_all_data")
+    with pytest.raises(Unavailable, match="connect as the role that owns the tables"):
+        upgrade_store(database.replace("user=postgres", "user=clerk"))
+
+
+@pytest.mark.process
 def test_a_server_that_was_forgotten_in_an_upgrade_stores_nothing(new_database, caplog):
     """A store of a newer layout is refused. One whose settings can lose changes is opened with a warning."""
     database = new_database()

@@ -33,6 +33,7 @@ class Shop:
     def __init__(self, manager, cli, folder):
         self.manager, self.cli, self.folder, self.did, self.runs, self.digests = manager, cli, folder, [], {}, {}
         self.is_on = True
+        self._round = threading.Lock()
         self.crashing = set()  # the services whose programs fail at their start
         self.folders = {}  # the VOLUME folders of images
         for name, tid in TIDS.items():
@@ -110,19 +111,25 @@ class Shop:
         hooks = {"deploy": self._deploy, "delete": self._delete, "change": lambda _, new: self._deploy(new, "changes")}
         with NodeAgent(self.manager, key=NODE, **hooks) as agent:
             while not stop.wait(0.02):
-                if self.is_on:
-                    agent.run_once()
+                with self._round:
+                    if self.is_on:
+                        agent.run_once()
+
+    def switch_off(self):
+        """Return when the node has made its last poll."""
+        with self._round:
+            self.is_on = False
 
 
 @contextmanager
-def shop_in(folder, cli, monkeypatch):
-    """Work in the folder of a project, while its node polls."""
+def shop_in(folder, cli, monkeypatch, **options):
+    """Work in the folder of a project, while its node polls. The ``options`` are those of the server's start."""
     (folder / "shop").mkdir()
     monkeypatch.chdir(folder / "shop")
     monkeypatch.setenv("PASSWORD", "open sesame")
     monkeypatch.setattr("workloadmanager.cli.reservations._waiting.POLL_INTERVAL", 0.02)
     gedis, stop = Gedis(listen="tcp://127.0.0.1:0", secrets={"operator": SECRET}), threading.Event()
-    with workloadmanager.start(":memory:", gedis=gedis, packages=None) as manager:
+    with workloadmanager.start(":memory:", gedis=gedis, packages=None, **options) as manager:
         ask_at(manager.addresses[0], monkeypatch)
         shop = Shop(manager, cli, folder / "shop")
         node = threading.Thread(target=shop.work, args=(stop,))

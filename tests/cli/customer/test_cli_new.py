@@ -2,6 +2,7 @@
 
 import base64
 import json
+import re
 import shutil
 import time
 from ipaddress import ip_address, ip_network
@@ -402,16 +403,16 @@ def test_what_fits_nowhere_is_said_with_the_numbers(cli, served):
     assert (finished.status, "9216 MiB" in finished.err, "8192 MiB" in finished.err) == (1, True, True)
 
 
-def test_a_node_that_is_offline_for_a_day_is_named_before_anybody_pays(cli, grid):
+def test_a_node_that_is_offline_for_half_an_hour_is_named_before_anybody_pays(cli, grid):
     """And only chosen if there is no other, however much capacity it has."""
-    with workloadmanager.start(grid / "store", clock=lambda: time.time() - 40 * 86400) as manager:
+    with workloadmanager.start(grid / "store", clock=lambda: time.time() - 30 * 60) as manager:
         manager.directory.add_node(node_id=HOME.node_id, farm_id=1, name="home")
         manager.nodes_update_total_capacity(node_id=HOME.node_id, resource={"cru": 8, "mru": 32, "sru": 500})
     options = ("--customer", "alice", "--yes", "--zdb", "1GiB")
     assert cli("workload", "list", "--node", "home").status == 0  # who looks at its work is not the node
     made = cli("reservation", "new", "shop.yaml", *options, "--node", "home")
     for finished in (made, *(cli("reservation", "register", "shop.yaml", *dry) for dry in (["--dry-run"], []))):
-        assert "home was last seen 40 d ago" in finished.out
+        assert re.search(r"home was last seen 3\d min", finished.out)
     assert "last seen" not in cli("reservation", "new", "other.yaml", *options).out
     with workloadmanager.start(grid / "store") as manager:
         manager.workloads_list(node_id=HOME.node_id)

@@ -1,6 +1,9 @@
 """`stop` and `start` act on the app or the services that were meant, and no other command starts what is stopped."""
 
+import time
+
 import pytest
+from support.waiting import until
 
 from ..apps import shop_in
 from ..conftest import NODE
@@ -14,8 +17,9 @@ volumes: {rows: }
 
 
 @pytest.fixture
-def shop(keys, cli, monkeypatch):
-    with shop_in(keys.parent, cli, monkeypatch) as made:
+def shop(keys, cli, monkeypatch, clock):
+    clock.now = int(time.time())
+    with shop_in(keys.parent, cli, monkeypatch, clock=clock) as made:
         made.write(COMPOSE)
         made.up()
         yield made
@@ -134,11 +138,20 @@ def test_a_stop_does_not_replace_the_version_that_runs_by_one_that_has_failed(sh
 
 
 def test_a_lost_node_finds_the_stop_if_it_comes_back(shop):
-    shop.is_on = False
+    shop.switch_off()
     shop.run(f"node remove {NODE.node_id} --lost")
     assert "revision 2 is signed, but node" in sign(shop, "stop", 1).err
     polled = shop.manager.workloads_list(node_id=NODE.node_id, cursor=2).workloads
     assert [workload.content["options"]["stopped"] for workload in polled] == [True, True]
+
+
+def test_no_command_waits_for_an_offline_node_which_obeys_when_it_is_back(shop, clock):
+    shop.switch_off()
+    clock.now += 21 * 60
+    assert "node north is offline; ask its farmer" in shop.up("--image web=nginx:1.28", 1).err
+    assert "revision 3 is signed, but node north is offline" in sign(shop, "stop", 1).err
+    shop.is_on = True
+    until(lambda: stopped(shop) == {"web", "db"}, "the stop")
 
 
 def test_a_node_that_cannot_stop_containers_is_named(shop):
