@@ -19,23 +19,29 @@ logger = logging.getLogger(__name__)
 
 
 def stop_containers(tasks: Iterable[Task]) -> None:
-    """End all tasks and their programs. Each program gets its stop signal when those that depend on it have ended."""
+    """End all tasks and their programs. Each program gets its stop signal when those that depend on it have ended.
+
+    That includes those that depend on it through a container which does not run, such as a job that is done.
+    """
     tasks = list(tasks)
     running = [task for task in tasks if runs(task)]
     if running:
         logger.info("the machine shuts down; the containers are being stopped")
-    dependents = {task: [other for other in running if _depends_on(other, task)] for task in running}
+    dependents = {task: [other for other in tasks if _depends_on(other, task)] for task in tasks}
     try:
         order = list(TopologicalSorter(dependents).static_order())
     except CycleError:  # versions of different revisions
-        order = running
+        order = tasks
     stops: dict[Task, Future[None]] = {}
-    with ThreadPoolExecutor(len(running) + 1) as threads:
+    with ThreadPoolExecutor(len(tasks) + 1) as threads:
         for task in tasks:
             task.cancel()  # so that no job takes its end for its result
         for task in order:
             earlier = [stops[other] for other in dependents[task] if other in stops]
-            stops[task] = threads.submit(_stop, task, earlier)
+            if task in running:
+                stops[task] = threads.submit(_stop, task, earlier)
+            else:
+                stops[task] = threads.submit(_wait_for_all, earlier)
 
 
 def _depends_on(task: Task, other: Task) -> bool:
@@ -44,9 +50,13 @@ def _depends_on(task: Task, other: Task) -> bool:
     return is_sibling and other.workload.options.name in task.workload.options.depends_on
 
 
+def _wait_for_all(stops: list[Future[None]]) -> None:
+    wait(stops)
+
+
 def _stop(task: Task, earlier: list[Future[None]]) -> None:
     with pidfd_of(task.pid) as pidfd, suppress(ProcessLookupError):
-        wait(earlier)
+        _wait_for_all(earlier)
         if pidfd is None:
             return
         signal.pidfd_send_signal(pidfd, _signal_number(task.stop_signal))

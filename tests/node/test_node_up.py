@@ -80,6 +80,12 @@ def test_five_services_keep_their_data_through_a_new_image_a_broken_one_and_a_la
     assert visit(1) == "migrations=1 postgres=5 redis=5 file=5"
     assert others() == before
 
+    assert "Reservation 1 is stopped" in typed(here, f"stop --key ./alice.seed --yes --timeout {START}")
+    assert here.nodes[0].podman("ps", "--quiet") == ""
+    assert "shut down" in typed(here, "run db --key ./alice.seed -- pg_controldata")
+    typed(here, f"start web --key ./alice.seed --yes --timeout {START}")
+    assert visit(1) == "migrations=1 postgres=6 redis=6 file=6"
+
     typed(here, "down --key ./alice.seed --yes")
     typed(here, "reservation watch 1 --until deleted --timeout 80")
     assert here.traces() == []

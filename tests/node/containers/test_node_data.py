@@ -161,11 +161,14 @@ def test_a_node_refuses_the_folder_of_a_later_release(here):
 
 
 def test_a_shutdown_of_the_machine_stops_programs_in_reverse_order(here, order):
+    """As is usual, the app depends on its database only through a job, which is long done."""
     (node,) = here.nodes
     script = SAVES.format(name="$(hostname)", seconds=1, signal="USR1")
+    migrated = {"migrate": "service_completed_successfully"}
     containers = [
         service(here, "db", script, mount("/data"), stop_signal="SIGUSR1"),
-        service(here, "web", script, mount("/data"), depends_on={"db": "service_started"}, stop_signal="SIGUSR1"),
+        service(here, "migrate", "true", depends_on={"db": "service_started"}, restart="no"),
+        service(here, "web", script, mount("/data"), depends_on=migrated, stop_signal="SIGUSR1"),
     ]
     reservation = here.wait(order(volumes=[volume(here)], containers=containers))
     with node.shutting_down():
