@@ -14,7 +14,7 @@ unexport PYTHONDONTWRITEBYTECODE
 
 .DEFAULT_GOAL := help
 .PHONY: help install demo demo-gedis demo-web shell test processes browsers nodes sweeps trials
-.PHONY: long long-tests explore crash data failover soak fuzz mutants coverage
+.PHONY: long long-tests explore crash data machine failover soak fuzz mutants coverage
 .PHONY: lint types lowest newest format docs stubs released bench clean
 
 help:  ## this list
@@ -73,8 +73,11 @@ explore: install  ## test the properties with new random examples, and more of t
 crash: install  ## kill a writing process KILLS times, and open IMAGES files as a power cut could leave them
 	$(TEST) trials/crash --kills $(or $(KILLS),1000) --images $(or $(IMAGES),1000) $(ARGUMENTS)
 
-data: install  ## do STEPS ordinary things to an app on a real node, which must lose no record; as root
-	$(BIN)/pytest -s trials/data --data-steps $(or $(STEPS),1000) $(ARGUMENTS)
+data: install  ## do STEPS ordinary things to apps on real NODES, which must lose no record; as root
+	$(TEST) -n $(or $(NODES),4) trials/data --data-steps $(or $(STEPS),1000) $(ARGUMENTS)
+
+machine: install  ## go a farmer's and an operator's way on a whole Debian 13 machine in QEMU; as root
+	$(BIN)/pytest -n 2 --dist loadfile --exitfirst --verbose --durations 0 trials/machine $(ARGUMENTS)
 
 soak: install  ## compare STEPS random calls with a model of the rules
 	$(TEST) trials/histories --steps $(or $(STEPS),1000000) $(ARGUMENTS)

@@ -9,13 +9,13 @@ _FIRST_INTERVAL = 0.005  # seconds; another thread is done soon
 _MAX_INTERVAL = 0.1  # seconds; a check can cost a process
 
 
-def until(condition, what="it", timeout=TIMEOUT):
-    """Wait until a function returns something true, and return that."""
+def until(condition, what="it", timeout=TIMEOUT, *, interval=_FIRST_INTERVAL):
+    """Wait until a function returns something true, and return that. ``interval`` is the shortest pause."""
     deadline = time.monotonic() + timeout
-    interval = _FIRST_INTERVAL
+    longest = max(interval, _MAX_INTERVAL)
     while time.monotonic() < deadline:
         if found := condition():
             return found
         time.sleep(interval)
-        interval = min(2 * interval, _MAX_INTERVAL)
+        interval = min(2 * interval, longest)
     raise AssertionError(f"{what} did not happen in {timeout:g} seconds")

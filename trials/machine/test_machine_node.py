@@ -1,0 +1,179 @@
+"""A farmer makes a whole machine a gateway, as ``docs/nodes.md`` says, and a customer runs an app on it."""
+
+import re
+import subprocess
+import tarfile
+from pathlib import Path
+
+import pytest
+from machine.surroundings import GRID
+from machine.virtual import AUTHORITIES, TIMEOUT, eventually
+from support.machines import applications
+from support.machines.hosts import FAR, Host
+from support.machines.images import busybox
+from support.machines.nodes import COMMAND
+from support.machines.public import DOMAIN
+
+pytestmark = [pytest.mark.node, pytest.mark.long]
+
+SHOP = Path(__file__).with_name("shop.yaml")
+SIDE = Path(__file__).with_name("side.yaml")
+URL = f"https://shop.{DOMAIN}"
+FOLDER = "/var/lib/workloadmanager-node"
+SIGNED = ("--yes", "--timeout", TIMEOUT)
+PSQL = ("workload", "exec", "shop/app", "--", "psql", "-qAt")
+
+
+def inside(alice, service, script, **how):
+    return alice.type("workload", "exec", f"shop/{service}", "--", "sh", "-c", script, **how)
+
+
+def query(alice, statement, **how):
+    return alice.type(*PSQL, "-c", statement, **how)
+
+
+def wait_for_shop(around):
+    eventually(lambda: "nginx" in around.visit(URL), "an answer of nginx")
+    eventually(lambda: query(around.alice, "select 6 * 7", status=None) == "42", "an answer of PostgreSQL")
+
+
+def list_processes(machine):
+    return machine.run("pgrep -x caddy; pgrep -ox postgres; pgrep -ox nginx")
+
+
+def read_last_end_of_postgresql(alice):
+    return re.findall("database system was (shut down|interrupted)", alice.type("workload", "logs", "shop/db"))[-1]
+
+
+def test_the_doctor_accepts_debian_13_with_cgroups_2_and_crun(machine):
+    print(machine.run("uname -r; systemctl --version; podman --version; crun --version; caddy version; python3 -V"))
+    assert machine.run("podman info --format '{{.Host.CgroupsVersion}} {{.Host.OCIRuntime.Name}}'") == "v2 crun"
+    machine.run("workloadmanager node doctor")
+
+
+def test_one_command_makes_it_a_gateway_of_a_farm(around, machine):
+    join = f"workloadmanager node join https://{GRID} {around.start_server()}"
+    gateway = f"--gateway-domain {DOMAIN} --acme {around.authority.url}"
+    assert "polls for workloads" in machine.run(f"SSL_CERT_FILE={AUTHORITIES} {join} {gateway}")
+
+
+def test_up_runs_an_app_at_its_public_name_under_apparmor(around, alice):
+    images = {"nginx:stable": applications.nginx(), "postgres:15": applications.postgres(), "busybox:1": busybox()}
+    around.start_registry(images)
+    alice.type("up", SHOP, *SIGNED, "--publish", "web", "--volume-size", "rows=1GiB", "--access", "shop.conf")
+    assert "nginx" in around.visit(URL)
+    assert inside(alice, "web", "cat /proc/1/attr/current").endswith("(enforce)")
+    query(alice, "create table saves (); create table commits (number serial)")
+
+
+def test_a_container_reaches_the_internet(around, alice):
+    around.dns["outside.example"] = Host(around.internet, 90, FAR).serve("far away").address
+    assert inside(alice, "web", "curl -sSm 60 http://outside.example") == "far away"
+
+
+def test_the_customer_reaches_it_through_the_wireguard_of_the_kernel(machine, alice):
+    assert "wireguard" in machine.run("ip -all netns exec ip -details link")
+    address = inside(alice, "web", "hostname -i").split()[0]
+    alice.run("wg-quick", "up", "./shop.conf")
+    eventually(lambda: "nginx" in alice.fetch(f"http://{address}"), "an answer in the tunnel")
+    alice.run("wg-quick", "down", "./shop.conf")
+
+
+def test_she_reads_its_logs_and_its_usage(alice):
+    assert "GET / " in alice.type("workload", "logs", "shop/web")
+    assert "512 MiB" in alice.type("workload", "usage", "shop/db")
+
+
+def test_a_container_has_its_limits(alice):
+    limits = inside(alice, "web", "cd /sys/fs/cgroup; cat memory.max memory.swap.max cpu.max pids.max")
+    assert limits.splitlines() == [str(128 * 2**20), "0", "100000 100000", "4096"]
+    assert inside(alice, "web", "tail /dev/zero; echo $?").endswith("137")
+
+
+def test_an_export_goes_back_into_a_stopped_container(around, alice):
+    alice.type("workload", "export", "shop/web", "/etc/nginx", "nginx.tar", "--pause")
+    with tarfile.open(alice.home / "nginx.tar") as archive:
+        assert "./nginx.conf" in archive.getnames()
+    alice.type("stop", "shop/web", *SIGNED)
+    assert around.visit(URL) == ""
+    alice.type("workload", "import", "shop/web", "/usr/share/nginx/html/copy", "nginx.tar")
+    alice.type("start", "shop/web", *SIGNED)
+    assert "worker_processes" in around.visit(f"{URL}/copy/nginx.conf")
+
+
+def test_a_restart_shuts_postgresql_down(around, alice):
+    alice.type("workload", "restart", "shop/db")
+    wait_for_shop(around)
+    assert read_last_end_of_postgresql(alice) == "shut down"
+
+
+def test_a_volume_grows_while_it_is_in_use(machine, alice):
+    before = list_processes(machine)
+    alice.type("up", SHOP, *SIGNED, "--volume-size", "rows=2GiB", "--no-access")
+    assert int(inside(alice, "db", "df -m --output=size $PGDATA | tail -n 1")) > 1800
+    assert list_processes(machine) == before
+
+
+def test_a_restart_of_the_service_leaves_containers_and_caddy_alone(around, machine):
+    before = list_processes(machine)
+    machine.run("systemctl restart workloadmanager-node")
+    wait_for_shop(around)
+    assert list_processes(machine) == before
+
+
+def test_at_a_shutdown_a_program_has_a_minute_to_save_to_its_database(around, machine, alice):
+    assert query(alice, "select count(*) from saves") == "0"
+    machine.reboot()
+    wait_for_shop(around)
+    assert query(alice, "select count(*) from saves") == "1", machine.run("journalctl --boot -1 --lines 200")
+    assert read_last_end_of_postgresql(alice) == "shut down"
+
+
+def test_a_power_cut_loses_no_commit_and_no_import(around, machine, alice):
+    inserts = alice.home / "inserts.sql"
+    inserts.write_text("insert into commits default values returning number;\n" * 100_000)
+    with inserts.open() as statements:
+        writer = alice.start(*COMMAND, *PSQL, stdin=statements, stdout=subprocess.PIPE, text=True)
+    first = "".join(writer.stdout.readline() for _ in range(300))
+    alice.type("workload", "import", "shop/web", "/usr/share/nginx/html/late", "nginx.tar", "--live")
+    machine.cut_power()
+    writer.kill()
+    acknowledged = (first + writer.stdout.read()).count("\n")
+    machine.switch_on()
+    wait_for_shop(around)
+    assert read_last_end_of_postgresql(alice) == "interrupted"
+    assert int(query(alice, "select count(*) from commits")) >= acknowledged >= 300
+    assert "worker_processes" in around.visit(f"{URL}/late/nginx.conf")
+
+
+def test_a_program_that_runs_out_of_memory_is_said_to(alice):
+    assert "eats failed: it ran out of memory" in alice.type("up", SIDE, *SIGNED, "--no-access", status=1)
+
+
+def test_a_user_other_than_root_opens_the_standard_streams(alice):
+    script = "cat /dev/stdin > /dev/stdout; echo two > /dev/stderr"
+    printed = alice.type("workload", "exec", "side/talks", "--", "sh", "-ec", script, stdin="one\n")
+    assert sorted(printed.split()) == ["one", "two"]
+    alice.type("down", SIDE, "--yes")
+
+
+def test_the_advice_of_the_doctor_lets_containers_through_ufw(around, machine, alice):
+    machine.run("ufw allow 22,80,443,2222/tcp; ufw allow 2000:8999/udp; ufw --force enable")
+    (advice,) = re.findall("ufw route allow.*", machine.run("workloadmanager node doctor", check=False))
+    machine.run(advice)
+    assert inside(alice, "web", "curl -sSm 60 http://outside.example") == "far away"
+    wait_for_shop(around)
+
+
+def test_a_removed_node_leaves_nothing(machine, alice):
+    alice.type("down", SHOP, "--yes")
+    for reservation_id in (1, 2):
+        alice.type("reservation", "watch", reservation_id, "--until", "deleted", "--timeout", TIMEOUT)
+    machine.run(f"""
+        systemctl disable --now workloadmanager-node
+        rm /etc/systemd/system/{{workloadmanager-node.service,libpod-.scope.d/workloadmanager.conf}}
+        pkill --pidfile {FOLDER}/gateway/caddy.pid caddy
+        rm --one-file-system -r {FOLDER}""")
+    eventually(lambda: not re.search("conmon|caddy", machine.run("ps -e")), "the end of its processes")
+    assert machine.run("losetup --list; ip netns") == ""
+    assert not re.search("workloadmanager|wmh", machine.run("nft list tables; ip -brief link"))
