@@ -174,7 +174,7 @@ def list_known_folders(image: str) -> list[str] | None:
 
 
 def _plan_removal(revising: Revising, container: _Container) -> Iterator[DataChange]:
-    """Yield the folders of a removed container: those on its own disk, and volumes that no other container mounts."""
+    """Yield the folders of a removed container: those on its own disk, and those that nobody sees as it did."""
     for path in container.report.image_volumes:
         yield container.describe(path, "deleted", "is deleted for good with its container, as it is on no volume")
     remaining = [ref for ref in revising.after if ref.kind is WorkloadKind.container]
@@ -183,6 +183,36 @@ def _plan_removal(revising: Revising, container: _Container) -> Iterator[DataCha
         if gwid not in mounted:
             reason = f"goes out of sight: nothing mounts the volume {revising.name_volume(gwid)} any more"
             yield container.describe(path, "unmounted", reason)
+        elif successor := _find_successor(revising, container, path, gwid):
+            yield from _plan_handover(revising, container, successor, path)
+
+
+def _find_successor(revising: Revising, container: _Container, path: str, gwid: str) -> WorkloadRef | None:
+    """Return the added container that is most likely a removed one under a new name, by its program or its volume."""
+    known = {ref.workload_id for ref in revising.before}
+    added = [ref for ref in revising.after if ref.kind is WorkloadKind.container and ref.workload_id not in known]
+
+    def rate_likeness(ref: WorkloadRef) -> tuple[bool, bool, bool]:
+        mounts = revising.list_mounts(ref)
+        has_program = program_of(ref.container.flist) == program_of(container.old.container.flist)
+        return has_program, mounts.get(path) == gwid, gwid in mounts.values()
+
+    return max((ref for ref in added if any(rate_likeness(ref))), key=rate_likeness, default=None)
+
+
+def _plan_handover(revising: Revising, container: _Container, new: WorkloadRef, path: str) -> Iterator[DataChange]:
+    """Yield what a successor does not see of the volume at a path. Nodes move no data between two containers."""
+    old_mounts = revising.list_mounts(container.old)
+    mounts = revising.list_mounts(new)
+    gwid = old_mounts[path]
+    hidden = [path]
+    if mounts.get(path) == gwid:
+        hidden = [inner for inner in mounts if inner != path and find_mountpoint(old_mounts, inner) == path]
+    name = _get_options(new).name or format_gwid(revising.reservation.id, new.workload_id)
+    for folder in hidden:
+        cause = f"in {name}, {_describe_mount(revising, new, folder, gwid)}"
+        reason = f"stays on the volume {revising.name_volume(gwid)}, but goes out of sight: {cause}"
+        yield container.describe(folder, "unmounted", reason)
 
 
 def _plan_own_disk(

@@ -166,3 +166,27 @@ def test_a_file_that_ran_on_an_older_node_still_does_and_keeps_its_host_name(sho
     shop.up()
     options = shop.options("db")
     assert (options.read_only, options.stop_grace_period, options.hostname) == (("/data",), 60, "")
+
+
+@pytest.mark.parametrize(
+    ("mounts", "path", "reason"),
+    [
+        ("'rows:/srv'", "/files", "in store, that is mounted at /srv instead"),
+        ("'other:/files'", "/files", "in store, the volume other takes its place"),
+        ("'rows:/files', 'other:/files/new'", "/files/new", "in store, the volume other takes its place"),
+        ("", "/files", "in store, that is no longer mounted"),
+    ],
+)
+def test_a_renamed_service_with_other_mounts_names_what_it_will_not_see(shop, mounts, path, reason):
+    def write(name, mounts):
+        write_db(shop, f"volumes: [{mounts}]", "notes", name)
+        shop.edit("services:", "services:\n  copier: {image: restic, volumes: ['rows:/files']}")
+
+    write("db", "'rows:/files'")
+    shop.up()
+    write("store", mounts)
+    assert f"db in {path} stays on the volume rows, but goes out of sight: {reason}." in shop.up("--dry-run").out
+    write("store", "'rows:/files'")
+    assert "out of sight" not in shop.up().out
+    write_db(shop, "volumes: ['rows:/files']", "notes", "store")
+    assert "out of sight" not in shop.up().out, "the copier goes, and the data stays in view"
