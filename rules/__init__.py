@@ -33,9 +33,13 @@ from ..models.documents import (
     Zdb,
 )
 from ..released import Plain, VolumeFact, plainly_right
+from .hosting._data_layout import Move as Move
+from .hosting._data_layout import Place as Place
+from .hosting._data_layout import find_mountpoint as find_mountpoint
+from .hosting._data_layout import list_moves as list_moves
+from .hosting._data_layout import merge_layouts as merge_layouts
 from .hosting._data_plan import DataChange as DataChange
 from .hosting._data_plan import Revising as Revising
-from .hosting._data_plan import find_mountpoint as find_mountpoint
 from .hosting._data_plan import list_images_to_inspect as list_images_to_inspect
 from .hosting._data_plan import list_known_folders as list_known_folders
 from .hosting._data_plan import plan_data as plan_data

@@ -11,12 +11,12 @@ from pathlib import Path
 import msgspec
 
 from ...private_files import replace_private_file
+from ...rules import Move, Place, list_moves, merge_layouts
 from ..system._process import run
 from ..system._workload import LocalWorkload, Record
 from . import _volume_anonymous as anonymous
 from ._arguments import normal_path
 from ._volume_copy import NO_DATA, empty_folder, fingerprint, list_entries, publish, stage_copy
-from ._volume_layout import Move, Place, list_moves, merge_layouts
 from ._volume_populate import COPY_TIMEOUT, lock_volume, make_folder, open_folder
 
 _FILE = "homes.json"

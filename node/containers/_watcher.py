@@ -41,6 +41,8 @@ def report_of(workload: LocalWorkload, record: Record, http_ports: tuple[int, ..
     image = record.image or Image("")
     in_root = unmounted_volumes(workload, image)
     mounted = [path for path in map(normal_path, image.volumes) if path not in in_root]
+    mountpoints = _shorten([normal_path(mount["mountpoint"]) for mount in workload.spec["volumes"]])
+    volume_ids = _shorten([mount["volume_id"] for mount in workload.spec["volumes"]])
     report = ContainerReport(
         image_digest=image.digest,
         ports=_shorten(image.ports),
@@ -49,6 +51,7 @@ def report_of(workload: LocalWorkload, record: Record, http_ports: tuple[int, ..
         done=record.is_done,
         stopped=workload.options.stopped,
         mounted_image_volumes=_shorten(mounted),
+        mounts=tuple(zip(mountpoints, volume_ids, strict=True)),
     )
     return {"id": workload.gwid, "ipv4": "", "ipv6": "", **msgspec.to_builtins(report)}
 

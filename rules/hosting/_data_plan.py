@@ -17,6 +17,7 @@ from ..reservation._enums import WorkloadKind
 from ..reservation._formats import format_gwid, read_local_id
 from ..reservation._options import ContainerReport, WorkloadOptions
 from ..reservation._reports import report_of
+from ._data_layout import find_mountpoint, is_within, list_moves, locate
 from ._registries import program_of
 
 _POSTGRES = re.compile(r"docker://docker\.io/library/postgres:(?:([0-9]+)|latest|alpine).*")
@@ -74,10 +75,25 @@ class Revising(NamedTuple):
             if ref.kind is WorkloadKind.container:
                 gwid = format_gwid(self.reservation.id, ref.workload_id)
                 name = _get_options(ref).name or gwid
-                containers.append(
-                    _Container(name, ref, after.get(ref.workload_id), reports.get(gwid, ContainerReport()))
-                )
+                report = reports.get(gwid, ContainerReport())
+                mounts = self._list_running_mounts(ref, report)
+                containers.append(_Container(name, ref, after.get(ref.workload_id), report, mounts))
         return containers
+
+    def _list_running_mounts(self, ref: WorkloadRef, report: ContainerReport) -> dict[str, str]:
+        """Return the mounts that a container has. After a failed change, only its node knows them."""
+        mounts = self.list_mounts(ref)
+        if not report.reverted:
+            return mounts
+        if report.mounts:
+            return dict(report.mounts)
+        # It has none, or its node is an older one. Those at, above or below a kept folder came with the change.
+        kept = report.image_volumes
+        return {
+            path: gwid
+            for path, gwid in mounts.items()
+            if not any(is_within(path, folder) or is_within(folder, path) for folder in kept)
+        }
 
     def list_mounts(self, ref: WorkloadRef) -> dict[str, str]:
         """Return the global ids of a container's volumes, by mount point."""
@@ -101,6 +117,7 @@ class _Container(NamedTuple):
     old: WorkloadRef
     new: WorkloadRef | None  # None if the revision removes it
     report: ContainerReport
+    mounts: dict[str, str]  # those of the version that runs
 
     @property
     def gets_new_image(self) -> bool:
@@ -132,7 +149,7 @@ def list_folders_without_volume(container: Container, report: ContainerReport) -
         folders = [path for path in folders if not find_mountpoint(mountpoints, path)]
     is_sealed = "PGDATA" in container.secret_environment  # `up` has said so if it is on none of the volumes
     if (is_sealed and mountpoints) or find_mountpoint(mountpoints, str(container.environment.get("PGDATA", "."))):
-        folders = [path for path in folders if not _is_within(path, "/var/lib/postgresql")]
+        folders = [path for path in folders if not is_within(path, "/var/lib/postgresql")]
     return folders
 
 
@@ -179,7 +196,7 @@ def _plan_removal(revising: Revising, container: _Container) -> Iterator[DataCha
         yield container.describe(path, "deleted", "is deleted for good with its container, as it is on no volume")
     remaining = [ref for ref in revising.after if ref.kind is WorkloadKind.container]
     mounted = {gwid for ref in remaining for gwid in revising.list_mounts(ref).values()}
-    for path, gwid in revising.list_mounts(container.old).items():
+    for path, gwid in container.mounts.items():
         if gwid not in mounted:
             reason = f"goes out of sight: nothing mounts the volume {revising.name_volume(gwid)} any more"
             yield container.describe(path, "unmounted", reason)
@@ -202,12 +219,11 @@ def _find_successor(revising: Revising, container: _Container, path: str, gwid: 
 
 def _plan_handover(revising: Revising, container: _Container, new: WorkloadRef, path: str) -> Iterator[DataChange]:
     """Yield what a successor does not see of the volume at a path. Nodes move no data between two containers."""
-    old_mounts = revising.list_mounts(container.old)
     mounts = revising.list_mounts(new)
-    gwid = old_mounts[path]
+    gwid = container.mounts[path]
     hidden = [path]
     if mounts.get(path) == gwid:
-        hidden = [inner for inner in mounts if inner != path and find_mountpoint(old_mounts, inner) == path]
+        hidden = [inner for inner in mounts if inner != path and find_mountpoint(container.mounts, inner) == path]
     name = _get_options(new).name or format_gwid(revising.reservation.id, new.workload_id)
     for folder in hidden:
         cause = f"in {name}, {_describe_mount(revising, new, folder, gwid)}"
@@ -220,15 +236,15 @@ def _plan_own_disk(
 ) -> Iterator[DataChange]:
     """Yield what becomes of the folders that a container keeps on its own disk."""
     mounts = revising.list_mounts(new)
-    added = mounts.keys() - revising.list_mounts(container.old).keys()
+    added = mounts.keys() - container.mounts.keys()
     for path in list_folders_without_volume(container.old.container, container.report):
         if home := find_mountpoint(mounts, path):
             yield container.describe(path, "moved", f"moves to the volume {revising.name_volume(mounts[home])}")
             continue
-        if find_mountpoint((entry.partition(":")[0] for entry in _get_options(new).tmpfs), path):
+        if find_mountpoint(_list_tmpfs(new), path):
             yield container.describe(path, "unmounted", "goes out of sight: a tmpfs takes its place")
             continue
-        for inner in sorted(mountpoint for mountpoint in added if _is_within(mountpoint, path)):
+        for inner in sorted(mountpoint for mountpoint in added if is_within(mountpoint, path)):
             yield container.describe(inner, "moved", f"moves to the volume {revising.name_volume(mounts[inner])}")
         if declared is None:
             reason = "is on no volume, and goes out of sight if the new image keeps its data elsewhere"
@@ -243,46 +259,32 @@ def _plan_volumes(
 ) -> Iterator[DataChange]:
     """Yield what becomes of the folders that are on volumes."""
     mounts = revising.list_mounts(new)
-    old_mounts = revising.list_mounts(container.old)
-    for path in sorted(mounts.keys() - old_mounts.keys()):
-        outer = find_mountpoint(old_mounts, path)
-        if outer and mounts.get(outer) == old_mounts[outer] != mounts[path]:
-            yield container.describe(path, "moved", f"is copied to the volume {revising.name_volume(mounts[path])}")
-    for path, gwid in old_mounts.items():
-        if find_mountpoint(container.report.image_volumes, path) and container.report.reverted:
-            continue  # the version with this mount does not run
-        volume = revising.name_volume(gwid)
-        on_volume = [folder for folder in container.report.mounted_image_volumes if _is_within(folder, path)]
-        if mounts.get(path) == gwid:
-            if declared and _has_left(on_volume, declared, container, new) and _is_off_volumes(declared, mounts):
-                reason = f"stays on the volume {volume}, but goes out of sight: {_describe_image(declared)}"
-                yield container.describe(path, "abandoned", reason)
+    covered = [*mounts, *_list_tmpfs(new)]
+    folders = container.declared if declared is None else declared
+    old = {path: path for path in container.report.image_volumes} | container.mounts
+    wanted = {path: path for path in folders if not find_mountpoint(covered, path)} | mounts
+    targets = {move.path: move.target for move in list_moves(old, wanted)}
+    for path in sorted({*old, *wanted}):
+        source = locate(old, path)
+        if source is None or source.is_kept:
             continue
-        if path not in mounts and (outer := _find_outer_home(revising, container, path, declared, mounts)):
+        volume = revising.name_volume(source.home)
+        hidden = f"stays on the volume {volume}, but goes out of sight"
+        on_volume = [folder for folder in container.report.mounted_image_volumes if is_within(folder, path)]
+        if target := targets.get(path):
+            home = target.describe() if target.is_kept else f"the volume {revising.name_volume(target.home)}"
+            reason = f"is copied from the volume {volume} to {home}, and has to fit there"
+            yield container.describe(path, "moved", reason)
+        elif locate(wanted, path) != source:
             yield container.describe(
-                path, "moved", f"is copied from the volume {volume} to {outer}, and has to fit there"
+                path, "unmounted", f"{hidden}: {_describe_mount(revising, new, path, source.home)}"
             )
-            continue
-        staying = [folder for folder in on_volume if declared is None or folder in declared]
-        returning = [folder for folder in staying if not find_mountpoint(mounts, folder)]
-        for folder in returning:
-            reason = f"is copied from the volume {volume} to the container's own disk, and has to fit there"
-            yield container.describe(folder, "moved", reason)
-        if path not in returning:
-            reason = (
-                f"stays on the volume {volume}, but goes out of sight: {_describe_mount(revising, new, path, gwid)}"
-            )
-            yield container.describe(path, "unmounted", reason)
+        elif declared and _has_left(on_volume, declared, container, new) and _is_off_volumes(declared, mounts):
+            yield container.describe(path, "abandoned", f"{hidden}: {_describe_image(declared)}")
 
 
-def _find_outer_home(
-    revising: Revising, container: _Container, path: str, declared: Collection[str] | None, mounts: Mapping[str, str]
-) -> str:
-    """Return the home around a path that gets its data when the path loses its own volume; empty if none does."""
-    if outer := find_mountpoint(mounts, path):
-        is_staying = revising.list_mounts(container.old).get(outer) == mounts[outer]
-        return f"the volume {revising.name_volume(mounts[outer])}" if is_staying else ""
-    return "the container's own disk" if find_mountpoint(declared or (), path) else ""
+def _list_tmpfs(ref: WorkloadRef) -> list[str]:
+    return [entry.partition(":")[0] for entry in _get_options(ref).tmpfs]
 
 
 def _has_left(folders: Collection[str], declared: Collection[str], container: _Container, new: WorkloadRef) -> bool:
@@ -307,9 +309,11 @@ def _describe_mount(revising: Revising, new: WorkloadRef, path: str, gwid: str) 
     mounts = revising.list_mounts(new)
     options = _get_options(new)
     sealed = [label.removeprefix("files.") for label in options.secrets if label.startswith("files.")]
+    if mounts.get(path) == gwid:
+        return "the top of that volume is mounted there"
     if path in mounts:
         return f"the volume {revising.name_volume(mounts[path])} takes its place"
-    if any(_is_within(file, path) for file in (*options.files, *sealed)):
+    if any(is_within(file, path) for file in (*options.files, *sealed)):
         return "the folder becomes a copy of files"
     if elsewhere := [mountpoint for mountpoint, volume in mounts.items() if volume == gwid]:
         return f"that is mounted at {brief(elsewhere[0], 200)} instead"
@@ -336,13 +340,3 @@ def warn_of_passwords(revising: Revising) -> Iterator[str]:
 
 def _get_options(ref: WorkloadRef) -> WorkloadOptions:
     return ref.options or WorkloadOptions()
-
-
-def _is_within(path: str, folder: str) -> bool:
-    """Return whether a path is a folder, or lies below it."""
-    return f"{path}/".startswith(f"{folder.rstrip('/')}/")
-
-
-def find_mountpoint(mountpoints: Iterable[str], path: str) -> str:
-    """Return the innermost mount point that has a path; empty if none has."""
-    return max((mountpoint for mountpoint in mountpoints if _is_within(path, mountpoint)), key=len, default="")

@@ -112,3 +112,4 @@ class ContainerReport(msgspec.Struct, frozen=True, omit_defaults=True):
     reverted: bool = False  # whether an earlier version runs instead; the result's message says why
     stopped: bool = False  # whether it does not run, as its option ``stopped`` asks
     mounted_image_volumes: tuple[str, ...] = ()  # its other VOLUME folders: their data moves back without the volume
+    mounts: tuple[tuple[str, str], ...] = ()  # each mount point with the global id of its volume

@@ -53,6 +53,7 @@ def report_of(result: Result | None) -> ContainerReport:
         http_ports=tuple(filter(is_port, report.http_ports[:_MAX_LISTED])),
         image_volumes=report.image_volumes[:_MAX_LISTED],
         mounted_image_volumes=report.mounted_image_volumes[:_MAX_LISTED],
+        mounts=report.mounts[:_MAX_LISTED],
         done=report.done,
         reverted=report.reverted,
         stopped=report.stopped,

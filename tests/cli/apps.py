@@ -97,6 +97,8 @@ class Shop:
         self.did.append(f"stops {name}" if is_stopped else f"{verb} {name}")
         self.runs[name] = workload.content
         report = {"image_digest": self.digests[image]} if image in self.digests else {}
+        if mounts := workload.content.get("volumes"):
+            report["mounts"] = [(mount["mountpoint"], mount["volume_id"]) for mount in mounts]
         if is_stopped:
             report["stopped"] = True
         for folder in self.folders.get(image.rpartition("/")[2], ()):

@@ -13,10 +13,12 @@ from support.waiting import until
 ROWS = "/data/rows"
 """The ``VOLUME`` of the writer's image."""
 MOUNTPOINTS = ("/data", ROWS, f"{ROWS}/part")
-FILES = (f"{ROWS}/records", f"{ROWS}/part/records")
+FILES = (f"{ROWS}/records", f"{ROWS}/part/copies")
+"""Both get each record. Their names differ, so that a volume at another path cannot pass one off as the other."""
 PATIENCE = 300  # seconds for a step, on a busy machine
 SIGNED = ("--key", "./alice.seed", "--yes")
 _FLAG = re.compile(r"(--hide-data|--delete-data) ([a-z0-9-]+)")
+_LOSS = re.compile(r"The data of \S+ in (\S+) .*(?:out of sight:|deleted for good)")
 
 
 class Witness:
@@ -63,7 +65,7 @@ class Customer:
         self.counts = Counter()
         self.project = Project()
         self._revisions = {}
-        self._excused = set()  # the records whose loss she has agreed to
+        self._excused = {file: set() for file in FILES}  # the records whose loss she has agreed to
         self._cut_off = set()  # the lives that had no time to end
         self._push_images()
         manager = grid.world.manager
@@ -76,7 +78,7 @@ class Customer:
         writer = busybox({"/writer": script}, Cmd=["/writer"], StopSignal="SIGTERM", Volumes={ROWS: {}})
         for tag in ("1", "2"):
             self.grid.registry.push(f"example/writer:{tag}", writer.but({"/version": tag}))
-        crashing = script.replace("left=-1", "left=2") + "exit 3\n"  # it writes before it fails
+        crashing = script.replace("left=-1", "left=1") + "exit 3\n"  # it writes before it fails
         self.grid.registry.push("example/writer:broken", writer.but({"/writer": crashing}))
 
     def begin(self):
@@ -133,7 +135,7 @@ class Customer:
         """Kill the agent in the middle of a revision that moves data."""
         (node,) = self.grid.nodes
         mountpoint = "" if self.project.mountpoint else self.random.choice(MOUNTPOINTS)
-        records = self.random.randrange(4, 24)
+        records = self.random.randrange(2, 12)
 
         def kill():
             before = len(self.witness.heard("wrote"))
@@ -154,8 +156,9 @@ class Customer:
         """One writer runs, all before it have had their time, and each acknowledged record is in view."""
         self.wait_for_writer()
         self._check_lives(running=1)
-        lost = self._list_lost_records()
-        assert not lost, f"{len(lost)} acknowledged records are out of sight, such as {min(lost)}"
+        for file in FILES:
+            lost = self._list_lost_records(file)
+            assert not lost, f"{len(lost)} acknowledged records are out of sight in {file}, such as {min(lost)}"
 
     def wait_for_writer(self):
         before = len(self.witness.heard("wrote"))
@@ -167,12 +170,11 @@ class Customer:
         unfinished = set(self.witness.heard("began")) - set(self.witness.heard("ended")) - self._cut_off
         assert len(unfinished) == running, "a writer was killed before its end, or runs on"
 
-    def _list_lost_records(self):
-        acknowledged = set(self.witness.heard("wrote")) - self._excused
+    def _list_lost_records(self, file):
+        acknowledged = set(self.witness.heard("wrote")) - self._excused[file]
         (node,) = self.grid.nodes
-        name = node.podman("ps", "--format", "{{.Names}}")
-        in_view = [set(node.podman("exec", name, "cat", file).split()) for file in FILES]
-        return acknowledged - set.intersection(*in_view)
+        writer = node.run("pgrep", "--oldest", "--exact", "writer")
+        return acknowledged - set(node.run("cat", f"/proc/{writer}/root{file}").split())
 
     # Commands
 
@@ -188,7 +190,7 @@ class Customer:
     def _revise(self, project, command, *, may_lose=False, meanwhile=None):
         """Run a command, again with the flags that it asks for, and return whether the app is now as it should be.
 
-        Records can go only in a step that ``may_lose`` them, and only if its plan has said so.
+        Records can go only in a step that ``may_lose`` them, and only from the folders that its plan has named.
         """
         status, printed = self._run(command, meanwhile)
         flags = _FLAG.findall(printed.rpartition(" give ")[2]) if status and " give --" in printed else []
@@ -203,9 +205,12 @@ class Customer:
         self.project = project
         history = self.grid.world.call("reservation_revisions", reservation_id=self._reservation().id)
         self._revisions[history.next - 1] = project
-        if may_lose and re.search("out of sight|deleted for good", printed):
+        named = tuple(f"{folder}/" for folder in _LOSS.findall(printed))
+        if may_lose and named:
             self.wait_for_writer()
-            self._excused |= self._list_lost_records()
+            for file in FILES:
+                if file.startswith(named):
+                    self._excused[file] |= self._list_lost_records(file)
             self.counts["losses that a plan named"] += 1
         return True
 

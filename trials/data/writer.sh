@@ -4,7 +4,7 @@
 life=$(cat /proc/sys/kernel/random/uuid)
 mkdir -p /data/rows/part
 cd /data/rows || exit 1
-touch records part/records
+touch records part/copies
 last=$(tail -n 1 records)
 number=${last%%.*}
 left=-1
@@ -13,7 +13,7 @@ tell() {
     wget -q -O /dev/null "$WITNESS/$1/$2" 2>/dev/null
 }
 
-trap 'left=8' TERM
+trap 'left=4' TERM
 tell began "$life"
 while [ "$left" != 0 ]; do
     if [ "$(tail -n 1 records)" != "$last" ]; then
@@ -21,8 +21,8 @@ while [ "$left" != 0 ]; do
     fi
     number=$((number + 1))
     last=$number.$life
-    echo "$last" >> records && echo "$last" >> part/records && sync records part/records && tell wrote "$last"
-    usleep 250000
+    echo "$last" >> records && echo "$last" >> part/copies && sync records part/copies && tell wrote "$last"
+    usleep 500000
     left=$((left - 1))
 done
 tell ended "$life"

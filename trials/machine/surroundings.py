@@ -20,7 +20,8 @@ GRID = "grid.example"
 """The name of the server, unless the machine is one."""
 
 _UNUSED = re.compile(
-    r"LLVM|llvm|libz3|/bitcode/|perl|libapt|/(doc|man|locale|i18n|info|zoneinfo/(right|posix)|gconv|apt|dpkg|debconf)/"
+    r"LLVM|llvm|libz3|/bitcode/|perl|libapt|/(gconv|apt|dpkg|debconf)/"
+    r"|/share/(doc|man|locale|i18n|info|zoneinfo/(right|posix))/"
     r"|/extension/(?!plpgsql)\w|/postgresql/15/bin/(?!postgres|initdb|psql|pg_isready)\w|/usr/bin/(psql|pg_isready)$"
 )
 """The files of images that no step needs. Debian's wrappers of psql are among them, as they need Perl."""

@@ -62,6 +62,7 @@ def test_up_runs_an_app_at_its_public_name_under_apparmor(around, alice):
     around.start_registry(images)
     alice.type("up", SHOP, *SIGNED, "--publish", "web", "--volume-size", "rows=1GiB", "--access", "shop.conf")
     assert "nginx" in around.visit(URL)
+    wait_for_shop(around)  # the first login starts the node's SSH listener, which can outlast that login here
     assert inside(alice, "web", "cat /proc/1/attr/current").endswith("(enforce)")
     query(alice, "create table saves (); create table commits (number serial)")
 

@@ -150,7 +150,7 @@ def test_a_volume_inside_another_one_gets_its_data_and_gives_it_back(shop):
     write_db(shop, "volumes: ['rows:/data']", "nginx")
     shop.up()
     write_db(shop, "volumes: ['rows:/data', 'other:/data/uploads']", "nginx")
-    assert "The data of db in /data/uploads is copied to the volume other." in shop.up().out
+    assert "The data of db in /data/uploads is copied from the volume rows to the volume other" in shop.up().out
     write_db(shop, "volumes: ['rows:/data']", "nginx")
     assert "/data/uploads is copied from the volume other to the volume rows" in shop.up().out
 
@@ -190,3 +190,12 @@ def test_a_renamed_service_with_other_mounts_names_what_it_will_not_see(shop, mo
     assert "out of sight" not in shop.up().out
     write_db(shop, "volumes: ['rows:/files']", "notes", "store")
     assert "out of sight" not in shop.up().out, "the copier goes, and the data stays in view"
+
+
+def test_after_a_failed_change_the_plan_begins_with_the_mounts_that_run(shop):
+    write_db(shop, f"volumes: ['rows:{ROWS}']")
+    shop.up()
+    write_db(shop, image="broken")
+    shop.up(status=1)
+    write_db(shop, "volumes: ['rows:/var/lib']")
+    assert f"db in {ROWS} stays on the volume rows, but goes out of sight" in shop.up("--dry-run").out

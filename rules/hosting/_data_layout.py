@@ -1,7 +1,9 @@
-"""Where the folders of a container are stored, and which data has to move when that changes. Pure functions."""
+"""Where the folders of a container are stored, and which data has to move when that changes.
 
-from collections.abc import Iterator, Mapping
-from pathlib import PurePosixPath
+Nodes move data by this, and `_data_plan` words it for the customer.
+"""
+
+from collections.abc import Iterable, Iterator, Mapping
 from typing import NamedTuple
 
 Layout = Mapping[str, str]
@@ -35,7 +37,7 @@ class Move(NamedTuple):
 
 def merge_layouts(old: Layout, wanted: Layout) -> dict[str, str]:
     """Return the layout after a change. A kept folder that nothing covers stays in it, out of sight."""
-    uncovered = {path: home for path, home in old.items() if home == path and not _find_mount(wanted, path)}
+    uncovered = {path: home for path, home in old.items() if home == path and not find_mountpoint(wanted, path)}
     return {**uncovered, **wanted}
 
 
@@ -43,12 +45,12 @@ def list_moves(old: Layout, wanted: Layout) -> Iterator[Move]:
     """Yield the moves from one layout to another, with outer folders first."""
     paths = sorted({*old, *wanted})
     for path in paths:
-        before = _find_mount(old, path)
-        after = _find_mount(wanted, path)
-        if not before or not after:
+        source = locate(old, path)
+        target = locate(wanted, path)
+        if source is None or target is None:
             continue
-        source = _locate(old, before, path)
-        target = _locate(wanted, after, path)
+        before = find_mountpoint(old, path)
+        after = find_mountpoint(wanted, path)
         # A volume that takes another one's place shows its own data, unless one of the two stays around the other.
         is_nested = wanted.get(before) == source.home or old.get(after) == target.home
         if source.home != target.home and (source.is_kept or target.is_kept or is_nested):
@@ -56,11 +58,17 @@ def list_moves(old: Layout, wanted: Layout) -> Iterator[Move]:
             yield Move(path, source, target, others)
 
 
-def _find_mount(layout: Layout, path: str) -> str:
-    """Return the innermost mount point at or above a path; empty if there is none."""
-    candidates = map(str, (path, *PurePosixPath(path).parents))
-    return next((each for each in candidates if each in layout), "")
+def locate(layout: Layout, path: str) -> Place | None:
+    """Return where a folder is stored; None if it has no home."""
+    mountpoint = find_mountpoint(layout, path)
+    return Place(layout[mountpoint], path.removeprefix(mountpoint) or "/") if mountpoint else None
 
 
-def _locate(layout: Layout, mountpoint: str, path: str) -> Place:
-    return Place(layout[mountpoint], path.removeprefix(mountpoint) or "/")
+def find_mountpoint(mountpoints: Iterable[str], path: str) -> str:
+    """Return the innermost mount point that has a path; empty if none has."""
+    return max((mountpoint for mountpoint in mountpoints if is_within(path, mountpoint)), key=len, default="")
+
+
+def is_within(path: str, folder: str) -> bool:
+    """Return whether a path is a folder, or lies below it."""
+    return f"{path}/".startswith(f"{folder.rstrip('/')}/")
