@@ -193,10 +193,11 @@ class Customer:
         Records can go only in a step that ``may_lose`` them, and only from the folders that its plan has named.
         """
         status, printed = self._run(command, meanwhile)
-        flags = _FLAG.findall(printed.rpartition(" give ")[2]) if status and " give --" in printed else []
-        if flags:
+        while status and (flag := _FLAG.search(printed.splitlines()[-1])):
+            assert flag[1] not in command, printed
             self.counts["flags asked for"] += 1
-            status, printed = self._run([*command, *(word for flag in flags for word in flag)])
+            command = (*command, *flag.groups())
+            status, printed = self._run(command)
         if status:
             is_conflict = "has data both" in printed
             assert project.image == "broken" or is_conflict, printed
