@@ -14,7 +14,7 @@ from .._files import STANDARD, read_text
 from .._lazy import drafts, signing
 from .._session import Session
 from ._access import access_folder_problem
-from ._registries import asks_registries, given_logins, stored_login
+from ._registries import asks_registries, given_logins
 
 
 def read_order(
@@ -61,6 +61,8 @@ def read_order(
 
 def sources_for(folder: Path, logins: Sequence[str], requirements: drafts.Requirements) -> drafts.Sources:
     """Return the local inputs for a file in a folder. ``logins`` are those of ``--registry-login``."""
+    from ._stored_logins import stored_login  # slow to load
+
     return drafts.Sources(
         variables={name: value for name, value in os.environ.items() if not name.startswith("WORKLOADMANAGER_")},
         read_file=drafts.files_in(folder),
