@@ -66,8 +66,9 @@ class Logs:
 def follow(path: Path, lines: int) -> Generator[bytes, None, None]:
     """Yield a log file, or its last ``lines``, and then follow it. An empty chunk means the end of the file for now."""
     is_first = True
+    part = path
     while True:
-        with path.open("rb") as file:
+        with part.open("rb") as file:
             if is_first:
                 yield from _read_past(path, file, lines)
             is_first = False
@@ -77,6 +78,16 @@ def follow(path: Path, lines: int) -> Generator[bytes, None, None]:
                 yield from _read_texts(file)
                 if is_current:
                     yield b""
+            part = _find_next_part(path, file)
+
+
+def _find_next_part(path: Path, finished: IO[bytes]) -> Path:
+    """Return the part of a log after a full one. For a slow reader, that can be the previous part by now."""
+    keep_previous_part(path)
+    previous = previous_part(path)
+    if previous.exists() and not previous.samefile(f"/proc/self/fd/{finished.fileno()}"):
+        return previous
+    return path
 
 
 def _read_past(path: Path, file: IO[bytes], lines: int) -> Iterator[bytes]:

@@ -9,8 +9,12 @@ from support.waiting import until
 pytestmark = pytest.mark.node
 
 LINES = 12_000
-"""With a thousand bytes each, this is more than podman keeps in one file."""
-TALK = f"pad=$(printf %01000d 0); i=0; while [ $i -lt {LINES} ]; do i=$((i + 1)); echo line $i $pad; done"
+"""With a thousand bytes each, each half of them is more than podman keeps in one file."""
+TALK = f"""pad=$(printf %01000d 0); i=0
+for end in {LINES // 2} {LINES}; do
+    until [ -e up-to-$end ]; do sleep 0.1; done
+    while [ $i -lt $end ]; do i=$((i + 1)); echo line $i $pad; done
+done"""
 
 
 def follow(host, url, *options):
@@ -22,8 +26,7 @@ def follow(host, url, *options):
 def test_a_customer_reads_and_follows_the_logs_of_containers(grid):
     here = grid()
     (node,) = here.nodes
-    gate = "until [ -e go ]; do sleep 0.1; done"
-    script = f"echo the shop opens; echo and closes; printf bread; {gate}; {TALK}; exec sleep 600"
+    script = f"echo the shop opens; echo and closes; printf bread; {TALK}; exec sleep 600"
     talker = here.container(node, entrypoint=f"sh -c '{script}'")
     order = here.wait(here.order(networks=[here.network(node)], containers=[talker, here.container(node, "10.10.1.3")]))
     here.connect_laptop()
@@ -42,14 +45,15 @@ def test_a_customer_reads_and_follows_the_logs_of_containers(grid):
     slow = [follow(here.laptop, f"{log}?follow", "--limit-rate", "1000") for _ in range(20)]
     reader = follow(here.laptop, f"{log}?lines=1&follow")
     assert reader.stdout.read(5) == "bread"
-    here.inside(order, 2, "touch go")
+    for end in (LINES // 2, LINES):  # the reader takes nothing meanwhile, and falls two files behind
+        here.inside(order, 2, f"touch up-to-{end}")
+        until(lambda last=f"line {end}": here.laptop.fetch(f"{log}?lines=1").startswith(last), "the lines")
     numbers = []
     for line in reader.stdout:
         numbers += map(int, re.findall("line ([0-9]+) ", line))
         if LINES in numbers[-1:]:
             break
     assert numbers == list(range(1, LINES + 1))
-    assert here.laptop.fetch(f"{log}?lines=1").startswith(f"line {LINES}")
     kept = re.findall("line ([0-9]+) ", here.laptop.fetch(log))
     assert list(map(int, kept[-4000:])) == numbers[-4000:], "a full log keeps its newest lines"
     assert len(here.laptop.fetch(f"{log}?lines=4000").splitlines()) == 4000
