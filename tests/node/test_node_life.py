@@ -32,16 +32,20 @@ def test_a_reservation_is_looked_after_until_its_end(grid):
     here.inside(order, 3, "echo precious > /data/file")
     assert len(node.podman_as_farmer("ps", "--quiet").split()) == 2
 
+    def skip_to(now):
+        """Set the clock, and let the node poll, which would be offline otherwise."""
+        world.clock.now = now
+        here.delete(here.wait(here.order(volumes=[{"node_id": node.node_id, "size": 1}])))
+
     end = order.data_reservation.expiration_reservation
-    world.clock.now = end - 300
+    skip_to(end - 300)
     assert "ends in 5 minutes" in world.status(order).summary
     assert [(each.who, each.does) for each in world.call("reservations_attention").actors] == [
         (str(world.alice.tid), "end")
     ]
     for purpose, person in (("extend", world.alice), ("extend-paid", world.frank)):
         world.answer(purpose, order, person, until=end + 30 * DAY)
-    world.clock.now = end + 30 * DAY - 1
-    here.delete(here.wait(here.order(volumes=[{"node_id": node.node_id, "size": 1}])))  # so the node has polled
+    skip_to(end + 30 * DAY - 1)
     assert here.inside(order, 3, "cat /data/file") == "precious"
     assert set(here.status(order).values()) == {"ok"}
 
