@@ -1,3 +1,4 @@
+# The profile comes with a second `up`: an emulated machine is too slow to unpack two images at once.
 name: shop
 services:
   web:
@@ -5,6 +6,7 @@ services:
     ports: ["80:80"]
     mem_limit: 128m
   db:
+    profiles: [rows]
     image: postgres:15
     environment: {POSTGRES_PASSWORD: secret}
     volumes: [rows:/var/lib/postgresql/data]
@@ -12,6 +14,7 @@ services:
     stop_grace_period: 1m
     healthcheck: {test: pg_isready -h 127.0.0.1 -U postgres, interval: 300s, start_interval: 15s, start_period: 600s}
   app:  # it needs a minute to save, and its database for that
+    profiles: [rows]
     image: postgres:15
     command:
       - bash

@@ -60,8 +60,9 @@ def test_one_command_makes_it_a_gateway_of_a_farm(around, machine):
 def test_up_runs_an_app_at_its_public_name_under_apparmor(around, alice):
     images = {"nginx:stable": applications.nginx(), "postgres:15": applications.postgres(), "busybox:1": busybox()}
     around.start_registry(images)
-    alice.type("up", SHOP, *SIGNED, "--publish", "web", "--volume-size", "rows=1GiB", "--access", "shop.conf")
+    alice.type("up", SHOP, *SIGNED, "--publish", "web", "--access", "shop.conf")
     assert "nginx" in around.visit(URL)
+    alice.type("up", SHOP, *SIGNED, "--profile", "rows", "--volume-size", "rows=1GiB", "--no-access")
     wait_for_shop(around)  # the first login starts the node's SSH listener, which can outlast that login here
     assert inside(alice, "web", "cat /proc/1/attr/current").endswith("(enforce)")
     query(alice, "create table saves (); create table commits (number serial)")
@@ -110,7 +111,7 @@ def test_a_restart_shuts_postgresql_down(around, alice):
 
 def test_a_volume_grows_while_it_is_in_use(machine, alice):
     before = list_processes(machine)
-    alice.type("up", SHOP, *SIGNED, "--volume-size", "rows=2GiB", "--no-access")
+    alice.type("up", SHOP, *SIGNED, "--profile", "rows", "--volume-size", "rows=2GiB", "--no-access")
     assert int(inside(alice, "db", "df -m --output=size $PGDATA | tail -n 1")) > 1800
     assert list_processes(machine) == before
 

@@ -8,7 +8,7 @@ from support.machines.registries import REGISTRIES_CONF
 from support.waiting import until
 
 PROGRAMS = ("qemu-system-x86_64", "mmdebstrap", "ssh", "git")
-TIMEOUT = 1200
+TIMEOUT = 2400
 """The seconds for a command or a condition. An emulated machine is slow."""
 AUTHORITIES = "/etc/ssl/trial.pem"
 """The file on the machine with the certificates that the test's servers have."""
