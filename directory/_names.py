@@ -77,8 +77,7 @@ def check_name(
     _check_looks(transaction, name, path)
     for key in _look_alikes(transaction, named, name):
         other = named.name_of(transaction, key)
-        has_same_words = same_name(other).split() == same_name(name).split()  # pages show several spaces as one
-        if key != own and (has_same_words or _beyond_ascii(other) != _beyond_ascii(name) or guards(key)):
+        if key != own and (_beyond_ascii(other) != _beyond_ascii(name) or guards(key)):
             odd = next((f" with {_title(each)}" for each in name if not each.isascii() and each not in other), "")
             advice = "choose one that is easier to tell apart"
             raise _taken(collection, key, f'has the name "{other}", which looks like "{name}"{odd}; {advice}', path)

@@ -30,11 +30,6 @@ def test_a_node_is_found_by_its_id_and_by_its_name(nodes, ask):
     assert nodes.names_of(["machine-a", "node-1", "nobody", "machine-b"]) == named
 
 
-def test_a_name_that_differs_from_another_only_in_the_number_of_spaces_is_refused(nodes):
-    with pytest.raises(Conflict, match="looks like"):
-        nodes.add_node(node_id="another", farm_id=1, name="nordlys  1")
-
-
 def test_a_node_is_found_by_the_beginning_of_its_id(nodes, world):
     """Six characters are enough, if no other id begins with them. A letter's case counts."""
     north = world.north.node_id
