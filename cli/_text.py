@@ -178,8 +178,8 @@ def is_in(state: object) -> str:
 
 def status_of(workload: StatusWorkload) -> str:
     """Return the status of a workload in one word, given its entry in the status of its reservation."""
-    if workload.status == "offline":
-        return workload.status
+    if workload.offline:
+        return "offline"
     if workload.stopped and not workload.done:
         return "stopped"
     if workload.reverted:

@@ -114,6 +114,7 @@ class StatusWorkload(Protocol):
     revision: int
     reverted: bool
     stopped: bool
+    offline: bool
 
 class StatusSite(Protocol):
     name: str

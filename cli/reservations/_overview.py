@@ -63,7 +63,7 @@ def choose_verb(reservation: Reservation, reply: ReservationWithStatus | None) -
     found = {workload.status for workload in reply.status.workloads}
     if "error" in found:
         return "has failed"
-    if "offline" in found:
+    if any(workload.offline for workload in reply.status.workloads):
         return "is offline"
     if "lost" in found:
         return "has lost a node"

@@ -79,8 +79,10 @@ def record_lines(session: Session, sites: Sequence[StatusSite | rules.SiteStatus
 
 def say_urls(session: Session, reply: ReservationWithStatus) -> None:
     """Say at which names a reservation is served."""
-    stopped = {workload.workload_id for workload in reply.status.workloads if workload.stopped}
-    served = [site.url for site in reply.status.sites if site.status == "ok" and site.workload_id not in stopped]
+    away = {workload.workload_id for workload in reply.status.workloads if workload.stopped or workload.offline}
+    offline = {workload.node_id for workload in reply.status.workloads if workload.offline}
+    sites = [site for site in reply.status.sites if site.workload_id not in away and site.node_id not in offline]
+    served = [site.url for site in sites if site.status == "ok"]
     if urls := ", ".join(dict.fromkeys(served)):
         name = reply.status.name
         session.show(printable(f"{name} runs at {urls}" if name else f"It answers everybody at {urls}"))

@@ -14,7 +14,7 @@ from ...words import as_sentence
 from .._entries import with_current_revision
 from .._lazy import rules
 from .._session import Session
-from .._text import NOT_SET, Style, is_in
+from .._text import NOT_SET, Style, is_in, status_of
 from ._access import say_how_to_reach
 from ._money import say_end
 from ._overview import choose_verb
@@ -193,7 +193,7 @@ def _narrow(status: Status, gwids: Collection[str]) -> Status:
 
 def _refuse_absent_nodes(session: Session, reservation_id: int, status: Status) -> None:
     """Raise if all that is left to wait for is on nodes that are lost or offline."""
-    absent = {workload.node_id for workload in status.workloads if workload.status in _ABSENT}
+    absent = {workload.node_id for workload in status.workloads if status_of(workload) in _ABSENT}
     awaited = {workload.node_id for workload in status.workloads if workload.status == "pending"}
     if absent and awaited <= absent:
         reasons = describe_absent_nodes(session, status.workloads)
@@ -203,7 +203,7 @@ def _refuse_absent_nodes(session: Session, reservation_id: int, status: Status) 
 
 def describe_absent_nodes(session: Session, workloads: Iterable[StatusWorkload]) -> str:
     """Return which nodes of some workloads are lost or offline; empty if none is."""
-    absent = {workload.node_id: workload.status for workload in workloads if workload.status in _ABSENT}
+    absent = {workload.node_id: status_of(workload) for workload in workloads if status_of(workload) in _ABSENT}
     names = session.manager.directory.names_of(absent) if absent else {}
     return ", ".join(f"node {names.get(node_id, node_id)} is {word}" for node_id, word in absent.items())
 
@@ -211,7 +211,7 @@ def describe_absent_nodes(session: Session, workloads: Iterable[StatusWorkload])
 def _is_running(status: Status) -> bool:
     """Return whether all workloads run, and all names are served."""
     is_served = all(site.status == "ok" for site in status.sites)
-    return is_served and all(workload.status == "ok" for workload in status.workloads)
+    return is_served and all(workload.status == "ok" and not workload.offline for workload in status.workloads)
 
 
 def _find_failures(

@@ -21,12 +21,12 @@ def answers_at(data: Data, workloads: Iterable[WorkloadStatus | StatusWorkload])
     """Return where the workloads that run can be reached. One with a public address has both.
 
     A container has an entry for each port: with ``http://`` where its node saw HTTP answer. If no port is known, it has
-    its address alone. One that is stopped, or a job that is done, has none.
+    its address alone. One that is stopped or offline, or a job that is done, has none.
     """
     assigned = collect_addresses(data)
     answers = Answers(inside=[], outside=[])
     for workload in workloads:
-        if workload.status != "ok" or workload.done or workload.stopped:
+        if workload.status != "ok" or workload.done or workload.stopped or workload.offline:
             continue
         workload_id = parse_gwid(workload.workload_id).workload_id
         for address in dict.fromkeys((assigned.get(workload_id), workload.address)):

@@ -24,7 +24,7 @@ class WorkloadStatus(msgspec.Struct, frozen=True):
 
     workload_id: str  # its global id
     node_id: str
-    status: str  # waiting (for deploy), pending (for its node), ok, offline (its node is), error, deleted or lost
+    status: str  # waiting (for deploy), pending (for its node), ok, error, deleted or lost
     message: str = ""  # of the node's result, or its progress while the workload is pending
     address: str = ""  # where it can be reached: an IP address, for a zdb with its port; empty if there is none
     name: str = ""  # of a container or volume, if its options give it one
@@ -35,6 +35,7 @@ class WorkloadStatus(msgspec.Struct, frozen=True):
     revision: int = 1  # the one that last changed it
     reverted: bool = False  # whether that failed, and an earlier version runs; its status is ok, its message says why
     stopped: bool = False  # whether its node keeps the container stopped; its status is ok
+    offline: bool = False  # whether its status is ok only by the last report of a node that is offline
 
 
 def statuses_of(case: Case, offline: Collection[str] = ()) -> tuple[WorkloadStatus, ...]:
@@ -50,8 +51,6 @@ def statuses_of(case: Case, offline: Collection[str] = ()) -> tuple[WorkloadStat
         workload_id, _, node_id = placement
         status = _decide_status(case, placement, result)
         is_ok = status == "ok"
-        if is_ok and node_id in offline:
-            status = "offline"
         stamp = case.stamp_of(node_id, workload_id)
         message = progress.get((workload_id, node_id), "")
         if not message and result and not stamp.is_pending:
@@ -73,6 +72,7 @@ def statuses_of(case: Case, offline: Collection[str] = ()) -> tuple[WorkloadStat
                 revision=stamp.number,
                 reverted=is_ok and report.reverted,
                 stopped=is_ok and report.stopped,
+                offline=is_ok and node_id in offline,
             )
         )
     return tuple(statuses)
@@ -153,9 +153,9 @@ def summary_of(
         return f"waits for {who_signs(case, name_of)}, {time_left(next_deadline(case) - now)} left"
     if state is NextAction.invalid:
         return why_invalid(case, name_of) or "was not deployed in time"
-    counted = Counter(workload.status for workload in statuses)
+    counted = Counter(workload.status for workload in statuses if not workload.offline)
     goal = "ok" if state is NextAction.deploy else "deleted"
-    others = [f"{number} {status}" for status, number in sorted(counted.items()) if status not in (goal, "offline")]
+    others = [f"{number} {status}" for status, number in sorted(counted.items()) if status != goal]
     reverted = [workload for workload in statuses if workload.reverted]
     if reverted:
         others.append(f"{len(reverted)} reverted")

@@ -262,7 +262,8 @@ def test_a_customer_is_named_and_nothing_is_ok_while_her_node_is_offline(world):
     assert ("alice.3bot", "outage", [one.id], True) in waiting(world, user(world.alice))
     assert "outage" not in [does for _, does, *_ in waiting(world, user(world.bob))]
     status = world.call("reservation_get", reservation_id=one.id, status=True).status
-    assert (status.summary, status.workloads[0].status) == ("0 of 1 ok, 1 node offline", "offline")
+    assert (status.summary, status.workloads[0].offline) == ("0 of 1 ok, 1 node offline", True)
+    assert status.workloads[0].status == "ok", "released programs know no other word for it"
     poll(world, world.north)
     assert waiting(world, user(world.alice)) == []
     assert world.call("reservation_get", reservation_id=one.id, status=True).status.summary == "1 of 1 ok"

@@ -42,7 +42,8 @@ def _progress_of(page: PageRequest, case: Case) -> Progress:
         return Progress()
     is_running = case.state is NextAction.deploy
     away = {placement.node_id for placement in case.placements if page.offline_for(placement.node_id)}
-    statuses = ["stopped" if workload.stopped else workload.status for workload in rules.statuses_of(case, away)]
+    workloads = rules.statuses_of(case, away)
+    statuses = ["idle" if workload.stopped or workload.offline else workload.status for workload in workloads]
     done = statuses.count("ok" if is_running else "deleted")
     failed = statuses.count("error") if is_running else 0
     open_nodes = [task.who for task in tasks if not task.is_of_person]

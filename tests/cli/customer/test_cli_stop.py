@@ -148,6 +148,8 @@ def test_a_lost_node_finds_the_stop_if_it_comes_back(shop):
 def test_no_command_waits_for_an_offline_node_which_obeys_when_it_is_back(shop, clock):
     shop.switch_off()
     clock.now += 21 * 60
+    assert "(shop) is offline: 0 of 4 ok" in shop.run("reservation get 1").out
+    assert "node north is offline" in shop.up(status=1).err
     assert "node north is offline; ask its farmer" in shop.up("--image web=nginx:1.28", 1).err
     assert "revision 3 is signed, but node north is offline" in sign(shop, "stop", 1).err
     shop.is_on = True

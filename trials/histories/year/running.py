@@ -46,7 +46,8 @@ class Running:
                 word = word if version == found.revision else "pending"
                 assert found.reverted == (word == "reverted"), f"{found} should be {word}"
                 if word in ("ok", "reverted"):
-                    word = "ok" if self._is_online(found.node_id) else "offline"
+                    assert found.offline != self._is_online(found.node_id), found
+                    word = "ok"
                 assert str(found.status) == word, f"{found} should be {word}"
 
     def _is_online(self, node_id):
