@@ -182,7 +182,7 @@ FAULTS = {
             "owed=refund - settled",
             "owed=refund - waived",
             A_YEAR,
-            "AssertionError: the amount is",
+            "AssertionError: the (amount is|refunds should be)",  # two checks compare what is owed
         ),
         "the days for which a reservation waits are paid and do not run": Fault(
             "rules/lifecycle/_paying.py",
