@@ -19,7 +19,7 @@ from ..system._podman import ContainerState, Podman, PodmanHangs
 from ..system._tasks import KeyedSemaphore, Task
 from ..system._workload import Image, LocalWorkload, Record
 from ._arguments import write_hosts
-from ._commands import Containers, end_program, pidfd_of, remove_container, remove_secrets
+from ._commands import Containers, end_program, pidfd_of, remove_container, remove_secrets, wait_for_exit
 from ._dependencies import Dependencies
 from ._images import Images, image_name
 from ._legacy import LegacyContainers
@@ -33,6 +33,7 @@ from ._zdb import is_configured, start_zdb, zdb_result_data
 _STARTS_PER_CUSTOMER = 2
 _STOPS_PER_CUSTOMER = 8
 _CHECKS_PER_CUSTOMER = 4
+_EXIT_TIME = 1.0  # seconds that a process can take to end after it has lost its network
 IDLE_MARKER = "idle"  # the file that says that podman's container is one of `_idle`
 _BOOT_ID = Path("/proc/sys/kernel/random/boot_id")
 _NO_PROGRAM = re.compile(r'exec: "(?P<runc>.*?)": |executable file `(?P<crun>.*?)`')
@@ -73,20 +74,19 @@ class ContainerLifecycle:
         options = unseal_options(workload.options, self.unseal, workload.spec)
         if options.stopped:
             return self._keep_stopped(task, record, found, options)
-        if state.is_running:
-            namespaces = self.dependencies.networks(task)
-            with self._starts.take(workload.customer, task):
-                addresses = self.networks.attach(workload, namespaces, state.pid)
-        else:
+        addresses = None
+        if not state.is_running:
             state, addresses = self._start_container(task, record, found, options)
-        task.has_started = True
-        task.pid = state.pid
-        task.stop_signal = state.stop_signal
-        self.logs.watch(workload.gwid)
         # Version 0.2 did not run health checks, and an upgrade changes nothing for a container that runs.
         image = Image("") if record.is_inherited or not record.image else record.image
         check = healthcheck_of(options.healthcheck, image.healthcheck)
         with pidfd_of(state.pid) as pidfd:
+            if addresses is None:
+                addresses = self._attach_running(task, state.pid, pidfd)
+            task.has_started = True
+            task.pid = state.pid
+            task.stop_signal = state.stop_signal
+            self.logs.watch(workload.gwid)
             watcher = Watcher(task, record, self.podman_of(record), state.pid, addresses, self._checks)
             try:
                 watcher.watch(pidfd, check, next(iter(self.dependencies.networks(task)), None))
@@ -166,6 +166,19 @@ class ContainerLifecycle:
                 self._remove(workload, record, self.podman_of(record).state(workload.name), is_replaced=True)
                 (workload.folder / IDLE_MARKER).unlink()
             return record, self.podman_of(record).state(workload.name)
+
+    def _attach_running(self, task: Task, pid: int, pidfd: int | None) -> dict[str, str]:
+        """Connect a container that was found running, and return its addresses; none if it has ended meanwhile."""
+        namespaces = self.dependencies.networks(task)
+        with self._starts.take(task.workload.customer, task):
+            if pidfd is None or wait_for_exit(pidfd, 0):  # another process can have its id by now
+                return {}
+            try:
+                return self.networks.attach(task.workload, namespaces, pid)
+            except (OSError, RuntimeError):
+                if wait_for_exit(pidfd, _EXIT_TIME):
+                    return {}
+                raise
 
     def _start_container(
         self, task: Task, record: Record, old: ContainerState, options: WorkloadOptions

@@ -247,11 +247,19 @@ class NetworkManager:
 
 
 def _ensure_bridge(netns: Namespace) -> None:
-    """Create the bridge, and reattach the veths of running containers."""
+    """Set the bridge up. If it has to be created, attach the veths of running containers to it."""
+    commands = ["link set lo up", *_link_up(_BRIDGE, netns.gateway_cidr)]
     interfaces = netns.interfaces()
-    commands = [] if _BRIDGE in interfaces else [f"link add {_BRIDGE} address {_mac(netns.name)} type bridge"]
-    commands += ["link set lo up", *_link_up(_BRIDGE, netns.gateway_cidr)]
-    ip_batch([*commands, *(f"link set {each} master {_BRIDGE}" for each in interfaces if each[0] == "v")], netns.path)
+    if _BRIDGE in interfaces:
+        ip_batch(commands, netns.path)
+        return
+    ip_batch([f"link add {_BRIDGE} address {_mac(netns.name)} type bridge", *commands], netns.path)
+    for veth in (name for name in interfaces if name.startswith("v")):
+        try:
+            ip(f"link set {veth} master {_BRIDGE}", netns.path)
+        except RuntimeError:
+            if veth in netns.interfaces():  # otherwise its container has just ended
+                raise
 
 
 def _ensure_egress(netns: Namespace) -> None:

@@ -74,12 +74,17 @@ def run(
             raise
     stdout, stderr = (each.decode(errors="replace") for each in output)
     if process.returncode:
-        lines = [line.strip() for line in stderr.splitlines() if line.strip()] or [f"{argv[0]} failed"]
-        message = next(
-            (line for line in reversed(lines) if "Error: " in line), lines[-1]
-        )  # nft quotes the rule after it
-        raise RuntimeError(message.rpartition("Error: ")[2][-500:])
+        raise RuntimeError(_find_cause(stderr) or f"{argv[0]} failed")
     return stdout
+
+
+def _find_cause(stderr: str) -> str:
+    """Return the line that says why a program failed. After it, nft quotes the rule, and ip names a line of input."""
+    lines = [line.strip() for line in stderr.splitlines()]
+    lines = [line for line in lines if line and not line.startswith("Command failed -:")]
+    errors = [line for line in lines if "Error: " in line]
+    cause = (errors or lines or [""])[-1]
+    return cause.rpartition("Error: ")[2][-500:]
 
 
 def _output_of(process: subprocess.Popen[bytes], data: bytes | None, timeout: float) -> tuple[bytes, bytes] | None:

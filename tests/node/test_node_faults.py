@@ -12,6 +12,12 @@ from workloadmanager.signing import seal
 pytestmark = pytest.mark.node
 
 HUNG = '[ "${0##*/}" = podman ] && exec sleep 600'
+PROGRAM_ENDS = """
+if grep -q '^ *v' /proc/self/net/dev && pgrep -xf 'sleep 600' > /dev/null && mkdir {once} 2> /dev/null; then
+    pkill -KILL -xf 'sleep 600'
+    while grep -q '^ *v' /proc/self/net/dev; do sleep 0.05; done
+fi"""
+"""The first time that a program runs in a network, the container in it ends, and its interface goes."""
 
 
 @pytest.fixture(scope="module")
@@ -93,6 +99,24 @@ def test_all_runs_again_with_its_data_after_a_restart_of_the_machine(here, node,
 
     until(is_back, "the second start")
     assert seen == {"ok"}
+
+
+@pytest.mark.parametrize("has_bridge", [True, False])
+def test_a_container_that_ends_while_a_new_agent_sets_up_its_network_starts_again_and_nothing_fails(
+    here, node, programs, shop, has_bridge
+):
+    reservation = here.wait(shop())
+    node.kill_agent()
+    if not has_bridge:
+        node.run("ip", "-n", *node.namespaces(), "link", "delete", "bridge")
+    before = len(node.log.read_text())
+    programs.plant(PROGRAM_ENDS.format(once=node.home / f"ended-{has_bridge}"))
+    node.start_agent()
+    until(lambda: starts(node) == 2, "the second start")
+    here.wait(reservation)
+    logged = node.log.read_text()[before:]
+    assert "polls until" in logged
+    assert " WARNING " not in logged
 
 
 @pytest.mark.long
