@@ -7,7 +7,7 @@ leaves the data behind, out of sight.
 
 import posixpath
 import re
-from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterator, Mapping, Sequence
 from typing import Literal, NamedTuple
 
 from ...models.documents import Container, Reservation
@@ -34,6 +34,8 @@ _LOGINS = (
 """The databases that read passwords only at their first start: the program, how to change one, and the variables."""
 
 Fate = Literal["moved", "at risk", "unmounted", "abandoned", "deleted"]
+Inspected = Mapping[int, Collection[str]]
+"""The ``VOLUME`` folders of new images by workload id, as far as registries have told them."""
 
 
 class DataChange(NamedTuple):
@@ -155,27 +157,28 @@ def list_folders_without_volume(container: Container, report: ContainerReport) -
 
 def list_images_to_inspect(revising: Revising) -> list[WorkloadRef]:
     """Return the new versions of the containers for which `plan_data` has to know the image's ``VOLUME`` folders."""
-    containers = revising.list_containers()
-    return [
-        container.new for container in containers if container.new and container.declared and container.gets_new_image
-    ]
+    found = dict[int, WorkloadRef]()
+    for container in revising.list_containers():
+        if not container.declared:
+            continue
+        if container.new is None:
+            successors = (_find_successor(revising, container, path) for path in container.mounts)
+            found |= {successor.workload_id: successor for successor in successors if successor}
+        elif container.gets_new_image:
+            found[container.new.workload_id] = container.new
+    return list(found.values())
 
 
-def plan_data(revising: Revising, inspected: Mapping[int, Collection[str]] | None = None) -> list[DataChange]:
-    """Return every folder whose data a revision moves, leaves out of sight, or deletes with its container.
-
-    ``inspected`` has the ``VOLUME`` folders of new images by workload id, as far as registries have told them.
-    """
+def plan_data(revising: Revising, inspected: Inspected | None = None) -> list[DataChange]:
+    """Return every folder whose data a revision moves, leaves out of sight, or deletes with its container."""
     changes = list[DataChange]()
     for container in revising.list_containers():
         if container.new is None:
-            changes += _plan_removal(revising, container)
+            changes += _plan_removal(revising, container, inspected or {})
             continue
         declared: Collection[str] | None = container.declared
         if container.gets_new_image:
-            declared = (inspected or {}).get(
-                container.old.workload_id, list_known_folders(container.new.container.flist)
-            )
+            declared = _find_folders(container.new, inspected or {})
         changes += _plan_own_disk(revising, container, container.new, declared)
         changes += _plan_volumes(revising, container, container.new, declared)
     return changes
@@ -190,7 +193,12 @@ def list_known_folders(image: str) -> list[str] | None:
     return ["/var/lib/postgresql" if is_moved else "/var/lib/postgresql/data"]
 
 
-def _plan_removal(revising: Revising, container: _Container) -> Iterator[DataChange]:
+def _find_folders(new: WorkloadRef, inspected: Inspected) -> Collection[str] | None:
+    """Return the ``VOLUME`` folders of a container's new image; None if they are not known."""
+    return inspected.get(new.workload_id, list_known_folders(new.container.flist))
+
+
+def _plan_removal(revising: Revising, container: _Container, inspected: Inspected) -> Iterator[DataChange]:
     """Yield the folders of a removed container: those on its own disk, and those that nobody sees as it did."""
     for path in container.report.image_volumes:
         yield container.describe(path, "deleted", "is deleted for good with its container, as it is on no volume")
@@ -200,12 +208,13 @@ def _plan_removal(revising: Revising, container: _Container) -> Iterator[DataCha
         if gwid not in mounted:
             reason = f"goes out of sight: nothing mounts the volume {revising.name_volume(gwid)} any more"
             yield container.describe(path, "unmounted", reason)
-        elif successor := _find_successor(revising, container, path, gwid):
-            yield from _plan_handover(revising, container, successor, path)
+        elif successor := _find_successor(revising, container, path):
+            yield from _plan_handover(revising, container, successor, path, _find_folders(successor, inspected))
 
 
-def _find_successor(revising: Revising, container: _Container, path: str, gwid: str) -> WorkloadRef | None:
+def _find_successor(revising: Revising, container: _Container, path: str) -> WorkloadRef | None:
     """Return the added container that is most likely a removed one under a new name, by its program or its volume."""
+    gwid = container.mounts[path]
     known = {ref.workload_id for ref in revising.before}
     added = [ref for ref in revising.after if ref.kind is WorkloadKind.container and ref.workload_id not in known]
 
@@ -217,18 +226,22 @@ def _find_successor(revising: Revising, container: _Container, path: str, gwid: 
     return max((ref for ref in added if any(rate_likeness(ref))), key=rate_likeness, default=None)
 
 
-def _plan_handover(revising: Revising, container: _Container, new: WorkloadRef, path: str) -> Iterator[DataChange]:
+def _plan_handover(
+    revising: Revising, container: _Container, new: WorkloadRef, path: str, declared: Collection[str] | None
+) -> Iterator[DataChange]:
     """Yield what a successor does not see of the volume at a path. Nodes move no data between two containers."""
     mounts = revising.list_mounts(new)
     gwid = container.mounts[path]
-    hidden = [path]
+    hidden = f"stays on the volume {revising.name_volume(gwid)}, but goes out of sight"
+    folders = [path]
     if mounts.get(path) == gwid:
-        hidden = [inner for inner in mounts if inner != path and find_mountpoint(container.mounts, inner) == path]
+        if declared and _keeps_data_elsewhere(revising, container, new, path, declared):
+            yield container.describe(path, "abandoned", f"{hidden}: {_describe_image(declared)}")
+        folders = [inner for inner in mounts if inner != path and find_mountpoint(container.mounts, inner) == path]
     name = _get_options(new).name or format_gwid(revising.reservation.id, new.workload_id)
-    for folder in hidden:
+    for folder in folders:
         cause = f"in {name}, {_describe_mount(revising, new, folder, gwid)}"
-        reason = f"stays on the volume {revising.name_volume(gwid)}, but goes out of sight: {cause}"
-        yield container.describe(folder, "unmounted", reason)
+        yield container.describe(folder, "unmounted", f"{hidden}: {cause}")
 
 
 def _plan_own_disk(
@@ -270,16 +283,18 @@ def _plan_volumes(
             continue
         volume = revising.name_volume(source.home)
         hidden = f"stays on the volume {volume}, but goes out of sight"
-        on_volume = [folder for folder in container.report.mounted_image_volumes if is_within(folder, path)]
         if target := targets.get(path):
             home = target.describe() if target.is_kept else f"the volume {revising.name_volume(target.home)}"
             reason = f"is copied from the volume {volume} to {home}, and has to fit there"
             yield container.describe(path, "moved", reason)
+            if target.is_kept and declared is None:
+                reason = f"stays on the volume {volume}, out of sight, if the new image keeps its data elsewhere"
+                yield container.describe(path, "at risk", reason)
         elif locate(wanted, path) != source:
             yield container.describe(
                 path, "unmounted", f"{hidden}: {_describe_mount(revising, new, path, source.home)}"
             )
-        elif declared and _has_left(on_volume, declared, container, new) and _is_off_volumes(declared, mounts):
+        elif declared and _keeps_data_elsewhere(revising, container, new, path, declared):
             yield container.describe(path, "abandoned", f"{hidden}: {_describe_image(declared)}")
 
 
@@ -287,15 +302,17 @@ def _list_tmpfs(ref: WorkloadRef) -> list[str]:
     return [entry.partition(":")[0] for entry in _get_options(ref).tmpfs]
 
 
-def _has_left(folders: Collection[str], declared: Collection[str], container: _Container, new: WorkloadRef) -> bool:
-    """Return whether a new image keeps its data in a new folder instead of these, and no variable overrides that."""
+def _keeps_data_elsewhere(
+    revising: Revising, container: _Container, new: WorkloadRef, path: str, declared: Collection[str]
+) -> bool:
+    """Return whether a new image has left the volume at a path for a folder on no volume, and no variable says no."""
     if "PGDATA" in new.container.environment or "PGDATA" in new.container.secret_environment:
         return False
-    return bool(set(folders) - set(declared)) and bool(set(declared) - set(container.declared))
-
-
-def _is_off_volumes(folders: Iterable[str], mounts: Collection[str]) -> bool:
-    return any(not find_mountpoint(mounts, folder) for folder in folders)
+    on_volume = {folder for folder in container.report.mounted_image_volumes if is_within(folder, path)}
+    has_left = bool(on_volume - set(declared))
+    has_new_folder = bool(set(declared) - set(container.declared))
+    mounts = revising.list_mounts(new)
+    return has_left and has_new_folder and any(not find_mountpoint(mounts, folder) for folder in declared)
 
 
 def _describe_image(declared: Collection[str]) -> str:

@@ -199,3 +199,25 @@ def test_after_a_failed_change_the_plan_begins_with_the_mounts_that_run(shop):
     shop.up(status=1)
     write_db(shop, "volumes: ['rows:/var/lib']")
     assert f"db in {ROWS} stays on the volume rows, but goes out of sight" in shop.up("--dry-run").out
+
+
+def test_a_renamed_service_whose_image_keeps_its_data_elsewhere_needs_the_flag(shop):
+    write_db(shop, f"volumes: ['rows:{ROWS}']")
+    shop.up()
+    write_db(shop, f"volumes: ['rows:{ROWS}']", "postgres:17.2", "store")
+    assert "out of sight" not in shop.up().out
+    write_db(shop, f"volumes: ['rows:{ROWS}']", "postgres:18", "database")
+    refused = shop.up(status=1)
+    assert f"store in {ROWS} stays on the volume rows, but goes out of sight: the new image" in refused.out
+    assert "give --hide-data store" in refused.err
+    shop.up("--hide-data store")
+
+
+def test_a_volume_that_goes_together_with_the_image_is_not_promised_to_be_copied(shop):
+    shop.folders["notes:1"] = ["/notes"]
+    write_db(shop, "volumes: ['rows:/notes']", "notes:1")
+    shop.up()
+    write_db(shop, image="notes:1")
+    assert "out of sight" not in shop.up("--dry-run").out
+    write_db(shop, image="notes:2")
+    assert "stays on the volume rows, out of sight, if the new image keeps" in shop.up("--dry-run").out
