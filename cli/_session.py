@@ -6,8 +6,8 @@ import os
 import re
 import shutil
 import sys
-from collections.abc import Callable, Iterator, Mapping, Sequence
-from contextlib import contextmanager, suppress
+from collections.abc import Callable, Mapping, Sequence
+from contextlib import suppress
 from functools import cached_property
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, cast
@@ -286,8 +286,15 @@ class Session(typer.Context):
         return key_of(read_private(path), str(path)) if "/" in name else self.keyring().get(name)
 
     def key(self, name: str) -> signing.Key:
-        """Return a key, by name or path. If it is encrypted, ask for the passphrase."""
-        return self.key_file(name).open(name)
+        """Return a key, by name or path. If it is encrypted, ask for the passphrase, once for each command."""
+        file = self.key_file(name)
+        if file not in self._opened_keys:
+            self._opened_keys[file] = file.open(name)
+        return self._opened_keys[file]
+
+    @cached_property
+    def _opened_keys(self) -> dict[KeyFile, signing.Key]:
+        return {}
 
     def result(self, document: object, text: str | Callable[[], str] = "") -> None:
         """Print the result: as JSON for programs, or as a text, which is made from the document by default."""
@@ -372,19 +379,6 @@ class Session(typer.Context):
         """Print and flush, so that a closed pipe is noticed here."""
         sys.stdout.write(f"{text}\n")
         sys.stdout.flush()
-
-    @contextmanager
-    def progress(self, what: str) -> Iterator[bcdb.Progress]:
-        """Show a progress bar on a terminal; yields the function that updates it."""
-        if self.as_json or not sys.stderr.isatty():
-            yield lambda _done, _total: None
-            return
-        from rich.console import Console
-        from rich.progress import Progress
-
-        with Progress(console=Console(stderr=True), transient=True) as bar:
-            task = bar.add_task(what, total=None)
-            yield lambda done, total: bar.update(task, completed=done, total=total or None)
 
 
 def _read_value(text: str) -> bool | float | str:

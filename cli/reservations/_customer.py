@@ -33,10 +33,7 @@ def customer_of(session: Session, key: str, tid: int = 0) -> drafts.Customer:
         raise NotFound(f"none of your keys is that of the customer, {customer.name}", next_step="key import NAME FILE")
     if session.key_file(name).public_key != customer.pubkey:
         raise PermissionDenied(f"this is not the key of the customer, threebot {tid} ({customer.name})", path="--key")
-    opened = session.obj.setdefault("customer_keys", {})  # so that a command asks for a passphrase once
-    if name not in opened:
-        opened[name] = session.key(name)
-    return drafts.Customer(tid, opened[name])
+    return drafts.Customer(tid, session.key(name))
 
 
 def find_reservation_id(session: Session, tid: int, name: str) -> int:

@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, Annotated, NamedTuple
 
 from typer import Argument
 
-from ....errors import InputError, Unavailable
+from ....errors import InputError, Unavailable, printable
 from ..._command import Timeout, command
 from ..._lazy import drafts, rules
 from ..._session import Session
@@ -76,6 +76,9 @@ def start(
 def _open_target(session: Session, typed: Sequence[str], key: str, name: str) -> _Target:
     """Return what the arguments mean. As in Compose, a service of the file in this folder wins over an app."""
     words = [re.sub(r"^([0-9]+)-([0-9]+)$", r"\1/\2", word.strip()) for word in typed]
+    for word in words:
+        if not all(word.split("/")):  # as from a variable that is not set
+            raise InputError(f'"{printable(word)}" lacks a name; examples: db, choir, choir/db')
     owner = Owner(session, key)
     names_app = any("/" in word for word in words)
     if len(words) == 1 and not names_app and not name:

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import os
 from collections.abc import Iterable, Mapping
-from functools import cache, partial
 from pathlib import Path
 from time import time
 from typing import TYPE_CHECKING, Annotated, NamedTuple
@@ -79,20 +78,19 @@ class File(NamedTuple):
         return drafts.App(session.manager, project or self.text, self.source, int(time()), sources, name, guess)
 
 
-class Owner:
-    """The customer of an app. Her key is opened at its first use, and only once."""
+class Owner(NamedTuple):
+    """The customer of an app, by the value of ``--key``. Her key is opened at its first use."""
 
-    def __init__(self, session: Session, key: str) -> None:
-        self._session = session
-        self._find = cache(partial(customer_of, session, key))
+    session: Session
+    key: str
 
     def find_customer(self, tid: int = 0) -> drafts.Customer:
         """Return who signs. ``tid`` is the customer that a file names; 0 if it names none."""
-        return self._find(tid)
+        return customer_of(self.session, self.key, tid)
 
     def find_deployed(self, name: str) -> drafts.Deployed:
         """Return what her reservation with some name has."""
-        return drafts.find_deployed(self._session.manager, self.find_customer().tid, name)
+        return drafts.find_deployed(self.session.manager, self.find_customer().tid, name)
 
 
 def open_file(typed: str) -> File:

@@ -16,6 +16,7 @@ from ..._files import STANDARD, open_input, open_output
 from ..._lazy import actors, bcdb, rules
 from ..._session import Session
 from ..._text import describe_mapping
+from ._progress import show_progress
 
 Archive = Annotated[str, Argument(metavar="FILE", help="An archive; - is stdin.")]
 Source = Annotated[str, Argument(metavar="FROM", help="The source.")]
@@ -38,7 +39,7 @@ def check(session: Session) -> None:
 
     The exit status is 1 if something does not match; `bcdb rebuild` repairs the indexes.
     """
-    with session.store() as store, session.progress("Checking") as progress:
+    with session.store() as store, show_progress(session, "Checking") as progress:
         problems = store.check(progress)
     sentences = problems or ["The store is consistent."]
     session.result({"sound": not problems, "problems": problems}, "\n".join(map(printable, sentences)))
@@ -49,7 +50,7 @@ def check(session: Session) -> None:
 @command("bcdb rebuild")
 def rebuild(session: Session) -> None:
     """Rebuild all indexes and the reserved capacity of each node, in one transaction."""
-    with session.store() as store, session.progress("Rebuilding") as progress:
+    with session.store() as store, show_progress(session, "Rebuilding") as progress:
         count = store.rebuild(progress)
         store.write(actors.forget_reserved_resources)
     session.say({"documents": count}, f"Rebuilt all indexes from {counted(count, 'document')}.")
@@ -63,7 +64,7 @@ def export(session: Session, file: NewFile) -> None:
     """
     if file == STANDARD and sys.stdout.isatty():
         raise InputError("an archive is binary data; name a file, or send it through a pipe")
-    with session.store() as store, open_output(file) as stream, session.progress("Exporting") as progress:
+    with session.store() as store, open_output(file) as stream, show_progress(session, "Exporting") as progress:
         count = store.export(stream, progress)
     if file != STANDARD:
         session.say({"entries": count, "file": file}, f"Exported {counted(count, 'entry', 'entries')} to {file}.")
@@ -74,7 +75,7 @@ def import_archive(session: Session, file: Archive) -> None:
     """Import an archive into an empty store: all of it, or nothing."""
     if Path(file).is_dir():
         raise InputError(f"{file} is a folder, not an archive; use bcdb restore for a backup")
-    with open_input(file) as stream, session.store(new=True) as store, session.progress("Importing") as progress:
+    with open_input(file) as stream, session.store(new=True) as store, show_progress(session, "Importing") as progress:
         count = store.load(stream, progress)
     session.say({"entries": count}, f"Imported {counted(count, 'entry', 'entries')}.")
 
@@ -87,9 +88,9 @@ def copy(session: Session, source: Source, target: Target, *, replace: Replace =
     interrupted copy continues where it stopped. At the end, both stores are compared.
     """
     with session.store(source) as one, bcdb.open_store(target) as other:
-        with session.progress("Copying") as progress:
+        with show_progress(session, "Copying") as progress:
             copied = bcdb.copy_store(one, other, progress, replace=replace)
-        with session.progress("Comparing") as progress:
+        with show_progress(session, "Comparing") as progress:
             left = bcdb.copy_store(one, other, progress, replace=True).changed
         problems = other.check()
     document = {"entries": copied.entries, "changed": copied.changed, "changed_meanwhile": left, "problems": problems}
@@ -116,7 +117,7 @@ def backup(
         folder = str(parent / time.strftime("%Y-%m-%dT%H%M%SZ", time.gmtime()))
     location = session.existing_location()
     target = Path(folder).expanduser()
-    with session.progress("Backing up") as progress:
+    with show_progress(session, "Backing up") as progress:
         made = bcdb.back_up_store(location, target, compact=compact, verify=not no_verify, progress=progress)
     # The new one stays, even if a wrong clock gave others a later name.
     others = sorted(set(parent.glob("????-??-??T??????Z")) - {Path(folder)}, reverse=True)
@@ -142,7 +143,7 @@ def restore(session: Session, file: Backups) -> None:
     target = session.folder()
     sources = [Path(each).expanduser() for each in file]
     source = sources[0] if len(sources) == 1 else bcdb.newest_backup(sources)
-    with session.progress("Restoring") as progress:
+    with show_progress(session, "Restoring") as progress:
         made = bcdb.restore_store(source, target, progress)
     chosen = f" from {source}, the newest of {len(sources)} backups" if len(sources) > 1 else ""
     session.say(
@@ -159,7 +160,7 @@ def compact(session: Session) -> None:
     No process may have the store open; one that opens it meanwhile waits. The old file stays until the new one is
     checked.
     """
-    with session.progress("Compacting") as progress:
+    with show_progress(session, "Compacting") as progress:
         done = bcdb.compact_store(session.folder(), progress)
     freed = done.before - done.after
     sentence = f"Freed {freed:,} bytes; {done.after:,} remain." if freed else "The store has no unused space."
@@ -174,7 +175,7 @@ def upgrade(session: Session, *, keep: Keep = None) -> None:
     is checked. A store in a database is upgraded in one transaction, or created if there is none.
     """
     location = session.location()
-    with session.progress("Upgrading") as progress:
+    with show_progress(session, "Upgrading") as progress:
         kept = None if keep is None else Path(keep).expanduser()
         done = bcdb.upgrade_store(
             location if bcdb.is_database(location) else session.folder(), keep=kept, progress=progress

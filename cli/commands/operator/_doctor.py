@@ -27,6 +27,7 @@ from ..._command import REFUSED
 from ..._lazy import client, server
 from ..._session import Session
 from ..._text import Style, paint
+from ._progress import show_progress
 
 if TYPE_CHECKING:
     from ....models.replies import HistoryEntry
@@ -60,7 +61,7 @@ def check_manager(session: Session, *, full: bool = False) -> list[Check]:
     if session.server is not None:
         return list(check_server(session.client, session.server))
     location = session.location()
-    with session.progress("Examining") as progress:
+    with show_progress(session, "Examining") as progress:
         if bcdb.is_database(location):
             return list(check_database(str(location), full=full, progress=progress))
         return list(check_store(session.folder(), full=full, progress=progress))

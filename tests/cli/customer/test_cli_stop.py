@@ -6,7 +6,7 @@ import pytest
 from support.waiting import until
 
 from ..apps import shop_in
-from ..conftest import NODE
+from ..conftest import NODE, TIDS
 
 COMPOSE = """\
 services:
@@ -72,7 +72,17 @@ def test_an_app_or_a_container_is_named_in_any_folder(shop, monkeypatch):
 
 @pytest.mark.parametrize(
     ("words", "kind"),
-    [("wbe", "not_found"), ("web rows", "not_found"), ("shop/web blog/db", "input"), ("shop/db --name blog", "input")],
+    [
+        ("wbe", "not_found"),
+        ("web rows", "not_found"),
+        ("shop/web blog/db", "input"),
+        ("shop/db --name blog", "input"),
+        ("shop/", "input"),
+        ("shop/web shop/", "input"),
+        ("/web", "input"),
+        ("''", "input"),
+        ("web ''", "input"),
+    ],
 )
 def test_a_word_that_means_nothing_stops_nothing(shop, words, kind):
     assert sign(shop, f"stop {words} --json", 1).error["kind"] == kind
@@ -159,3 +169,18 @@ def test_no_command_waits_for_an_offline_node_which_obeys_when_it_is_back(shop, 
 def test_a_node_that_cannot_stop_containers_is_named(shop):
     shop.offer("options", "change")
     assert "its farmer has to upgrade it" in sign(shop, "stop", 1).err
+
+
+@pytest.mark.parametrize(("line", "status"), [("up --yes", 0), ("stop db --yes", 0), ("run db --entrypoint true", 1)])
+def test_a_command_asks_for_the_passphrase_once(shop, monkeypatch, line, status):
+    monkeypatch.setenv("WORKLOADMANAGER_NEW_PASSPHRASE", "a long one")
+    shop.run("key passphrase alice")
+    questions = []
+
+    def answer(question, _):
+        questions.append(question)
+        return "a long one"
+
+    monkeypatch.setattr("workloadmanager.cli._key_files.ask_secret", answer)
+    shop.run(f"{line} --key alice --role user:{TIDS['alice']} --login alice", status)
+    assert questions == ["Passphrase of the key alice: "]
