@@ -1,9 +1,13 @@
 """`package` and `j`: packages by name, as in a shell, with one workload manager for all of them."""
 
+from importlib.metadata import version
+
 import pytest
 
 from workloadmanager.errors import Conflict, InputError, SchemaError, Unavailable
 from workloadmanager.threebot import J, Packages, j, package
+
+VERSION = version("workloadmanager")
 
 
 @pytest.fixture
@@ -47,13 +51,13 @@ def test_a_package_that_is_added_is_listed_completed_and_started(packages, write
     added = packages.add(folder)
     packages.add(str(folder))
     assert repr(added) == "<package greeter 1.0.0: found>"
-    assert repr(packages) == "<packages: workloadmanager 0.11.0: found; greeter 1.0.0: found>"
+    assert repr(packages) == f"<packages: workloadmanager {VERSION}: found; greeter 1.0.0: found>"
     assert repr(J(packages)) == "<j: threebot>"
     assert {"workloadmanager", "greeter", "add", "list"} <= set(dir(packages))
     manager = packages.greeter.start(":memory:", packages=[write_echo("more")])
     assert (manager.greeter_echo(), manager.more_echo()) == (["greeter", {}], ["more", {}])
     assert [str(record) for record in packages.list()] == [
-        f"{name}: running" for name in ("workloadmanager 0.11.0", "greeter 1.0.0", "more 1.0.0")
+        f"{name}: running" for name in (f"workloadmanager {VERSION}", "greeter 1.0.0", "more 1.0.0")
     ]
 
 
