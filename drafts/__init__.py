@@ -2,22 +2,25 @@
 
 The command line does this on the customer's computer, and the dashboard on the server.
 
+    Compose file, order file, flags, form  →  Spec  →  plan  →  Plan
+
+Begin with `inputs/_spec` and `_plan`. Readers only read; `plan` alone places, checks and seals.
+
 Entry points
-    _up                           `up`: a Compose file or an order file to a new reservation, or to a revision
-    _identity                     which reservation a file means
-    _register                     `reservation register`: an order file, registered at most once
-    _from_pasted                  the dashboard: a pasted Compose file to a draft
-    placement/_from_requirements  `reservation new` and the order form: `Requirements` to a draft
+    _up          `up`: a Compose file or an order file to a new reservation, or to a revision
+    _identity    which reservation a file means
+    _register    `reservation register`: an order file, registered at most once
+    _from_forms  `reservation new` and the dashboard: `Requirements` or a pasted Compose file to a draft
 Steps; the ``__init__`` of each folder says where to begin
-    compose/                      reads Compose files
-    inputs/                       reads order files, requirements and names
-    placement/                    adds nodes, a network and public names
-    finishing/                    checks images, and seals secrets
-    revisions/                    compares with the running reservation, and writes its next revision
+    compose/     reads Compose files
+    inputs/      reads order files, requirements and names
+    placement/   adds nodes, a network and public names
+    finishing/   checks images, and seals secrets
+    revisions/   compares with the running reservation, and writes its next revision
 """
 
 from ..released import is_gone
-from ._from_pasted import ProjectDraft
+from ._from_forms import Draft, ProjectDraft, draft_of, make_draft
 from ._identity import find_deployed
 from ._register import Order
 from ._up import App, NewOrder, check_order_file
@@ -38,10 +41,10 @@ from .compose import (
     read_pasted,
     reservation_name,
 )
-from .finishing._build import Sources
 from .finishing._images import Logins, check_images
 from .finishing._secret_digests import Entry
-from .inputs._defaults import DATA, DATA_MODEL, PAYING, complete
+from .finishing._sources import Sources
+from .inputs._defaults import DATA, DATA_MODEL, PAYING, complete, compute_payment_deadline
 from .inputs._lookup import farm_of, gwid_of, node_of, user_of
 from .inputs._options import files_in
 from .inputs._order_file import NAMED, OPTIONS, RESERVATION, own_registry
@@ -49,7 +52,6 @@ from .inputs._requirements import NO_GATEWAY, Container, Part, Requirements, ima
 from .inputs._site_syntax import Publication, label_from, port_in, publication_of, web_name
 from .inputs._syntax import format_of, write_order_text
 from .inputs._variables import split_command
-from .placement._from_requirements import Draft, draft_of
 from .placement._network import access_of, configuration_of, make_network
 from .placement._nodes import default_image, farms_with_capacity, is_online
 from .placement._sites import DnsRecord, Route, dns_records, route_of
@@ -81,7 +83,7 @@ __all__ += ["Choices", "Deployed", "Folder", "Project", "Reading", "Service", "V
 __all__ += ["compose_file_in", "folder_at", "folder_of", "is_compose", "read_compose", "reservation_name"]
 # From forms:
 __all__ += ["Part", "Pasted", "ProjectDraft", "Route", "label_from", "port_in", "read_pasted", "route_of"]
-__all__ += ["split_command"]
+__all__ += ["compute_payment_deadline", "make_draft", "split_command"]
 # `up` and rollback:
 __all__ += ["App", "Change", "Customer", "NewOrder", "Present", "check_order_file", "read_present", "rollback"]
 __all__ += ["access_of", "check_hidden_data", "data_in", "find_deployed"]

@@ -2,8 +2,8 @@
 
 import hashlib
 import json
-from collections.abc import Iterator, Mapping
-from contextlib import suppress
+from collections.abc import Iterator
+from contextlib import AbstractContextManager, suppress
 from dataclasses import replace
 from functools import cached_property
 from typing import Any, TypedDict, Unpack
@@ -12,13 +12,13 @@ from ..errors import Conflict, InputError, Problem, WorkloadManagerError
 from ..models.documents import Reservation
 from ..models.manager import Manager
 from ..rules import LIVE, is_name, parse_extras
-from .finishing._build import Sources, finish, refuse_old_server
-from .finishing._images import ImageSettings
-from .finishing._sealing import Secrets
-from .inputs._defaults import DATA, PAYING, complete
+from ._plan import Plan, plan, refuse_old_server
+from .finishing._sources import Sources
+from .inputs._defaults import DATA, compute_payment_deadline
 from .inputs._order_file import MOMENTS, OrderFile
-from .placement._place import lacks_network, lacks_nodes, place_workloads
-from .placement._sites import Defaults
+from .inputs._order_spec import read_order_spec
+from .inputs._spec import locating
+from .placement._place import lacks_network, lacks_nodes
 
 _IDEMPOTENCY_KEY_TTL = 32 * 86400  # seconds; servers keep an idempotency key for 30 whole days
 
@@ -55,15 +55,14 @@ class Order:
         self.prices: list[dict[str, Any]] = []
         self.access = ""
         self.remarks = list[str]()
-        with file.locating():
-            self._with_defaults = complete(manager.registry, file.fields, now)
-            data = {} if file.is_signed else self._with_defaults[DATA]
-            self._secrets = Secrets(file, data, self._sources.variables, self._sources.read_file)
-            if self._secrets.options:
+        self._plan: Plan | None = None
+        self._spec = read_order_spec(file, self._sources.variables, self._sources.read_file)
+        with self._locating():
+            self._with_defaults = file.complete()
+            if self._spec.has_options:
                 refuse_old_server(manager, self.customer_tid)
-            if file.problems:
-                self._collect_more_errors()
-                raise InputError.of(file.problems)
+            if problems := [*self._spec.problems, *self._spec.list_missing()]:
+                raise InputError.of(self._add_later_errors(problems))
         who = (self.customer_tid, file.fields.get("metadata"))
         self.key = _digest(json.dumps((who, self._request()), sort_keys=True, default=str))
 
@@ -72,12 +71,11 @@ class Order:
         """The argument for `reservation_register`."""
         if self._file.is_signed:
             return self._with_defaults
-        with self._file.locating():
-            reservation, problems = self._build(asks_registries=self._sources.asks_registries)
-            if problems:
-                self._file.problems += problems
-                self._add_server_errors(reservation)
-                raise InputError.of(self._file.problems)
+        with self._locating():
+            made = self._make_plan(self._sources)
+            if made.problems:
+                raise InputError.of(self._add_server_errors(made.problems, made))
+        reservation = {**self._file.fields, DATA: made.data}
         moments = self._moments()
         if self._file.is_json and all(moments.values()):  # as in the calls, durations count from the server's clock
             reservation[DATA] |= moments
@@ -91,12 +89,12 @@ class Order:
     @property
     def gets_node(self) -> bool:
         """Whether a node has to be chosen, because a workload names none."""
-        return not self.is_signed and lacks_nodes(self._file.fields[DATA])
+        return lacks_nodes(self._spec)
 
     @property
     def gets_network(self) -> bool:
         """Whether a network has to be created."""
-        return not self.is_signed and lacks_network(self._file.fields[DATA])
+        return lacks_network(self._spec)
 
     def unsign(self) -> None:
         """Drop the signature in the file, because a new one replaces it."""
@@ -109,7 +107,7 @@ class Order:
         With ``once``, return that earlier one instead of registering a second. One that has ended does not count.
         """
         key = "" if self._with_defaults.get("customer_signature") else self.key  # the server recognises the signature
-        with self._file.locating():
+        with self._locating():
             try:
                 found = self._find_by_key(key)
             except InputError as error:
@@ -131,9 +129,9 @@ class Order:
             if found is None:
                 found, key = self._dry_run(key, once=once)
             self._read_prices(found)
-            if self.prices and not self._file.has(f"{DATA}.expiration_provisioning"):  # more time, to pay it
+            if self.prices and "expiration_provisioning" not in self._spec.terms:
                 data = self.reservation[DATA]
-                data["expiration_provisioning"] = min(self._now + PAYING, data["expiration_reservation"])
+                data["expiration_provisioning"] = compute_payment_deadline(self._now, data["expiration_reservation"])
             return self._register(dry_run=dry_run, idempotency_key=key), earlier
 
     def _register(self, **arguments: Unpack[_RegisterOptions]) -> Reservation:
@@ -196,53 +194,50 @@ class Order:
         if self.is_signed:
             return self._with_defaults["json"]
         wanted = self._sources.requirements
-        more = {"options": [*self._secrets.outline(), *self._file.listed_options], "nodes": wanted.nodes}
+        outline = [
+            (workload.kind, workload.index, workload.options.public, workload.options.outline)
+            for workload in self._spec.select("containers", "volumes")
+            if not workload.options.is_empty
+        ]
+        more = {"options": [*outline, *self._file.listed_options], "nodes": wanted.nodes}
         more |= {"name": self._file.name, "gateway": wanted.gateway}
         return {**self._with_defaults[DATA], **self._moments(), **{name: each for name, each in more.items() if each}}
 
-    def _build(self, *, asks_registries: bool) -> tuple[dict[str, Any], list[Problem]]:
-        """Return the reservation with nodes, network, logins and sealed secrets, and the errors found on the way."""
-        manager = self._manager
-        file = self._file
-        sources = self._sources
-        options = self._secrets.options
-        ports = ImageSettings(manager, sources.logins, asks=sources.asks_registries).find_ports
-        about = file.fields[DATA], self._with_defaults[DATA], options, sources.requirements
-        draft = place_workloads(
-            manager, self.customer_tid or 0, *about, Defaults(file.name or sources.requirements.network, ports)
-        )
-        made = finish(
-            manager, file, self._secrets, draft.data, replace(sources, asks_registries=asks_registries), self._now
-        )
+    def _locating(self) -> AbstractContextManager[None]:
+        return locating(lambda problem: self._file.locate(self._plan.locate(problem) if self._plan else problem))
+
+    def _make_plan(self, sources: Sources) -> Plan:
+        self._plan = made = plan(self._manager, self._spec, self.customer_tid or 0, sources, self._now)
         if made.logins:
-            refuse_old_server(manager, self.customer_tid)
-        if is_name(file.name):
-            made.reservation[DATA]["name"] = file.name
-        self.access = draft.access
-        self.remarks = [*made.remarks, *draft.remarks]
-        return made.reservation, made.problems
+            refuse_old_server(self._manager, self.customer_tid)
+        if is_name(self._spec.name):
+            made.data["name"] = self._spec.name
+        self.access = made.access
+        self.remarks = made.remarks
+        return made
 
-    def _collect_more_errors(self) -> None:
-        """Collect the errors that later steps would find, so that all are reported at once."""
-        if not self.is_signed and self._file.has_all_lists:
-            with suppress(WorkloadManagerError):  # such as no capacity; errors in the file come first
-                try:
-                    reservation, problems = self._build(asks_registries=False)
-                except InputError as error:  # a name has no gateway or no port
-                    self._file.problems += error.errors
-                    return
-                self._file.add_further(problems)
-                self._add_server_errors(reservation)
-
-    def _add_server_errors(self, reservation: Mapping[str, Any]) -> None:
-        """Add the errors of a dry run of the reservation without its invalid fields."""
+    def _add_later_errors(self, problems: list[Problem]) -> list[Problem]:
+        """Return the errors of the file with those that later steps would find, so that all are reported at once."""
+        if self.is_signed or not self._file.has_all_lists:
+            return problems
         try:
-            sent = {name: reservation.get(name) for name in ("customer_tid", DATA)}
+            made = self._make_plan(replace(self._sources, asks_registries=False))
+        except InputError as error:  # a name has no gateway or no port
+            return [*problems, *error.errors]
+        except WorkloadManagerError:  # such as no capacity; errors in the file come first
+            return problems
+        return self._add_server_errors([*problems, *self._file.select_further(problems, made.problems)], made)
+
+    def _add_server_errors(self, problems: list[Problem], made: Plan) -> list[Problem]:
+        """Return some errors with those of a dry run of the reservation without its invalid fields."""
+        try:
+            sent = {"customer_tid": self.customer_tid, DATA: made.data}
             self._manager.reservation_register(reservation=sent, dry_run=True)
         except InputError as error:
-            self._file.add_further(error.errors)
+            return [*problems, *self._file.select_further(problems, map(made.locate, error.errors))]
         except WorkloadManagerError:  # it refuses strangers, or cannot be reached
-            return
+            return problems
+        return problems
 
 
 def _digest(text: str) -> str:

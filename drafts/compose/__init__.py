@@ -14,6 +14,7 @@ Shared by these
     _interpolation  ``${NAME}``, and files such as ``.env``
     _folder         the files beside the Compose file
     _project        the result: `Project`, `Service`, `Volume`
+    _spec           what a project orders
     _pitfalls       notes on heaps, on ports that cannot be public, and on the folder of PostgreSQL
     _checks         the limits of servers and nodes, checked last
     _pasted         the entry point for the dashboard's form
@@ -23,7 +24,8 @@ from ._folder import Folder, compose_file_in, folder_at, folder_of
 from ._load import is_compose, read_compose, reservation_name
 from ._pasted import Pasted, read_pasted
 from ._project import Choices, Deployed, Project, Reading, Service, Volume
+from ._spec import read_project_spec
 
 __all__ = ["Choices", "Deployed", "Folder", "Project", "Reading", "Service", "Volume"]
 __all__ += ["compose_file_in", "folder_at", "folder_of", "is_compose", "read_compose", "reservation_name"]
-__all__ += ["Pasted", "read_pasted"]
+__all__ += ["Pasted", "read_pasted", "read_project_spec"]

@@ -16,22 +16,13 @@ import msgspec
 from ...errors import Problem
 from ...rules import SEALABLE, read_options
 from ...signing import Key
+from ..inputs._spec import Need
 
 _DIGITS = 32  # of a digest
 _ENVIRONMENT = "environment."
 _LOGIN = "registry_login"
 _VARIABLE = "variable."
 _WITHOUT = "without."
-
-
-class Need(NamedTuple):
-    """A part of a container that depends on a variable or a file, which another computer may lack."""
-
-    label: str  # as in ``secrets``; or ``image``, or ``env_file``
-    written: str  # the string before interpolation, which is the same on every computer
-    given: Mapping[str, str]  # the variables that are set
-    unset: tuple[str, ...]  # the variables that are not, or the file that is missing
-    refusal: Problem | None = None  # the error to raise unless the reservation has the value already
 
 
 class Entry(NamedTuple):

@@ -17,6 +17,8 @@ from ._site_syntax import Publication
 DATA = "data_reservation"
 DATA_MODEL = "tfgrid.workloads.reservation.data.1"
 KINDS = ("containers", "volumes", "zdbs", "networks", "kubernetes")
+SECRET_FIELDS = {"containers": "secret_environment", "zdbs": "password", "kubernetes": "cluster_secret"}
+"""The field that holds what is sealed to a workload's node, by the list of the workload."""
 PROVISIONING = DAY  # the default deadline for the signatures of a reservation, in seconds
 PAYING = 7 * DAY  # the default deadline if it has to be paid, too
 
@@ -34,9 +36,26 @@ def complete(
     """
     if reservation.get("json"):
         return dict(reservation)
-    written, names = _without_names(reservation.get(DATA, {}))
-    data: Data = registry.get(DATA_MODEL).convert(written, path=DATA, now=now)
-    kinds = sorted(KINDS, key=[*reservation.get(DATA, ()), *KINDS].index)
+    written = reservation.get(DATA, {})
+    data = fill_defaults(registry, written, now, taken)
+    sites = [
+        {
+            "name": publication.name,
+            "port": publication.port,
+            "workload_id": data.containers[at].workload_id,
+            "node_id": publication.gateway,
+        }
+        for at, publication in names_in(written)
+    ]
+    return {**reservation, DATA: to_dict(data) | ({"publish": sites} if sites else {})}
+
+
+def fill_defaults(
+    registry: Registry, written: Mapping[str, Any], now: int, taken: Iterable[tuple[str, str]] = ()
+) -> Data:
+    """Return the data of a reservation with its defaults, as `complete` describes them, and without public names."""
+    data: Data = registry.get(DATA_MODEL).convert(_without_names(written), path=DATA, now=now)
+    kinds = sorted(KINDS, key=[*written, *KINDS].index)
     workloads: list[Container | Volume | Zdb | Network | Kubernetes] = [
         workload for kind in kinds for workload in getattr(data, kind)
     ]
@@ -52,16 +71,12 @@ def complete(
     _mount(data)
     if data.expiration_reservation and not data.expiration_provisioning:
         data.expiration_provisioning = min(now + PROVISIONING, data.expiration_reservation)
-    sites = [
-        {
-            "name": publication.name,
-            "port": publication.port,
-            "workload_id": data.containers[at].workload_id,
-            "node_id": publication.gateway,
-        }
-        for at, publication in names
-    ]
-    return {**reservation, DATA: to_dict(data) | ({"publish": sites} if sites else {})}
+    return data
+
+
+def compute_payment_deadline(now: int, expiry: int) -> int:
+    """Return the default ``expiration_provisioning`` of a reservation that has to be paid."""
+    return min(now + PAYING, expiry)
 
 
 def names_in(written: Mapping[str, Any]) -> list[tuple[int, Publication]]:
@@ -70,11 +85,11 @@ def names_in(written: Mapping[str, Any]) -> list[tuple[int, Publication]]:
     return [(at, name) for at, each in containers if isinstance(each, Mapping) for name in each.get("publish", ())]
 
 
-def _without_names(written: Mapping[str, Any]) -> tuple[Mapping[str, Any], list[tuple[int, Publication]]]:
-    if not (names := names_in(written)):
-        return written, []
+def _without_names(written: Mapping[str, Any]) -> Mapping[str, Any]:
+    if not names_in(written):
+        return written
     containers = [{key: value for key, value in each.items() if key != "publish"} for each in written["containers"]]
-    return {**written, "containers": containers}, names
+    return {**written, "containers": containers}
 
 
 def mount_by_name(manager: Manager, data: dict[str, Any], names: Mapping[str, int]) -> list[Problem]:

@@ -71,6 +71,11 @@ class WrittenOptions:
     variables: list[str] = field(default_factory=list)  # the names of the variables that it uses
     files: list[str] = field(default_factory=list)  # the local files that it uses
 
+    @property
+    def is_empty(self) -> bool:
+        """Whether the workload has no options."""
+        return not (self.public or self.outline)
+
 
 def read_written_options(
     typed: Mapping[str, Any], path: str, variables: Mapping[str, str], read_file: ReadFile

@@ -2,7 +2,7 @@
 
 import re
 from collections.abc import Callable, Iterable, Iterator, Mapping
-from contextlib import contextmanager, suppress
+from contextlib import AbstractContextManager, suppress
 from dataclasses import replace
 from datetime import UTC, date, datetime, time
 from functools import cache, partial
@@ -13,13 +13,14 @@ from ...amounts import duration_in, millicores_in, moment_in, number_in, size_in
 from ...errors import InputError, NotFound, PermissionDenied, Problem, printable
 from ...models import FOLDER, UNITS
 from ...models.manager import Manager
-from ...rules import SITES_PATH, WorkloadOptions, check_name, is_open_secret
+from ...rules import WorkloadOptions, check_name, is_open_secret
 from ...schema import SECRET_FIELDS, Property, Registry, Schema, closest
-from ._defaults import DATA, DATA_MODEL
+from ._defaults import DATA, DATA_MODEL, complete
 from ._lookup import node_of, user_of
 from ._options import folded
 from ._requirements import image_address
 from ._site_syntax import Publication, read_publications
+from ._spec import locating
 from ._syntax import read_order_text
 from ._variables import variables_in
 
@@ -35,8 +36,6 @@ OPTIONS = {
 """The options that people write among the fields of a workload, by its list."""
 
 _WORKLOAD = re.compile(rf"{DATA}\.(\w+)\[([0-9]+)\]")
-_LISTED_OPTION = re.compile(rf"{DATA}\.options\[([0-9]+)\]")
-_SITE = re.compile(rf"{SITES_PATH}\[([0-9]+)\](\.name)?.*")
 _MOUNT = "tfgrid.workloads.reservation.container.mount.1"
 _EXTRA_FIELDS = ("metadata", "status")  # fields beside the model: notes of the customer, and the printed status
 _NO_FREE_ADDRESS = "is missing: it is only chosen for you if the network is in the same file, on the same node"
@@ -65,8 +64,6 @@ class OrderFile:
         fields: the reservation, with the models' field names; invalid fields are left out.
         options: the raw options of workloads, by ``(list, index)``.
         listed_options: the list ``options``, if the file has one in the API's form.
-        option_owners: for each entry of the registered list ``options``, the path of its workload.
-        published: for each entry of the registered list ``publish``, what the file says.
         problems: the validation errors, with their paths in the reservation.
     """
 
@@ -83,8 +80,6 @@ class OrderFile:
         self._no_objects: set[str] = set()  # the paths that need a mapping, but have something else
         self.options: dict[tuple[str, int], dict[str, Any]] = {}
         self.listed_options: list[object] = []
-        self.option_owners: list[str] = []
-        self.published: list[Publication] = []
         self._publications: dict[int, list[Publication]] = {}
         self.problems: list[Problem] = []
         with self.locating():
@@ -114,44 +109,28 @@ class OrderFile:
         """Return whether the file has a field."""
         return path in self._names
 
-    def states(self, kind: str, position: int, field: str) -> bool:
-        """Return whether the file states ``cpu`` or ``memory`` of a container, or ``size`` of a volume."""
-        workload = self.fields[DATA][kind][position]
-        return (workload.get("capacity") or workload).get(field) is not None
+    def complete(self) -> dict[str, Any]:
+        """Return its fields with their defaults."""
+        return complete(self._registry, self.fields, self._now)
 
-    def names_of(self, kind: str, position: int) -> list[str]:
-        """Return the name of a workload, followed by other names that it may have in a reservation."""
-        name = self.options.get((kind, position), {}).get("name")
-        return [str(name).strip()] if name else []
+    def select_further(self, known: Iterable[Problem], found: Iterable[Problem]) -> Iterator[Problem]:
+        """Yield the errors of a later check that count beside the ``known`` ones.
 
-    def add_further(self, found: Iterable[Problem]) -> None:
-        """Add errors from a later check, which saw the reservation without its invalid fields.
-
-        That check may complain about what was left out. So an error about the quorum, or about a field that is not in
-        the file, only counts if the same object has no known error.
+        That check saw the reservation without its invalid fields, and may complain about what was left out. So an error
+        about the quorum, or about a field that is not in the file, only counts if the same object has no known error.
         """
-        known = {problem.path for problem in self.problems}
-        paths = {_object_of(path) for path in known}
-        for problem in map(self._at_workload, found):
+        paths = {problem.path for problem in known}
+        objects = {_object_of(path) for path in paths}
+        published = {name.origin.path for names in self._publications.values() for name in names}
+        for problem in found:
             is_written = self.has(problem.path) and not problem.path.endswith(".quorum_min")
-            is_written |= any(each.origin.path == problem.path for each in self.published)
-            if problem.path not in known and (is_written or _object_of(problem.path) not in paths):
-                self.problems.append(problem)
+            is_written |= problem.path in published
+            if problem.path not in paths and (is_written or _object_of(problem.path) not in objects):
+                yield problem
 
-    @contextmanager
-    def locating(self) -> Iterator[None]:
+    def locating(self) -> AbstractContextManager[None]:
         """Add file name and line to the validation errors that a ``with`` block raises."""
-        try:
-            yield
-        except InputError as error:
-            if not error.errors or all(each.source for each in error.errors):
-                raise
-            located = sorted(dict.fromkeys(map(self._located, error.errors)), key=lambda problem: problem.line)
-            refusal = InputError.of(located, call=error.call)
-            refusal.next_step = error.next_step
-            for note in getattr(error, "__notes__", ()):
-                refusal.add_note(note)
-            raise refusal from error
+        return locating(self.locate)
 
     def _gathered(self) -> dict[str, Any]:
         """Return the reservation with its data under ``data_reservation``. A file may omit that level."""
@@ -311,24 +290,8 @@ class OrderFile:
             )
         return value if moment is None else moment
 
-    def _at_workload(self, problem: Problem) -> Problem:
-        """Move an error in the lists ``options`` and ``publish`` to the workload where the file has the entry."""
-        if (site := _SITE.fullmatch(problem.path)) and int(site[1]) < len(self.published):
-            return self.published[int(site[1])].refused(problem.message, is_for_name=bool(site[2]))
-
-        def owner(found: re.Match[str]) -> str:
-            return self.option_owners[at] if (at := int(found[1])) < len(self.option_owners) else found[0]
-
-        path = _LISTED_OPTION.sub(owner, problem.path)
-        message = _LISTED_OPTION.sub(owner, problem.message)
-        if path != problem.path and path.endswith("].millicores"):
-            path = path.replace("millicores", "capacity.cpu")
-            message = "is less than the minimum, 0.01 cores"
-        return replace(problem, path=path, message=message)
-
-    def _located(self, problem: Problem) -> Problem:
+    def locate(self, problem: Problem) -> Problem:
         """Return an error with its path as the file spells it, and its line if that is known."""
-        problem = self._at_workload(problem)
         if problem.path.startswith("--"):  # a command-line flag
             return problem
         is_derived = DATA not in self._unchecked and problem.path not in self._names

@@ -33,18 +33,19 @@ class Container:
     """A container with its volumes."""
 
     image: str = ""  # its full address; an empty one stands for any
-    cpu: float = 1  # cores; only order files take a fraction
+    cpu: float = 1  # cores
     memory: int = 1024  # MiB
     environment: Mapping[str, str] = field(default_factory=dict)
     secret_environment: Mapping[str, str] = field(default_factory=dict)  # variables that only the node can read
     mounts: Sequence[tuple[int, str]] = ()  # the GiB and the mount point of each volume
     publish: Sequence[Publication] = ()  # its public names
+    options: Mapping[str, object] = field(default_factory=dict)  # fields of `WorkloadOptions` that are not secret
 
     def part(self) -> Part:
         """Return what it needs from its node."""
         kinds = ["container", "network", *(["volume"] if self.mounts else ())]
         kinds += [image_form(self.image)] if self.image else []
-        kinds += ["options"] if self.cpu % 1 else []
+        kinds += ["options"] if self.cpu % 1 or self.options else []
         disks = tuple(size for size, _ in self.mounts)
         return Part(Resources(cpu=self.cpu, memory=self.memory), frozenset(kinds), containers=1, disks=disks)
 
@@ -66,7 +67,8 @@ class Requirements:
     with_access: bool = True  # whether the customer's own computer is in it, if it can reach a node
     computer: str = ""  # the public WireGuard key of that computer; empty for a new one
     seed: bytes = field(default=b"", repr=False)  # a secret from which that new key is derived; by default it is random
-    features: frozenset[str] = frozenset()  # extra features that the node for a file has to offer
+    features: frozenset[str] = frozenset()  # extra features that the nodes have to offer
+    preferences: Sequence[frozenset[str]] = ()  # sets of further features; the first that some nodes offer counts
 
     @property
     def has_network(self) -> bool:

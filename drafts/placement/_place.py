@@ -1,71 +1,75 @@
-"""Adds what a file leaves out and nobody can write by hand: a node with capacity, and a network with its keys."""
+"""Adds what a `Spec` leaves out and nobody can write by hand: nodes with capacity, and a network with its keys."""
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterable, Sequence
 from contextlib import suppress
 from copy import deepcopy
-from typing import Any
+from typing import NamedTuple
 
-from ...errors import NotFound
+from ...errors import NotFound, Unavailable
+from ...models.documents import Container, Data, Kubernetes, Volume, Zdb
 from ...models.manager import Manager
 from ...rules import Resources, container_resources, image_form
-from ...schema import NOT_SET
-from ..inputs._options import WrittenOptions
+from ...schema import NOT_SET, to_dict
 from ..inputs._requirements import MACHINE, Part, Requirements
+from ..inputs._spec import Spec, WorkloadSpec
 from ..inputs._types import Fields
-from ._from_requirements import Draft, connect
+from ._connect import connect
 from ._gateways import Gateways
 from ._nodes import Placement, choose_nodes, place_on, placement_remarks
 from ._sites import Defaults, publish
 
 _KINDS = {"containers": "container", "volumes": "volume", "zdbs": "zdb", "kubernetes": "kubernetes"}
+_IN_NETWORKS = ("containers", "zdbs", "kubernetes")
 _DISK_TYPES = {"volumes": "type", "zdbs": "disk_type"}
 _FIXED_NETWORK = "the networks of this file; add it there, or leave out networks, so that one is made"
 
-OptionsAt = Mapping[tuple[str, int], WrittenOptions]
-"""The options of workloads, by ``(list, index)``."""
+
+class Placed(NamedTuple):
+    """The data of a `Spec` with its nodes, its network and its public names."""
+
+    data: Fields
+    access: str  # the WireGuard configuration of the customer's computer; empty if it is not in a new network
+    remarks: list[str]
 
 
-def lacks_nodes(written: Fields) -> bool:
+def lacks_nodes(spec: Spec) -> bool:
     """Return whether a workload names no node."""
-    return any(not each.get("node_id") for kind in _KINDS for each in written.get(kind) or ())
+    return any(map(_lacks_node, spec.select(*_KINDS)))
 
 
-def lacks_network(written: Fields) -> bool:
+def lacks_network(spec: Spec) -> bool:
     """Return whether a network has to be created. A 0-db that names its node needs none."""
-    needing = _outside({**written, "zdbs": [each for each in written.get("zdbs") or () if not each.get("node_id")]})
-    return bool(needing) and not written.get("networks")
+    outside = filter(_is_outside, spec.workloads)
+    needs_one = any(workload.kind != "zdbs" or _lacks_node(workload) for workload in outside)
+    return needs_one and not spec.select("networks")
 
 
 def place_workloads(
-    manager: Manager,
-    tid: int,
-    written: Fields,
-    whole: Fields,
-    options: OptionsAt,
-    requirements: Requirements,
-    defaults: Defaults,
-) -> Draft:
-    """Fill in the nodes, the network and the public names that the ``written`` data leaves out.
+    manager: Manager, tid: int, spec: Spec, model: Data, requirements: Requirements, defaults: Defaults
+) -> Placed:
+    """Fill in the nodes, the network and the public names that a spec leaves out.
 
-    ``whole`` is the same data with its defaults. The workloads in ``requirements`` are ignored.
+    ``model`` is its data with the defaults. The workloads in ``requirements`` are ignored.
     """
-    data = deepcopy(dict(written))
-    remarks = _put_on_node(manager, data, whole, options, requirements) if lacks_nodes(data) else []
-    containers = data.get("containers") or []
-    node_ids = []
-    if not lacks_network(written):
-        publish(containers, Gateways(manager, members_in(whole), requirements.gateway, _FIXED_NETWORK), defaults)
-        return Draft(data, "", remarks)
-    for node_id in dict.fromkeys(filter(None, (each.get("node_id") for each in _outside(data)))):
-        with suppress(NotFound):  # the registration reports it, with all other errors
-            node_ids.append(manager.directory.get_node(node_id).node_id)
+    data = deepcopy(spec.as_data())
+    placements = _put_on_nodes(manager, data, spec, model, requirements) if lacks_nodes(spec) else []
+    remarkable = [placement.node.node_id for placement in placements if placement.is_slower or placement.is_unsure]
+    remarks = placement_remarks(placements, manager.directory.names_of(remarkable)) if remarkable else []
+    containers = data.get("containers", [])
+    if not lacks_network(spec):
+        members = [resource.node_id for network in model.networks for resource in network.network_resources]
+        publish(containers, Gateways(manager, members, requirements.gateway, _FIXED_NETWORK), defaults)
+        return Placed(data, "", remarks)
+    spread = [placement.node.node_id for placement in placements] if len(placements) > 1 else []
+    outside = [workload.get_fields(data) for workload in spec.select(*_IN_NETWORKS) if _is_outside(workload)]
+    node_ids = _list_known_nodes(manager, [*spread, *(workload.get("node_id") for workload in outside)])
     if not node_ids:
         for container in containers:
             container.pop("publish", None)
-        return Draft(data, "", remarks)
+        return Placed(data, "", remarks)
     network, more = connect(manager, tid, node_ids, containers, requirements, defaults)
-    data.pop("networks", None)  # it comes last, so that the other workloads keep their ids
-    return Draft({**data, "networks": [network.fields]}, network.access, [*remarks, *more])
+    data["networks"] = [network.fields]  # it comes last, so that the other workloads keep their ids
+    return Placed(data, network.access, [*remarks, *more])
 
 
 def members_in(whole: Fields) -> list[str]:
@@ -73,79 +77,129 @@ def members_in(whole: Fields) -> list[str]:
     return [each["node_id"] for network in whole["networks"] for each in network["network_resources"]]
 
 
-def _outside(data: Fields) -> list[Fields]:
-    """Return the workloads that need a network, but name none."""
-    workloads = (each for kind in ("containers", "zdbs", "kubernetes") for each in data.get(kind) or ())
-    return [each for each in workloads if not (each.get("network_connection") or each.get("network_id"))]
-
-
-def _put_on_node(
-    manager: Manager, data: dict[str, Any], whole: Fields, options: OptionsAt, requirements: Requirements
-) -> list[str]:
-    """Put all unplaced workloads on one node: the requested one, the only one in the file, or the best.
-
-    If the file names several nodes, nothing is chosen, and the registration reports the missing ``node_id``.
-    Return remarks for the customer.
-    """
-    lists = [data.get(kind) or () for kind in _KINDS]
-    lists += [network.get("network_resources") or () for network in data.get("networks") or ()]
-    named = {each["node_id"] for parts in lists for each in parts if each.get("node_id")}
-    part = part_of(data, whole, options)
-    placements = list[Placement]()
-    if requirements.nodes or not named:
-        placements = choose_nodes(manager, requirements, [part._replace(needs=part.needs | requirements.features)])
-    elif len(named) > 1:
-        return []
-    else:
-        with suppress(NotFound):  # the registration reports it
-            placements = [place_on(manager, min(named), part)]
-    node_id, types = (placements[0].node.node_id, iter(placements[0].types)) if placements else (min(named), iter(()))
-    for kind, position, complete in _without_node(whole):
-        workload = data[kind][position]
-        workload["node_id"] = node_id
-        if _takes_any_disk(kind, workload, complete):
-            chosen = next(types, "HDD")
-            workload[_DISK_TYPES[kind]] = chosen if kind == "volumes" else chosen.lower()
-    is_remarkable = any(each.is_slower or each.is_unsure for each in placements)
-    return placement_remarks(placements, manager.directory.names_of([node_id])) if is_remarkable else []
-
-
-def _without_node(whole: Fields) -> Iterator[tuple[str, int, Fields]]:
-    """Yield ``(list, index, workload)`` for each workload that names no node."""
-    for kind in _KINDS:
-        yield from ((kind, position, each) for position, each in enumerate(whole[kind]) if not each["node_id"])
-
-
-def _takes_any_disk(kind: str, written: Fields, complete: Fields) -> bool:
-    """Return whether a workload needs storage of a valid size, and leaves the disk type open."""
-    return kind in _DISK_TYPES and written.get(_DISK_TYPES[kind]) is None and 0 < complete["size"] < NOT_SET
-
-
-def part_of(written: Fields, whole: Fields, options: OptionsAt) -> Part:
-    """Return what the workloads without a node need together."""
+def sum_needs(workloads: Sequence[WorkloadSpec], model: Data) -> Part:
+    """Return what those of some workloads that name no node need together."""
     resources = Resources()
-    needs = {"network"} if _outside(written) else set[str]()
+    needs = {"network"} if any(map(_is_outside, workloads)) else set[str]()
     containers = 0
     disks = []
-    for kind, position, workload in _without_node(whole):
-        own = options.get((kind, position))
-        needs |= {_KINDS[kind], "options"} if own else {_KINDS[kind]}
-        if kind == "containers":
-            resources = resources.plus(
-                container_resources(workload["capacity"], own.public.get("millicores", 0) if own else 0)
-            )
-            needs |= {image_form(workload["flist"])} if workload["flist"] else set()
-            needs |= {"networks"} if len(workload["network_connection"]) > 1 else set()
+    for workload in _list_unplaced(workloads):
+        needs.add(_KINDS[workload.kind])
+        if not workload.options.is_empty:
+            needs.add("options")
+        if workload.kind == "containers":
+            container = model.containers[workload.index]
+            millicores = workload.options.public.get("millicores", 0)
+            resources = resources.plus(container_resources(to_dict(container.capacity), millicores))
+            needs |= _list_features(container)
             containers += 1
-        elif _takes_any_disk(kind, written[kind][position], workload):
-            disks.append(workload["size"])
-        elif 0 < workload["size"] < NOT_SET:
-            resources = resources.plus(_unit_of(kind, workload), workload["size"])
+        elif _takes_any_disk(workload, model):
+            disks.append(_get_size(workload, model))
+        elif size := _get_size(workload, model):
+            resources = resources.plus(_get_unit(workload, model), size)
     return Part(resources, frozenset(needs), containers, tuple(disks))
 
 
-def _unit_of(kind: str, workload: Fields) -> Resources:
+def _put_on_nodes(
+    manager: Manager, data: Fields, spec: Spec, model: Data, requirements: Requirements
+) -> list[Placement]:
+    """Give each group of workloads a node: a requested one, the only one that the spec names, or the best.
+
+    If the spec names several nodes, nothing is chosen, and the registration reports the missing ``node_id``.
+    """
+    groups = dict[int, list[WorkloadSpec]]()
+    for workload in sorted(spec.workloads, key=lambda workload: workload.group):
+        groups.setdefault(workload.group, []).append(workload)
+    parts = [sum_needs(group, model) for group in groups.values()]
+    named = {workload.fields.get("node_id") or "" for workload in spec.workloads}
+    named |= {resource.node_id for network in model.networks for resource in network.network_resources}
+    named.discard("")
+    if requirements.nodes or not named:
+        placements = _choose_nodes(manager, requirements, parts)
+    elif len(named) > 1:
+        return []
+    else:
+        try:
+            placements = [place_on(manager, min(named), part) for part in parts]
+        except NotFound:  # the registration reports it
+            _assign_node(data, spec.workloads, model, min(named), ())
+            return []
+    for group, placement in zip(groups.values(), placements, strict=True):
+        _assign_node(data, group, model, placement.node.node_id, placement.types)
+    return placements
+
+
+def _choose_nodes(manager: Manager, requirements: Requirements, parts: Sequence[Part]) -> list[Placement]:
+    """Choose nodes with the first set of preferred features that some have, or else with the required ones alone."""
+
+    def choose(preferred: frozenset[str]) -> list[Placement]:
+        features = requirements.features | preferred
+        return choose_nodes(manager, requirements, [part._replace(needs=part.needs | features) for part in parts])
+
+    for preferred in requirements.preferences:
+        with suppress(Unavailable):
+            return choose(preferred)
+    return choose(frozenset())
+
+
+def _assign_node(
+    data: Fields, workloads: Sequence[WorkloadSpec], model: Data, node_id: str, disk_types: Iterable[str]
+) -> None:
+    types = iter(disk_types)
+    for workload in _list_unplaced(workloads):
+        fields = workload.get_fields(data)
+        fields["node_id"] = node_id
+        if _takes_any_disk(workload, model):
+            chosen = next(types, "HDD")
+            fields[_DISK_TYPES[workload.kind]] = chosen if workload.kind == "volumes" else chosen.lower()
+
+
+def _list_known_nodes(manager: Manager, node_ids: Iterable[str | None]) -> list[str]:
+    known = []
+    for node_id in dict.fromkeys(filter(None, node_ids)):
+        with suppress(NotFound):  # the registration reports it, with all other errors
+            known.append(manager.directory.get_node(node_id).node_id)
+    return known
+
+
+def _list_unplaced(workloads: Sequence[WorkloadSpec]) -> list[WorkloadSpec]:
+    return [workload for kind in _KINDS for workload in workloads if workload.kind == kind and _lacks_node(workload)]
+
+
+def _lacks_node(workload: WorkloadSpec) -> bool:
+    return not workload.fields.get("node_id")
+
+
+def _is_outside(workload: WorkloadSpec) -> bool:
+    """Return whether a workload needs a network, but names none."""
+    names_one = workload.fields.get("network_connection") or workload.fields.get("network_id")
+    return workload.kind in _IN_NETWORKS and not names_one
+
+
+def _list_features(container: Container) -> set[str]:
+    """Return what the node of a container has to offer for its image and its networks."""
+    features = {image_form(container.flist)} if container.flist else set[str]()
+    if len(container.network_connection) > 1:
+        features.add("networks")
+    return features
+
+
+def _takes_any_disk(workload: WorkloadSpec, model: Data) -> bool:
+    """Return whether a workload needs storage of a valid size, and leaves the disk type open."""
+    field = _DISK_TYPES.get(workload.kind)
+    return field is not None and workload.fields.get(field) is None and _get_size(workload, model) > 0
+
+
+def _get_size(workload: WorkloadSpec, model: Data) -> int:
+    """Return the size of a volume, a 0-db or a Kubernetes machine; 0 if it has no valid one."""
+    sized: Volume | Zdb | Kubernetes = getattr(model, workload.kind)[workload.index]
+    return sized.size if 0 < sized.size < NOT_SET else 0
+
+
+def _get_unit(workload: WorkloadSpec, model: Data) -> Resources:
     """Return the resources for a ``size`` of 1."""
-    if kind == "kubernetes":
+    if workload.kind == "kubernetes":
         return MACHINE
-    return Resources(ssd=1) if workload[_DISK_TYPES[kind]] else Resources(hdd=1)
+    is_volume = workload.kind == "volumes"
+    disk_type = model.volumes[workload.index].type if is_volume else model.zdbs[workload.index].disk_type
+    return Resources(ssd=1) if disk_type == "ssd" else Resources(hdd=1)

@@ -1,27 +1,31 @@
-"""Matches the workloads of a file to those of a reservation, and carries over ids, nodes, addresses and sizes."""
+"""Matches the workloads of a `Spec` to those of a reservation, and carries over ids, nodes, addresses and sizes."""
 
-from collections.abc import Callable, Iterator
+from collections.abc import Callable
 from copy import deepcopy
+from dataclasses import replace
 from itertools import count
-from typing import Any
 
 from ...errors import Problem
+from ...models.documents import Data
 from ...models.manager import Manager
-from ...rules import Resources
+from ...rules import Resources, registry_of
+from ..finishing._images import Logins, StoredLogins
 from ..finishing._secret_digests import Entry
 from ..inputs._defaults import DATA, KINDS
-from ..inputs._order_file import MOMENTS, OrderFile
+from ..inputs._order_file import MOMENTS
 from ..inputs._requirements import Part
+from ..inputs._spec import Need, Spec, WorkloadSpec
 from ..inputs._types import Fields
 from ..placement._nodes import place_on
 from ._base import Present
 
 FIXED_KINDS = ("zdbs", "kubernetes")
 _NOUNS = {"containers": "container", "volumes": "volume"}
+_LOGIN = "registry_login"
 
 
 class Matching:
-    """A file, matched to a running reservation. ``whole`` is the file's data with the defaults of a new reservation.
+    """A spec, matched to a running reservation. ``model`` is its data with the defaults of a new reservation.
 
     Containers are matched by name, then by address, then by an explicit id; volumes by name, then by an explicit id.
     A workload with none of these is matched only if there is one candidate. The order in the file never matters.
@@ -29,32 +33,43 @@ class Matching:
     Attributes:
         data: the file's fields plus those carried over; without 0-dbs and Kubernetes machines, which never change.
         pairs: the matched workloads of the reservation, by ``(list, index)`` in the file.
-        problems: an error for each workload that cannot be matched.
+        problems: an error for each workload that cannot be matched, and each image that is missing.
     """
 
-    def __init__(self, manager: Manager, file: OrderFile, whole: Fields, present: Present) -> None:
+    def __init__(self, manager: Manager, spec: Spec, model: Data, present: Present) -> None:
         self._manager = manager
-        self._file = file
+        self._spec = spec
         self._present = present
-        self.data: Fields = deepcopy(file.fields[DATA])
+        self.data: Fields = deepcopy(spec.as_data())
         self.pairs = dict[tuple[str, int], Entry]()
         self.problems = list[Problem]()
         for kind in _NOUNS:
             self.data[kind] = self.data.get(kind) or []
             self._match(kind)
-        self._number(whole)
-        for kind in _NOUNS:
-            for position, workload in enumerate(self.data[kind]):
-                if old := self.pairs.get((kind, position)):
-                    self._carry_over(kind, position, workload, old.fields)
-                else:
-                    self._choose_node(kind, workload)
-        self._keep_the_rest(whole)
+        self._number(model)
+        for workload in spec.select(*_NOUNS):
+            if old := self.pairs.get((workload.kind, workload.index)):
+                self._carry_over(workload, old.fields)
+            else:
+                self._choose_node(workload.kind, workload.get_fields(self.data))
+        self._keep_the_rest(model)
+        for container in spec.select("containers"):
+            if not container.get_fields(self.data).get("flist"):
+                self.problems += [need.refusal for need in container.needs if need.label == "image" and need.refusal]
+
+    def get_earlier_containers(self) -> dict[int, Entry]:
+        """Return the matched containers of the reservation, by their index in the spec."""
+        return {index: old for (kind, index), old in self.pairs.items() if kind == "containers"}
+
+    def has_new_image(self) -> bool:
+        """Return whether a container has an image that none of the reservation has."""
+        known = {old.fields["flist"] for old in self._present.current.of("containers").values()}
+        return any(container["flist"] not in known for container in self.data["containers"])
 
     def _match(self, kind: str) -> None:
         written = self.data[kind]
         left = self._present.latest(kind)
-        names = [[name.lower() for name in self._file.names_of(kind, at)] for at in range(len(written))]
+        names = [[name.lower() for name in workload.names] for workload in self._spec.select(kind)]
 
         def is_anonymous(at: int) -> bool:
             return not (names[at] or written[at].get("workload_id") or _addresses(written[at]))
@@ -81,7 +96,7 @@ class Matching:
                 )
                 self.problems.append(Problem(f"{message}; give it its workload_id, {ids}", f"{DATA}.{kind}[{at}]"))
 
-    def _number(self, whole: Fields) -> None:
+    def _number(self, model: Data) -> None:
         """Assign workload ids, and update the mounts. A new workload keeps an explicit id that was never used."""
         positions = [(kind, at) for kind in _NOUNS for at in range(len(self.data[kind]))]
         ids = {position: old.fields["workload_id"] for position, old in self.pairs.items()}
@@ -92,13 +107,15 @@ class Matching:
         free = (each for each in count(self._present.last_id + 1) if each not in ids.values())
         for kind, at in positions:
             self.data[kind][at]["workload_id"] = ids.get((kind, at)) or next(free)
-        moved = zip(whole["volumes"], self.data["volumes"], strict=True)
-        volumes = {f"-{before['workload_id']}": f"-{now['workload_id']}" for before, now in moved}
+        moved = zip(model.volumes, self.data["volumes"], strict=True)
+        volumes = {f"-{before.workload_id}": f"-{now['workload_id']}" for before, now in moved}
         for mount in (each for container in self.data["containers"] for each in container.get("volumes") or ()):
             if mount.get("volume_id") in volumes:
                 mount["volume_id"] = volumes[mount["volume_id"]]
 
-    def _carry_over(self, kind: str, position: int, workload: Fields, old: Fields) -> None:
+    def _carry_over(self, wanted: WorkloadSpec, old: Fields) -> None:
+        kind = wanted.kind
+        workload = wanted.get_fields(self.data)
         _fill(workload, old, "node_id", "farmer_tid", *(["type"] if kind == "volumes" else ["flist"]))
         sizes = workload
         if kind == "containers":
@@ -107,7 +124,7 @@ class Matching:
             for connection, before in zip(workload["network_connection"], old["network_connection"], strict=False):
                 _fill(connection, before, "network_id", "ipaddress")
         for field in ("size",) if kind == "volumes" else ("cpu", "memory"):
-            if not self._file.states(kind, position, field):
+            if field not in wanted.stated:
                 sizes[field] = old.get("capacity", old)[field]
 
     def _choose_node(self, kind: str, workload: Fields) -> None:
@@ -121,11 +138,11 @@ class Matching:
             part = Part(Resources(), frozenset(), disks=(workload.get("size") or 1,))
             (workload["type"],) = place_on(self._manager, workload["node_id"], part).types
 
-    def _keep_the_rest(self, whole: Fields) -> None:
+    def _keep_the_rest(self, model: Data) -> None:
         old = self._present.current.data
         data = self.data
         for kind in FIXED_KINDS:
-            if sorted(_sizes(whole, kind)) != sorted(_sizes(old, kind)):
+            if sorted(new.size for new in getattr(model, kind)) != sorted(kept["size"] for kept in old[kind]):
                 message = f"cannot change; reservation {self._present.id} keeps the {len(old[kind])} that it has"
                 self.problems.append(Problem(message, f"{DATA}.{kind}"))
             data.pop(kind, None)
@@ -139,6 +156,28 @@ class Matching:
         data |= {name: old[name] for name in MOMENTS}
 
 
+def keep_logins(spec: Spec, matching: Matching, logins: Logins) -> Spec:
+    """Return a spec whose containers keep their registry logins. One that this computer lacks becomes a `Need`."""
+    return replace(spec, workloads=[_keep_login(workload, matching, logins) for workload in spec.workloads])
+
+
+def _keep_login(container: WorkloadSpec, matching: Matching, logins: Logins) -> WorkloadSpec:
+    old = matching.pairs.get((container.kind, container.index))
+    if old is None or _LOGIN not in old.digests:
+        return container
+    image = container.get_fields(matching.data).get("flist", "")
+    is_refused = container.options.outline.get(_LOGIN) is False
+    is_written = any(need.label == _LOGIN for need in container.needs)
+    if is_refused or is_written or registry_of(image) != registry_of(old.fields["flist"]):
+        return container
+    has_login = bool(registry_of(image) in logins.given or StoredLogins(logins).find(image))
+    needs = list(container.needs)
+    if not has_login:
+        lacking = f"your login at {registry_of(image)}"
+        needs.append(Need(_LOGIN, lacking, {}, (lacking,)))
+    return replace(container, options=replace(container.options, sends_login=has_login), needs=needs)
+
+
 def _fill(fields: Fields, old: Fields, *names: str) -> None:
     fields |= {name: deepcopy(old[name]) for name in names if fields.get(name) in (None, "", [])}
 
@@ -149,7 +188,3 @@ def _name(workload: Entry) -> str:
 
 def _addresses(workload: Fields) -> set[str]:
     return {str(each["ipaddress"]) for each in workload.get("network_connection") or () if each.get("ipaddress")}
-
-
-def _sizes(data: Fields, kind: str) -> Iterator[Any]:
-    return (each["size"] for each in data[kind])

@@ -10,9 +10,9 @@ from ...errors import Conflict, InputError
 from ...models.manager import Manager
 from ...models.replies import Revision
 from ...rules import image_form, parse_gwid
-from ..finishing._build import Sources
 from ..finishing._images import ImageSettings
 from ..finishing._secret_digests import Entry
+from ..finishing._sources import Sources
 from ..inputs._defaults import DATA, complete
 from ..placement._sites import keep
 from ._base import Customer, Present, Version, is_signed_by

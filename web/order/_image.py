@@ -4,22 +4,19 @@ import re
 from collections.abc import Iterator, Mapping
 from contextlib import suppress
 from dataclasses import dataclass, field
-from math import ceil
 from typing import ClassVar
 
 from starlette.datastructures import QueryParams
 
 from ...drafts import (
-    DATA,
     Container,
     Draft,
     Part,
     Publication,
-    complete,
     default_image,
-    draft_of,
     image_address,
     label_from,
+    make_draft,
     port_in,
     split_command,
     ssh_keys_of,
@@ -41,16 +38,15 @@ _MIN_MILLICORES = 10
 
 @dataclass(kw_only=True)
 class _Container(Container):
-    """A container with options, which may copy an earlier one."""
+    """A container that may copy an earlier one."""
 
-    options: Fields = field(default_factory=dict)  # those that were typed
     has_options: bool = False  # from the earlier one
     likes: list[str] = field(default_factory=list)  # the earlier disk for each mount
 
     def part(self) -> Part:
         """Return the resources and features that it needs of its node."""
         part = super().part()
-        return part._replace(needs=part.needs | {"options"}) if self.has_options or self.options else part
+        return part._replace(needs=part.needs | {"options"}) if self.has_options else part
 
 
 class ImageForm(OrderForm):
@@ -153,16 +149,16 @@ class ImageForm(OrderForm):
             if millicores < _MIN_MILLICORES:
                 raise InputError(f"type at least {_MIN_MILLICORES / 1000}")
             one.cpu = millicores / 1000 if millicores % 1000 else millicores // 1000
-            one.options |= {"millicores": millicores} if millicores % 1000 else {}
         with self.field(f"memory-{index}"):
             one.memory = size_of(typed["memory"], "MiB")
         with self.field(f"disk-{index}"):
             size = size_of(typed["disk"].strip() or "0", "GiB", minimum=0)
             one.mounts, one.likes = ([(size, "/data")], [typed["data_like"]]) if size else ([], [])
         with self.field(f"command-{index}"):
-            one.options |= {"command": argv} if (argv := split_command(typed["command"])) else {}
+            if command := split_command(typed["command"]):
+                one.options = {"command": command}
         if name := typed["service"].strip().lower():
-            one.options["name"] = name
+            one.options = {**one.options, "name": name}
             if problem := name_problem(name, MAX_NAME):
                 self.errors[f"service-{index}"] = f"This {problem}."
         one.publish = self._web_address(index, typed)
@@ -203,14 +199,13 @@ class ImageForm(OrderForm):
 
     def draft(self, tid: int, more: Fields, *, takes_names: bool) -> Draft:
         """Return the order with complete data."""
-        draft = draft_of(self._calls, tid, self.requirements)
-        for container in draft.data.get("containers", ()):  # a fraction of a core is one of its options
-            container["capacity"]["cpu"] = ceil(container["capacity"]["cpu"])
-        data = complete(self._calls.registry, {DATA: more | draft.data}, self._now)[DATA]
+        draft = make_draft(self._calls, tid, self.requirements, more, self._now)
+        data = draft.data
+        typed = data.pop("options", ())
         unlike = self.earlier.copy(data, self._copies, tid) if self.earlier else []
-        listed = {each["workload_id"]: each for each in data.pop("options", ())}
-        for one, container in zip(self._containers, data["containers"], strict=True):
-            listed.setdefault(number := container["workload_id"], {"workload_id": number}).update(one.options)
+        listed = {entry["workload_id"]: entry for entry in data.pop("options", ())}
+        for entry in typed:  # it wins over what was copied
+            listed.setdefault(entry["workload_id"], {}).update(entry)
         if takes_names:
             for number, stem in self._stems(data):
                 taken = [each["name"].lower() for each in listed.values() if "name" in each]

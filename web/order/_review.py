@@ -7,7 +7,7 @@ from secrets import token_urlsafe
 
 from starlette.datastructures import QueryParams
 
-from ...drafts import DATA, PAYING, dns_records, label_from
+from ...drafts import DATA, compute_payment_deadline, dns_records, label_from
 from ...models.manager import Manager
 from ...models.replies import ReservationWithStatus, StatusSite
 from ...rules import (
@@ -47,7 +47,8 @@ def review(page: PageRequest, calls: Manager, form: OrderForm, offer: Offer, sec
     if form.errors:
         return None
     more |= {"description": "" if is_name(typed) else typed, "expiration_reservation": now + seconds}
-    more |= {"expiration_provisioning": now + min(PAYING, seconds)} if offer.price else {}
+    if offer.price:
+        more["expiration_provisioning"] = compute_payment_deadline(now, now + seconds)
     form.requirements.network = name
     form.requirements.nodes = [node.node_id for node in offer.nodes]  # the price is for these nodes
     draft = form.draft(tid, more, takes_names=all("options" in node.features for node in offer.nodes))

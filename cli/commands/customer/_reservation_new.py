@@ -132,14 +132,15 @@ def _draft(session: Session, customer_tid: int, requirements: drafts.Requirement
     requirements.with_access = requirements.with_access and not problem
     if requirements.gateway and not requirements.has_network:
         raise InputError(IN_A_NETWORK, path="--gateway")
-    with naming_node_options():
-        draft = drafts.draft_of(session.manager, customer_tid, requirements, asks_registries=asks_registries())
+    try:
+        with naming_node_options():
+            draft = drafts.draft_of(session.manager, customer_tid, requirements, asks_registries=asks_registries())
+    except InputError as error:
+        of_images = [problem for problem in error.errors if problem.path.endswith(".flist")]
+        InputError.raise_if_any(replace(problem, path="--container") for problem in of_images)
+        raise
     if problem:
         draft.remarks.append(f"Your own computer is not in the network, as its key cannot be kept: {problem}")
-    containers = draft.data.get("containers", [])
-    images = drafts.check_images(session.manager, containers, {}, drafts.Logins(), asks=asks_registries())
-    InputError.raise_if_any(replace(problem, path="--container") for problem in images.problems)
-    draft.remarks.extend(images.remarks)
     workloads = list(chain(*draft.data.values()))
     parts = [
         part

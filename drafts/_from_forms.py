@@ -1,0 +1,96 @@
+"""Drafts for ``reservation new`` and the dashboard's two forms, which do not have the customer's key."""
+
+from contextlib import AbstractContextManager
+from dataclasses import replace
+from secrets import token_urlsafe
+from time import time
+from typing import Any, NamedTuple
+
+from ..errors import InputError
+from ..models.manager import Manager
+from ._plan import Plan, plan
+from .compose import Project, read_project_spec
+from .finishing._sources import Sources
+from .inputs._requirements import Requirements
+from .inputs._requirements_spec import read_requirements_spec
+from .inputs._spec import locating
+from .inputs._types import Fields
+from .placement._place import sum_needs
+
+
+class Draft(NamedTuple):
+    """A reservation before it is registered."""
+
+    data: dict[str, Any]  # the fields of ``data_reservation``
+    access: str  # the WireGuard configuration of the customer's computer; empty if it is not in the network
+    remarks: list[str]  # notes and warnings for the customer
+
+
+def draft_of(
+    manager: Manager, customer_tid: int, requirements: Requirements, *, asks_registries: bool = False
+) -> Draft:
+    """Return the workloads for an order file, or for `complete`. A container has its names under ``publish``.
+
+    It fails if no node has the capacity for a part, or no gateway can publish a name. With ``asks_registries``, images
+    are checked, and a name without a port gets the port that its image exposes.
+    """
+    sources = Sources(requirements=requirements, asks_registries=asks_registries)
+    made = _plan_requirements(manager, customer_tid, sources, {}, int(time()))
+    data = made.placed
+    for wanted, container in zip(requirements.containers, made.spec.select("containers"), strict=True):
+        fields = container.get_fields(data)
+        (connection,) = container.get_fields(made.data)["network_connection"]
+        fields["capacity"]["cpu"] = wanted.cpu  # a file takes a fraction
+        fields["network_connection"] = [{name: connection[name] for name in ("network_id", "ipaddress")}]
+    for machine in made.spec.select("kubernetes"):
+        completed = machine.get_fields(made.data)
+        machine.get_fields(data).update({name: completed[name] for name in ("network_id", "ipaddress", "master_ips")})
+    return Draft(data, made.access, made.remarks)
+
+
+def make_draft(manager: Manager, customer_tid: int, requirements: Requirements, terms: Fields, now: int) -> Draft:
+    """Return the complete draft of some requirements. ``terms`` has further fields, such as the expiry."""
+    made = _plan_requirements(manager, customer_tid, Sources(requirements=requirements), terms, now)
+    return Draft(made.data, made.access, made.remarks)
+
+
+def _plan_requirements(manager: Manager, customer_tid: int, sources: Sources, terms: Fields, now: int) -> Plan:
+    password = token_urlsafe(15)
+    spec = replace(read_requirements_spec(sources.requirements, password), terms=terms)
+    made = plan(manager, spec, customer_tid, sources, now)
+    InputError.raise_if_any(made.problems)
+    if any(zdb["password"] for zdb in made.data["zdbs"]):
+        made.remarks.append(f"The password of the databases is {password}: keep it, it is shown only once.")
+    return made
+
+
+class ProjectDraft:
+    """A Compose project on its way to a draft. It reads no file and no variable, and contacts no registry.
+
+    Its secrets get no digests, which need the key. So the first `App.revise` that has their values seals them again.
+
+    Attributes:
+        part: what it needs from its node.
+    """
+
+    def __init__(self, manager: Manager, project: Project, now: int) -> None:
+        self._manager = manager
+        self._now = now
+        self._spec = read_project_spec(project)
+        self._plan: Plan | None = None
+        with self.locating():
+            model = self._spec.with_defaults(manager.registry, now)
+            InputError.raise_if_any(self._spec.list_missing())
+        self.part = sum_needs(self._spec.workloads, model)
+
+    def locating(self) -> AbstractContextManager[None]:
+        """Add the line in the file to the validation errors that a ``with`` block raises."""
+        return locating(lambda problem: self._spec.locate(self._plan.locate(problem) if self._plan else problem))
+
+    def make(self, customer_tid: int, requirements: Requirements, more: Fields) -> Draft:
+        """Return the complete, sealed draft. ``more`` has extra fields, such as the expiry."""
+        spec = replace(self._spec, terms=more, name=requirements.network)
+        with self.locating():
+            self._plan = plan(self._manager, spec, customer_tid, Sources(requirements=requirements), self._now)
+            InputError.raise_if_any(self._plan.problems)
+        return Draft(self._plan.data, self._plan.access, self._plan.remarks)

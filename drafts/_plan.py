@@ -1,0 +1,160 @@
+"""The one way from a `Spec` to the data of a reservation: it is placed, completed, checked and sealed here."""
+
+import re
+from collections.abc import Mapping, Sequence
+from contextlib import AbstractContextManager
+from copy import deepcopy
+from dataclasses import dataclass, field, replace
+from typing import NamedTuple
+
+from ..errors import InputError, Problem, WorkloadManagerError
+from ..models.manager import Manager
+from ..rules import SITES_PATH, RegistryLogin
+from .finishing._images import ImageSettings, check_images
+from .finishing._node_support import drop_unsupported_options
+from .finishing._sealing import Sealer
+from .finishing._secret_digests import Entry
+from .finishing._sources import Sources
+from .inputs._defaults import DATA, complete, mount_by_name, names_in
+from .inputs._spec import Spec, locating
+from .inputs._types import Fields
+from .placement._place import Placed, place_workloads
+from .placement._sites import Defaults
+from .revisions._base import Present
+from .revisions._matching import Matching, keep_logins
+from .revisions._sites import republish
+
+_LISTED_OPTION = re.compile(rf"{DATA}\.options\[([0-9]+)\]")
+_SITE = re.compile(rf"{SITES_PATH}\[([0-9]+)\](\.name)?.*")
+_OLD_SERVER = (
+    "this server cannot take options such as name, command, files or a fraction of a core, as it is an earlier "
+    "version: ask its operator to upgrade it, or order without them"
+)
+
+
+class Running(NamedTuple):
+    """The reservation that a plan revises."""
+
+    present: Present
+    unpublish: Sequence[str] = ()  # the public names to remove
+
+
+@dataclass(frozen=True, kw_only=True)
+class Plan:
+    """The data of a reservation, as the server gets it.
+
+    Attributes:
+        spec: what it was made from.
+        data: ``data_reservation`` with all its fields and its ``options``.
+        placed: the same without defaults and options, as an order file has it.
+        access: the WireGuard configuration of the customer's computer, if a network was made with it.
+        logins: the registry logins that are sealed in it, by container index.
+        earlier: the containers of the running reservation that it continues, by the same index.
+        images: what registries say of its images.
+        problems: the errors that keep it from being ordered.
+        remarks: notes and warnings for the customer.
+        option_owners: for each entry of ``options``, the path of its workload.
+    """
+
+    spec: Spec
+    data: Fields
+    placed: Fields
+    access: str
+    logins: Mapping[int, RegistryLogin] = field(repr=False)
+    earlier: Mapping[int, Entry]
+    images: ImageSettings
+    problems: list[Problem]
+    remarks: list[str]
+    option_owners: Sequence[str]
+
+    def locating(self) -> AbstractContextManager[None]:
+        """Report the errors of a ``with`` block about ``options`` and ``publish`` at the workloads that have them."""
+        return locating(self.locate)
+
+    def locate(self, problem: Problem) -> Problem:
+        """Move an error in the list ``options`` or ``publish`` to the workload that has the entry."""
+        published = names_in(self.placed)
+        if (site := _SITE.fullmatch(problem.path)) and int(site[1]) < len(published):
+            _, publication = published[int(site[1])]
+            return publication.refused(problem.message, is_for_name=bool(site[2]))
+        path = _LISTED_OPTION.sub(self._find_owner, problem.path)
+        message = _LISTED_OPTION.sub(self._find_owner, problem.message)
+        if path != problem.path and path.endswith("].millicores"):
+            path = path.replace("millicores", "capacity.cpu")
+            message = "is less than the minimum, 0.01 cores"
+        return replace(problem, path=path, message=message)
+
+    def _find_owner(self, found: re.Match[str]) -> str:
+        index = int(found[1])
+        return self.option_owners[index] if index < len(self.option_owners) else found[0]
+
+
+def plan(
+    manager: Manager, spec: Spec, customer_tid: int, sources: Sources, now: int, running: Running | None = None
+) -> Plan:
+    """Make the data of a new reservation, or of the next revision of a ``running`` one.
+
+    Call it within `Spec.locating`. It raises if the workloads cannot be placed, and returns all later errors.
+    """
+    images = ImageSettings(manager, sources.logins, asks=sources.asks_registries)
+    defaults = Defaults(spec.name or sources.requirements.network, images.find_ports)
+    model = spec.with_defaults(manager.registry, now)
+    asks = sources.asks_registries
+    earlier = dict[int, Entry]()
+    if running is None:
+        placed = place_workloads(manager, customer_tid, spec, model, sources.requirements, defaults)
+    else:
+        present, unpublish = running
+        matching = Matching(manager, spec, model, present)
+        InputError.raise_if_any(matching.problems)
+        republish(manager, present, matching.data["containers"], sources.requirements.gateway, defaults, unpublish)
+        placed = Placed(matching.data, "", [])
+        earlier = matching.get_earlier_containers()
+        spec = keep_logins(spec, matching, sources.logins)
+        asks = asks and matching.has_new_image()
+
+    sealer = Sealer(manager, spec)
+    sealer.seal_fields(placed.data)
+    data = complete(manager.registry, {DATA: placed.data}, now, running.present.addresses if running else ())[DATA]
+    _join_workers(spec, data)
+    unknown_volumes = mount_by_name(manager, data, _index_volumes(spec))
+    options = {(container.kind, container.index): container.options for container in spec.select("containers")}
+    checked = check_images(manager, data["containers"], options, sources.logins, asks=asks)
+    entries = sealer.list_options(data, checked.logins)
+    warnings = drop_unsupported_options(manager, data["containers"], list(entries.values()))
+    if entries or spec.listed_options:
+        data["options"] = [*entries.values(), *deepcopy(spec.listed_options)]
+    return Plan(
+        spec=spec,
+        data=data,
+        placed=placed.data,
+        access=placed.access,
+        logins=checked.logins,
+        earlier=earlier,
+        images=images,
+        problems=[*unknown_volumes, *checked.problems, *sealer.problems],
+        remarks=[*spec.remarks, *checked.remarks, *warnings, *placed.remarks],
+        option_owners=list(entries),
+    )
+
+
+def _index_volumes(spec: Spec) -> dict[str, int]:
+    """Return the index of each named volume, by its name."""
+    named = [volume for volume in spec.select("volumes") if "name" in volume.options.public]
+    return {volume.options.public["name"]: volume.index for volume in named}
+
+
+def _join_workers(spec: Spec, data: Fields) -> None:
+    for machine in spec.select("kubernetes"):
+        if machine.is_worker:
+            machine.get_fields(data)["master_ips"] = [data["kubernetes"][0]["ipaddress"]]
+
+
+def refuse_old_server(manager: Manager, customer_tid: object) -> None:
+    """Raise `InputError` if the server is too old for options."""
+    probe: dict[str, object] = {"customer_tid": customer_tid, DATA: {"options": []}}
+    try:
+        manager.reservation_register(reservation=probe, dry_run=True)
+    except WorkloadManagerError as error:
+        if any(problem.path == f"{DATA}.options" for problem in error.errors):
+            raise InputError(_OLD_SERVER) from error

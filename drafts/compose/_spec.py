@@ -1,0 +1,48 @@
+"""Makes the `Spec` of a Compose project, which names no customer, expiry, node or network."""
+
+from ..inputs._options import WrittenOptions
+from ..inputs._spec import Need, Spec, WorkloadSpec, describe_sealed
+from ._project import Project, Reading, Service, Volume
+
+
+def read_project_spec(project: Project) -> Spec:
+    """Return what a project orders."""
+    containers = [_read_service(project, index, service) for index, service in enumerate(project.services.values())]
+    volumes = [_read_volume(index, volume) for index, volume in enumerate(project.volumes.values())]
+    return Spec(
+        workloads=[*containers, *volumes],
+        name=project.name,
+        remarks=describe_sealed(project.shell_variables, project.files),
+        locate=project.located,
+    )
+
+
+def _read_service(project: Project, index: int, service: Service) -> WorkloadSpec:
+    fields = service.container()
+    secrets = fields["secret_environment"]
+    return WorkloadSpec(
+        "containers",
+        index,
+        {**fields, "secret_environment": dict.fromkeys(secrets, "")},
+        names=[service.name],
+        stated=service.stated,
+        options=service.options(),
+        secrets=secrets,
+        needs=[_read_need(reading) for reading in project.readings if reading.service == service.name],
+    )
+
+
+def _read_volume(index: int, volume: Volume) -> WorkloadSpec:
+    return WorkloadSpec(
+        "volumes",
+        index,
+        {"size": volume.size},
+        names=[name for name in (volume.name, volume.other_name) if name],
+        stated=["size"] if volume.is_stated else [],
+        options=WrittenOptions({"name": volume.name}),
+    )
+
+
+def _read_need(reading: Reading) -> Need:
+    label = f"{reading.field}.{reading.name}" if reading.name else reading.field
+    return Need(label, reading.written, reading.given, reading.unset, reading.refusal)

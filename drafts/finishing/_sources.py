@@ -1,0 +1,20 @@
+"""What the customer's computer adds to a file: variables, local files, registry logins and flags."""
+
+from collections.abc import Callable, Mapping
+from dataclasses import dataclass, field
+
+from ..inputs._options import ReadFile, no_files
+from ..inputs._requirements import Requirements
+from ._images import Logins
+
+
+@dataclass(frozen=True, kw_only=True)
+class Sources:
+    """The inputs that a file can use besides its own content. By default there are none."""
+
+    variables: Mapping[str, str] = field(default_factory=dict)  # for ``${NAME}``
+    read_file: ReadFile = no_files
+    logins: Logins = field(default_factory=Logins)
+    asks_registries: bool = False  # whether this computer may ask the registries of the images
+    customer: Callable[[], int] = lambda: 0  # returns the customer, if the file names none
+    requirements: Requirements = field(default_factory=Requirements)  # node, gateway and network, if the file has none

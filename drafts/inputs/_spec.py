@@ -1,0 +1,146 @@
+"""What a customer asks for, however she wrote it. Each reader makes a `Spec`, and `plan` makes a reservation of it."""
+
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
+from contextlib import AbstractContextManager, contextmanager
+from dataclasses import dataclass, field
+from typing import NamedTuple
+
+from ...errors import InputError, Problem
+from ...models.documents import Data
+from ...schema import Registry
+from ._defaults import DATA, fill_defaults
+from ._options import WrittenOptions
+from ._types import Fields
+
+Locate = Callable[[Problem], Problem]
+"""Returns a validation error with another path, and with its file and line if these are known."""
+
+
+class Need(NamedTuple):
+    """A part of a container that depends on a variable or a file, which another computer may lack."""
+
+    label: str  # as in the option ``secrets``; or ``image``, or ``env_file``
+    written: str  # the string before interpolation, which is the same on every computer
+    given: Mapping[str, str]  # the variables that are set
+    unset: tuple[str, ...]  # the variables that are not, or the file that is missing
+    refusal: Problem | None = None  # the error to raise unless the reservation has the value already
+
+
+@dataclass(frozen=True)
+class WorkloadSpec:
+    """A container, a volume, a 0-db, a network or a Kubernetes machine.
+
+    Attributes:
+        kind: its list in a reservation, such as ``containers``.
+        index: its position there.
+        fields: the fields of its model that the customer gave. A container has its public names under ``publish``.
+        names: its name, followed by others that it may have in a running reservation.
+        stated: which of ``cpu``, ``memory`` and ``size`` she gave. A revision keeps the others.
+        secrets: the plaintexts to seal, by variable for a container, and else by field. None is one that is missing.
+        needs: the variables and files that it depends on.
+        group: workloads with the same number get the same node, unless they name one.
+        is_worker: whether it is a Kubernetes machine that joins the first one.
+    """
+
+    kind: str
+    index: int
+    fields: Fields = field(repr=False)
+    names: Sequence[str] = ()
+    stated: Collection[str] = ()
+    options: WrittenOptions = field(default_factory=WrittenOptions, repr=False)
+    secrets: Mapping[str, str | None] = field(default_factory=dict, repr=False)
+    needs: Sequence[Need] = field(default=(), repr=False)
+    group: int = 0
+    is_worker: bool = False
+
+    @property
+    def path(self) -> str:
+        """Its path in the errors of a reservation."""
+        return f"{DATA}.{self.kind}[{self.index}]"
+
+    def get_fields(self, data: Fields) -> Fields:
+        """Return its entry in the data of a reservation that was made from its `Spec`."""
+        fields: Fields = data[self.kind][self.index]
+        return fields
+
+
+@dataclass(frozen=True, kw_only=True)
+class Spec:
+    """An order as its customer wrote it: nothing is placed, checked with a server, or sealed.
+
+    Attributes:
+        workloads: in the order in which they get their ids.
+        terms: the other fields of ``data_reservation``, such as the expiry and the co-signers.
+        name: that of the reservation; empty if she gave none.
+        customer_tid: the customer that it names; 0 if it names none.
+        listed_options: the list ``options``, if she wrote one in the API's form.
+        omits_unsealable: whether secrets for a node without a known key are left out, and not refused.
+        problems: the errors that its reader found. The invalid fields are left out.
+        remarks: notes and warnings for the customer.
+        locate: finds what she wrote for a path of the reservation.
+    """
+
+    workloads: Sequence[WorkloadSpec] = ()
+    terms: Fields = field(default_factory=dict)
+    name: str = ""
+    customer_tid: int = 0
+    metadata: str = ""
+    listed_options: Sequence[object] = ()
+    omits_unsealable: bool = False
+    problems: Sequence[Problem] = ()
+    remarks: Sequence[str] = ()
+    locate: Locate = lambda problem: problem
+
+    @property
+    def has_options(self) -> bool:
+        """Whether a workload has options, which older servers and nodes do not take."""
+        return any(not workload.options.is_empty for workload in self.workloads)
+
+    def select(self, *kinds: str) -> list[WorkloadSpec]:
+        """Return the workloads of some kinds, in the order of these."""
+        return [workload for kind in kinds for workload in self.workloads if workload.kind == kind]
+
+    def list_missing(self) -> list[Problem]:
+        """Return an error for each missing variable or file. Only a running reservation can do without them."""
+        return [need.refusal for workload in self.workloads for need in workload.needs if need.refusal]
+
+    def as_data(self) -> Fields:
+        """Return it as the fields of ``data_reservation``. Copy them before you change them."""
+        lists = dict[str, list[Fields]]()
+        for workload in self.workloads:
+            lists.setdefault(workload.kind, []).append(workload.fields)
+        return {**self.terms, **lists}
+
+    def with_defaults(self, registry: Registry, now: int) -> Data:
+        """Return its data with the defaults of a new reservation, or raise `InputError`."""
+        return fill_defaults(registry, self.as_data(), now)
+
+    def locating(self) -> AbstractContextManager[None]:
+        """Report the validation errors of a ``with`` block where the customer wrote their cause."""
+        return locating(self.locate)
+
+
+@contextmanager
+def locating(locate: Locate) -> Iterator[None]:
+    """Locate the validation errors that a ``with`` block raises, and sort them by line."""
+    try:
+        yield
+    except InputError as error:
+        if not error.errors or all(problem.source for problem in error.errors):
+            raise
+        located = sorted(dict.fromkeys(map(locate, error.errors)), key=lambda problem: problem.line)
+        refusal = InputError.of(located, call=error.call)
+        refusal.next_step = error.next_step
+        for note in getattr(error, "__notes__", ()):
+            refusal.add_note(note)
+        raise refusal from error
+
+
+def describe_sealed(variables: Iterable[str], files: Iterable[str]) -> list[str]:
+    """Return the remark that lists the variables and the files which a node gets; none if it gets none."""
+    parts = []
+    for noun, names in (("variable", dict.fromkeys(variables)), ("file", dict.fromkeys(files))):
+        if names:
+            label = f"{noun}s" if len(names) > 1 else noun
+            parts.append(f"the {label} {', '.join(names)}")
+    return [f"Sealed to the node, whose farmer can read them: {'; '.join(parts)}."] if parts else []

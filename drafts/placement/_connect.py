@@ -1,0 +1,94 @@
+"""Creates the network of a new reservation over its nodes and gateways."""
+
+from collections.abc import Iterator, Sequence
+from itertools import chain, count
+
+from ...errors import InputError
+from ...models.documents import NodeEntry
+from ...models.manager import Manager
+from ...rules import OPEN
+from ..inputs._requirements import Requirements
+from ..inputs._types import Fields
+from ._gateways import Gateways
+from ._network import Network, make_network, sealed
+from ._sites import Defaults, publish
+
+
+def connect(
+    manager: Manager,
+    tid: int,
+    node_ids: Sequence[str],
+    containers: Sequence[Fields],
+    requirements: Requirements,
+    defaults: Defaults,
+) -> tuple[Network, list[str]]:
+    """Create a network over some nodes and the gateways they need, and resolve the public names of its containers.
+
+    Return the network, and remarks for the customer.
+    """
+    gateways = Gateways(manager, node_ids, requirements.gateway)
+    publish(containers, gateways, defaults)
+    nodes = gateways.nodes()
+    network = _network_for(manager, tid, nodes, requirements, gateways.used)
+    InputError.raise_if_any(
+        each.problem(f"the gateway {gateways.name_of(each.gateway)} and its container's node cannot reach each other")
+        for container in containers
+        for each in container.get("publish", ())
+        if each.gateway != container.get("node_id") and {each.gateway, container.get("node_id")} & {*network.apart}
+    )
+    remarks = _remarks_on(manager, nodes, network, with_access=requirements.with_access)
+    return network, [*_lacking_keys(manager, nodes), *gateways.remarks(), *remarks]
+
+
+def _network_for(
+    manager: Manager, tid: int, nodes: Sequence[NodeEntry], requirements: Requirements, gateways: list[str]
+) -> Network:
+    """Create a network with free ports, whose name and CIDR differ from the customer's other networks."""
+    reservations = manager.reservation_list(customer_tid=tid, state=list(OPEN)).reservations
+    others = [network for each in reservations for network in each.data_reservation.networks]
+    taken = {network.name for network in others}
+    names = chain([requirements.network], (f"{requirements.network}-{number}" for number in count(2)))
+    name = next(each for each in names if each not in taken)
+    ranges = [each.iprange for each in others]
+    ports = {node.node_id: _ordered_ports(manager, node.node_id) for node in nodes}
+    access: Fields = {
+        "with_access": requirements.with_access,
+        "computer": requirements.computer,
+        "seed": requirements.seed,
+    }
+    return make_network(name, nodes, taken=ranges, ports=ports, gateways=gateways, **access)
+
+
+def _ordered_ports(manager: Manager, node_id: str) -> set[int]:
+    """Return the WireGuard ports of all open reservations on a node. The node itself reports only those in use."""
+    return {
+        resource.wireguard_listen_port
+        for reservation in manager.reservation_list(node_id=node_id, state=list(OPEN)).reservations
+        for network in reservation.data_reservation.networks
+        for resource in network.network_resources
+        if resource.node_id == node_id
+    }
+
+
+def _lacking_keys(manager: Manager, nodes: Sequence[NodeEntry]) -> Iterator[str]:
+    if locked := [node.node_id for node in nodes if not sealed(node, "")]:
+        yield f"No key of {_names(manager, locked)} is known: tunnels and secrets, which need one, are left out."
+
+
+def _names(manager: Manager, node_ids: Sequence[str]) -> str:
+    names = manager.directory.names_of(node_ids)
+    return ", ".join(names.get(each, each) for each in node_ids)
+
+
+def _remarks_on(manager: Manager, nodes: Sequence[NodeEntry], network: Network, *, with_access: bool) -> Iterator[str]:
+    """Yield warnings about missing connectivity."""
+    if network.apart:
+        apart = _names(manager, network.apart)
+        yield f"The network does not connect {apart}: no node has a public address where the others can reach it."
+    if with_access and not network.access and any(sealed(node, "") for node in nodes):
+        yield "Your own computer is not in the network: none of its nodes has a public address."
+    if network.private_endpoint:
+        yield (
+            f"Warning: your computer connects to the network at {network.private_endpoint}, a private address, so only "
+            "from the node's own LAN. From elsewhere, its farmer has to forward the port and set a public address."
+        )
