@@ -107,7 +107,7 @@ from .lifecycle._tasks import SIGNING, Task, ends_soon, tasks_of, waits_for, who
 from .money._bills import MAX_WAIT, PaymentState
 from .money._due import added_prices, awaited_farmers, is_free
 from .money._due import compute_monthly_prices as compute_monthly_prices
-from .money._due import find_unpaid as find_unpaid
+from .money._due import list_unpaid_farmers as list_unpaid_farmers
 from .money._payments import Payment, payments_of, reference_of
 from .money._prices import Tariff, names_by_node, prices_of
 from .money._prices import recover_rates as recover_rates  # for the actors alone

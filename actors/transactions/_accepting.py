@@ -39,7 +39,7 @@ def with_accepted(context: Context, case: Case) -> Case:
 
     The reservation need not be stored. Nothing is stored, and its state stays.
     """
-    farmers = rules.find_unpaid(case)[0]
+    farmers = rules.list_unpaid_farmers(case)
     known = rules_for(context, {each.node_id for each in case.placements})
     if case.state > NextAction.deploy or not (farmers and known.accept_rules):
         return case

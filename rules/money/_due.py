@@ -10,6 +10,13 @@ from ..reservation._terms import Price, Share
 from ._prices import has_price, recompute_price, split_price_by_node
 from ._shares import compute_current_shares, list_farm_prices, sum_share_rates
 
+_APPROVALS = {
+    Purpose.farmer: Purpose.provision,
+    Purpose.extend_paid: Purpose.extend,
+    Purpose.change_paid: Purpose.change,
+}
+"""The signatures that each kind of payment needs before its farmers are asked."""
+
 
 def price_extension(
     case: Case, farmer: int, seconds: int, without: Collection[str], shares: Mapping[str, Share]
@@ -69,18 +76,16 @@ def compute_monthly_prices(case: Case) -> tuple[Price, ...]:
     return tuple(prices)
 
 
-def find_unpaid(case: Case) -> tuple[tuple[int, ...], tuple[Price, ...]]:
-    """Return the farmers who have not confirmed the reservation, an extension or added capacity, and the prices."""
-    growth = case.growth
+def list_unpaid_farmers(case: Case) -> tuple[int, ...]:
+    """Return the farmers who have not confirmed the reservation, an extension or added capacity."""
+    return quorum(case, _get_asked_payment(case)).missing
+
+
+def _get_asked_payment(case: Case) -> Purpose:
+    """Return the signature that farmers are asked for. They are never asked for two at once."""
     if case.state < NextAction.deploy:
-        farmers = quorum(case, Purpose.farmer).missing
-        prices = case.terms.prices
-    elif growth:
-        farmers = quorum(case, Purpose.change_paid).missing
-        prices = growth.prices
-    else:
-        return quorum(case, Purpose.extend_paid).missing, added_prices(case)
-    return farmers, tuple([price for price in prices if price.farmer_tid in farmers])
+        return Purpose.farmer
+    return Purpose.change_paid if case.growth else Purpose.extend_paid
 
 
 def get_asked_number(case: Case) -> int:
@@ -90,13 +95,11 @@ def get_asked_number(case: Case) -> int:
 
 def awaited_farmers(case: Case) -> list[tuple[int, int]]:
     """Return the farmers whose turn it is, each with the number to sign. It is empty until the signers are done."""
-    if case.state is NextAction.deploy and (case.growth or case.terms.requests):
-        is_signed = quorum(case, Purpose.change if case.growth else Purpose.extend).reached
-    else:
-        is_signed = case.state is NextAction.pay
-    if not is_signed:
+    if case.state not in (NextAction.pay, NextAction.deploy):
         return []
-    farmers, _ = find_unpaid(case)
+    farmers = list_unpaid_farmers(case)
+    if not farmers or not quorum(case, _APPROVALS[_get_asked_payment(case)]).reached:
+        return []
     return [(farmer, get_asked_number(case)) for farmer in farmers]
 
 

@@ -10,7 +10,7 @@ from ...models.replies import HistoryEntry
 from ...rules import ACCEPTED, Case, Purpose, Result, ResultState, WorkloadKind, is_free, parse_gwid, quorum
 from ...words import count
 from ._labels import noun_of, part_label
-from ._money import as_ordered, state_word, without_proposal
+from ._money import state_word, without_proposal
 from ._site import PageRequest
 
 _REPORT = "set_workload_result"
@@ -160,9 +160,10 @@ def _without_payment(case: Case, entry: HistoryEntry) -> str:
     what = "the extension" if entry.from_state == "deploy" else "the order"
     if entry.call in ACCEPTED:
         return f"accepted {what} by a rule: {ACCEPTED[entry.call]}"
-    then = as_ordered(case) if entry.call == "sign_farmer" else without_proposal(case)
-    if entry.call in ("sign_farmer", "sign_extend_paid") and entry.who.isdecimal() and is_free(then, int(entry.who)):
-        return f"accepted {'the order' if entry.call == 'sign_farmer' else 'the extension'}, which is free"
+    if entry.call == "sign_farmer" and entry.who in map(str, case.terms.free):
+        return "accepted the order, which is free"
+    if entry.call == "sign_extend_paid" and entry.who.isdecimal() and is_free(without_proposal(case), int(entry.who)):
+        return "accepted the extension, which is free"
     return ""
 
 

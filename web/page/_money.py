@@ -31,11 +31,6 @@ def without_proposal(case: Case) -> Case:
     return rules.with_fields(case, proposal=None) if case.proposal else case
 
 
-def as_ordered(case: Case) -> Case:
-    """Return a reservation without the resources that revisions added, for questions about its first price."""
-    return case.agreed_on(changes=None) if case.terms.changes else case
-
-
 def payments_in(
     page: PageRequest, case: Case, number: int | None = None, farmer: int = 0, revision: int = 0
 ) -> list[Payment]:
@@ -59,9 +54,14 @@ def costs_nothing(case: Case) -> bool:
     return bool(case.farmers) and all(rules.is_free(each, farmer) for each in both for farmer in case.farmers)
 
 
+def is_order_free(case: Case) -> bool:
+    """Return whether the order itself is free at all its farmers, whatever extensions and revisions cost."""
+    return bool(case.farmers) and all(farmer in case.terms.free for farmer in case.farmers)
+
+
 def state_word(case: Case, state: str) -> str:
     """Return the label of a protocol state. For a free reservation, ``pay`` is shown as ``accept``."""
-    return "accept" if state == rules.NextAction.pay.name and costs_nothing(as_ordered(case)) else state
+    return "accept" if state == rules.NextAction.pay.name and is_order_free(case) else state
 
 
 def amount_of(payment: Payment | Price, part: str = "amount") -> str:

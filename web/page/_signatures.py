@@ -5,7 +5,7 @@ from collections.abc import Iterator, Sequence
 from ... import rules
 from ...models.replies import HistoryEntry
 from ...rules import PURPOSE_OF, Answer, Case, NextAction, Purpose
-from ._money import as_ordered, costs_nothing, without_proposal
+from ._money import costs_nothing, is_order_free, without_proposal
 from ._site import EXTENDING, PAYMENTS, PageData, PageRequest
 
 _TITLES = {
@@ -52,7 +52,7 @@ def _signing(page: PageRequest, case: Case, ahead: Case, purpose: Purpose, histo
         _signer(page, tid, when.get(tid, 0) if tid in counted.signed else None, by_rule=tid in by_rule)
         for tid in rules.signers_of(case, purpose)
     ]
-    is_unpaid = costs_nothing(as_ordered(ahead) if purpose is Purpose.farmer else without_proposal(ahead))
+    is_unpaid = is_order_free(ahead) if purpose is Purpose.farmer else costs_nothing(without_proposal(ahead))
     is_unpaid = is_unpaid or (bool(by_rule) and not counted.needed)
     return {"title": (_UNPAID_TITLES if is_unpaid else {}).get(purpose, _TITLES[purpose]), "signers": signers}
 

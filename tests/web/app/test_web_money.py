@@ -216,3 +216,16 @@ def test_the_pages_say_that_a_disk_is_nearly_full(new_world, read):
     assert "is nearly full Make 1-1 larger, or delete files." in read("/apps")
     assert "1-1 is nearly full; make it larger" in read("/reservations/1")
     assert "has a volume that is nearly full" in read("/now")
+
+
+def test_a_paid_order_is_not_called_free_while_a_free_extension_waits(new_world, read):
+    new_world.call("nodes_set_free_to_use", node_id=new_world.named.node_id, free_to_use=True)
+    nodes = (new_world.north, new_world.named)
+    volumes = [{"workload_id": number, "node_id": node.node_id, "size": 10} for number, node in enumerate(nodes, 1)]
+    made = paid(new_world, volumes=volumes)
+    new_world.call("nodes_remove", node_id=new_world.north.node_id, lost=True)
+    new_world.answer("extend", made, new_world.alice, until=NOW + 40 * DAY)
+    page = read("/reservations/1")
+    assert "frank.3bot confirmed payment" in page
+    assert "Payment: frank.3bot (signed" in page
+    assert "Acceptance of the extension: frank.3bot (not signed)" in page
