@@ -128,7 +128,8 @@ def who_signs(case: Case, name_of: Callable[[int], str]) -> str:
 
 def describe_signers(case: Case, name_of: Callable[[int], str], purposes: Sequence[Purpose]) -> str:
     """Return whose signatures a reservation waits for, like `who_signs`, but only for the given purposes."""
-    for task in tasks_of(case):
+    tasks = _list_signing_tasks(case) if case.state <= NextAction.deploy else []
+    for task in tasks:
         purpose = PURPOSE_OF.get(task.does)
         if purpose is None or purpose not in purposes:
             continue

@@ -111,6 +111,7 @@ def is_free(case: Case, farmer: int) -> bool:
     growth = case.growth
     if growth and farmer in growth.ends:
         return farmer in growth.free
-    if farmer in quorum(case, Purpose.extend_paid).missing and has_price(case.terms.prices, farmer):
+    is_extending = case.terms.requests and farmer in quorum(case, Purpose.extend_paid).missing
+    if is_extending and has_price(case.terms.prices, farmer):
         return not has_price(added_prices(case), farmer)  # true if all priced nodes are lost
     return farmer in case.terms.free and not has_price(list_farm_prices(case), farmer)

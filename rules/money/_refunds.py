@@ -4,9 +4,9 @@ Each part of a bill has run, is still to run, was forfeited by the customer, or 
 integers in the smallest unit of the currency, so the parts add up exactly.
 """
 
-from collections.abc import Iterator
-from fractions import Fraction
-from math import floor
+from collections.abc import Iterator, Mapping
+from decimal import Decimal
+from math import lcm
 from typing import NamedTuple
 
 import msgspec
@@ -15,7 +15,7 @@ from ..reservation._case import Case
 from ..reservation._enums import NextAction, Purpose
 from ..reservation._quorum import quorum
 from ..reservation._terms import Price, Repayment
-from ._bills import Bill, PaymentState, Period, list_bills
+from ._bills import MAX_WAIT, Bill, PaymentState, Period, list_bills
 from ._prices import count_decimals
 
 _WAITED = "the added capacity waited for signatures"
@@ -45,9 +45,9 @@ class Split(NamedTuple):
 class _Weights(NamedTuple):
     """The parts of a bill that have not run, each as the sum of rate times seconds over its nodes."""
 
-    owed: Fraction
-    forfeited: Fraction
-    remaining: Fraction
+    owed: int
+    forfeited: int
+    remaining: int
     reasons: tuple[str, ...]  # why something is owed
 
 
@@ -75,14 +75,15 @@ def split_bill(case: Case, bill: Bill, now: int) -> Split:
     settled, waived = _sum_repayments(case, bill)
     if period.void:
         return Split(ran=0, remaining=0, forfeited=0, owed=amount - settled, returned=settled, reasons=(period.void,))
-    weights = _weigh_parts(case, bill, now)
-    whole = sum(map(Fraction, bill.rates.values())) * (period.ends - period.begins)
+    rates = _scale_rates(bill.rates)
+    weights = _weigh_parts(case, period, rates, now)
+    whole = sum(rates.values()) * (period.ends - period.begins)
     if not whole:
         whole = 1  # a bill without time or rates; avoid the division by zero
 
-    def round_share(weight: Fraction) -> int:
+    def round_share(weight: int) -> int:
         """Return a weight's share of the amount, rounded half up; at least what is settled already."""
-        return max(floor(amount * weight / whole + Fraction(1, 2)), settled)
+        return max((2 * amount * weight + whole) // (2 * whole), settled)
 
     refund = round_share(weights.owed)
     with_forfeited = round_share(weights.owed + weights.forfeited)
@@ -97,27 +98,33 @@ def split_bill(case: Case, bill: Bill, now: int) -> Split:
     )
 
 
-def _weigh_parts(case: Case, bill: Bill, now: int) -> _Weights:
+def _scale_rates(rates: Mapping[str, Decimal]) -> dict[str, int]:
+    """Return whole numbers that are in exactly the same proportion as some rates."""
+    ratios = {node_id: rate.as_integer_ratio() for node_id, rate in rates.items()}
+    common = lcm(*[denominator for _, denominator in ratios.values()])
+    return {node_id: numerator * common // denominator for node_id, (numerator, denominator) in ratios.items()}
+
+
+def _weigh_parts(case: Case, period: Period, rates: Mapping[str, int], now: int) -> _Weights:
     """Add up, node by node, the time of a bill that is owed, was forfeited, or is still to run."""
-    period = bill.period
-    owed = forfeited = remaining = Fraction(0)
+    owed = forfeited = remaining = 0
     reasons = []
     begins = min(period.begins + period.waited, period.ends)
     is_waiting_growth = case.growth is not None and case.growth.revision == period.revision
     is_waiting = case.state < NextAction.deploy or is_waiting_growth
     if period.waited:
-        owed += sum(map(Fraction, bill.rates.values())) * (begins - period.begins)
+        owed += sum(rates.values()) * (begins - period.begins)
         reasons.append(_WAITED)
-    for node_id, rate in sorted(bill.rates.items()):
+    for node_id, rate in sorted(rates.items()):
         end, reason = _find_end_on_node(case, period, node_id)
         end = min(max(end, begins), period.ends)
         if period.farmer not in case.terms.stopped and node_id not in case.lost_nodes():
             ran_until = begins if is_waiting else min(max(now, begins), end)
-            remaining += Fraction(rate) * (end - ran_until)
+            remaining += rate * (end - ran_until)
         if not reason:
-            forfeited += Fraction(rate) * (period.ends - end)
+            forfeited += rate * (period.ends - end)
         elif end < period.ends:
-            owed += Fraction(rate) * (period.ends - end)
+            owed += rate * (period.ends - end)
             reasons.append(reason)
     return _Weights(owed, forfeited, remaining, tuple(dict.fromkeys(reasons)))
 
@@ -196,7 +203,11 @@ def _iter_debts(case: Case) -> Iterator[tuple[Bill, Split]]:
 def _may_have_debts(case: Case) -> bool:
     """Return whether anything has happened that can cause a refund. This spares most reservations their bills."""
     terms = case.terms
-    if terms.paid or terms.lost or terms.gone or terms.changes:
+    if terms.lost or terms.gone or any(answer.is_late for answer in terms.paid):
+        return True
+    if terms.stopped and (terms.paid or terms.changes):
+        return True
+    if any(not growth.since or growth.since - growth.begins > MAX_WAIT for growth in case.growths if growth.paid):
         return True
     if any(_is_ended_by_operator(case, farmer) for farmer in terms.stopped):
         return True
@@ -205,7 +216,8 @@ def _may_have_debts(case: Case) -> bool:
 
 def _parse_amount(amount: str, price: Price) -> int:
     """Return an amount in the smallest unit of the currency of a price."""
-    return int(Fraction(amount) * 10 ** count_decimals(price))
+    numerator, denominator = Decimal(amount).as_integer_ratio()
+    return int(numerator * 10 ** count_decimals(price) // denominator)
 
 
 def format_amount(units: int, price: Price) -> str:

@@ -10,7 +10,7 @@ from ...models.documents import Data, Result
 from ...models.replies import StatusWorkload
 from ...words import count, time_left
 from ..lifecycle._states import next_deadline
-from ..lifecycle._tasks import SIGNING, describe_signers, tasks_of, who_signs, why_invalid
+from ..lifecycle._tasks import SIGNING, describe_signers, ends_soon, who_signs, why_invalid
 from ..reservation._case import Case, Placement, Progress, is_deletion, with_fields
 from ..reservation._enums import NextAction, Purpose, ResultState
 from ..reservation._formats import format_gwid, parse_gwid
@@ -169,6 +169,7 @@ def summary_of(
         others.append(f"{offline} {noun} offline")
     if full := full_volumes(case):
         others.append(f"{count(len(full), 'volume')} nearly full")
-    if any(task.does == "end" for task in tasks_of(case, now=now)):
+    ending = ends_soon(case.reservation.customer_tid, case.reservation.epoch, next_deadline(case))
+    if state is NextAction.deploy and ending.begins <= now:
         others.append(f"ends in {time_left(case.ends - now)}")
     return ", ".join([f"{counted[goal]} of {len(statuses)} {goal}", *others])
