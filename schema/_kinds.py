@@ -6,10 +6,10 @@ import enum
 import ipaddress
 import re
 import sys
+import time
 import uuid
 from collections.abc import Callable, Iterable
 from dataclasses import dataclass
-from datetime import UTC, datetime
 from functools import lru_cache
 from typing import Annotated, Any, cast
 
@@ -162,7 +162,7 @@ def _date(name: str, step: int, form: str) -> Kind:
         "seconds since 1970 as a whole number, or a date text",
         blank=UNSET,
         dates=True,
-        shows=lambda date: datetime.fromtimestamp(date, UTC).strftime(form) if date else None,
+        shows=lambda date: time.strftime(form, time.gmtime(date)) if date else None,
     )
 
 

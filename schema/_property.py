@@ -30,6 +30,7 @@ class ListKind(Kind):
         super().__init__(f"L{element.name}", list[element.annotation], [])  # type: ignore[name-defined]  # made at run time
         self.element = element
         self.url = element.url
+        self.shows = lambda items: list(map(element.shows, items))
 
     def read(self, value: object, conversion: Conversion, place: str) -> Value:
         if not isinstance(value, list | tuple):
@@ -44,9 +45,6 @@ class ListKind(Kind):
 
     def read_default(self, text: str) -> Value:
         return self.read_alone([self.element.default(item) for item in _split(text)])
-
-    def human(self, value: Value) -> Value:
-        return [self.element.human(item) for item in value]
 
 
 def _split(text: str) -> list[str]:
@@ -72,13 +70,13 @@ class FreeKind(Kind):
     """``dict``: an object with string keys; ``json``: any JSON value except a string, which is parsed as JSON."""
 
     def __init__(self, name: str, basis: type) -> None:
-        super().__init__(name, hooked_type(name, basis, self._decoded), {}, default=_parse, shows=copy.deepcopy)
+        super().__init__(name, hooked_type(name, basis, self._decoded), {}, default=_parse, shows=_copy_data)
         self._basis = basis
 
     def _decoded(self, value: object) -> Value:
         """Convert what msgspec has decoded. Deeper data is left to `read`, which knows the depth of the value."""
-        if isinstance(value, dict) and {str}.issuperset(map(type, (*value, *value.values()))):
-            return value  # the common case, such as an environment
+        if _has_only_strings(value):
+            return value
         return self.read_alone(value, MAXIMUM_DEPTH // 2)
 
     def read(self, value: object, conversion: Conversion, place: str) -> Value:
@@ -90,6 +88,15 @@ class FreeKind(Kind):
         if isinstance(data, str):
             raise Refusal("must be a JSON value other than a text, or the JSON text of one")
         return UNSET if data is None else _read_plain(data, conversion, place)
+
+
+def _has_only_strings(value: object) -> bool:
+    """Return whether free data is an object of strings. That is the common case, such as an environment."""
+    return isinstance(value, dict) and {str}.issuperset(map(type, (*value, *value.values())))
+
+
+def _copy_data(value: Value) -> Value:
+    return dict(value) if _has_only_strings(value) else copy.deepcopy(value)
 
 
 def _parse(text: str) -> Value:

@@ -54,6 +54,11 @@ class Schema:
         return kinds | {"id": ID} if self.has_id else kinds
 
     @cached_property
+    def _shown(self) -> list[tuple[str, Callable[[Value], Value]]]:
+        """The fields for people, each with the function that converts it."""
+        return [(name, kind.shows) for name, kind in self._kinds.items() if not name.endswith("_")]
+
+    @cached_property
     def _helps(self) -> dict[str, str]:
         """The help texts of the fields, and of the fields of the objects in them."""
         found = dict.fromkeys(self._kinds, "") | {each.name: each.help for each in self.properties}
@@ -220,11 +225,7 @@ class Schema:
 
     def show_object(self, obj: Value) -> dict[str, Value]:
         """Return an object as `to_human` does, without checking it first."""
-        return {
-            name: kind.human(value)
-            for name, kind in self._kinds.items()
-            if not name.endswith("_") and (value := getattr(obj, name)) is not msgspec.UNSET
-        }
+        return {name: show(value) for name, show in self._shown if (value := getattr(obj, name)) is not msgspec.UNSET}
 
     def assign(self, obj: Value, name: str, value: object) -> None:
         """Set an attribute of an object to a value, which is converted as by `convert`."""
