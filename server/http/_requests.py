@@ -143,6 +143,7 @@ _SMALL = 64 * 1024  # bytes; larger bodies are decoded in a thread
 DEFAULT_PAGE_SIZE = 50  # entries
 MAX_PAGE_SIZE = 1000  # entries
 _QUOTED = re.compile(r'"(.+)"')  # the draft standard for idempotency keys quotes them, and many clients do not
+_ID = re.compile(r"[0-9]{1,9}")
 _SECONDS = re.compile(r"[0-9]{1,9}(\.[0-9]{1,17})?")
 _BOOLEANS = {"true": True, "false": False}
 
@@ -152,6 +153,8 @@ def read_query(request: Request, endpoint: Endpoint, state: ServerState) -> tupl
     query = request.query_params
     problems = list[Problem]()
     arguments = {endpoint.renamed.get(name, name): value for name, value in request.path_params.items()}
+    if _ID.fullmatch(arguments.get("reservation_id", "")):  # calls accept digits too, but read numbers faster
+        arguments["reservation_id"] = int(arguments["reservation_id"])
     for key, name in endpoint.headers.items():
         if key in request.headers:
             arguments[name] = _QUOTED.sub(r"\1", request.headers[key])
