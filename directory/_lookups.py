@@ -6,7 +6,7 @@ from msgspec.structs import astuple
 
 from ..bcdb import Key, Store
 from ..models.documents import FarmEntry
-from ..rules import AcceptRule, Hardware, KnownEntries
+from ..rules import AcceptRule, Availability, Hardware, KnownEntries
 from ..schema import NOT_SET
 from ._entries import AVAILABILITY, Entries, EntrySummary, summaries_of
 from ._terms import NO_TERMS, TERMS, FarmTerms, tariff_of, with_name_price
@@ -29,6 +29,11 @@ class NodeLookups:
     def hardware_of(self, node_ids: Iterable[str], /) -> Mapping[str, Hardware]:
         """Return the capacity of nodes: cores, and GiB of memory and disks. Nodes that did not report it are absent."""
         return self.look_up(node_ids)[1]
+
+    def availability_of(self, node_ids: Iterable[str], /) -> Mapping[str, Availability]:
+        """Return what nodes accept, by node id. Nodes that accept everything can be absent."""
+        found = self._store.get_documents({AVAILABILITY.collection: node_ids})
+        return AVAILABILITY.among(found[AVAILABILITY.collection].items())
 
     def look_up(
         self, node_ids: Iterable[str], tids: Iterable[int] = ()

@@ -200,6 +200,7 @@ from .validation._known import (
     owners_of,
 )
 from .validation._known import build_initial_terms as build_initial_terms  # for the actors alone
+from .validation._known import iter_foreign_mounts as iter_foreign_mounts
 from .validation._registration import (
     check_document_size,
     check_json,

@@ -150,6 +150,10 @@ class Context:
         """Return the capacity of nodes by node id, if the directory knows it."""
         return self._optional("hardware_of", node_ids)
 
+    def availability_of(self, node_ids: Collection[str]) -> Mapping[str, Availability]:
+        """Return what nodes accept, by node id. Those that accept everything can be absent."""
+        return self._optional("availability_of", node_ids)
+
     def names_of(self, node_ids: Collection[str]) -> Mapping[str, str]:
         """Return the names of nodes by node id, if the directory knows them."""
         return self._optional("names_of", node_ids)
@@ -191,7 +195,7 @@ class Context:
             known = KnownEntries(
                 farmers=self.farmers_of(node_ids),
                 hardware=self.hardware_of(node_ids),
-                availability=self._optional("availability_of", node_ids),
+                availability=self.availability_of(node_ids),
                 tariffs=self._optional("tariffs_of", node_ids),
             )
         among = getattr(self.phonebook, "keys_among", None)

@@ -1,7 +1,6 @@
 """The status of reservations, which calls add to their reply on request."""
 
 from collections.abc import Iterable, Sequence
-from functools import cache
 from typing import TypeVar
 
 import msgspec
@@ -34,16 +33,23 @@ def warnings_for(context: Context, case: rules.Case, wording: rules.Wording | No
     reservation = case.reservation
     wording = wording or _OfReplies(context)
     interactive = {each.node_id for each in reservation.data_reservation.containers if each.interactive}
-    nodes = context.parties((), interactive).availability if interactive else {}
+    nodes = context.availability_of(interactive) if interactive else {}
     with context.store.read() as reader:
         others = _related(context, reader, case)
-        since = stored_clock(reader).since
-        entries = map(context.documents.history.decode, reader.history(reservation.id) if reservation.id else ())
-        ran_before = any(each.call == "set_workload_result" and each.epoch < since for each in entries)
+        ran_before = _ran_before_clock(context, reader, reservation)
     offline = offline_nodes(context, _running_nodes(case))
     names = context.names_of(offline) if offline else {}
     offline = {wording.node(node_id, names.get(node_id, "")): seen for node_id, seen in offline.items()}
     return rules.warnings_of(case, others, ran_before=ran_before, nodes=nodes, offline=offline, wording=wording)
+
+
+def _ran_before_clock(context: Context, reader: Reader, reservation: rules.Reservation) -> bool:
+    """Return whether a node reported on a reservation before the store had a clock, as with version 0.1.0."""
+    since = stored_clock(reader).since
+    if not reservation.id or reservation.epoch >= since:
+        return False
+    entries = map(context.documents.history.decode, reader.history(reservation.id))
+    return any(entry.call == "set_workload_result" and entry.epoch < since for entry in entries)
 
 
 def _running_nodes(case: rules.Case) -> set[str]:
@@ -56,14 +62,23 @@ class _Accounts:
     """Finds the current accounts of farms. Each is looked up once."""
 
     def __init__(self, context: Context) -> None:
-        self._account_of = cache(context.account_of)
-        self._farm_of = cache(context.farm_of)
+        self._context = context
+        self._farms: dict[str, int] = {}  # by node
+        self._accounts: dict[tuple[int, int], str | None] = {}  # by farm and farmer
 
     def added_to(self, case: rules.Case, priced: Priced) -> Priced:
         """Return a price or a payment with the current account. A farm that is gone or sold keeps the earlier one."""
-        farm_id = priced.farm_id or self._farm_of(min(case.nodes_of(priced.farmer_tid), default=""))
-        account = self._account_of(farm_id, priced.farmer_tid) if farm_id else None
+        farm_id = priced.farm_id or self._find_farm(min(case.nodes_of(priced.farmer_tid), default=""))
+        key = farm_id, priced.farmer_tid
+        if farm_id and key not in self._accounts:
+            self._accounts[key] = self._context.account_of(*key)
+        account = self._accounts.get(key)
         return priced if account is None else rules.with_fields(priced, account=account)
+
+    def _find_farm(self, node_id: str) -> int:
+        if node_id not in self._farms:
+            self._farms[node_id] = self._context.farm_of(node_id)
+        return self._farms[node_id]
 
 
 def payments_for(context: Context, case: rules.Case) -> list[rules.Payment]:
@@ -76,19 +91,18 @@ def _related(context: Context, reader: Reader, case: rules.Case) -> list[rules.C
     """Return the customer's other reservations that may share a volume or a network with one."""
     reservation = case.reservation
     data = reservation.data_reservation
-    lenders = rules.needs(reservation).reservation_ids
+    lenders = {gwid.reservation_id for _, _, gwid in rules.iter_foreign_mounts(data)}
     names = [each.name for each in data.networks] + [each.network_id for each in data.kubernetes]
     names += [each.network_id for container in data.containers for each in container.network_connection]
     # A customer can have thousands on a node. Only a few have one of these texts, and decoding the others takes long.
     texts = [text.encode() for text in (*[f"{number}-" for number in {reservation.id, *lenders} if number], *names)]
-    others = {
-        record.id: record
-        for node_id in {each.node_id for each in case.placements}
-        for record in reader.find(Filter(node_id=node_id, states=rules.LIVE, customer_tid=reservation.customer_tid))
-        if record.id in lenders or any(text in record.body for text in texts)
-    }
-    others.pop(reservation.id, None)
-    return [other for number in sorted(others) if (other := context.documents.readable(others[number]))]
+    ids = set[int]()
+    for node_id in {placement.node_id for placement in case.placements}:
+        ids.update(reader.find_ids(Filter(node_id=node_id, states=rules.LIVE, customer_tid=reservation.customer_tid)))
+    ids.discard(reservation.id)
+    records = reader.get_each(sorted(ids))
+    likely = [record for record in records if record.id in lenders or any(text in record.body for text in texts)]
+    return [other for record in likely if (other := context.documents.readable(record))]
 
 
 class Statuses:
@@ -100,9 +114,19 @@ class Statuses:
         self._new_workload, self._new_task, self._new_price, self._new_refund, self._new_payment, self._new = (
             context.registry.get(f"tfgrid.workloads.{part}.1").type for part in _PARTS
         )
-        self._name = cache(context.name_of)
         self._accounts = _Accounts(context)
-        self._is_offline = cache(lambda node_id: bool(offline_nodes(context, (node_id,))))
+        self._names: dict[int, str] = {}
+        self._offline: dict[str, bool] = {}
+
+    def _find_name(self, tid: int) -> str:
+        if tid not in self._names:
+            self._names[tid] = self._context.name_of(tid)
+        return self._names[tid]
+
+    def _is_offline(self, node_id: str) -> bool:
+        if node_id not in self._offline:
+            self._offline[node_id] = bool(offline_nodes(self._context, (node_id,)))
+        return self._offline[node_id]
 
     def of(self, case: rules.Case, until: int = 0, warnings: Sequence[str] = (), deleted_by: str = "") -> object:
         """Return the status of a reservation. ``until`` and ``deleted_by`` are as `reservation_get` takes them."""
@@ -117,7 +141,7 @@ class Statuses:
         requests = case.terms.requests
         payments = [self._accounts.added_to(case, each) for each in rules.payments_of(settled, self._now)]
         return self._new(
-            summary=rules.summary_of(case, statuses, self._now, self._name, offline=len(offline)),
+            summary=rules.summary_of(case, statuses, self._now, self._find_name, offline=len(offline)),
             workloads=workloads,
             sites=self._sites(case, statuses) if case.terms.sites else [],
             tasks=tasks,
@@ -136,7 +160,7 @@ class Statuses:
         )
 
     def _sites(self, case: rules.Case, statuses: Sequence[rules.WorkloadStatus]) -> list[object]:
-        nodes = self._context.parties((), {each.node_id for each in case.terms.sites}).availability
+        nodes = self._context.availability_of({each.node_id for each in case.terms.sites})
         new = self._context.registry.get("tfgrid.workloads.status.site.1").type
         return [new(**msgspec.structs.asdict(each)) for each in rules.site_statuses(case, statuses, nodes)]
 

@@ -136,7 +136,7 @@ def _warn_of_image_volumes(case: Case, wording: Wording) -> Iterator[str]:
     noun = wording.noun("container")
     containers = {container.workload_id: container for container in case.reservation.data_reservation.containers}
     for placement, result in case.reports():
-        if placement.workload_id not in containers or placement.workload_id in case.removed:
+        if result is None or placement.workload_id not in containers or placement.workload_id in case.removed:
             continue
         folders = list_folders_without_volume(containers[placement.workload_id], report_of(result))
         if folders:

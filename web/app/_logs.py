@@ -30,7 +30,7 @@ def log_data(page: PageRequest, case: Case, items: Sequence[Item]) -> PageData:
     frames = sorted({each for each in origins.values() if each and "[" not in each})  # a policy cannot name IPv6
     frames = frames if len(frames) <= _MAX_ORIGINS else []
     begun = [each for each in containers if _has_begun(case, each.status)]
-    offers = page.site.context.parties((), {each.node_id for each in begun}).availability if begun else {}
+    offers = page.site.context.availability_of({each.node_id for each in begun}) if begun else {}
     tid = case.reservation.customer_tid
     data = case.reservation.data_reservation
     has_commands = not page.command("", tid)["is_near"] or is_loopback(page.request.url.hostname or "")

@@ -177,7 +177,7 @@ def _may(page: PageRequest, case: Case) -> PageData:
 
 
 def _takes_changes(page: PageRequest, case: Case) -> bool:
-    offers = page.site.context.parties((), {each.node_id for each in case.placements}).availability
+    offers = page.site.context.availability_of({each.node_id for each in case.placements})
     return any("change" in each.features for each in offers.values())
 
 
