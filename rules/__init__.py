@@ -77,8 +77,10 @@ from .hosting._signed_text import split_extras as split_extras
 from .hosting._sites import MAX_SITES, RESERVED_PREFIX, Route, is_below, is_host_name, proof_of, read_sites, routes_in
 from .hosting._sites import SITES_PATH as SITES_PATH
 from .lifecycle._accept_rules import ACCEPTED, AcceptRule
+from .lifecycle._accept_rules import ACCEPTED_AS_FREE as ACCEPTED_AS_FREE
 from .lifecycle._accept_rules import add_acceptance as add_acceptance
 from .lifecycle._accept_rules import decide_acceptance as decide_acceptance  # for the actors alone
+from .lifecycle._accept_rules import sum_free_resources as sum_free_resources
 from .lifecycle._engine import apply, as_deleted, can_sign, open_case, still_needed, with_signature
 from .lifecycle._events import (
     Accepted,

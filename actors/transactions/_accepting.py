@@ -1,6 +1,6 @@
 """Applies farmers' accept rules to waiting reservations, extensions and revisions (``docs/money.md``)."""
 
-from collections.abc import Collection, Iterator, Mapping
+from collections.abc import Collection, Mapping
 from contextlib import suppress
 from functools import partial
 
@@ -15,6 +15,7 @@ from ._reading import reading
 
 _STATES = (int(NextAction.pay), int(NextAction.deploy))
 _NOTHING_KNOWN = KnownEntries()
+_FREE_MARK = rules.ACCEPTED_AS_FREE.encode()  # decoding a record takes much longer than searching it for this
 
 
 def rules_for(context: Context, node_ids: Collection[str]) -> KnownEntries:
@@ -22,15 +23,60 @@ def rules_for(context: Context, node_ids: Collection[str]) -> KnownEntries:
     return context.parties((), node_ids) if context.accept_rules_of(node_ids) else _NOTHING_KNOWN
 
 
-def accept_by_rule(context: Context, transaction: Transaction, case: Case, known: KnownEntries, cause: Cause) -> Case:
-    """Apply the rules of the farmers that a stored reservation waits for, and return the updated reservation."""
-    for farmer, _ in rules.awaited_farmers(case) if known.accept_rules else ():
-        acceptance = _acceptance(context, transaction, case, known, farmer, cause.deadline_time)
+class _FreeSums:
+    """What rules have accepted as free, by customer and farmer. Each sum is read once, so keep it to one reader."""
+
+    def __init__(self, context: Context, reader: Reader) -> None:
+        self._context = context
+        self._reader = reader
+        self._sums: dict[tuple[int, int], rules.Resources] = {}
+
+    def sum_others(self, case: Case, farmer: int) -> rules.Resources:
+        """Return what the customer's other reservations have for free at a farmer's nodes."""
+        customer = case.reservation.customer_tid
+        own = rules.sum_free_resources(case, farmer)
+        if (customer, farmer) not in self._sums:
+            total = own
+            for record in self._reader.find(Filter(states=_STATES, customer_tid=customer)):
+                is_counted = record.id != case.reservation.id and _FREE_MARK in record.body
+                if is_counted and (other := self._context.documents.readable(record)):
+                    total = total.plus(rules.sum_free_resources(other, farmer))
+            self._sums[customer, farmer] = total
+        return self._sums[customer, farmer].minus(own)
+
+    def record_change(self, before: Case, after: Case) -> None:
+        """Update the sums after a change of a reservation."""
+        for farmer in before.farmers:
+            key = before.reservation.customer_tid, farmer
+            if key in self._sums:
+                others = self.sum_others(before, farmer)
+                self._sums[key] = others.plus(rules.sum_free_resources(after, farmer))
+
+
+def accept_by_rule(
+    context: Context,
+    transaction: Transaction,
+    case: Case,
+    known: KnownEntries,
+    cause: Cause,
+    sums: _FreeSums | None = None,
+) -> Case:
+    """Apply the rules of the farmers that a stored reservation waits for, and return the updated reservation.
+
+    The reservations of a batch share their ``sums``.
+    """
+    if not known.accept_rules:
+        return case
+    sums = sums or _FreeSums(context, transaction)
+    for farmer, _ in rules.awaited_farmers(case):
+        acceptance = _acceptance(context, transaction, case, known, farmer, cause.deadline_time, sums)
         if acceptance is not None:
             by_rule = Cause(acceptance.rule, str(farmer), cause.now, cause.deadline_time)
             event = rules.Accepted(rules.with_fields(acceptance, epoch=cause.now))
             with suppress(Conflict, InputError):  # something that it needs was taken while it waited
-                case = change_one(context, case.reservation.id, event, by_rule, transaction)
+                after = change_one(context, case.reservation.id, event, by_rule, transaction)
+                sums.record_change(case, after)
+                case = after
     return case
 
 
@@ -45,7 +91,8 @@ def with_accepted(context: Context, case: Case) -> Case:
         return case
     with reading(context, sums=True) as reader:
         for farmer in farmers:
-            if acceptance := _acceptance(context, reader, case, known, farmer, context.deadline_time()):
+            sums = _FreeSums(context, reader)
+            if acceptance := _acceptance(context, reader, case, known, farmer, context.deadline_time(), sums):
                 case = rules.add_acceptance(case, acceptance)
     return case
 
@@ -64,9 +111,10 @@ def accept_waiting(context: Context, node_ids: Collection[str]) -> list[int]:
 
     def change(reservation_ids: list[int], transaction: Transaction) -> list[int]:
         changed = []
+        sums = _FreeSums(context, transaction)
         for number in reservation_ids:
             before = current_case(context, transaction, record_of(transaction, number), cause.deadline_time)
-            if accept_by_rule(context, transaction, before, waiting[number], cause) is not before:
+            if accept_by_rule(context, transaction, before, waiting[number], cause, sums) is not before:
                 changed.append(number)
         return changed
 
@@ -76,20 +124,13 @@ def accept_waiting(context: Context, node_ids: Collection[str]) -> list[int]:
 
 
 def _acceptance(
-    context: Context, reader: Reader, case: Case, known: KnownEntries, farmer: int, now: int
+    context: Context, reader: Reader, case: Case, known: KnownEntries, farmer: int, now: int, sums: _FreeSums
 ) -> rules.Acceptance | None:
     """Return a farmer's acceptance of what a reservation asks her for; None if her rules do not accept it."""
     own = {node_id: rule for node_id, rule in known.accept_rules.items() if known.farmers[node_id] == farmer}
-    others = partial(_others, context, reader, case)
+    others = partial(sums.sum_others, case, farmer)
     fits = partial(_fits, context, reader, case, known)
     return rules.decide_acceptance(case, farmer, now, rules=own, others=others, fits=fits)
-
-
-def _others(context: Context, reader: Reader, case: Case) -> Iterator[Case]:
-    """Yield the customer's other reservations in ``pay`` or ``deploy``, which a rule may have accepted."""
-    for record in reader.find(Filter(states=_STATES, customer_tid=case.reservation.customer_tid)):
-        if record.id != case.reservation.id and (other := context.documents.readable(record)):
-            yield other
 
 
 def _fits(

@@ -1,6 +1,6 @@
 """Accept rules: what starts at a farm without its farmer's signature (``docs/money.md``)."""
 
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Callable, Mapping
 from functools import reduce
 
 import msgspec
@@ -15,8 +15,8 @@ from ..reservation._terms import Acceptance
 from ._extending import apply_extension
 
 _TRUSTED = "accepted_as_trusted"
-_FREE = "accepted_as_free"
-ACCEPTED = {_TRUSTED: "the farmer trusts this customer", _FREE: "the farmer accepts whatever costs nothing"}
+ACCEPTED_AS_FREE = "accepted_as_free"
+ACCEPTED = {_TRUSTED: "the farmer trusts this customer", ACCEPTED_AS_FREE: "the farmer accepts whatever costs nothing"}
 """The reason for each kind of acceptance. The keys appear in the history as its ``call``."""
 
 
@@ -45,7 +45,7 @@ def decide_acceptance(
     now: int,
     *,
     rules: Mapping[str, AcceptRule],
-    others: Callable[[], Iterable[Case]],
+    others: Callable[[], Resources],
     fits: Callable[[Mapping[str, Resources]], bool],
 ) -> Acceptance | None:
     """Return the acceptance of what a farmer is asked for; None unless the rules of all her farms accept it.
@@ -55,7 +55,7 @@ def decide_acceptance(
         farmer: her threebot id.
         now: the current Unix time.
         rules: the rules of her farms, by node id.
-        others: returns the customer's other reservations that are not over.
+        others: returns the sum of `sum_free_resources` over the customer's other reservations that are not over.
         fits: returns whether the given resources fit on their nodes without overbooking.
     """
     number = get_asked_number(case)
@@ -71,8 +71,8 @@ def decide_acceptance(
     shares = case.growth.shares if case.growth else {}
     added = {node_id: Resources.of(share.resources) for node_id, share in shares.items()}
     counted = [resources for node_id, resources in (*reserved.items(), *added.items()) if node_id in nodes]
-    for other in others():
-        counted += _list_free_resources(other, farmer)
+    if any(rule.millicores or rule.memory or rule.disk for rule in distrusting):
+        counted.append(others())
     total = reduce(Resources.plus, counted, NOTHING)
 
     if number:
@@ -83,7 +83,7 @@ def decide_acceptance(
         requested = added or reserved
         needed = {node_id: resources for node_id, resources in requested.items() if node_id in nodes}
     if all(rule.allows(total, end - now) for rule in distrusting) and fits(needed):
-        return Acceptance(farmer, number, _FREE, now)
+        return Acceptance(farmer, number, ACCEPTED_AS_FREE, now)
     return None
 
 
@@ -96,15 +96,16 @@ def _is_charged(case: Case, farmer: int) -> bool:
     return has_price(list_farm_prices(case), farmer)
 
 
-def _list_free_resources(case: Case, farmer: int) -> list[Resources]:
-    """Return what a reservation reserves on each node of a farmer, if her rule has accepted any part of it as free."""
+def sum_free_resources(case: Case, farmer: int) -> Resources:
+    """Return what a reservation reserves at a farmer's nodes, if her rule has accepted any part of it as free."""
     acceptances = list(case.terms.accepted)
     for growth in case.growths:
         acceptances += growth.accepted
-    if not any(acceptance.tid == farmer and acceptance.rule == _FREE for acceptance in acceptances):
-        return []
+    if not any(acceptance.tid == farmer and acceptance.rule == ACCEPTED_AS_FREE for acceptance in acceptances):
+        return NOTHING
     reserved = reserved_by(case.agreed_on(is_released=False))
-    return [resources for node_id, resources in reserved.items() if case.owner_of(node_id) == farmer]
+    own = [resources for node_id, resources in reserved.items() if case.owner_of(node_id) == farmer]
+    return reduce(Resources.plus, own, NOTHING)
 
 
 def add_acceptance(case: Case, acceptance: Acceptance) -> Case:

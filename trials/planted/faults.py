@@ -193,8 +193,8 @@ FAULTS = {
         ),
         "the limits for free reservations count each by itself": Fault(
             "rules/lifecycle/_accept_rules.py",
-            "for other in others():",
-            "for other in ():",
+            "counted.append(others())",
+            "pass",
             "test_the_limits_count_all_free_reservations_of_one_customer",
             r"\[deploy, deploy\] == \['pay', 'deploy'\]",
         ),

@@ -4,7 +4,7 @@ import pytest
 from support.money import DAY, books, disks, owed, set_prices
 from support.world import OPERATOR, user
 
-from workloadmanager.actors import with_accepted
+from workloadmanager.actors import Documents, with_accepted
 
 
 def accept(new_world, farm_id=1, **rule):
@@ -78,6 +78,52 @@ def test_the_limits_count_all_free_reservations_of_one_customer(new_world):
     assert [order(new_world, customer=new_world.bob, days=days).next_action for days in (31, 30)] == ["pay", "deploy"]
     new_world.sign(first, "delete", new_world.bob, new_world.carol)
     assert order(new_world).next_action == "deploy"
+
+
+def test_a_new_rule_starts_the_waiting_reservations_of_each_customer_up_to_its_limits(new_world):
+    asked = [(new_world.alice, 60), (new_world.bob, 100), (new_world.alice, 50), (new_world.alice, 40)]
+    ids = [order(new_world, {new_world.north: size}, customer).id for customer, size in asked]
+    assert accept(new_world, everybody=True, disk=100).started == [ids[0], ids[1], ids[3]]
+    assert accept(new_world, everybody=True, disk=149).started == []
+    assert accept(new_world, everybody=True, disk=150).started == [ids[2]]
+
+
+@pytest.fixture
+def decoded(monkeypatch):
+    """The ids of the reservations that are decoded from now on, once for each time."""
+    ids = []
+    decode = Documents.case
+
+    def count(documents, record):
+        ids.append(record.id)
+        return decode(documents, record)
+
+    monkeypatch.setattr(Documents, "case", count)
+    return ids
+
+
+def test_a_new_rule_does_not_read_all_waiting_reservations_for_each_one(new_world, decoded):
+    ids = [order(new_world).id for _ in range(12)]
+    decoded.clear()
+    assert accept(new_world, everybody=True, disk=10_000).started == ids
+    assert 0 < max(map(decoded.count, ids)) <= 5
+
+
+def test_a_rule_without_limits_on_capacity_reads_no_other_reservation(new_world, decoded):
+    accept(new_world, everybody=True, seconds=30 * DAY)
+    order(new_world)
+    decoded.clear()
+    second = order(new_world)
+    assert (second.next_action, set(decoded)) == ("deploy", {second.id})
+
+
+def test_the_limits_decode_only_what_was_accepted_as_free(new_world, decoded):
+    accept(new_world, everybody=True, disk=1000)
+    order(new_world, {new_world.south: 100})
+    free = order(new_world)  # this adds both to the reserved capacity, which decodes them once
+    decoded.clear()
+    last = order(new_world)
+    assert (last.next_action, set(decoded)) == ("deploy", {free.id, last.id})
 
 
 @pytest.mark.parametrize("limit", [{"millicores": 999}, {"memory": 1023}])
