@@ -161,7 +161,7 @@ def _reply(context: Context, case: Case, revision: Revision, *, with_text: bool 
         outcome=revision.outcome,
         reason=revision.reason,
         plan=steps,
-        prices=Statuses(context).prices(case, growths[0].prices if growths else (), revision=revision.number),
+        prices=Statuses(context).prices(case, growths[0].prices, revision=revision.number) if growths else [],
         signers=[*rules.quorum(case, Purpose.change).missing] if is_waiting else [],
         farmers=[*rules.quorum(case, Purpose.change_paid).missing] if is_waiting else [],
         images=[f"{number}={digest}" for number, digest in sorted(revision.digests.items())],

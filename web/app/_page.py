@@ -20,6 +20,8 @@ from ._logs import log_data
 from ._payments import payment_data
 from ._versions import revision_data
 
+_MAX_LISTED = 25  # versions, payments, and lines of the history; the parameter ``all`` lifts it
+
 
 def app_page(page: PageRequest) -> PageData:
     """Return the data of the page."""
@@ -60,6 +62,7 @@ def app_page(page: PageRequest) -> PageData:
         "signings": signings_of(page, case, ahead, reply.history),
         "deletion": describe_deletion(page, case),
         "lines": merged_lines(lines_of(page, case, reply.history))[::-1],
+        "most": None if page.number("all") else _MAX_LISTED,
     }
 
 

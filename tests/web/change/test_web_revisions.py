@@ -284,3 +284,18 @@ def test_co_signers_read_the_names_of_a_reservation_and_those_that_a_revision_ch
     assert "Public at https://choir.gw.example: port 80 of service web →" in asked
     new_world.register_signed(website(new_world, site(new_world, "jazz"), signing_request_provision=signers))
     assert "https://jazz.gw.example: port 80" in shown(read("/reservations/2/sign?purpose=provision", "bob"))
+
+
+def test_the_page_lists_the_newest_versions_payments_and_history_and_leads_to_the_rest(new_world, app, read):
+    for size in range(11, 37):
+        app.change(app.edited(2, size=size))
+        app.answer("change-paid", new_world.frank)
+    oldest = ("Version 1 ", "“order 1”", "alice.3bot registered it")
+    newest = ("Version 27 ", "“order 1 revision 27”", "confirmed the payment of version 27")
+    whole = read(f"{PAGE}?all=1")
+    assert all(text in whole for text in (*oldest, *newest))
+    page = read(PAGE)
+    assert all(text in page for text in (*newest, "Show all 27 versions", "Show all 27 payments"))
+    assert not any(text in page for text in oldest)
+    assert f"{PAGE}?all=1#history" in page.links
+    assert "Show all" not in whole
