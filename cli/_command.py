@@ -336,7 +336,6 @@ def _target_conflict(session: Session) -> str:
 
 
 InFarm = Annotated[str, Option(metavar="ID|NAME", help="The farm it is in.")]
-Key = Annotated[str, Option(metavar="KEY", help="Your key to sign with.")]
 Signer = Annotated[str, Option(metavar="TID|NAME", help="Who signs; by default the user with the key.")]
 UNLOCKED = "Store the key unencrypted, in a file that only you can read."
 NoPassphrase = Annotated[bool, Option("--no-passphrase", help=UNLOCKED)]

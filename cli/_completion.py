@@ -191,7 +191,7 @@ LIVE: Mapping[str, Callable[[Manager], Items]] = {
     "GWID": _workloads,
 }
 """The values that a store or a server has, by metavar."""
-FILES = frozenset({"FILE", "PATH", "DIR", "FOLDER", "FROM", "TO", "BACKUP"})
+FILES = frozenset({"FILE", "FILE|ID", "PATH", "DIR", "FOLDER", "FROM", "TO", "BACKUP"})
 
 
 def _for_bash(line: Line, found: Mapping[str, str] | None) -> str:

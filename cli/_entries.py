@@ -1,4 +1,4 @@
-"""Helpers that several commands share: signers and signatures, offline nodes, and dates."""
+"""Helpers that several commands share: signatures, offline nodes, and dates."""
 
 from __future__ import annotations
 
@@ -6,10 +6,9 @@ import time
 from collections.abc import Collection, Iterator, Mapping
 from contextlib import suppress
 from dataclasses import dataclass
-from shlex import quote
 from typing import TYPE_CHECKING
 
-from ..errors import InputError, NotFound, WorkloadManagerError, printable
+from ..errors import InputError, WorkloadManagerError, printable
 from ..words import duration
 from ._lazy import drafts, signing
 from ._session import Session
@@ -59,26 +58,6 @@ def offline_warnings(manager: Manager, node_ids: Collection[str]) -> Iterator[st
                 name = node.name or node.node_id
                 since = duration(int(time.time()) - node.seen if node.age == NOT_SET else node.age)
                 yield f"{name} was last seen {since} ago: ask its farmer whether it runs, or use another node."
-
-
-def signer_of(session: Session, key: str, tid: str) -> tuple[int, signing.Key]:
-    """Return the threebot id of the signer, by default the only user with the key, and the key pair."""
-    pair = session.key(key)
-    if tid:
-        return drafts.user_of(session.manager, tid), pair
-    users = session.manager.phonebook.list()
-    holders = [user.id for user in users if user.pubkey == pair.public_key]
-    if not holders and any(user.name == key for user in users):
-        message = f"this is not the key that the phonebook has of {key}; if that one is lost"
-        if not session.may_act_as("operator"):
-            raise NotFound(f"{message}, ask the operator to replace it")
-        raise NotFound(f"{message}, replace it", next_step=f"user edit {quote(key)} --key {quote(key)}")
-    if not holders:
-        message = "no user in the phonebook has this key; name the signer with --tid, or add the user first"
-        raise NotFound(message, next_step="user add NAME --key KEY")
-    if len(holders) > 1:
-        raise InputError(f"the users {', '.join(map(str, holders))} share this key; name the signer with --tid")
-    return holders[0], pair
 
 
 def sign_reservation(

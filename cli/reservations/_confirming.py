@@ -144,26 +144,47 @@ def next_signature(session: Session, reply: ReservationWithStatus | None) -> str
     tasks = [task for task in reply.status.tasks if task.does.startswith("sign_")]
     if session.as_json or not tasks:
         return ""
-    own = ""
     for tid in sorted(int(task.who) for task in tasks if task.does == tasks[0].does):
-        with suppress(WorkloadManagerError):
-            own = own or session.keyring().name_of(session.manager.phonebook.get(tid).pubkey)
-            own = own or ((session.option("login") or "KEY") if session.role == f"user:{tid}" else "")
-    if not own:
-        return ""
-    purpose = tasks[0].does.removeprefix("sign_").replace("_", "-")  # so it signs what is shown now
-    which = ""
-    if purpose.startswith(("extend", "change")):
-        which = (
-            f" {naming(reply.status.asked)}" if purpose.startswith("extend") else f" --revision {reply.status.waiting}"
-        )
-    return f"reservation sign {purpose} {reply.reservation.id} --key {quote(own)}{which}"
+        if (option := _find_key_option(session, tid)) is None:
+            continue
+        purpose = tasks[0].does.removeprefix("sign_").replace("_", "-")
+        if purpose.startswith("extend"):
+            asked = Asked(reply.status.requests, reply.status.asked, ())
+            which = _name_request(reply, asked, tid if purpose == "extend-paid" else 0)
+            return f"reservation extend {reply.reservation.id}{option} {which}"
+        which = f" --revision {reply.status.waiting}" if purpose.startswith("change") else ""
+        return f"reservation sign {purpose} {reply.reservation.id}{option}{which}"
+    return ""
 
 
-def naming(until: int, payments: Sequence[StatusPayment] = ()) -> str:
-    """Return the option that names a request: by its amount if it has just one, or else by its end."""
-    amounts = list(sums_of(payments).values())
-    return f"--amount {amounts[0]:f}" if len(amounts) == 1 else f"--until {time_text(until).replace(' ', 'T')}"
+def _find_key_option(session: Session, tid: int) -> str | None:
+    """Return the option with which a command signs as a user: empty if she is logged in, None if it cannot."""
+    with suppress(WorkloadManagerError):
+        is_logged_in = session.role == f"user:{tid}"
+        name = session.keyring().name_of(session.manager.phonebook.get(tid).pubkey)
+        if is_logged_in and session.option("role") and (name or session.option("login")):
+            return ""
+        if name or is_logged_in:
+            return f" --key {quote(name or session.option('login') or 'KEY')}"
+    return None
+
+
+def repeat_signer(session: Session) -> str:
+    """Return ``--key`` and ``--tid`` as far as this command got them, each after a space, for a command to copy."""
+    return "".join(f" --{name} {quote(session.params[name])}" for name in ("key", "tid") if session.params.get(name))
+
+
+def _name_request(reply: ReservationWithStatus, request: Asked, farmer: int) -> str:
+    """Return the option that names a request: by its amount if it has just one, or else by its end.
+
+    A farmer who is the customer gives its number, as her ``--until`` would ask for that end.
+    """
+    amounts = list(sums_of(request.payments).values())
+    if len(amounts) == 1:
+        return f"--amount {amounts[0]:f}"
+    if farmer == reply.reservation.customer_tid:
+        return f"--extension {request.number}"
+    return f"--until {time_text(request.until).replace(' ', 'T')}"
 
 
 def _request(session: Session, reply: ReservationWithStatus, number: int, farmer: int) -> Asked:
@@ -233,14 +254,10 @@ def _with_commands(
     session: Session, error: WorkloadManagerError, reply: ReservationWithStatus, offered: Sequence[Asked], farmer: int
 ) -> WorkloadManagerError:
     """Add notes to an error: the command that signs each request, and those that confirm money for replaced ones."""
-    key = session.params.get("key") or ""
-    tid = session.params.get("tid")
-    signer = f"--key {quote(key)}"
-    if tid:
-        signer += f" --tid {quote(tid)}"
-    command = f"reservation sign {'extend-paid' if farmer else 'extend'} {reply.reservation.id} {signer}"
+    command = f"reservation extend {reply.reservation.id}{repeat_signer(session)}"
     for request in offered:
-        line = session.command_line(f"{command} {naming(request.until, request.payments if len(offered) == 1 else ())}")
+        distinct = request if len(offered) == 1 else request._replace(payments=())  # amounts can be equal
+        line = session.command_line(f"{command} {_name_request(reply, distinct, farmer)}")
         error.add_note(f"To {'confirm' if farmer else 'agree to'} {request}: {line}")
     for request in _replaced(session, reply, farmer) if farmer else ():
         line = session.command_line(f"{command} --extension {request.number}")

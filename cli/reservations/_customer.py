@@ -1,14 +1,14 @@
-"""Finds the customer's signing key: from ``--key``, from the login, or the only local key that belongs to a user."""
+"""Finds who signs, for all commands, and the reservations of a customer."""
 
 from __future__ import annotations
 
 from contextlib import suppress
+from shlex import quote
 from typing import Annotated
 
 from typer import Option
 
 from ...errors import InputError, NotFound, PermissionDenied, WorkloadManagerError, printable
-from .._entries import signer_of
 from .._lazy import drafts, rules
 from .._session import Session
 from ._revision_signing import revisions_of
@@ -17,23 +17,29 @@ OWN_KEY = "Your key to sign with; by default that of your login, or your only ke
 OwnKey = Annotated[str, Option("--key", metavar="KEY", help=OWN_KEY)]
 
 
-def customer_of(session: Session, key: str, tid: int = 0) -> drafts.Customer:
-    """Return who signs. ``tid`` is the customer that a file or a reservation names; 0 if there is none."""
-    manager = session.manager
-    role, _, user = (session.option("role") or "").partition(":")
-    login = session.option("login") if session.server and role == "user" else None
-    if not (key or tid) and role == "user":
-        tid = drafts.user_of(manager, user)
-    if not tid:
-        return drafts.Customer(*signer_of(session, key or _only_key(session), ""))
-    customer = manager.phonebook.get(tid)
-    is_login = login and session.key_file(login).public_key == customer.pubkey
-    name = key or (login if is_login else session.keyring().name_of(customer.pubkey))
-    if not name:
-        raise NotFound(f"none of your keys is that of the customer, {customer.name}", next_step="key import NAME FILE")
-    if session.key_file(name).public_key != customer.pubkey:
-        raise PermissionDenied(f"this is not the key of the customer, threebot {tid} ({customer.name})", path="--key")
-    return drafts.Customer(tid, session.key(name))
+def find_signer(session: Session, key: str, user: str | int = "") -> drafts.Customer:
+    """Return who signs, with her opened key: that of ``--key``, of the login, or the only local key of a user.
+
+    ``user`` is the id or the name of the signer, if the command knows it. Then it chooses among the local keys.
+    """
+    role, _, logged_in = (session.option("role") or "").partition(":")
+    if not (key or user) and role == "user":
+        user = logged_in
+    if user:
+        tid = drafts.user_of(session.manager, str(user))
+        return drafts.Customer(tid, session.key(key or _find_key(session, tid)))
+    name = key or _find_only_key(session)
+    return drafts.Customer(_find_holder(session, name), session.key(name))
+
+
+def find_customer(session: Session, key: str, tid: int = 0) -> drafts.Customer:
+    """Return the signer, who has to be the customer ``tid`` that a file or a reservation names; 0 if there is none."""
+    if key and tid:
+        customer = session.manager.phonebook.get(tid)
+        if session.key_file(key).public_key != customer.pubkey:
+            message = f"this is not the key of the customer, threebot {tid} ({customer.name})"
+            raise PermissionDenied(message, path="--key")
+    return find_signer(session, key, tid)
 
 
 def find_reservation_id(session: Session, tid: int, name: str) -> int:
@@ -59,14 +65,43 @@ def open_reservation(session: Session, key: str, typed: str) -> tuple[drafts.Cus
     typed = typed.strip()
     if typed.isdecimal():
         reservation_id = int(typed)
-        customer = customer_of(session, key, revisions_of(session, reservation_id, current=True).customer_tid)
+        customer = find_customer(session, key, revisions_of(session, reservation_id, current=True).customer_tid)
     else:
-        customer = customer_of(session, key)
+        customer = find_customer(session, key)
         reservation_id = find_reservation_id(session, customer.tid, typed)
     return customer, drafts.read_present(session.manager, reservation_id, customer)
 
 
-def _only_key(session: Session) -> str:
+def _find_key(session: Session, tid: int) -> str:
+    """Return the name of a user's key: that of the login, or else a local one."""
+    user = session.manager.phonebook.get(tid)
+    login = session.option("login") if session.server else None
+    if login and session.key_file(login).public_key == user.pubkey:
+        return login
+    if name := session.keyring().name_of(user.pubkey):
+        return name
+    raise NotFound(f"none of your keys is that of {user.name}", next_step="key import NAME FILE")
+
+
+def _find_holder(session: Session, key: str) -> int:
+    """Return the threebot id of the only user with a key."""
+    public_key = session.key_file(key).public_key
+    users = session.manager.phonebook.list()
+    holders = [user.id for user in users if user.pubkey == public_key]
+    if not holders and any(user.name == key for user in users):
+        message = f"this is not the key that the phonebook has of {key}; if that one is lost"
+        if not session.may_act_as("operator"):
+            raise NotFound(f"{message}, ask the operator to replace it")
+        raise NotFound(f"{message}, replace it", next_step=f"user edit {quote(key)} --key {quote(key)}")
+    if not holders:
+        message = "no user in the phonebook has this key; name the signer with --tid, or add the user first"
+        raise NotFound(message, next_step="user add NAME --key KEY")
+    if len(holders) > 1:
+        raise InputError(f"the users {', '.join(map(str, holders))} share this key; name the signer with --tid")
+    return holders[0]
+
+
+def _find_only_key(session: Session) -> str:
     """Return the name of the only local key that belongs to a user. Keys of nodes do not count."""
     keyring = session.keyring()
     users = {user.pubkey for user in session.manager.phonebook.list()}

@@ -7,7 +7,6 @@ signed if the signer gives its number, or confirms it at a terminal.
 from __future__ import annotations
 
 from contextlib import suppress
-from shlex import quote
 from typing import TYPE_CHECKING, Annotated, TypedDict, Unpack
 
 from typer import Option
@@ -17,7 +16,7 @@ from ...words import date
 from .._lazy import drafts, signing
 from .._session import Session
 from .._text import INDENT, Style, paint
-from ._confirming import Asked, Expected, agrees, is_amount
+from ._confirming import Asked, Expected, agrees, is_amount, repeat_signer
 from ._containers import say_containers
 from ._money import as_payment, cost_of, payments_in, revision_of, say_costs, total_of
 
@@ -114,9 +113,7 @@ def sign_revision(
     replaces = any((revision.number, revision.outcome) == (number - 1, "replaced") for revision in history.revisions)
     change = f"the customer has replaced revision {number - 1} by revision {number}"
     if replaces and not (named or (farmer and expected.amount) or agrees(session, change)):
-        command = (
-            f"reservation sign {purpose} {reservation_id} --key {quote(session.params['key'])} --revision {number}"
-        )
+        command = f"reservation sign {purpose} {reservation_id}{repeat_signer(session)} --revision {number}"
         raise Conflict(f"{change}; nothing is signed without its number", path="--revision", next_step=command)
     return answer_revision(session, reservation_id, (number, revision.json), purpose, signer)
 

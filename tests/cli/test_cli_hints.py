@@ -59,7 +59,7 @@ def test_only_who_can_sign_is_told_the_command(cli, registered, as_user):  # noq
     said = cli("reservation", "get", "1").out
     assert ("waits for bob" in said, "Next:" in said) == (True, False)
     as_user("bob")
-    assert cli("reservation", "get", "1").out.endswith("Next: workloadmanager reservation sign provision 1 --key bob\n")
+    assert cli("reservation", "get", "1").out.endswith("Next: workloadmanager reservation sign provision 1\n")
 
 
 def test_only_the_customer_is_told_how_to_say_that_money_is_back(cli, deployed, served, as_user):  # noqa: ARG001

@@ -24,7 +24,7 @@ WRONG_CALLS = {
     "user add alice --tid 0 --key alice": "--tid",
     "reservation get first": "a whole number",
     "reservation list --state undeployed": "--state",
-    "reservation sign provision 1": "--key",
+    "reservation sign provision": "missing argument",
     "reservation list --limit -1": "--limit",
     "workload result 1-1 --state fine": "--state",
     "--store": "requires an argument",

@@ -9,15 +9,14 @@ from typing import TYPE_CHECKING, Annotated, Any, TypedDict
 
 from typer import Argument, Option
 
-from ....errors import InputError, WorkloadManagerError
-from ..._command import Cursor, Epoch, Key, Limit, ReservationId, Signer, Timeout, command
+from ....errors import InputError, PermissionDenied, WorkloadManagerError
+from ..._command import Cursor, Epoch, Limit, ReservationId, Signer, Timeout, command
 from ..._entries import (
     StatusReply,
     counted_signatures,
     epoch_of,
     offline_warnings,
     sign_reservation,
-    signer_of,
     with_current_revision,
 )
 from ..._lazy import drafts, rules, schema, signing
@@ -32,6 +31,7 @@ from ..._text import (
 from ...reservations._access import Access, NoAccess, check_access_file, say_how_to_reach, write_access_file
 from ...reservations._confirming import Amount, Expected, Extension, check_reservation, next_signature
 from ...reservations._containers import current_text, say_containers, say_options
+from ...reservations._customer import OwnKey, find_signer
 from ...reservations._ended_access import marked, remove_ended_access
 from ...reservations._money import (
     after_deletion,
@@ -65,12 +65,12 @@ Purpose = StrEnum(
     ["customer", "provision", "delete", "farmer", "extend", "extend-paid", "decline", "change", "change-paid"],
 )
 """The purposes of signatures, as in `workloadmanager.rules`, which is slow to load."""
-PURPOSES = "customer, provision, farmer, delete, extend, extend-paid, change, change-paid or decline."
+PURPOSES = "customer, provision, farmer, change or change-paid."
 OF_STATE = "Only those in create, sign, pay, deploy, delete, invalid or deleted; can be repeated."
 NODE = "The node for the workloads that name none; by default a gateway, or the one with the most free capacity."
 History = Annotated[bool, Option("--history", help="Also show what happened to it.")]
 Signs = Annotated[Purpose, Argument(metavar="PURPOSE", show_choices=False, help=PURPOSES)]
-OwnKey = Annotated[str, Option(metavar="KEY", help="Your key, to sign for the deletion.")]
+SignersKey = Annotated[str, Option(metavar="KEY", help="The old way to sign a deletion; use down ID.")]
 Yes = Annotated[bool, Option("--yes", help="Confirm that it ends for everybody who uses it.")]
 
 
@@ -257,18 +257,13 @@ def list_reservations(
     remove_ended_access(session)
 
 
-@command(
-    "reservation sign",
-    "provision 12 --key alice",
-    "farmer 12 --key bob --amount 12.50",
-    "change 12 --key carol --revision 3",
-)
+@command("reservation sign", "provision 12", "farmer 12 --amount 12.50", "change 12 --revision 3 --key carol")
 def sign(
     session: Session,
     purpose: Signs,
     reservation: ReservationId,
     *,
-    key: Key,
+    key: OwnKey = "",
     tid: Signer = "",
     until: Annotated[str, Option(metavar="DATE", help="Sign only if this is the end, as 2027-03-01 (UTC).")] = "",
     amount: Amount = "",
@@ -277,8 +272,8 @@ def sign(
 ) -> None:
     """Sign a reservation, as its customer, a co-signer or a farmer.
 
-    It first shows what the signature confirms. If the customer has replaced an extension request, you are asked,
-    or give --until or --amount, which have to match. For a revision that replaced another, give --revision.
+    It first shows what the signature confirms. If you give --until or --amount, they have to match. For a revision
+    that replaced another, give --revision.
     """
     expected = Expected(until, amount, extension)
     manager = session.manager
@@ -286,7 +281,7 @@ def sign(
         raise InputError(f"a signature for {purpose} has no price: leave out --until, --amount and --extension")
     if revision and not purpose.startswith("change"):
         raise InputError("is for change and change-paid, and for reservation decline", path="--revision")
-    signer, pair = signer_of(session, key, tid)
+    signer, pair = find_signer(session, key, tid)
     wanted = manager.reservation_get(reservation_id=reservation)
     if purpose is Purpose.customer and signer != wanted.customer_tid:
         message = f"the customer of reservation {reservation} is {session.name_of(wanted.customer_tid)}"
@@ -327,16 +322,26 @@ def _show_what_is_signed(
         session.note(sentence, Style.WARNING)
 
 
-@command("reservation delete", "12 --key alice", "12 --yes")
-def delete(session: Session, reservation: ReservationId, *, key: OwnKey = "", yes: Yes = False) -> None:
-    """Delete a reservation: with --key as one of its signers, without it as the operator.
+@command("reservation delete", "12 --yes")
+def delete(session: Session, reservation: ReservationId, *, key: SignersKey = "", yes: Yes = False) -> None:
+    """Delete anybody's reservation, as the operator. Customers and co-signers use down.
 
-    Its nodes then delete the workloads. At a server, the operator has to log in. If the operator deletes it, the
-    farmers owe the price of the rest of its time; if its signers do, the time that has begun is not paid back.
+    Its nodes then delete the workloads. At a server, the operator has to log in. The farmers owe the price of the
+    rest of its time.
     """
     if key:
         sign(session, Purpose.delete, reservation, key=key)
         return
+    is_operator = session.role == "operator"
+    try:
+        _delete_as_operator(session, reservation, yes=yes)
+    except (InputError, PermissionDenied) as error:
+        if not is_operator:
+            error.add_note(f"If you are not the operator: {session.command_line(f'down {reservation}')}")
+        raise
+
+
+def _delete_as_operator(session: Session, reservation: int, *, yes: bool) -> None:
     if not yes:
         before = session.manager.reservation_get(reservation_id=reservation, status=True)
         about = "; ".join([before.status.summary, *before.status.warnings])

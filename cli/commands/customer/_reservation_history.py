@@ -55,7 +55,7 @@ def history(session: Session, reservation: ReservationId) -> None:
         session.next_step(next_signature(session, status))
 
 
-@command("reservation rollback", "shop", "7 --to 3 --key alice --yes")
+@command("reservation rollback", "shop", "7 --to 3 --yes")
 def rollback(
     session: Session,
     reservation: Annotated[str, Argument(metavar="ID|NAME", help="The reservation, by its id or its name.")],

@@ -9,12 +9,13 @@ from typer import Option
 
 from ....amounts import duration_in, moment_in
 from ....errors import InputError, printable
-from ..._command import Interval, Key, ReservationId, Signer, Timeout, command
-from ..._entries import counted_signatures, sign_reservation, signer_of
+from ..._command import Interval, ReservationId, Signer, Timeout, command
+from ..._entries import counted_signatures, sign_reservation
 from ..._lazy import drafts, rules, signing
 from ..._session import Session
 from ..._text import Style, is_in, paint, time_text
 from ...reservations._confirming import Amount, Expected, Extension, checked_request
+from ...reservations._customer import OwnKey, find_signer
 from ...reservations._ended_access import remove_ended_access
 from ...reservations._money import cost_of, is_free, say_how_to_pay
 from ...reservations._revision_signing import RevisionNumber, decline_revision, waiting_revision
@@ -61,18 +62,12 @@ Reason = Annotated[str, Option(metavar="TEXT", help="Why, for the customer.")]
 Farmer = Annotated[str, Option("--from", metavar="TID|NAME", help="The farmer who returned the money.")]
 
 
-@command(
-    "reservation extend",
-    "7 --for 30d --key alice",
-    "7 --until 2027-03-01 --key alice",
-    "7 --key fred --amount 12.50",
-    "7 --key fred --extension 1",
-)
+@command("reservation extend", "7 --for 30d", "7 --until 2027-03-01", "7 --amount 12.50", "7 --extension 1")
 def extend(
     session: Session,
     reservation: ReservationId,
     *,
-    key: Key,
+    key: OwnKey = "",
     until: Annotated[str, Option(metavar="DATE", help=LATER)] = "",
     added: Annotated[str, Option("--for", metavar="TIME", help="How much longer it runs, as 30d.")] = "",
     amount: Amount = "",
@@ -84,7 +79,7 @@ def extend(
     Co-signers agree to the extension that the customer asks for, and farmers confirm that it is paid. If the customer
     has replaced the request, they are asked, or give --until or --amount, which have to match.
     """
-    signer, pair = signer_of(session, key, tid)
+    signer, pair = find_signer(session, key, tid)
     reply = session.manager.reservation_get(reservation_id=reservation, history=True, status=True)
     order = reply.reservation
     status = reply.status
@@ -157,18 +152,18 @@ def _wanted_end(until: str, added: str, status: Status) -> int:
     return end + status.ends if added else end
 
 
-@command("reservation decline", '7 --key fred --reason "no disks left"', "7 --revision 3 --key fred")
+@command("reservation decline", '7 --reason "no disks left"', "7 --revision 3")
 def decline(
     session: Session,
     reservation: ReservationId,
     *,
-    key: Key,
+    key: OwnKey = "",
     reason: Reason = "",
     revision: RevisionNumber = 0,
     tid: Signer = "",
 ) -> None:
     """Decline a reservation, an extension, or a revision that needs more capacity, as one of its farmers."""
-    signer, pair = signer_of(session, key, tid)
+    signer, pair = find_signer(session, key, tid)
     if number := revision or waiting_revision(session, reservation, signer):
         decline_revision(session, reservation, number, (signer, pair), reason)
         return

@@ -10,8 +10,9 @@ from ....errors import InputError
 from ..._command import NO_JSON, command
 from ..._lazy import client
 from ..._session import Session
+from ...reservations._customer import OwnKey
 from ._up_files import Name, Owner, find_reservation, open_app
-from ._workload_tools import Key, NoTty, User, advising_of_older_node, check_user, run_command
+from ._workload_tools import NoTty, User, advising_of_older_node, check_user, run_command
 
 SERVICE = "A service of the Compose file in this folder; or of any app, as choir/web or 7-2."
 
@@ -26,7 +27,7 @@ def run(
     user: User = "",
     no_tty: NoTty = False,
     name: Name = "",
-    key: Key = "",
+    key: OwnKey = "",
 ) -> None:
     """That also works if the service is stopped, or keeps crashing. It ends with the command's exit status."""
     if not (argv or entrypoint):

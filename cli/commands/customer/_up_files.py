@@ -16,7 +16,7 @@ from ..._files import STANDARD, read_text
 from ..._lazy import drafts
 from ..._session import Session
 from ..._text import Column, Style, table
-from ...reservations._customer import customer_of
+from ...reservations._customer import find_customer
 from ...reservations._order_file import sources_for
 
 if TYPE_CHECKING:
@@ -86,7 +86,7 @@ class Owner(NamedTuple):
 
     def find_customer(self, tid: int = 0) -> drafts.Customer:
         """Return who signs. ``tid`` is the customer that a file names; 0 if it names none."""
-        return customer_of(self.session, self.key, tid)
+        return find_customer(self.session, self.key, tid)
 
     def find_deployed(self, name: str) -> drafts.Deployed:
         """Return what her reservation with some name has."""

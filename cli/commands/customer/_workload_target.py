@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator
 from contextlib import suppress
-from dataclasses import dataclass, field
+from dataclasses import dataclass
 from functools import cached_property
 from ipaddress import ip_address
 from typing import TYPE_CHECKING, Annotated
@@ -18,7 +18,7 @@ from ..._lazy import client, drafts, rules
 from ..._session import Session
 from ..._text import is_in
 from ...reservations._access import connect_hint, is_connected
-from ...reservations._customer import customer_of, find_reservation_id
+from ...reservations._customer import find_customer, find_reservation_id
 
 if TYPE_CHECKING:
     from ....models.documents import Container, Network, NetworkResource, Reservation
@@ -49,14 +49,14 @@ class Target:
     session: Session
     text: str
     key: str = ""
-    _customer: drafts.Customer | None = field(default=None, init=False)
 
     @cached_property
     def gwid(self) -> str:
         """Its global id."""
         name, slash, rest = self.text.strip().partition("/")
         if slash and name and not name.isdecimal():
-            name = str(self._reservation_named(name))
+            customer = find_customer(self.session, self.key)
+            name = str(find_reservation_id(self.session, customer.tid, name))
         return drafts.gwid_of(self.session.manager, f"{name}{slash}{rest}")
 
     def connect(self) -> client.SshConnection:
@@ -66,14 +66,14 @@ class Target:
             what = "it is deleted" if str(state) == "deploy" else f"its reservation {is_in(state)}"
             raise Conflict(f"{self.gwid} is on no node: {what}", next_step=f"reservation get {self._reservation_id}")
         routes = self._routes()
-        self._customer = self._customer or customer_of(self.session, self.key, self._reply.reservation.customer_tid)
+        customer = find_customer(self.session, self.key, self._reply.reservation.customer_tid)
         advice = self._advice(routes)
         try:
-            return client.SshConnection(self._customer.key, routes)
+            return client.SshConnection(customer.key, routes)
         except PermissionDenied as error:
             error.add_note(
                 "Its node may not have it yet. If your key replaces a lost one, ask the farmer to run "
-                f"`workloadmanager node trust {self._customer.tid}` on the node."
+                f"`workloadmanager node trust {customer.tid}` on the node."
             )
             raise
         except Unavailable as error:
@@ -127,10 +127,6 @@ class Target:
         containers = self._reply.reservation.data_reservation.containers
         number = rules.parse_gwid(self.gwid).workload_id
         return next((container for container in containers if container.workload_id == number), None)
-
-    def _reservation_named(self, name: str) -> int:
-        self._customer = customer_of(self.session, self.key)
-        return find_reservation_id(self.session, self._customer.tid, name)
 
     def _routes(self) -> list[Route]:
         """Return the routes to its node, the best first: the tunnel, public addresses, hubs, addresses in a LAN."""

@@ -19,11 +19,10 @@ from ..._lazy import client, rules
 from ..._session import Session
 from ..._text import Column, table
 from ...reservations._access import connect_hint, is_connected
+from ...reservations._customer import OwnKey
 from ._workload_streams import Archive, Write, chunks_of, escaping_writer_of, new_archive, raw_terminal, writer_of
 from ._workload_target import Gwid, Target
 
-KEY = "Your key; by default that of your login, or the customer's key among yours."
-Key = Annotated[str, Option("--key", metavar="KEY", help=KEY)]
 Follow = Annotated[bool, Option("--follow", "-f", help="Go on with new lines, until Ctrl-C.")]
 Lines = Annotated[int, Option("--lines", "-n", metavar="N", min=0, max=999_999, help="Only the last lines; 0 for all.")]
 Folder = Annotated[str, Argument(metavar="FOLDER", help="The folder in the container, as /data.")]
@@ -43,7 +42,7 @@ def _connected(session: Session, gwid: str, key: str) -> Iterator[client.SshConn
 
 
 @command("workload logs", "7-2", "choir/db -f -n 100", shared=NO_JSON)
-def logs(session: Session, gwid: Gwid, *, follow: Follow = False, lines: Lines = 0, key: Key = "") -> None:
+def logs(session: Session, gwid: Gwid, *, follow: Follow = False, lines: Lines = 0, key: OwnKey = "") -> None:
     """Print the logs of a container, also of one that failed.
 
     It logs in at the node with your key. Without that, or at an older node, this computer has to be connected to the
@@ -105,7 +104,7 @@ def execute(
     *,
     user: User = "",
     no_tty: NoTty = False,
-    key: Key = "",
+    key: OwnKey = "",
 ) -> None:
     """Run a command or a shell in a container, and end with its exit status.
 
@@ -146,7 +145,7 @@ def advising_of_older_node(advice: str) -> Iterator[None]:
 
 
 @command("workload restart", "7-2", "choir/web")
-def restart(session: Session, gwid: Gwid, *, key: Key = "") -> None:
+def restart(session: Session, gwid: Gwid, *, key: OwnKey = "") -> None:
     """Stop a container, start it again, and wait until it runs. Its files stay."""
     with _connected(session, gwid, key) as connection:
         _run(connection, client.ssh_protocol.Restart())
@@ -166,7 +165,7 @@ def export(
     file: Annotated[str, Argument(metavar="FILE", help="A new file; by default stdout.")] = STANDARD,
     *,
     pause: Annotated[bool, Option("--pause", help="Freeze the container meanwhile, so that no file changes.")] = False,
-    key: Key = "",
+    key: OwnKey = "",
 ) -> None:
     """Copy what is in a folder of a container to this computer, as tar.
 
@@ -192,7 +191,7 @@ def import_archive(
     file: Annotated[str, Argument(metavar="FILE", help="The tar archive; by default stdin.")] = STANDARD,
     *,
     live: Annotated[bool, Option("--live", help="Write under the running program, and do not stop it.")] = False,
-    key: Key = "",
+    key: OwnKey = "",
 ) -> None:
     """Unpack a tar archive into a folder of a container, with its owners, modes and holes.
 
@@ -214,7 +213,7 @@ def _path_of(folder: str) -> bytes:
 
 
 @command("workload usage", "7-2", "choir/db --json")
-def usage(session: Session, gwid: Gwid, *, key: Key = "") -> None:
+def usage(session: Session, gwid: Gwid, *, key: OwnKey = "") -> None:
     """Show what a container uses of its cores, its memory, and the space and files of its volumes."""
     import msgspec  # slow to load
 
@@ -251,7 +250,7 @@ def forward(
     gwid: Gwid,
     ports: Annotated[list[str], Argument(metavar="HERE:THERE", help=PORTS)],
     *,
-    key: Key = "",
+    key: OwnKey = "",
 ) -> None:
     """Reach ports of a container at 127.0.0.1 of this computer, until Ctrl-C.
 

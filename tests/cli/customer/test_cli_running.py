@@ -30,10 +30,14 @@ def test_a_running_reservation_ends_later_once_everybody_agreed(cli, status):
 @pytest.mark.usefixtures("deployed")
 def test_the_next_command_asks_for_the_signature_that_is_missing(cli):
     cli("reservation", "extend", "1", "--until", "2035-01-01", "--key", "alice")
-    assert "Next: workloadmanager reservation sign extend 1 --key bob" in cli("reservation", "get", "1").out
+    assert (
+        "Next: workloadmanager reservation extend 1 --key bob --until 2035-01-01" in cli("reservation", "get", "1").out
+    )
     for name in ("bob", "carol"):
         cli("reservation", "sign", "extend", "1", "--key", name)
-    assert "Next: workloadmanager reservation sign extend-paid 1 --key farmer" in cli("reservation", "get", "1").out
+    hint = cli("reservation", "get", "1").out.splitlines()[-1]
+    assert hint.startswith("Next: workloadmanager reservation extend 1 --key farmer --until 2035-01-01")
+    assert "1 of 1 signed; reservation 1 runs until 2035-01-01" in cli(*hint.split()[2:]).out
 
 
 @pytest.mark.parametrize(
