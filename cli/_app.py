@@ -16,7 +16,21 @@ from typer import Option
 from typer.main import get_command
 
 from ..errors import InputError, Internal, Unavailable, WorkloadManagerError, in_words, printable
-from ._command import COMPLETE, NOUNS, PROGRAM, REFUSED, ROLES, USAGE, VERBS, Group, Misuse, shared_by
+from ._command import (
+    COMPLETE,
+    NOUNS,
+    OLD_NAMES,
+    OLD_OPTIONS,
+    OLD_VERBS,
+    PROGRAM,
+    REFUSED,
+    ROLES,
+    USAGE,
+    VERBS,
+    Group,
+    Misuse,
+    shared_by,
+)
 from ._lazy import bcdb
 from ._text import error_lines, json_text, shell_argument
 
@@ -32,15 +46,19 @@ MODULES = {
     "demo": "operator._top",
     "doctor": "operator._top",
     "down": "customer._down",
+    "exec": "customer._run",
     "explain": "customer._explain",
     "farm": "farmer._farm",
     "key": "_key",
     "login": "_login",
     "logout": "_login",
+    "logs": "customer._logs",
     "metrics": "operator._top",
     "node": "farmer._node",
     "package": "_package",
+    "ps": "customer._ps",
     "reservation": "customer._reservation",
+    "restart": "customer._restart",
     "run": "customer._run",
     "serve": "operator._serve",
     "setup": "operator._setup",
@@ -67,7 +85,7 @@ EXAMPLE = """workloadmanager user add alice
 workloadmanager farm add north --farmer alice
 workloadmanager node run --farm north
 workloadmanager up compose.yaml
-workloadmanager reservation get 1"""
+workloadmanager ps"""
 
 
 @cache
@@ -77,11 +95,15 @@ def application() -> Group:
         cls=Group,
         callback=_begin,
         invoke_without_command=True,
-        help="Rent containers, storage and networks on a decentralised grid, offer machines to it, or run one.",
+        help="Run apps on a decentralised grid, offer machines to it, or host a grid.",
         epilog=EXAMPLE,
         context_settings={"help_option_names": ["-h", "--help"]},
     )
     program: Any = get_command(tree)
+    for option in program.params:
+        if option.opts[0] in OLD_OPTIONS:
+            option.help = "An old form of the command completion."
+            option.rich_help_panel = OLD_NAMES
     program.params += shared_by("")
     program.commands |= {word: partial(_load, word) for words in ROLES.values() for word in words}
     return cast("Group", program)
@@ -93,7 +115,7 @@ def _load(word: str) -> Any:  # noqa: ANN401 - typer's type has no public name
     import_module(f".commands.{MODULES[word]}", __package__)
     if word not in NOUNS:
         return VERBS[""][word]()
-    commands: Any = VERBS[word]
+    commands: Any = VERBS[word] | {verb: partial(_load, verb) for verb in OLD_VERBS.get(word, ())}
     return Group(name=word, help=NOUNS[word], commands=commands, params=shared_by(word), invoke_without_command=True)
 
 

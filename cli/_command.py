@@ -32,27 +32,31 @@ NOUNS = {
     "user": "Users and their public keys: the phonebook.",
     "farm": "Farms: prices, accounts and earnings.",
     "node": "Machines: join a farm, run, approve, pause, find.",
-    "reservation": "Reservations: get, sign, extend, roll back, delete.",
-    "workload": "Containers and volumes: logs, a shell, copies of their data.",
+    "reservation": "Reservations: list, get, sign, extend, roll back.",
+    "workload": "Containers and volumes: copies of data, usage, ports.",
     "package": "Your own packages, with models and calls.",
     "clock": "The clock, which deadlines follow.",
     "bcdb": "The store: check, back up, restore, copy, upgrade.",
 }
 """The nouns with their help."""
 SUMMARIES = {
-    "up": "Run a Compose file or an order file, or change what runs to what the file says now.",
-    "down": "Delete the reservation of a file, with its volumes and their data.",
+    "up": "Run a Compose file or an order file, or apply its changes.",
+    "down": "Delete an app, with its volumes and their data.",
+    "ps": "List the services of an app: state, image and addresses.",
+    "logs": "Print the logs of an app, or of some of its services.",
+    "exec": "Run a command or a shell in the container of a service.",
+    "run": "Run a one-off command with a service's image and volumes.",
     "stop": "Stop an app, or some of its services.",
     "start": "Start an app again, or some of its services.",
-    "run": "Run a one-off command with the image, the variables and the volumes of a service.",
+    "restart": "Restart an app, or some of its services.",
     "setup": "Make this machine the server of a grid, with TLS, mail and backups.",
 }
 """The first line of the help of commands that are slow to load. Their docstrings have the rest."""
 ROLES = {
-    "For customers": ("up", "down", "stop", "start", "run", "workload", "reservation", "explain"),
+    "For customers": ("up", "down", "ps", "logs", "exec", "run", "stop", "start", "restart", "reservation", "workload"),
     "For farmers": ("node", "farm"),
     "For operators": ("setup", "serve", "doctor", "bcdb", "metrics", "clock"),
-    "For everybody": ("demo", "user", "login", "whoami", "logout", "attention", "key", "completion"),
+    "For everybody": ("demo", "user", "login", "whoami", "logout", "attention", "key", "explain", "completion"),
     "For developers": ("shell", "package"),
 }
 """The top-level commands and nouns, grouped by the role that needs them."""
@@ -60,7 +64,6 @@ ROLES = {
 FIRST_STEPS = [
     ("Try it", f"{PROGRAM} demo --web"),
     ("Join a grid", f"{PROGRAM} user add NAME --connect https://HOST"),
-    ("Run an app", f"{PROGRAM} up compose.yaml"),
     ("Offer a machine", "Open https://HOST/offer, which has the command for it."),
     ("Set up a grid", f"sudo {PROGRAM} setup HOST"),
 ]
@@ -131,10 +134,15 @@ TAKEN = {"key": ("keys", "as_json", "as_csv"), "package": ("as_json",), "bcdb": 
 NO_JSON = ("store", "config", "settings", "keys", *REMOTE)
 NO_SETTINGS = ("store", "config", "keys", "as_json", *REMOTE)
 
-LISTS = frozenset({"list", "find", "attention", "earnings"})
+LISTS = frozenset({"list", "find", "attention", "earnings", "ps"})
 """The verbs of commands that take ``--csv``."""
 ALIASES = {"show": "get", "get": "show", "remove": "delete", "delete": "remove"}
 """Both spellings work for a noun that has either verb."""
+OLD_NAMES = "Old names"
+OLD_VERBS = {"workload": ("logs", "exec", "restart")}
+OLD_OPTIONS = ("--install-completion", "--show-completion")
+OLD_PURPOSES = ("delete", "extend", "extend-paid", "decline")
+"""Released spellings that work, but are not offered. An old verb is the top-level command of its name."""
 
 
 VERBS: dict[str, dict[str, Callable[[], Any]]] = defaultdict(dict)
@@ -207,10 +215,13 @@ class _Common:
         command = ctx.command
         width = shutil.get_terminal_size().columns
         boxes: dict[str, list[tuple[str, str]]] = {"Commands": [], "Arguments": [], "Options": [], "Shared options": []}
+        boxes[OLD_NAMES] = []
         for parameter in command.get_params(ctx):
             title = "Arguments" if parameter.param_type_name == "argument" else "Options"
             boxes[getattr(parameter, "rich_help_panel", None) or title] += help_rows(parameter, ctx)
         boxes["Commands"] = command.summaries() if isinstance(command, Group) else []
+        if old_verbs := OLD_VERBS.get(command.name):
+            boxes["Commands"] += [(OLD_NAMES, ""), *((verb, f"Use {PROGRAM} {verb}.") for verb in old_verbs)]
         if ctx.parent is None:
             about = dict(boxes["Commands"])
             groups = ([(role, ""), *((name, about[name]) for name in names)] for role, names in ROLES.items())
@@ -237,7 +248,7 @@ def _box(title: str, rows: list[tuple[str, str]], width: int) -> str:
     _, *lines = table(HELP_COLUMNS, rows, width=width - 4).split("\n")
     inside = list[str]()
     for line in (f"{text:{width - 4}}" for text in lines):
-        if line.strip() in ROLES:
+        if line.strip() in (*ROLES, OLD_NAMES):
             if inside:
                 inside.append(" " * len(line))
             inside.append(paint(Style.HEADING, line))
@@ -260,8 +271,9 @@ class Group(_Common, TyperGroup):
         return make and make()
 
     def summaries(self) -> list[tuple[str, str]]:
-        """Return the names of the commands with their help. This loads no module of a noun."""
-        return [(name, (NOUNS | SUMMARIES).get(name) or self.get_command(None, name).help) for name in self.commands]
+        """Return the shown commands with their help. This loads no module of a noun."""
+        names = [name for name in self.commands if name not in OLD_VERBS.get(self.name or "", ())]
+        return [(name, (NOUNS | SUMMARIES).get(name) or self.get_command(None, name).help) for name in names]
 
     def resolve_command(self, ctx: Any, args: list[str]) -> Any:  # noqa: ANN401 - as above
         """Find the subcommand. An unknown name is kept in the session, so that the error can suggest another."""
@@ -282,6 +294,8 @@ class Command(_Common, TyperCommand):
 
     def parse_args(self, ctx: Any, args: list[str]) -> list[str]:  # noqa: ANN401 - as above
         """Read the arguments and options. Two common usage errors get our own messages, in all versions of typer."""
+        if ctx.command_path == f"{PROGRAM} exec":  # its old name takes options after the command
+            args = _end_options(self.params, args)
         try:
             return super().parse_args(ctx, list(args))
         except typer.BadParameter as error:
@@ -307,6 +321,23 @@ class Command(_Common, TyperCommand):
             elif error.next_step:
                 error.add_note(f"Next: {ctx.command_line(error.next_step)}")
             raise
+
+
+def _end_options(parameters: Sequence[Any], words: list[str]) -> list[str]:
+    """Put ``--`` before the second argument. As in Compose, what follows is a command with options of its own."""
+    valued = {flag for option in parameters if not getattr(option, "is_flag", True) for flag in option.opts}
+    has_service = False
+    numbered = enumerate(words)
+    for index, word in numbered:
+        if word == "--":
+            break
+        if word in valued:
+            next(numbered, None)
+        elif not word.startswith("-"):
+            if has_service:
+                return [*words[:index], "--", *words[index:]]
+            has_service = True
+    return words
 
 
 def _format_conflict(session: Session) -> str:

@@ -40,7 +40,7 @@ if TYPE_CHECKING:
 FIRST = frozenset({"user add"})
 """The commands whose `Session.manager` creates a missing store. All others need a user, so the path is mistyped."""
 
-READING = frozenset({"list", "get", "show", "find", "watch", "history", "logs", "attention", "earnings"})
+READING = frozenset({"list", "get", "show", "find", "watch", "history", "logs", "ps", "attention", "earnings"})
 """The verbs that only read. They find the user's own store empty until a first command creates it."""
 
 LOOKING = READING | {"check", "stats", "export", "copy", "explain", "metrics", "usage", "forward", "whoami"}

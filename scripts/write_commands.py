@@ -14,7 +14,7 @@ from pathlib import Path
 from typing import Any, TypeAlias
 
 from workloadmanager.cli._app import application
-from workloadmanager.cli._command import ROLES, SHARED
+from workloadmanager.cli._command import ROLES, SHARED, Group
 
 Command: TypeAlias = Any
 Parameter: TypeAlias = Any
@@ -130,7 +130,8 @@ def lines() -> Iterator[str]:
     for name in program.commands:
         found = program.get_command(None, name)
         yield from ("", f"## {name}")
-        verbs = {f"{name} {verb}": found.get_command(None, verb) for verb in sorted(getattr(found, "commands", ()))}
+        shown = sorted(dict(found.summaries())) if isinstance(found, Group) else []
+        verbs = {f"{name} {verb}": found.get_command(None, verb) for verb in shown}
         longest = None
         for path, command in (verbs or {name: found}).items():
             yield from entry(path, command, longest)

@@ -53,7 +53,7 @@ def _lines(containers: Iterable[Container], text: str) -> Iterator[str]:
         rows = [("image", container.flist.removeprefix("docker://"))]
         rows += rules.describe_options(own, container.entrypoint)
         if has_terminal:
-            rows.append(("interactive", "its customer may open a terminal in it alone, with workload exec"))
+            rows.append(("interactive", "its customer may open a terminal in it alone, with exec"))
         for mount in container.volumes:
             rows.append(("volume", f"{volumes.get(mount.volume_id, mount.volume_id)} at {mount.mountpoint}"))
         name = f" ({own.name})" if own and own.name else ""

@@ -42,8 +42,11 @@ def find_customer(session: Session, key: str, tid: int = 0) -> drafts.Customer:
     return find_signer(session, key, tid)
 
 
-def find_reservation_id(session: Session, tid: int, name: str) -> int:
-    """Return the id of a customer's reservation with some name. A live one wins over one that is being deleted."""
+def find_reservation_id(session: Session, key: str, name: str) -> int:
+    """Return the id of a reservation, given as that or by the signer's name for it. A live one wins over others."""
+    if name.isdecimal():
+        return int(name)
+    tid = find_signer(session, key).tid
     ids = list_reservation_ids(session, tid)
     if name.lower() not in ids:
         listed = f"; there is {', '.join(sorted(ids))}" if ids else ""
@@ -60,15 +63,9 @@ def list_reservation_ids(session: Session, tid: int) -> dict[str, int]:
     return {status.name.lower(): reservation.id for reservation, status in live_last if status.name}
 
 
-def open_reservation(session: Session, key: str, typed: str) -> tuple[drafts.Customer, drafts.Present]:
-    """Return the customer of a reservation, given by its id or its name, and the base of its next revision."""
-    typed = typed.strip()
-    if typed.isdecimal():
-        reservation_id = int(typed)
-        customer = find_customer(session, key, revisions_of(session, reservation_id, current=True).customer_tid)
-    else:
-        customer = find_customer(session, key)
-        reservation_id = find_reservation_id(session, customer.tid, typed)
+def open_reservation(session: Session, key: str, reservation_id: int) -> tuple[drafts.Customer, drafts.Present]:
+    """Return the customer of a reservation, and the base of its next revision."""
+    customer = find_customer(session, key, revisions_of(session, reservation_id, current=True).customer_tid)
     return customer, drafts.read_present(session.manager, reservation_id, customer)
 
 

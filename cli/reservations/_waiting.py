@@ -260,7 +260,7 @@ def _failure(reservation_id: int, failed: Sequence[Failure], *, in_one_line: boo
         for failure in failed
     ]
     started = next((failure.label for failure in stopped if failure.has_logs), "")
-    next_step = f"workload logs {started} -n 100" if started else f"reservation get {reservation_id}"
+    next_step = f"logs {started} -n 100" if started else f"reservation get {reservation_id}"
     summary = "; ".join(reason if in_one_line else reason.partition("\n")[0] for reason in reasons)
     error = Conflict(
         f"reservation {reservation_id} does not run{'' if stopped else ' as it was changed'}: {summary}",

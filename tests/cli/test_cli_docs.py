@@ -13,9 +13,9 @@ FLAG = re.compile(r"(?<![\w-])(--?[a-z][a-z-]*)")
 
 
 def commands(command, path):
-    """Yield the whole command line, each noun, and each verb, by what is typed for it."""
+    """Yield the whole command line, each noun, and each shown verb, by what is typed for it."""
     yield path, command
-    for name in getattr(command, "commands", ()):
+    for name, _ in command.summaries() if hasattr(command, "commands") else ():
         yield from commands(command.get_command(None, name), f"{path} {name}")
 
 

@@ -42,6 +42,12 @@ def test_the_help_says_where_to_begin_and_then_lists_the_commands_by_role(cli):
         assert cli(*line.split(), "--help").status == 0
 
 
+def test_a_customer_sees_her_commands_on_the_first_screen(cli):
+    screen = "\n".join(cli("--help").out.splitlines()[:24])
+    verbs = ["up", "down", "ps", "logs", "exec", "run", "stop", "start", "restart", "reservation", "workload"]
+    assert re.findall(r"(?m)^│ ([a-z]+) ", screen) == verbs
+
+
 @pytest.mark.usefixtures("deployed")
 def test_a_reservation_begins_with_how_it_is_doing(cli):
     def first_line():

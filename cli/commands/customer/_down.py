@@ -98,8 +98,6 @@ def _delete(run: Run, reservation: Reservation) -> None:
         session.say(
             document, f"{counted_signatures(session, answer)}; reservation {reservation.id} goes on until then."
         )
-        session.note(
-            f"Ask its other signers to sign the deletion, with down {reservation.id}."
-        )
+        session.note(f"Ask its other signers to sign the deletion, with down {reservation.id}.")
         raise typer.Exit(OTHERS_SIGN)
     session.say(document, f"Reservation {reservation.id} {is_in(answer.next_action)}.")

@@ -15,7 +15,7 @@ from ..._session import Session
 from ..._text import Column, minute
 from ...reservations._changing import DeleteData, DryRun, HideData, Run, Yes, confirm
 from ...reservations._confirming import next_signature
-from ...reservations._customer import OwnKey, open_reservation
+from ...reservations._customer import OwnKey, find_reservation_id, open_reservation
 from ...reservations._money import total_of
 from ...reservations._order_file import sources_for
 from ...reservations._revision_signing import revisions_of
@@ -72,7 +72,7 @@ def rollback(
 
     This signs a new revision, with the exit statuses of up. Volumes stay as they are. A later up runs its file again.
     """
-    customer, present = open_reservation(session, key, reservation)
+    customer, present = open_reservation(session, key, find_reservation_id(session, key, reservation.strip()))
     sources = sources_for(Path(), (), drafts.Requirements())
     number, change = drafts.rollback(
         session.manager, present, customer, int(time()), to=to, delete_data=delete_data or (), sources=sources

@@ -2,39 +2,28 @@
 
 from __future__ import annotations
 
-import re
-from collections.abc import Collection, Sequence
+from collections.abc import Collection
 from time import time
-from typing import TYPE_CHECKING, Annotated, NamedTuple
+from typing import TYPE_CHECKING
 
-from typer import Argument
-
-from ....errors import InputError, Unavailable, printable
+from ....errors import Unavailable
 from ..._command import Timeout, command
 from ..._lazy import drafts, rules
 from ..._session import Session
 from ...reservations._changing import DryRun, Run, Yes, confirm
 from ...reservations._customer import OwnKey, open_reservation
 from ...reservations._waiting import describe_absent_nodes
-from ._up_files import Name, Owner, find_reservation, list_services_here, open_app
+from ._services import Services, select_services
+from ._up_files import Name, Owner
 
 if TYPE_CHECKING:
     from ....models.replies import ReservationWithStatus
-
-TARGETS = "Services of the Compose file in this folder, or an app, or its services as choir/web. By default this app."
-Targets = Annotated[list[str] | None, Argument(metavar="SERVICE|APP...", help=TARGETS)]
-
-
-class _Target(NamedTuple):
-    customer: drafts.Customer
-    present: drafts.Present
-    services: Sequence[str]  # empty for all
 
 
 @command("stop", "", "db --yes", "choir", "choir/web choir/db")
 def stop(
     session: Session,
-    targets: Targets = None,
+    services: Services = None,
     *,
     yes: Yes = False,
     dry_run: DryRun = False,
@@ -46,8 +35,9 @@ def stop(
 
     This signs a revision, with the exit statuses of up.
     """
-    customer, present, services = _open_target(session, targets or (), key, name)
-    numbers = drafts.find_containers(present, services)
+    selection = select_services(Owner(session, key), services or (), name)
+    customer, present = open_reservation(session, key, selection.reservation_id)
+    numbers = drafts.find_containers(present, selection.services)
     change = drafts.stop_containers(session.manager, present, numbers, int(time()))
     _carry_out(Run(session, customer, yes, dry_run, timeout), change, numbers)
 
@@ -55,7 +45,7 @@ def stop(
 @command("start", "", "db --yes", "choir")
 def start(
     session: Session,
-    targets: Targets = None,
+    services: Services = None,
     *,
     yes: Yes = False,
     dry_run: DryRun = False,
@@ -67,31 +57,11 @@ def start(
 
     This signs a revision, with the exit statuses of up.
     """
-    customer, present, services = _open_target(session, targets or (), key, name)
-    numbers = drafts.find_containers(present, services, with_dependencies=True)
+    selection = select_services(Owner(session, key), services or (), name)
+    customer, present = open_reservation(session, key, selection.reservation_id)
+    numbers = drafts.find_containers(present, selection.services, with_dependencies=True)
     change = drafts.start_containers(session.manager, present, numbers, int(time()))
     _carry_out(Run(session, customer, yes, dry_run, timeout), change, numbers)
-
-
-def _open_target(session: Session, typed: Sequence[str], key: str, name: str) -> _Target:
-    """Return what the arguments mean. As in Compose, a service of the file in this folder wins over an app."""
-    words = [re.sub(r"^([0-9]+)-([0-9]+)$", r"\1/\2", word.strip()) for word in typed]
-    for word in words:
-        if not all(word.split("/")):  # as from a variable that is not set
-            raise InputError(f'"{printable(word)}" lacks a name; examples: db, choir, choir/db')
-    owner = Owner(session, key)
-    names_app = any("/" in word for word in words)
-    if len(words) == 1 and not names_app and not name:
-        names_app = words[0].lower() not in list_services_here(owner)
-    if not names_app:
-        customer, reservation = find_reservation(session, owner, open_app(session, owner, "", name))
-        return _Target(customer, drafts.read_present(session.manager, reservation.id, customer), words)
-    apps = {word.partition("/")[0].lower() for word in words}
-    if name or len(apps) > 1:
-        raise InputError("name one app, and in one way: choir/web choir/db, or --name choir web db")
-    customer, present = open_reservation(session, key, apps.pop())
-    services = [word.partition("/")[2] for word in words]
-    return _Target(customer, present, services if all(services) else ())
 
 
 def _carry_out(run: Run, change: drafts.Change, numbers: Collection[int]) -> None:

@@ -14,6 +14,7 @@ from pathlib import Path
 from typing import BinaryIO, TextIO
 
 from ....errors import InputError, printable
+from ..._command import PROGRAM
 from ..._files import STANDARD, open_output, refuse_existing
 
 Write = Callable[[bytes], None]
@@ -45,6 +46,11 @@ def escaping_writer_of(stream: TextIO) -> Write:
         write(text.encode(stream.encoding, "backslashreplace"))
 
     return write_escaped if stream.isatty() else write
+
+
+def complain(reason: str) -> None:
+    """Report a failure on stderr, for a command that goes on."""
+    sys.stderr.write(f"{PROGRAM}: {printable(reason)}\n")
 
 
 def chunks_of(stream: BinaryIO) -> Iterator[bytes]:

@@ -55,8 +55,7 @@ class Target:
         """Its global id."""
         name, slash, rest = self.text.strip().partition("/")
         if slash and name and not name.isdecimal():
-            customer = find_customer(self.session, self.key)
-            name = str(find_reservation_id(self.session, customer.tid, name))
+            name = str(find_reservation_id(self.session, self.key, name))
         return drafts.gwid_of(self.session.manager, f"{name}{slash}{rest}")
 
     def connect(self) -> client.SshConnection:

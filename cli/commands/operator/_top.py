@@ -190,8 +190,8 @@ def shell(session: Session, *, code: Code = "") -> None:
 def completion(session: Session, shell: ShellName) -> None:
     """Print a script that completes commands, options, names and ids in your shell.
 
-    `workloadmanager --install-completion` installs it for your current shell. To install it yourself, add a line to
-    ~/.bashrc or ~/.zshrc as below; fish needs a file.
+    To install it, add `eval "$(workloadmanager completion bash)"` to ~/.bashrc, or the same for zsh to ~/.zshrc. For
+    fish, write it to ~/.config/fish/completions/workloadmanager.fish.
     """
     os.environ[COMPLETE] = f"source_{shell}"
     session.call_on_close(lambda: os.environ.pop(COMPLETE))

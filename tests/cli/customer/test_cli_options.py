@@ -93,7 +93,7 @@ def test_everybody_who_signs_sees_that_the_customer_may_open_a_terminal_alone(cl
     assert "terminal" not in cli(*REGISTER, "--dry-run").out
     shop.write_text(SHOP.replace("command: serve --fast", "interactive: yes"))
     for command in (REGISTER, ("reservation", "get", "1"), ("reservation", "sign", "farmer", "1", "--key", "farmer")):
-        assert "its customer may open a terminal in it alone, with workload exec" in cli(*command).out
+        assert "its customer may open a terminal in it alone, with exec" in cli(*command).out
 
 
 @pytest.mark.usefixtures("paid")
@@ -142,7 +142,7 @@ def test_a_watch_prints_progress_once_and_ends_with_the_message_of_the_node(cli,
     finished = cli("reservation", "watch", "1", "--until", "running")
     assert [line.partition("1/db: ")[2] for line in finished.out.splitlines() if "1/db" in line] == ["pulls", "starts"]
     assert (finished.status, "1/db failed: it ended with code 1: first\n  second\n" in finished.err) == (1, True)
-    assert "Next: workloadmanager workload logs 1/db -n 100" in finished.err
+    assert "Next: workloadmanager logs 1/db -n 100" in finished.err
 
 
 @pytest.mark.usefixtures("paid")

@@ -89,7 +89,10 @@ def test_a_word_that_means_nothing_stops_nothing(shop, words, kind):
     assert shop.status().revision == 1
 
 
-@pytest.mark.parametrize("line", ["stop --yes", "stop db --yes", "start --yes", "run db --entrypoint true"])
+@pytest.mark.parametrize(
+    "line",
+    ["stop --yes", "stop db --yes", "start --yes", "run db --entrypoint true", "ps", "logs", "exec db", "restart"],
+)
 def test_another_project_in_a_folder_of_the_same_name_is_left_alone(shop, line):
     shop.write("services: {db: {image: mariadb, volumes: ['tables:/tables']}}\nvolumes: {tables: }")
     assert "seems to be another project" in shop.run(f"{line} --key alice", 1).err

@@ -1,0 +1,176 @@
+"""``workloadmanager logs``: the logs of one service as they are, or those of several with their names."""
+
+from __future__ import annotations
+
+import sys
+from collections.abc import Callable, Generator, Iterator, Mapping
+from contextlib import ExitStack, closing, contextmanager
+from functools import partial
+from queue import Queue
+from threading import Thread
+from typing import Annotated
+
+from typer import Exit, Option
+
+from ....errors import NotFound, Unavailable, WorkloadManagerError, printable
+from ..._command import NO_JSON, REFUSED, command
+from ..._lazy import client, rules
+from ..._session import Session
+from ...reservations._access import connect_hint, is_connected
+from ...reservations._customer import OwnKey
+from ._services import Services, read_services, select_services
+from ._up_files import Name, Owner
+from ._workload_streams import Write, complain, escaping_writer_of
+from ._workload_target import Target
+
+Follow = Annotated[bool, Option("--follow", "-f", help="Go on with new lines, until Ctrl-C.")]
+TAIL = "Only the last lines of each service; 0 for all."
+Lines = Annotated[int, Option("--tail", "--lines", "-n", metavar="N", min=0, max=999_999, help=TAIL)]
+MAX_LINE = 2**16  # bytes; an unfinished line of this length is printed without waiting for its end
+
+Reader = Callable[[Write], object]
+"""Hands the logs of a container to a function, and returns at their end."""
+Errors = Generator[WorkloadManagerError, None, None]
+"""Writes the logs of several containers while it is iterated, and yields why a log could not be read."""
+
+
+@command("logs", "", "web db -f", "choir/db --tail 100", shared=NO_JSON)
+def print_logs(
+    session: Session,
+    services: Services = None,
+    *,
+    follow: Follow = False,
+    lines: Lines = 0,
+    key: OwnKey = "",
+    name: Name = "",
+) -> None:
+    """Unless you name just one service, each line begins with the name of its service. Failed ones have logs, too.
+
+    It logs in at the node with your key. Without that, or at an older node, this computer has to be connected to the
+    container's network.
+    """
+    selection = select_services(Owner(session, key), services or (), name)
+    request = client.ssh_protocol.Logs(lines, follow)
+    write = escaping_writer_of(sys.stdout)
+    if len(selection.workloads) == 1:
+        with ExitStack() as stack:
+            with session.handle_or_client:  # closed before the logs, which can take days
+                read = stack.enter_context(_open_logs(Target(session, selection.workloads[0], key), request))
+            read(write)
+        return
+    _, found = read_services(session, selection)
+    width = max(len(service.name) for service in found)
+    targets = {
+        f"{printable(service.name):{width}} | ": Target(session, service.status.workload_id, key) for service in found
+    }
+    errors = _follow_all(session, targets, request, write) if follow else _read_in_turn(targets, request, write)
+    has_failed = False
+    with closing(errors):
+        for error in errors:
+            complain(str(error))
+            if not isinstance(error, NotFound):  # as in Compose, a service that has not started is no failure
+                has_failed = True
+    if has_failed:
+        raise Exit(REFUSED)
+
+
+def _read_in_turn(targets: Mapping[str, Target], request: client.ssh_protocol.Logs, write: Write) -> Errors:
+    """Write the logs of containers, given by their prefixes, one after the other."""
+    for prefix, target in targets.items():
+        with _open_logs(target, request) as read:
+            try:
+                _copy_lines(read, prefix, write)
+            except WorkloadManagerError as error:
+                yield error
+
+
+def _follow_all(
+    session: Session, targets: Mapping[str, Target], request: client.ssh_protocol.Logs, write: Write
+) -> Errors:
+    """Write the lines of containers as they come. Only this thread writes, so that it notices a closed pipe."""
+    events = Queue[bytes | Exception | None](maxsize=1)  # None is the end of a log
+
+    def queue_lines(read: Reader, prefix: str) -> None:
+        try:
+            _copy_lines(read, prefix, events.put)
+        except Exception as error:  # noqa: BLE001 - the main thread reports it
+            events.put(error)
+        events.put(None)
+
+    with ExitStack() as stack:
+        with session.handle_or_client:  # closed before the logs, which can take days
+            readers = {prefix: stack.enter_context(_open_logs(target, request)) for prefix, target in targets.items()}
+        for prefix, read in readers.items():
+            Thread(target=queue_lines, args=(read, prefix), name="logs", daemon=True).start()
+        for _ in readers:
+            while (event := events.get()) is not None:
+                if isinstance(event, bytes):
+                    write(event)
+                elif isinstance(event, WorkloadManagerError):
+                    yield event
+                else:
+                    raise event
+
+
+def _copy_lines(read: Reader, prefix: str, write: Write) -> None:
+    """Write a log in whole lines, each after a prefix."""
+    start = prefix.encode()
+    unfinished = b""
+
+    def write_lines(data: bytes) -> None:
+        nonlocal unfinished
+        *lines, unfinished = (unfinished + data).split(b"\n")
+        if len(unfinished) >= MAX_LINE:
+            lines.append(unfinished)
+            unfinished = b""
+        write(b"".join(start + line + b"\n" for line in lines))
+
+    try:
+        read(write_lines)
+    finally:
+        if unfinished:
+            write_lines(b"\n")
+
+
+@contextmanager
+def _open_logs(target: Target, request: client.ssh_protocol.Logs) -> Iterator[Reader]:
+    """Yield the reader of a workload's logs: over SSH, or else inside its network. It does not use the server."""
+    _ = target.status
+    try:
+        connection = target.connect()
+    except WorkloadManagerError as error:
+        if target.key and error.path == "--key":  # somebody else's key is refused, also inside the network
+            raise
+        refusal = error
+    else:
+        with connection:
+            yield lambda write: connection.run(request, write, escaping_writer_of(sys.stderr))
+        return
+    yield partial(_read_in_tunnel, _address_in_tunnel(target, refusal), target.gwid, request)
+
+
+def _read_in_tunnel(address: str, gwid: str, request: client.ssh_protocol.Logs, write: Write) -> None:
+    for piece in client.read_logs(address, gwid, lines=request.lines, follow=request.follow):
+        write(piece)
+
+
+def _address_in_tunnel(target: Target, without: WorkloadManagerError) -> str:
+    """Return the address of a workload's node in its network. An error also says why SSH failed."""
+    gwid = target.gwid
+    node_id = target.status.node_id
+    found = [(reservation.data_reservation, target.address) for reservation, _ in target.networks]
+    beside = [(address, data) for data, own in found if (address := rules.node_address_beside(data, node_id, own))]
+    refusal: WorkloadManagerError
+    if not target.address:
+        refusal = NotFound(f"{gwid} has no logs: only containers and running 0-dbs have them")
+    elif not beside:
+        refusal = NotFound(f"the network of {gwid} is not there any more")
+    elif is_connected(beside[0][1]):
+        return beside[0][0]
+    elif hint := connect_hint(target.session, beside[0][1]):
+        refusal = Unavailable(f"this computer is not connected to the network of {gwid}: {hint}")
+    else:
+        refusal = Unavailable(f"this computer is no peer in the network of {gwid}, so it cannot read the logs")
+    for note in (f"Without the tunnel: {without}", *getattr(without, "__notes__", ())):
+        refusal.add_note(note)
+    raise refusal

@@ -1,0 +1,122 @@
+"""Finds the app and the services that the arguments of ``ps``, ``logs``, ``exec``, ``stop`` and their like mean."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Sequence
+from typing import TYPE_CHECKING, Annotated, NamedTuple
+
+from typer import Argument
+
+from ....errors import InputError, NotFound, printable
+from ..._entries import with_current_revision
+from ..._lazy import drafts, rules
+from ..._session import Session
+from ...reservations._customer import find_reservation_id
+from ._up_files import Owner, find_reservation, list_services_here, open_app
+
+if TYPE_CHECKING:
+    from ....models.documents import Container
+    from ....models.replies import ReservationWithStatus, StatusWorkload
+
+SERVICES = "Services of the Compose file in this folder, or an app, or its services as choir/web. By default this app."
+Services = Annotated[list[str] | None, Argument(metavar="SERVICE|APP...", help=SERVICES)]
+SERVICE = "A service of the Compose file in this folder; or of any app, as choir/web, 7/web or 7-2."
+OneService = Annotated[str, Argument(metavar="SERVICE", help=SERVICE)]
+
+
+class Selection(NamedTuple):
+    """An app, and some of its services."""
+
+    reservation_id: int
+    services: Sequence[str]  # their names or numbers as typed; empty for all
+
+    @property
+    def workloads(self) -> list[str]:
+        """The named services, as ``7/web``."""
+        return [f"{self.reservation_id}/{service}" for service in self.services]
+
+
+class Service(NamedTuple):
+    """A container of the current revision, with its status."""
+
+    container: Container
+    status: StatusWorkload
+
+    @property
+    def name(self) -> str:
+        """Its name, or else its global id."""
+        return self.status.name or self.status.workload_id
+
+
+def select_services(owner: Owner, typed: Sequence[str], name: str, *, needs_service: bool = False) -> Selection:
+    """Return what the arguments and ``--name`` mean. As in Compose, a service of this folder's file wins over an app.
+
+    With ``needs_service``, a single word is never an app.
+    """
+    session = owner.session
+    words = [re.sub(r"^([0-9]+)-([0-9]+)$", r"\1/\2", word.strip()) for word in typed]
+    if session.parent and session.parent.info_name == "workload":
+        _require_one_workload(session, words)
+    for word in words:
+        if not all(word.split("/")):  # as from a variable that is not set
+            raise InputError(f'"{printable(word)}" lacks a name; examples: db, choir, choir/db')
+    if any("/" in word for word in words):
+        return _select_in_app(owner, words, name)
+    if len(words) == 1 and not name and not needs_service:
+        services_here = list_services_here(owner)
+        if words[0].lower() not in services_here:
+            return _select_app(owner, words[0], services_here)
+    _, reservation = find_reservation(session, owner, open_app(session, owner, "", name))
+    return Selection(reservation.id, words)
+
+
+def select_service(owner: Owner, typed: str, name: str) -> str:
+    """Return the one service that an argument and ``--name`` mean, as ``7/web``."""
+    return select_services(owner, [typed], name, needs_service=True).workloads[0]
+
+
+def read_services(session: Session, selection: Selection) -> tuple[ReservationWithStatus, list[Service]]:
+    """Return the reservation of a selection with its status, and the selected services in the order of its file."""
+    reservation_id = selection.reservation_id
+    reply = with_current_revision(session.manager).reservation_get(reservation_id=reservation_id, status=True)
+    statuses = {workload.workload_id: workload for workload in reply.status.workloads}
+    services = {}
+    for container in reply.reservation.data_reservation.containers:
+        gwid = rules.format_gwid(reservation_id, container.workload_id)
+        if gwid in statuses:
+            services[gwid] = Service(container, statuses[gwid])
+    if not services:
+        raise NotFound(f"reservation {reservation_id} has no containers", next_step=f"reservation get {reservation_id}")
+    named = {drafts.gwid_of(session.manager, workload): workload for workload in selection.workloads}
+    for gwid, workload in named.items():
+        if gwid not in services:
+            known = ", ".join(service.name for service in services.values())
+            raise NotFound(f"{printable(workload)} is no service; reservation {reservation_id} has {known}")
+    return reply, [service for gwid, service in services.items() if gwid in named or not named]
+
+
+def _require_one_workload(session: Session, words: Sequence[str]) -> None:
+    """Refuse all but one workload under an old name. A script with an empty variable must not restart a whole app."""
+    if len(words) != 1:
+        session.fail("Name exactly one workload")
+    if "/" not in words[0]:
+        raise InputError(f'"{printable(words[0])}" is not a workload; examples: 7-2, 7/db, choir/db')
+
+
+def _select_in_app(owner: Owner, words: Sequence[str], name: str) -> Selection:
+    apps = {word.partition("/")[0].lower() for word in words}
+    if name or len(apps) > 1:
+        raise InputError("name one app, and in one way: choir/web choir/db, or --name choir web db")
+    services = [word.partition("/")[2] for word in words]
+    reservation_id = find_reservation_id(owner.session, owner.key, words[0].partition("/")[0])
+    return Selection(reservation_id, services if all(services) else ())
+
+
+def _select_app(owner: Owner, app: str, services_here: Sequence[str]) -> Selection:
+    try:
+        return Selection(find_reservation_id(owner.session, owner.key, app), ())
+    except NotFound as error:
+        if services_here:
+            error.add_note(f"The services of this folder are {', '.join(services_here)}.")
+        raise

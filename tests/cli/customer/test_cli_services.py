@@ -1,0 +1,92 @@
+"""`ps`, `logs`, `exec`, `run` and `restart` find the services that were meant, and `ps` tells how they are doing.
+
+The node of these tests takes no SSH, so a tool ends by naming the container that it wanted to reach.
+`tests/node/ssh/test_node_compose_verbs.py` has the tools at a real one.
+"""
+
+import pytest
+
+from ..apps import shop_in
+
+
+@pytest.fixture
+def shop(keys, cli, monkeypatch):
+    for name in ("bob", "carol", "farmer"):
+        (keys / f"{name}.key").unlink()
+    with shop_in(keys.parent, cli, monkeypatch) as made:
+        made.up()
+        yield made
+
+
+def list_states(shop, words=""):
+    return {service["name"]: service["state"] for service in shop.run(f"ps {words} --json").document["services"]}
+
+
+def find_gwid(shop, name):
+    return shop.run(f"ps {name} --json").document["services"][0]["workload_id"]
+
+
+def test_ps_lists_the_services_of_this_folder_with_state_image_and_addresses(shop):
+    heading, web, db, summary = (line.split() for line in shop.run("ps").out.splitlines())
+    assert heading == ["service", "state", "image", "addresses"]
+    assert web[:3] == ["web", "running", "docker.io/library/nginx:1.27"]
+    assert db[3] == shop.runs["db"]["network_connection"][0]["ipaddress"]
+    assert summary[:4] == ["Reservation", "1", "(shop)", "runs:"]
+    assert shop.run("ps db --csv").out.splitlines()[1].startswith("db,running,")
+
+
+def test_ps_shows_a_stopped_service_without_addresses_and_says_why_another_failed(shop):
+    shop.run("stop db --yes")
+    assert shop.run("ps db --json").document["services"][0]["addresses"] == []
+    shop.edit("services:", "services:\n  job: {image: broken}")
+    shop.up(status=1)
+    assert list_states(shop) == {"job": "error", "web": "running", "db": "stopped"}
+    assert "job: it ended with code 1" in shop.run("ps").out
+
+
+def test_each_verb_takes_a_service_of_this_folder_and_elsewhere_one_of_any_app(shop, monkeypatch):
+    gwid = find_gwid(shop, "db")
+    verbs = ("logs {}", "exec {} ls -l", "run {} -- ls", "restart {}")
+    for verb in verbs:
+        assert f"the node of {gwid} offers no tools" in shop.run(verb.format("DB"), 1).err
+    monkeypatch.chdir(shop.folder.parent)
+    for words in ("Shop/db", "1/db", gwid, "--name shop db"):
+        assert list_states(shop, words) == {"db": "running"}
+        for verb in verbs:
+            assert f"the node of {gwid} offers no tools" in shop.run(verb.format(words), 1).err
+    for words in ("shop", "1", "--name shop", "shop/db shop/web"):
+        assert list_states(shop, words).keys() == {"web", "db"}
+    assert "there is no compose.yaml" in shop.run("ps", 1).err
+
+
+def test_a_word_that_means_no_service_is_answered_with_those_that_there_are(shop):
+    assert "The services of this folder are web, db." in shop.run("logs wbe", 1).err
+    assert "has web, db" in shop.run("restart web data", 1).err
+    assert "lacks a name" in shop.run("restart ''", 1).err
+    assert 'no workload "shop"' in shop.run("exec shop", 1).err
+
+
+def test_a_restart_of_an_app_begins_with_what_others_depend_on_and_leaves_out_what_is_stopped(shop):
+    shop.edit("image: nginx:1.27", "image: nginx:1.27\n    depends_on: [db]")
+    shop.up()
+    assert f"the node of {find_gwid(shop, 'db')} " in shop.run("restart", 1).err
+    shop.run("stop db --yes")
+    refused = shop.run("restart", 1)
+    assert "Stopped: db." in refused.out
+    assert f"the node of {find_gwid(shop, 'web')} " in refused.err
+    shop.run("stop --yes")
+    assert "Next: workloadmanager start 1" in shop.run("restart", 1).err
+
+
+def test_an_old_name_still_needs_one_workload_and_never_means_the_app_of_this_folder(shop):
+    for verb in ("logs", "restart"):
+        shop.run(f"workload {verb}", 2)
+        shop.run(f"workload {verb} 1/web 1/db", 2)
+        assert "is not a workload" in shop.run(f"workload {verb} shop", 1).err
+
+
+def test_options_after_the_command_belong_to_it_but_not_under_the_old_name(shop):
+    assert "--user: " in shop.run("exec web --user=! ls", 1).err
+    assert "--user: " in shop.run("exec -T -u ! web ls", 1).err
+    assert "offers no tools" in shop.run("exec web ls --user=! --help", 1).err
+    assert "--user: " in shop.run("workload exec 1/web ls --user=!", 1).err
