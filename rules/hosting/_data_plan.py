@@ -351,7 +351,7 @@ def warn_of_passwords(revising: Revising) -> Iterator[str]:
                 yield (
                     f"Warning: {container.name} reads {' and '.join(changed)} only while its database is empty, so a "
                     f"new password locks its clients out. Change it in the database, too: with {way}, through "
-                    f"workload exec {format_gwid(revising.reservation.id, old.workload_id)}."
+                    f"workloadmanager exec {format_gwid(revising.reservation.id, old.workload_id)}."
                 )
 
 

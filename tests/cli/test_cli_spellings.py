@@ -9,6 +9,11 @@ from workloadmanager.cli.commands.farmer._node_options import NodeOptions
 
 from .conftest import NODE
 
+OLD_SPELLINGS = re.compile(
+    r"workload (logs|exec|restart)|reservation sign (delete|extend|decline)|reservation delete \S+ --key"
+    r"|--(install|show)-completion"
+)
+
 
 @pytest.mark.usefixtures("asked")
 @pytest.mark.parametrize(
@@ -70,3 +75,9 @@ def test_logs_takes_the_short_options_of_docker():
     logs = application().get_command(None, "workload").get_command(None, "logs")
     given = logs.make_context("logs", ["-f", "-n", "5", "1-1"], obj={}).params
     assert (given["follow"], given["lines"]) == (True, 5)
+
+
+def test_the_manual_has_one_spelling_of_each_command(repository):
+    pages = [repository / "README.md", *repository.glob("docs/*.md"), *repository.glob("examples/*.md")]
+    assert OLD_SPELLINGS.search("workloadmanager workload logs 1-1")
+    assert [page.name for page in pages if OLD_SPELLINGS.search(page.read_text(encoding="utf-8"))] == []

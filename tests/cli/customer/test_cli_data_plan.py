@@ -132,7 +132,7 @@ def test_a_new_password_of_a_database_gets_a_warning_with_the_way(shop, monkeypa
     write_db(shop, "environment: {POSTGRES_PASSWORD: $PASSWORD}")
     shop.up()
     monkeypatch.setenv("PASSWORD", "another one")
-    assert "ALTER ROLE in psql, through workload exec 1-1" in shop.up().out
+    assert "ALTER ROLE in psql, through workloadmanager exec 1-1" in shop.up().out
     assert "ALTER ROLE" not in shop.up("--memory db=2GiB").out
 
 

@@ -161,18 +161,22 @@ def test_the_only_service_has_its_log_when_it_failed_and_can_be_corrected(new_wo
     page = read()
     assert ("app Failed" in page, "web failed it ended with code 1 Its last lines: starting" in page) == (True, True)
     assert {"http://10.1.1.1/1-3/log?lines=100", f"{PAGE}/change", f"{PAGE}/retry?workload=3"} <= set(page.links)
-    assert ("workload logs 1-3 --follow" in page, "workload exec" in page) == (True, False)
+    assert ("workloadmanager logs 1-3 --follow" in page, "workloadmanager exec" in page) == (True, False)
 
 
 def test_a_shell_is_named_only_where_the_machine_gives_one(new_world, read):
     containers = [container(new_world, 3, interactive=True), container(new_world, 4)]
     App(new_world, containers=containers, signing_request_delete={"signers": [new_world.bob.tid], "quorum_min": 1})
-    assert ("workload logs 1-3 --follow" in read(), "workload exec" in read()) == (True, False)
+    assert ("workloadmanager logs 1-3 --follow" in read(), "workloadmanager exec" in read()) == (True, False)
     with_ssh(new_world)
-    assert "workload exec 1-3 --key KEY" in read()
+    assert "workloadmanager exec 1-3 --key KEY" in read()
     (other,) = (each for each in read().links if "service=1-4" in each)
     web = read(path=other)
-    assert ("workload logs 1-4" in web, "workload exec" in web, "It has no shell" in web) == (True, False, True)
+    assert ("workloadmanager logs 1-4" in web, "workloadmanager exec" in web, "It has no shell" in web) == (
+        True,
+        False,
+        True,
+    )
 
 
 def test_a_customer_far_away_gets_no_command_that_works_only_beside_the_server(new_world, read):
