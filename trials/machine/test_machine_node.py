@@ -149,7 +149,9 @@ def test_a_power_cut_loses_no_commit_and_no_import(around, machine, alice):
 
 
 def test_a_program_that_runs_out_of_memory_is_said_to(alice):
-    assert "eats failed: it ran out of memory" in alice.type("up", SIDE, *SIGNED, "--no-access", status=1)
+    """With a tenth of an emulated core, that can take so long that `up` has seen the program run."""
+    alice.type("up", SIDE, *SIGNED, "--no-access", status=None)
+    eventually(lambda: "eats: it ran out of memory" in alice.type("ps", "side"), "the failure of eats")
 
 
 def test_a_user_other_than_root_opens_the_standard_streams(alice):
