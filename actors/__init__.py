@@ -43,12 +43,13 @@ from .runtime._access import (
     with_visible_results,
 )
 from .runtime._access import read_call as read_call  # "as" marks what is for the server alone
-from .runtime._actor import Actor, ActorStopped, AsyncReply, ErrorDetails, Inbox, Reply, ask_async, ask_into
+from .runtime._actor import Actor, ActorStopped, Inbox, ask_async, ask_into
 from .runtime._call import CallActor, call_of
 from .runtime._call import calls_in as calls_in  # for the directory alone
 from .runtime._context import NAMED, Context, Directory, ManyNodes, ManyUsers, Phonebook, id_of
 from .runtime._documents import Documents, History
 from .runtime._metrics import ELSEWHERE, Happened, Meter, Meters, RateLimit
+from .runtime._replies import AsyncReply, ErrorDetails, Reply
 from .runtime._tasks import Tasks as Tasks  # for the server alone
 from .runtime._tasks import paying_tasks as paying_tasks
 from .runtime._waiting import WaitingRequest as WaitingRequest  # for the server alone

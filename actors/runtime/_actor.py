@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import logging
-import sys
 import threading
 from collections.abc import Callable
 from concurrent.futures import CancelledError, Future
@@ -11,8 +10,7 @@ from contextlib import suppress
 from functools import partial, reduce
 from queue import Empty, SimpleQueue
 from time import perf_counter
-from types import TracebackType
-from typing import TYPE_CHECKING, Any, ClassVar, NamedTuple, Protocol
+from typing import TYPE_CHECKING, Any, ClassVar, NamedTuple
 
 import pykka
 from pykka import messages
@@ -20,14 +18,12 @@ from pykka import messages
 from ...errors import InputError, Internal, Overloaded, Unavailable, WorkloadManagerError
 from ._access import Request
 from ._metrics import SLOW_CALL, Meter, RateLimit
+from ._replies import AnswerBatches, AsyncReply, BlockingReply, Reply
 
 if TYPE_CHECKING:
     import asyncio
 
 logger = logging.getLogger(__name__)
-
-ErrorDetails = tuple[type[BaseException] | None, BaseException | None, TracebackType | None]
-"""What `sys.exc_info` returns; Pykka passes errors in this form."""
 
 _STOPPED = "the actor that was asked has stopped; look it up again, or start the package, and try again"
 _PROXY_MESSAGES = (messages.ProxyCall, messages.ProxyGetAttr, messages.ProxySetAttr)
@@ -38,16 +34,6 @@ class ActorStopped(Unavailable, pykka.ActorDeadError):
 
     def __init__(self, message: str = _STOPPED, **details: Any) -> None:  # noqa: ANN401 - as the other errors
         super().__init__(message, **details)
-
-
-class Reply(Protocol):
-    """Receives an actor's answer, from any thread: a future of Pykka, or any object with these two methods."""
-
-    def set(self, value: Any = None) -> None:  # noqa: ANN401 - the answer is the actor's own
-        """Answer with a value."""
-
-    def set_exception(self, exc_info: ErrorDetails | None = None) -> None:
-        """Answer with an error; without one, with the error that is being handled."""
 
 
 class Envelope(NamedTuple):
@@ -69,6 +55,7 @@ class Inbox:
         meter: counts the messages that are refused.
         waiting: returns how many messages wait.
         idle: is called when no message waits any more, and when the actor stops.
+        answers: passes the actor's answers to event loops.
     """
 
     def __init__(self, limit: int, stopped: threading.Event | None = None) -> None:
@@ -78,6 +65,7 @@ class Inbox:
         self._queue: SimpleQueue[Any] = SimpleQueue()
         self.waiting = self._queue.qsize
         self.idle: Callable[[], object] = lambda: None
+        self.answers = AnswerBatches(self.waiting)
 
     def put(self, envelope: Any, /) -> None:  # noqa: ANN401 - the type of Pykka's envelopes is not public
         """Add a message, as a call of `Actor._handle_message`; refuse it with `Overloaded` if too many wait."""
@@ -122,16 +110,6 @@ def _stops(message: object) -> bool:
     return type(message).__module__ == messages.__name__ and not isinstance(message, _PROXY_MESSAGES)
 
 
-class _Answer(SimpleQueue[tuple[Any, BaseException | None]]):
-    """Passes one answer to the waiting thread. Pykka's own future takes twice the processor time."""
-
-    def set(self, value: object = None) -> None:
-        self.put((value, None))
-
-    def set_exception(self, exc_info: ErrorDetails | None = None) -> None:
-        self.put((None, (exc_info or sys.exc_info())[1]))
-
-
 class _ActorRef(pykka.ActorRef[Any]):
     """A Pykka reference that raises `ActorStopped` instead of Pykka's own error."""
 
@@ -143,7 +121,7 @@ class _ActorRef(pykka.ActorRef[Any]):
             except ActorStopped as error:
                 future.set_exception((ActorStopped, error, None))
             return future
-        answer = _Answer()
+        answer = BlockingReply()
         ask_into(self, message, answer)
         try:
             value, refusal = answer.get(timeout=timeout)
@@ -300,32 +278,6 @@ def _log_fields(request: Request, **more: object) -> dict[str, object]:
     return {"request": request.name, "caller": str(request.caller), **more}
 
 
-class AsyncReply:
-    """Passes an actor's answer to a future of an event loop, unless the future was cancelled or the loop has closed."""
-
-    def __init__(self, future: asyncio.Future[Any]) -> None:
-        self._future = future
-
-    def set(self, value: object = None) -> None:
-        """Answer with a value."""
-        self._settle("set_result", value)
-
-    def set_exception(self, exc_info: ErrorDetails | None = None) -> None:
-        """Answer with an error; without one, with the error that is being handled."""
-        _, error, _ = exc_info or sys.exc_info()
-        if error is None or isinstance(error, StopIteration):  # asyncio does not accept these
-            error = RuntimeError(f"the actor raised {error!r}")
-        self._settle("set_exception", error)
-
-    def _settle(self, method: str, outcome: object) -> None:
-        def settle() -> None:
-            if not self._future.done():
-                getattr(self._future, method)(outcome)
-
-        with suppress(RuntimeError):  # the loop has closed
-            self._future.get_loop().call_soon_threadsafe(settle)
-
-
 def ask_into(actor_ref: pykka.ActorRef[Any], message: object, reply: Reply | None) -> None:
     """Send a message to any Pykka actor, and put its answer into ``reply``.
 
@@ -347,8 +299,9 @@ def ask_async(actor_ref: pykka.ActorRef[Any], message: object) -> asyncio.Future
     from asyncio import get_running_loop
 
     future: asyncio.Future[Any] = get_running_loop().create_future()
+    inbox = actor_ref.actor_inbox
     try:
-        ask_into(actor_ref, message, AsyncReply(future))
+        ask_into(actor_ref, message, AsyncReply(future, inbox.answers if isinstance(inbox, Inbox) else None))
     except (ActorStopped, Overloaded) as error:
         future.set_exception(error)
     return future

@@ -58,6 +58,7 @@ async def ask_actor(
     if logger.isEnabledFor(logging.DEBUG):
         logger.debug("%s is called over HTTP", name, extra={"request": message.name, "caller": str(caller)})
     if request is None or not isinstance(message, WaitingRequest):
+        await asyncio.sleep(0)  # read the other requests that have arrived, before an actor competes for the GIL
         return await state.calls.ask_async(name, message)
     state.waiting[message.number] = message
     watch = asyncio.create_task(_end_with_client(request, message, state.stopping))

@@ -275,6 +275,30 @@ def test_a_coroutine_asks_without_blocking_its_loop(kind):
     assert [type(each) for each in asyncio.run(main())] == [ActorStopped] * 3
 
 
+def test_a_coroutine_gets_its_answers_while_a_later_message_holds_the_actor(ref, gate):
+    later = Gate()
+
+    async def main():
+        answers = [ask_async(ref, message) for message in (1, 2, later)]
+        gate.opened.set()
+        early = await asyncio.gather(*answers[:2])
+        later.opened.set()
+        return [*early, await answers[2]]
+
+    assert asyncio.run(main()) == [1, 2, "through"]
+
+
+def test_two_loops_get_their_own_answers_of_a_busy_actor(ref, gate):
+    async def send(message):
+        return ask_async(ref, message)
+
+    with asyncio.Runner(debug=True) as one, asyncio.Runner(debug=True) as other:
+        answers = [one.run(send(1)), other.run(send(2)), one.run(send(3))]
+        gate.opened.set()
+        received = [answer.get_loop().run_until_complete(asyncio.wait_for(answer, 10)) for answer in answers]
+    assert received == [1, 2, 3]
+
+
 def test_a_coroutine_may_give_up_and_its_loop_may_close(ref, caplog):
     """The message is handled, and nobody hears of its answer."""
     gates = Gate(), Gate()

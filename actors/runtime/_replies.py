@@ -1,0 +1,106 @@
+"""The ways of an actor's answer to its caller: a thread that waits, or an event loop."""
+
+from __future__ import annotations
+
+import sys
+from collections.abc import Callable
+from contextlib import suppress
+from queue import SimpleQueue
+from threading import Lock
+from types import TracebackType
+from typing import TYPE_CHECKING, Any, Protocol
+
+if TYPE_CHECKING:
+    import asyncio
+
+ErrorDetails = tuple[type[BaseException] | None, BaseException | None, TracebackType | None]
+"""What `sys.exc_info` returns; Pykka passes errors in this form."""
+
+_MAX_DELAY = 0.005  # seconds that an answer waits for the others of its batch
+
+
+class Reply(Protocol):
+    """Receives an actor's answer, from any thread: a future of Pykka, or any object with these two methods."""
+
+    def set(self, value: Any = None) -> None:  # noqa: ANN401 - the answer is the actor's own
+        """Answer with a value."""
+
+    def set_exception(self, exc_info: ErrorDetails | None = None) -> None:
+        """Answer with an error; without one, with the error that is being handled."""
+
+
+class BlockingReply(SimpleQueue[tuple[Any, BaseException | None]]):
+    """Passes one answer to the waiting thread. Pykka's own future takes twice the processor time."""
+
+    def set(self, value: object = None) -> None:
+        """Answer with a value."""
+        self.put((value, None))
+
+    def set_exception(self, exc_info: ErrorDetails | None = None) -> None:
+        """Answer with an error; without one, with the error that is being handled."""
+        self.put((None, (exc_info or sys.exc_info())[1]))
+
+
+class AnswerBatches:
+    """Passes the answers of a busy actor to an event loop together, and those of an idle one at once.
+
+    Each read of the store releases the GIL. A loop that sent replies meanwhile would trade it with the actor a dozen
+    times for each call.
+
+    Arguments:
+        waiting: returns how many messages wait for the actor.
+    """
+
+    def __init__(self, waiting: Callable[[], int]) -> None:
+        self._waiting = waiting
+        self._lock = Lock()
+        self._loop: asyncio.AbstractEventLoop | None = None  # that of the latest batch
+        self._batch: list[Callable[[], None]] = []
+
+    def deliver(self, loop: asyncio.AbstractEventLoop, settle: Callable[[], None]) -> None:
+        """Let a loop call ``settle``, from any thread. Raises `RuntimeError` if the loop has closed."""
+        with self._lock:
+            is_first = loop is not self._loop or not self._batch
+            if is_first:
+                self._loop = loop
+                self._batch = []
+            batch = self._batch
+            batch.append(settle)
+        if not self._waiting():
+            loop.call_soon_threadsafe(self._flush, batch)
+        elif is_first:
+            loop.call_soon_threadsafe(loop.call_later, _MAX_DELAY, self._flush, batch)
+
+    def _flush(self, batch: list[Callable[[], None]]) -> None:
+        with self._lock:
+            taken = batch.copy()
+            batch.clear()
+        for settle in taken:
+            settle()
+
+
+class AsyncReply:
+    """Passes an actor's answer to a future of an event loop, unless the future was cancelled or the loop has closed."""
+
+    def __init__(self, future: asyncio.Future[Any], batches: AnswerBatches | None = None) -> None:
+        self._future = future
+        self._batches = batches or AnswerBatches(waiting=lambda: 0)
+
+    def set(self, value: object = None) -> None:
+        """Answer with a value."""
+        self._settle("set_result", value)
+
+    def set_exception(self, exc_info: ErrorDetails | None = None) -> None:
+        """Answer with an error; without one, with the error that is being handled."""
+        _, error, _ = exc_info or sys.exc_info()
+        if error is None or isinstance(error, StopIteration):  # asyncio does not accept these
+            error = RuntimeError(f"the actor raised {error!r}")
+        self._settle("set_exception", error)
+
+    def _settle(self, method: str, outcome: object) -> None:
+        def settle() -> None:
+            if not self._future.done():
+                getattr(self._future, method)(outcome)
+
+        with suppress(RuntimeError):  # the loop has closed
+            self._batches.deliver(self._future.get_loop(), settle)
