@@ -45,6 +45,11 @@ _WEB = r"([a-zA-Z][a-zA-Z0-9+.-]*://)?([^\s/:?#@]+@)?[\w-]+(\.[\w-]+)+\.?(:[0-9]
 _BOOLEANS = {"true": True, "yes": True, "y": True, "1": True, "false": False, "no": False, "n": False, "0": False}
 
 
+def show_unchanged(value: Value) -> Value:
+    """Return a value that people can read as it is."""
+    return value
+
+
 @with_released
 @dataclass(eq=False)
 class Kind:
@@ -58,7 +63,7 @@ class Kind:
     blank: Value = None  # what an empty string means, if `take` does not handle it
     dates: bool = False  # whether strings are dates, which can be relative to the current time
     default: Callable[[str], Value] = str  # converts the text of a default in a schema
-    shows: Callable[[Any], Value] = lambda value: value  # converts a value for people
+    shows: Callable[[Any], Value] = show_unchanged  # converts a value for people
     draws: Callable[[], Value] | None = None  # creates a default for each new object, such as a random id
     url = ""  # the schema of its objects, for ``O`` and ``LO``
 

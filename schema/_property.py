@@ -30,7 +30,7 @@ class ListKind(Kind):
         super().__init__(f"L{element.name}", list[element.annotation], [])  # type: ignore[name-defined]  # made at run time
         self.element = element
         self.url = element.url
-        self.shows = lambda items: list(map(element.shows, items))
+        self.shows = lambda items: list(map(element.shows, items)) if items else []
 
     def read(self, value: object, conversion: Conversion, place: str) -> Value:
         if not isinstance(value, list | tuple):

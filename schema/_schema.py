@@ -15,7 +15,7 @@ import msgspec
 from ..errors import InputError
 from ..released import with_released
 from ._conversion import MAXIMUM_DEPTH, Conversion, Refusal, Value, check_size, closest_field, field_name, shown
-from ._kinds import ID, Kind, run_hook
+from ._kinds import ID, Kind, run_hook, show_unchanged
 from ._property import Property
 from ._structs import StructType, is_secret, make_struct
 
@@ -54,9 +54,14 @@ class Schema:
         return kinds | {"id": ID} if self.has_id else kinds
 
     @cached_property
-    def _shown(self) -> list[tuple[str, Callable[[Value], Value]]]:
-        """The fields for people, each with the function that converts it."""
-        return [(name, kind.shows) for name, kind in self._kinds.items() if not name.endswith("_")]
+    def _converters(self) -> list[tuple[str, Callable[[Value], Value]]]:
+        """The fields that people read in another form, each with the function that converts it."""
+        return [(name, kind.shows) for name, kind in self._kinds.items() if kind.shows is not show_unchanged]
+
+    @cached_property
+    def _hidden(self) -> list[str]:
+        """The fields that are not for display."""
+        return [name for name in self._kinds if name.endswith("_")]
 
     @cached_property
     def _helps(self) -> dict[str, str]:
@@ -225,7 +230,15 @@ class Schema:
 
     def show_object(self, obj: Value) -> dict[str, Value]:
         """Return an object as `to_human` does, without checking it first."""
-        return {name: show(value) for name, show in self._shown if (value := getattr(obj, name)) is not msgspec.UNSET}
+        is_own = obj.__schema__ is self  # a nested object can be of an earlier version of its schema
+        fields = msgspec.structs.asdict(obj) if is_own else {name: getattr(obj, name) for name in self._kinds}
+        for name, show in self._converters:
+            fields[name] = show(fields[name])
+        for name in self._hidden:
+            del fields[name]
+        if fields.get("id") is msgspec.UNSET:
+            del fields["id"]
+        return fields
 
     def assign(self, obj: Value, name: str, value: object) -> None:
         """Set an attribute of an object to a value, which is converted as by `convert`."""

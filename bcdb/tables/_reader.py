@@ -3,7 +3,7 @@
 import heapq
 import logging
 from collections.abc import Callable, Iterable, Iterator, Mapping
-from itertools import islice
+from itertools import cycle, islice
 
 from ...errors import InputError, Internal
 from ...released import with_released
@@ -54,9 +54,15 @@ class Reader:
         if node is None or customer is None:
             return iter(())
         owners = [start + owner for start, owner in ((keys.BY_NODE, node), (keys.BY_CUSTOMER, customer)) if owner]
-        first, *others = owners or [keys.BY_STATE]
-        states = {state for state in wanted.states if 0 <= state <= 255} if wanted.states else self._states(first)
-        runs = [self._run(first + bytes((state,)), start, stop, others, backwards=wanted.newest) for state in states]
+        owners = owners or [keys.BY_STATE]
+        states = {state for state in wanted.states if 0 <= state <= 255} if wanted.states else self._states(owners[0])
+        runs = []
+        for state in states:
+            prefixes = [owner + bytes((state,)) for owner in owners]
+            if len(prefixes) == 1:
+                runs.append(self._scan_ids(prefixes[0], start, stop, backwards=wanted.newest))
+            else:
+                runs.append(self._intersect_ids(prefixes, start, stop, backwards=wanted.newest))
         return runs[0] if len(runs) == 1 else heapq.merge(*runs, reverse=wanted.newest)
 
     def pending(self, node_id: str) -> Iterator[tuple[int, int]]:
@@ -211,11 +217,31 @@ class Reader:
         row = self._view.first(INDEX, keys.BY_EPOCH + keys.ID.pack(epoch + 1), keys.BY_EPOCH + keys.HIGHEST)
         return MAXIMUM_NUMBER + 1 if row is None else keys.number(row)
 
-    def _run(self, prefix: bytes, start: bytes, stop: bytes, others: list[bytes], *, backwards: bool) -> Iterator[int]:
-        """Yield the ids of one state under a prefix, if they are also under the other prefixes."""
+    def _scan_ids(self, prefix: bytes, start: bytes, stop: bytes, *, backwards: bool) -> Iterator[int]:
+        """Yield the ids under a prefix of the index."""
         for row, _ in self._view.scan(INDEX, prefix + start, prefix + stop, backwards=backwards):
-            if all(self._view.get(INDEX, other + row[-9:]) is not None for other in others):
-                yield keys.number(row)
+            yield keys.number(row)
+
+    def _intersect_ids(self, prefixes: list[bytes], start: bytes, stop: bytes, *, backwards: bool) -> Iterator[int]:
+        """Yield the ids that are under both of two prefixes.
+
+        This is a zigzag join: each side skips to the id that the other has found, so the shorter one sets the cost.
+        """
+        seek = self._view.last if backwards else self._view.first
+        candidate = b""
+        for prefix in cycle(prefixes):
+            row = seek(INDEX, prefix + start, prefix + stop)
+            if row is None:
+                return
+            found = row.removeprefix(prefix)
+            is_in_both = found == candidate
+            candidate = found
+            if is_in_both:
+                yield keys.number(found)
+            if backwards:
+                stop = found if is_in_both else found + b"\0"
+            else:
+                start = found + b"\0" if is_in_both else found
 
     def _states(self, prefix: bytes) -> Iterator[int]:
         """Yield the states that occur under a prefix."""

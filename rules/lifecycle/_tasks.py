@@ -7,7 +7,7 @@ import msgspec
 from ..money._due import is_free
 from ..money._refunds import refunds_of
 from ..reservation._case import Case
-from ..reservation._enums import PURPOSE_OF, NextAction, Purpose
+from ..reservation._enums import NextAction, Purpose
 from ..reservation._quorum import quorum
 from ..reservation._reports import full_volumes, reverted
 from ._states import next_deadline
@@ -96,16 +96,19 @@ def _list_node_tasks(case: Case, since: Callable[[], int]) -> list[Task]:
 
 def _list_signing_tasks(case: Case) -> list[Task]:
     """Return the tasks of those who have to sign the reservation, an extension or a revision."""
+    return [task for purpose in _list_asked_purposes(case) for task in _list_quorum_tasks(case, purpose)]
+
+
+def _list_asked_purposes(case: Case) -> list[Purpose]:
+    """Return which signatures are next: those of the reservation itself, or of an extension and a revision."""
     if case.state in SIGNING:
-        return _list_quorum_tasks(case, SIGNING[case.state])
-    tasks: list[Task] = []
+        return [SIGNING[case.state]]
+    purposes = []
     if case.terms.requests and quorum(case, Purpose.extend_paid).missing:
-        purpose = Purpose.extend_paid if quorum(case, Purpose.extend).reached else Purpose.extend
-        tasks += _list_quorum_tasks(case, purpose)
+        purposes.append(Purpose.extend_paid if quorum(case, Purpose.extend).reached else Purpose.extend)
     if case.proposal:
-        purpose = Purpose.change_paid if quorum(case, Purpose.change).reached else Purpose.change
-        tasks += _list_quorum_tasks(case, purpose)
-    return tasks
+        purposes.append(Purpose.change_paid if quorum(case, Purpose.change).reached else Purpose.change)
+    return purposes
 
 
 def _list_quorum_tasks(case: Case, purpose: Purpose) -> list[Task]:
@@ -128,12 +131,12 @@ def who_signs(case: Case, name_of: Callable[[int], str]) -> str:
 
 def describe_signers(case: Case, name_of: Callable[[int], str], purposes: Sequence[Purpose]) -> str:
     """Return whose signatures a reservation waits for, like `who_signs`, but only for the given purposes."""
-    tasks = _list_signing_tasks(case) if case.state <= NextAction.deploy else []
-    for task in tasks:
-        purpose = PURPOSE_OF.get(task.does)
-        if purpose is None or purpose not in purposes:
-            continue
+    if case.state > NextAction.deploy:
+        return ""
+    for purpose in _list_asked_purposes(case):
         counted = quorum(case, purpose)
+        if purpose not in purposes or not counted.missing:
+            continue
         if purpose not in _PAID:
             action = "sign"
         elif all(is_free(case, tid) for tid in counted.missing):

@@ -123,6 +123,8 @@ _decode_fill = msgspec.json.Decoder(_Fill).decode
 def full_volumes(case: Case) -> dict[int, str]:
     """Return the volumes in use that are nearly full, by workload id, each with ``bytes`` or ``files``."""
     found = dict[int, str]()
+    if not any(FULL in result.data_json for result in case.reservation.results):
+        return found
     for placement, result in case.reports():
         if result is None or FULL not in result.data_json or placement.kind != WorkloadKind.volume:
             continue
