@@ -136,6 +136,33 @@ def test_payments_are_listed_in_pages_also_for_nodes_that_are_gone(new_world):
     assert (pages[1].payments[0].customer, pages[1].months[0].received) == ("alice.3bot", "3.00")
 
 
+def test_earnings_read_only_what_has_changed_and_what_they_list(new_world, decoded):
+    first, _, _ = [new_world.bring("deploy", disks(new_world, {new_world.north: 10})) for _ in range(3)]
+    assert months(new_world)[0][:3] == ("2027-01", 3, "3.00")
+    new = new_world.bring("deploy", disks(new_world, {new_world.north: 10}))
+    new_world.bring("deploy", disks(new_world, {new_world.south: 10}))
+    decoded.clear()
+    assert months(new_world, limit=1)[0][:3] == ("2027-01", 4, "4.00")
+    assert set(decoded) == {first.id, new.id}
+
+
+def test_earnings_are_right_after_the_store_has_forgotten_its_last_changes(new_world):
+    new_world.bring("deploy", disks(new_world, {new_world.north: 10}))
+    assert months(new_world)[0][:3] == ("2027-01", 1, "1.00")
+    new_world.bring("deploy", disks(new_world, {new_world.north: 10}))
+    new_world.manager.store.rebuild()
+    assert months(new_world)[0][:3] == ("2027-01", 2, "2.00")
+
+
+def test_a_payment_on_credit_leaves_its_month_for_the_one_in_which_it_is_confirmed(new_world):
+    new_world.call("farms_accept", farm_id=1, add=[new_world.alice.tid])
+    one = new_world.register_signed(disks(new_world, {new_world.north: 10}, days=60, signing_request_provision={}))
+    assert months(new_world) == [("2027-01", 0, "0.00", "0.00", "0.00", "0.00")]
+    new_world.clock.now += 30 * DAY
+    new_world.sign(one, "farmer", new_world.frank)
+    assert months(new_world) == [("2027-02", 1, "2.00", "0.00", "2.00", "0.00")]
+
+
 def test_only_its_farmer_and_the_operator_read_the_earnings_of_a_farm(new_world):
     new_world.bring("deploy", disks(new_world, {new_world.north: 10}))
     for caller in (user(new_world.alice), user(new_world.grace), node(new_world.north), STRANGER):
