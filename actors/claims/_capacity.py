@@ -26,11 +26,14 @@ from ...rules import (
     total_of,
 )
 from ..runtime._context import Context
+from ._free_sums import FREE_SUMS
 from ._networks import HELD
+from ._reservation_names import RESERVATION_NAMES
 
 RESERVED = "node_reserved"
 """The collection with the sums, by node id."""
 _EARLIER_RESERVED = "reserved_room"  # the sums of earlier versions, which rebuild them if they are missing
+_DERIVED = (RESERVED, _EARLIER_RESERVED, HELD, FREE_SUMS, RESERVATION_NAMES)
 
 _ADDED: Key = 0
 """The key of the document that says which reservations are in the sums."""
@@ -104,10 +107,8 @@ def reserved_in(reader: Reader) -> Mapping[str, Reserved]:
     return {str(key): _decode(stored) for key, stored in reader.documents(RESERVED) if key != _ADDED}
 
 
-def forget_reserved_resources(
-    transaction: Transaction, collections: Iterable[str] = (RESERVED, _EARLIER_RESERVED, HELD)
-) -> None:
-    """Delete the derived documents: reserved capacity, network names and ports. The next use rebuilds them."""
+def forget_reserved_resources(transaction: Transaction, collections: Iterable[str] = _DERIVED) -> None:
+    """Delete the derived documents: sums of capacity, and who holds names and ports. The next use rebuilds them."""
     for collection in collections:
         for key, _ in transaction.documents(collection):
             transaction.delete_document(collection, key)

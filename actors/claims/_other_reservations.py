@@ -45,15 +45,6 @@ def check_users(context: Context, reader: Reader, case: Case, proposal: rules.Pr
                 yield Problem(message, new[key])
 
 
-def named(context: Context, reader: Reader, customer_tid: int, name: str, now: int) -> Case | None:
-    """Return the reservation of a customer that has a name, and is neither over nor being deleted."""
-    for record in reader.find(Filter(states=rules.LIVE, customer_tid=customer_tid)):
-        case = context.documents.readable(record) if name.encode() in record.body else None
-        if case and case.terms.name == name and rules.next_deadline(case) > now:
-            return case
-    return None
-
-
 def _on_nodes(context: Context, reader: Reader, case: Case, node_ids: Collection[str]) -> Iterator[Case]:
     """Yield the other reservations of a customer on some nodes that are not over."""
     customer = case.reservation.customer_tid

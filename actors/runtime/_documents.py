@@ -179,6 +179,13 @@ class Documents:
         except (msgspec.MsgspecError, UnicodeDecodeError) as error:
             raise _unreadable(record.id) from error
 
+    def read_name(self, record: Record) -> str:
+        """Return the name of a reservation, without decoding its data; empty if it has none, or is damaged."""
+        try:
+            return _decode(record.body).terms.name
+        except (msgspec.MsgspecError, UnicodeDecodeError):
+            return ""
+
     def all_run(self, record: Record) -> bool:
         """Return whether a reservation is in deploy with all workloads ok, none full and nothing pending.
 

@@ -19,6 +19,7 @@ from ...errors import Conflict, InputError, Internal, NotFound
 from ...rules import Case, DeadlinePassed, Event, Gwid, Purpose, Step
 from ..claims._capacity import update_reserved
 from ..claims._checks import claim
+from ..claims._free_sums import update_free_sums
 from ..claims._names import update_names
 from ..runtime._call import CallActor
 from ..runtime._context import Context, no_hook
@@ -151,6 +152,7 @@ def _write(context: Context, transaction: Transaction, step: Step, cause: Cause,
         transaction.insert(record)
     else:
         transaction.replace(record)
+        update_free_sums(transaction, before, case)
     if case.is_over and rules.refunds_of(case):
         transaction.put_document(REFUNDS, reservation_id, b"")
     elif case.terms.repaid:

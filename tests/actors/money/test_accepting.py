@@ -2,9 +2,10 @@
 
 import pytest
 from support.money import DAY, books, disks, owed, set_prices
+from support.revisions import App
 from support.world import OPERATOR, user
 
-from workloadmanager.actors import Documents, with_accepted
+from workloadmanager.actors import forget_reserved_resources, with_accepted
 
 
 def accept(new_world, farm_id=1, **rule):
@@ -88,20 +89,6 @@ def test_a_new_rule_starts_the_waiting_reservations_of_each_customer_up_to_its_l
     assert accept(new_world, everybody=True, disk=150).started == [ids[2]]
 
 
-@pytest.fixture
-def decoded(monkeypatch):
-    """The ids of the reservations that are decoded from now on, once for each time."""
-    ids = []
-    decode = Documents.case
-
-    def count(documents, record):
-        ids.append(record.id)
-        return decode(documents, record)
-
-    monkeypatch.setattr(Documents, "case", count)
-    return ids
-
-
 def test_a_new_rule_does_not_read_all_waiting_reservations_for_each_one(new_world, decoded):
     ids = [order(new_world).id for _ in range(12)]
     decoded.clear()
@@ -117,13 +104,33 @@ def test_a_rule_without_limits_on_capacity_reads_no_other_reservation(new_world,
     assert (second.next_action, set(decoded)) == ("deploy", {second.id})
 
 
-def test_the_limits_decode_only_what_was_accepted_as_free(new_world, decoded):
-    accept(new_world, everybody=True, disk=1000)
+def test_the_limits_decode_only_what_was_accepted_as_free_and_only_once(new_world, decoded):
+    accept(new_world, everybody=True)
     order(new_world, {new_world.south: 100})
     free = order(new_world)  # this adds both to the reserved capacity, which decodes them once
+    accept(new_world, everybody=True, disk=1000)
     decoded.clear()
-    last = order(new_world)
-    assert (last.next_action, set(decoded)) == ("deploy", {free.id, last.id})
+    first = order(new_world)
+    assert (first.next_action, set(decoded)) == ("deploy", {free.id, first.id})
+    decoded.clear()
+    second = order(new_world)
+    assert (second.next_action, set(decoded)) == ("deploy", {second.id})
+
+
+@pytest.mark.parametrize("is_rebuilt", [False, True])
+def test_the_limits_follow_expiries_revisions_and_what_started_without_a_limit(new_world, is_rebuilt):
+    accept(new_world, everybody=True, disk=200)
+    order(new_world, days=1)
+    app = App(new_world)
+    app.change(app.edited(2, size=50))
+    accept(new_world, everybody=True, disk=0)
+    order(new_world, {new_world.north: 120})
+    accept(new_world, everybody=True, disk=200)
+    new_world.clock.now += 2 * DAY
+    assert app.status().revision == 2
+    if is_rebuilt:
+        new_world.manager.store.write(forget_reserved_resources)
+    assert [order(new_world, {new_world.north: size}).next_action for size in (31, 30)] == ["pay", "deploy"]
 
 
 @pytest.mark.parametrize("limit", [{"millicores": 999}, {"memory": 1023}])
