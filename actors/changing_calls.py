@@ -141,10 +141,13 @@ class _Change(msgspec.Struct):
         return after
 
 
-def _reply(context: Context, case: Case, revision: Revision, *, with_text: bool = False) -> object:
-    """Return a revision as replies have it."""
+def _reply(
+    context: Context, case: Case, revision: Revision, statuses: Statuses | None = None, *, with_text: bool = False
+) -> object:
+    """Return a revision as replies have it. The revisions of one reply share their ``statuses``."""
+    statuses = statuses or Statuses(context)
     new, new_step = (context.registry.get(f"tfgrid.workloads.{name}.1").type for name in ("revision", "revision.step"))
-    growths = [each for each in case.growths if each.revision == revision.number]
+    growth = rules.find_growth(case, revision.number)
     is_waiting = case.proposal is not None and case.proposal.number == revision.number
     steps = [
         new_step(
@@ -161,7 +164,7 @@ def _reply(context: Context, case: Case, revision: Revision, *, with_text: bool 
         outcome=revision.outcome,
         reason=revision.reason,
         plan=steps,
-        prices=Statuses(context).prices(case, growths[0].prices, revision=revision.number) if growths else [],
+        prices=statuses.prices(case, growth.prices, revision=revision.number) if growth else [],
         signers=[*rules.quorum(case, Purpose.change).missing] if is_waiting else [],
         farmers=[*rules.quorum(case, Purpose.change_paid).missing] if is_waiting else [],
         images=[f"{number}={digest}" for number, digest in sorted(revision.digests.items())],
@@ -253,8 +256,9 @@ class ReservationRevisions(CallActor):
         if not found:
             message = f"reservation {reservation_id} has no revision {number}, or it is not kept any more"
             raise NotFound(message, path="number", next_step=f"reservation history {reservation_id}")
+        statuses = Statuses(context)
         return self._output.type(
-            revisions=[_reply(context, case, each, with_text=bool(number)) for each in found],
+            revisions=[_reply(context, case, revision, statuses, with_text=bool(number)) for revision in found],
             customer_tid=case.reservation.customer_tid,
             current=case.revision,
             next=changes.latest + 1,

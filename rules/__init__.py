@@ -107,10 +107,13 @@ from .lifecycle._revising import remove_workloads as remove_workloads
 from .lifecycle._states import TABLE, Row, Trigger, next_deadline, next_due
 from .lifecycle._tasks import SIGNING, Task, ends_soon, tasks_of, waits_for, who_signs, why_invalid
 from .money._bills import MAX_WAIT, PaymentState
+from .money._bills import Bill as Bill
+from .money._bills import list_bills as list_bills
 from .money._due import added_prices, awaited_farmers, is_free
 from .money._due import compute_monthly_prices as compute_monthly_prices
 from .money._due import list_unpaid_farmers as list_unpaid_farmers
 from .money._payments import Payment, payments_of, reference_of
+from .money._payments import build_payment as build_payment
 from .money._prices import Tariff, names_by_node, prices_of
 from .money._prices import recover_rates as recover_rates  # for the actors alone
 from .money._refunds import Refund, refunds_of
@@ -125,6 +128,7 @@ from .reservation._case import (
     placements_of,
     workloads_of,
 )
+from .reservation._case import find_growth as find_growth
 from .reservation._case import with_fields as with_fields  # for the directory alone
 from .reservation._enums import CATEGORY_OF, LIVE, OPEN, PURPOSE_OF, NextAction, Purpose, ResultState, WorkloadKind
 from .reservation._formats import FLIST_ADDRESS as FLIST_ADDRESS  # for the command line alone

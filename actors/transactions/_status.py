@@ -81,10 +81,13 @@ class _Accounts:
         return self._farms[node_id]
 
 
-def payments_for(context: Context, case: rules.Case) -> list[rules.Payment]:
-    """Return the payments of a reservation, each with the current account of its farm."""
+def payments_for(context: Context, case: rules.Case, bills: Iterable[rules.Bill] | None = None) -> list[rules.Payment]:
+    """Return the payments of a reservation, or of some of its bills, each with the current account of its farm."""
+    if bills is None:
+        bills = rules.list_bills(case)
     accounts = _Accounts(context)
-    return [accounts.added_to(case, each) for each in rules.payments_of(case, context.deadline_time())]
+    now = context.deadline_time()
+    return [accounts.added_to(case, rules.build_payment(case, bill, now)) for bill in bills]
 
 
 def _related(context: Context, reader: Reader, case: rules.Case) -> list[rules.Case]:

@@ -36,7 +36,7 @@ class Payment(msgspec.Struct, frozen=True, kw_only=True):
 
 def payments_of(case: Case, now: int) -> tuple[Payment, ...]:
     """Return the payments of a reservation, oldest first: those that were made, and those that are due."""
-    return tuple([_build_payment(case, bill, now) for bill in list_bills(case)])
+    return tuple([build_payment(case, bill, now) for bill in list_bills(case)])
 
 
 def reference_of(case: Case, price: Price, number: int, revision: int = 0) -> str:
@@ -54,7 +54,7 @@ def reference_of(case: Case, price: Price, number: int, revision: int = 0) -> st
     return reference
 
 
-def _build_payment(case: Case, bill: Bill, now: int) -> Payment:
+def build_payment(case: Case, bill: Bill, now: int) -> Payment:
     """Return the payment of a bill, as it stands at ``now``."""
     period = bill.period
     price = bill.price

@@ -307,7 +307,7 @@ def is_deletion(result: Result | None) -> bool:
 
 def find_growth(case: Case, revision: int) -> Growth | None:
     """Return the capacity that a revision added or asked for; None if there is none."""
-    for growth in case.growths:
+    for growth in reversed(case.growths):
         if growth.revision == revision:
             return growth
     return None

@@ -4,7 +4,6 @@ from collections.abc import Iterator, Sequence
 
 from ... import rules
 from ...actors import Role, sees_secrets
-from ...models.replies import StatusSite
 from ...rules import SIGNING, Case, NextAction, Purpose
 from ...words import DAY, as_sentence, count, date
 from ..change._devices import devices_of
@@ -27,12 +26,13 @@ def app_page(page: PageRequest) -> PageData:
     """Return the data of the page."""
     case = page.case
     reservation_id = page.case.reservation.id
-    reply = page.calls.reservation_get(reservation_id=reservation_id, history=True, status=True)
+    reply = page.calls.reservation_get(reservation_id=reservation_id, history=True)
     ended_from = {entry.from_state for entry in reply.history if entry.to_state in ("invalid", "deleted")}
     data = case.reservation.data_reservation
     ahead = case if rules.awaited_farmers(case) else once_accepted(page, case)
     items = items_of(page, case)
     title = title_of(case)
+    most = None if page.number("all") else _MAX_LISTED
     locations = dict.fromkeys(_location(page, item.node_id) for item in items if item.kind != "network")
     return {
         "id": reservation_id,
@@ -48,21 +48,21 @@ def app_page(page: PageRequest) -> PageData:
         "location_of": lambda node_id: _location(page, node_id),
         "left": _left(page, case),
         "notices": list(_notices(page, case, items)),
-        "warnings": [as_sentence(warning) for warning in warnings_in(page, case)] if reply.status.warnings else [],
+        "warnings": [as_sentence(warning) for warning in warnings_in(page, case)],
         "quoted": _quoted,
         "can_retry": lambda item: can_retry(page, case, item.number),
         "items": items,
         "devices": devices_of(page, case),
-        **_addresses(case, items, reply.status.sites),
+        **_addresses(page, case, items),
         **_may(page, case),
         **part_data(page, case, items),
-        **payment_data(page, case, ahead),
+        **payment_data(page, case, ahead, most),
         **revision_data(page, case, ahead, items),
         **log_data(page, case, items),
         "signings": signings_of(page, case, ahead, reply.history),
         "deletion": describe_deletion(page, case),
         "lines": merged_lines(lines_of(page, case, reply.history))[::-1],
-        "most": None if page.number("all") else _MAX_LISTED,
+        "most": most,
     }
 
 
@@ -86,13 +86,14 @@ def _quoted(message: str) -> tuple[str, list[str]]:
     return first, more + logs
 
 
-def _addresses(case: Case, items: Sequence[Item], sites: Sequence[StatusSite]) -> PageData:
+def _addresses(page: PageRequest, case: Case, items: Sequence[Item]) -> PageData:
     """Return the published names, the public addresses, and the private addresses with their services."""
     data = case.reservation.data_reservation
     is_over = case.state > NextAction.deploy
+    gateways = page.site.context.availability_of({site.node_id for site in case.terms.sites})
     answers = [(item.name, rules.answers_at(data, [item.status])) for item in items if item.status.address]
     return {
-        "sites": [] if is_over else sites,
+        "sites": [] if is_over else rules.site_statuses(case, [item.status for item in items], gateways),
         "outside": [address for _, answer in answers for address in answer.outside],
         "inside": [(name, address) for name, answer in answers for address in answer.inside],
     }

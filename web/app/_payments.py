@@ -3,20 +3,25 @@
 from collections.abc import Sequence
 
 from ... import rules
-from ...actors import Role
-from ...rules import SIGNING, Acceptance, Case, NextAction, Payment, PaymentState, Purpose
+from ...actors import Role, payments_for
+from ...rules import SIGNING, Acceptance, Bill, Case, NextAction, Payment, PaymentState, Purpose, Refund
 from ..page._farm_access import contact_of
-from ..page._money import PAID_DAYS, amount_of, costs_nothing, key_of, monthly_price, parts_of, payments_in, sum_of
+from ..page._money import PAID_DAYS, amount_of, costs_nothing, key_of, monthly_price, parts_of, sum_of
 from ..page._site import PageData, PageRequest, sign_path
 
 
-def payment_data(page: PageRequest, case: Case, ahead: Case) -> PageData:
+def payment_data(page: PageRequest, case: Case, ahead: Case, most: int | None = None) -> PageData:
     """Return the payments, the refunds, and a sentence about a price that is not due yet.
 
-    ``ahead`` is the result of `once_accepted`.
+    ``ahead`` is the result of `once_accepted`. With ``most``, payments before that many are left out if settled.
     """
-    payments = payments_in(page, ahead)
     context = page.site.context
+    bills = rules.list_bills(ahead)
+    refunds = rules.refunds_of(case)
+    older = bills[:-most] if most else []
+    needed = [bill for bill in older if case.state in SIGNING or _is_open(bill, refunds)] + bills[len(older) :]
+    payments = payments_for(context, ahead, needed)
+    paid_ends = [bill.period.ends for bill in bills if bill.period.state is PaymentState.paid]
     farms = dict[int, int]()
     for node_id in dict.fromkeys(each.node_id for each in case.placements):
         farms.setdefault(context.farm_of(node_id), case.owner_of(node_id))
@@ -30,18 +35,31 @@ def payment_data(page: PageRequest, case: Case, ahead: Case) -> PageData:
     cost = ""
     if case.state in SIGNING:
         price = "" if any(row["is_asked"] for row in rows) else sum_of(payments)
-        cost = "It is free." if costs_nothing(ahead) else f"It costs {price}." if price else ""
-        cost = f"{cost} {PAID_DAYS}".lstrip() if case.terms.prices else cost
+        if costs_nothing(ahead):
+            cost = "It is free."
+        elif price:
+            cost = f"It costs {price}."
+        if case.terms.prices:
+            cost = f"{cost} {PAID_DAYS}".lstrip()
     return {
         "payments": rows,
+        "number_of_payments": len(bills),
         "monthly": monthly_price(case),
         "is_free": costs_nothing(ahead),
         "farmers": [(page.person(tid), of_farmer.get(tid, "")) for tid in case.farmers],
         "contact_at": lambda node_id: of_farmer.get(case.owner_of(node_id), ""),
-        "has_paid_days": any(each.state is PaymentState.paid and each.ends > page.deadline_time for each in payments),
+        "has_paid_days": any(end > page.deadline_time for end in paid_ends),
         "cost": cost,
-        "refunds": [(each, references.get(key_of(each), "")) for each in rules.refunds_of(case)],
+        "refunds": [(refund, references.get(key_of(refund), "")) for refund in refunds],
     }
+
+
+def _is_open(bill: Bill, refunds: Sequence[Refund]) -> bool:
+    """Return whether a bill still has to be paid, or paid back."""
+    period = bill.period
+    if period.state in (PaymentState.due, PaymentState.credit):
+        return True
+    return (period.farmer, period.number, period.revision) in map(key_of, refunds)
 
 
 def _row(page: PageRequest, case: Case, payment: Payment) -> PageData:
@@ -77,7 +95,8 @@ def _acceptances(case: Case, revision: int) -> Sequence[Acceptance]:
     """Return the acceptances by rule of a revision; for 0, those of the order and its extensions."""
     if not revision:
         return case.terms.accepted
-    return [one for each in rules.get_changes(case).growths if each.revision == revision for one in each.accepted]
+    growth = rules.find_growth(case, revision)
+    return growth.accepted if growth else ()
 
 
 def _confirm_path(page: PageRequest, case: Case, payment: Payment) -> str:
@@ -85,5 +104,6 @@ def _confirm_path(page: PageRequest, case: Case, payment: Payment) -> str:
     purpose = Purpose.extend_paid if payment.number else Purpose.farmer
     tid = payment.farmer_tid
     path = sign_path(case.reservation.id, Purpose.change_paid if payment.revision else purpose, tid, payment.revision)
-    path += f"&request={payment.number}" * bool(payment.number)
+    if payment.number:
+        path += f"&request={payment.number}"
     return path if page.caller.role is Role.guest or page.caller.tid == tid else ""

@@ -63,12 +63,13 @@ def lines_of(page: PageRequest, case: Case, entries: Sequence[HistoryEntry]) -> 
     """Return the history of a reservation as sentences, oldest first."""
     results = _results(case, entries)
     signed = Counter[str]()
+    free = {(growth.revision, str(tid)) for growth in case.growths for tid in growth.free}
     lines = []
     for entry, revision in zip(entries, revisions_in(case, entries), strict=True):
         signed[entry.call] += 1
         reported = results[entry.who].pop(0) if entry.call == _REPORT and results[entry.who] else None
         if revision:
-            what = _about_revision(case, entry, revision)
+            what = _about_revision(entry, revision, is_for_free=(revision, entry.who) in free)
             is_bad = entry.call == "sign_decline"
             alike = ""
         else:
@@ -86,7 +87,8 @@ def revisions_in(case: Case, entries: Sequence[HistoryEntry]) -> Iterator[int]:
     terms = case.terms
     latest = 1
     is_asked = False
-    growths = terms.changes.growths if terms.changes else ()
+    growths = case.growths
+    grown = {growth.revision for growth in growths}  # old ones that never took effect are gone
     paid = [((str(answer.tid), answer.epoch), growth.revision) for growth in growths for answer in growth.paid]
     others = {(str(answer.tid), answer.epoch) for answers in (terms.declined, terms.accepted) for answer in answers}
     for entry in entries:
@@ -102,19 +104,16 @@ def revisions_in(case: Case, entries: Sequence[HistoryEntry]) -> Iterator[int]:
             paid.remove(found)
             yield found[1]
         elif entry.call == "sign_decline" or entry.call in ACCEPTED:
-            has_grown = any(growth.revision == latest for growth in growths)  # old ones that never took effect are gone
-            yield latest if is_asked and (has_grown or answer not in others) else 0
+            yield latest if is_asked and (latest in grown or answer not in others) else 0
         else:
             yield latest if entry.call in _REVISED else 0
 
 
-def _about_revision(case: Case, entry: HistoryEntry, revision: int) -> str:
-    """Return what somebody did about a revision."""
+def _about_revision(entry: HistoryEntry, revision: int, *, is_for_free: bool) -> str:
+    """Return what somebody did about a revision. ``is_for_free``: she is a farmer who charges nothing for it."""
     if entry.call in ACCEPTED:
         return f"accepted version {revision} by a rule: {ACCEPTED[entry.call]}"
-    growths = case.terms.changes.growths if case.terms.changes else ()
-    free = [str(tid) for growth in growths if growth.revision == revision for tid in growth.free]
-    if entry.call == "sign_change_paid" and entry.who in free:
+    if entry.call == "sign_change_paid" and is_for_free:
         return f"accepted version {revision}, which is free"
     return f"{_REVISED[entry.call]} version {revision}"
 
@@ -197,11 +196,13 @@ def merged_lines(lines: Sequence[Line]) -> list[Line]:
     """Merge each node's consecutive lines of the same kind, as in ``runs 4 parts``."""
     merged = list[Line]()
     for alike, group in groupby(lines, lambda line: line.alike):
-        runs = defaultdict[object, list[Line]](list)
-        for index, line in enumerate(group):
-            runs[line.who if alike else index].append(line)
-        lined = list(map(_one_line, runs.values()))
-        merged += sorted(lined, key=lambda line: (line.at, bool(line.to))) if alike else lined
+        if not alike:
+            merged += group
+            continue
+        by_node = defaultdict[str, list[Line]](list)
+        for line in group:
+            by_node[line.who].append(line)
+        merged += sorted(map(_one_line, by_node.values()), key=lambda line: (line.at, bool(line.to)))
     return merged
 
 

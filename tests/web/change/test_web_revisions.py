@@ -299,3 +299,12 @@ def test_the_page_lists_the_newest_versions_payments_and_history_and_leads_to_th
     assert not any(text in page for text in oldest)
     assert f"{PAGE}?all=1#history" in page.links
     assert "Show all" not in whole
+
+
+def test_the_page_asks_for_a_payment_on_credit_that_is_too_old_for_its_list(new_world, app, read):
+    new_world.call("farms_accept", farm_id=1, add=[new_world.alice.tid])
+    for size in range(11, 39):
+        app.change(app.edited(2, size=size))
+    assert "Write “order 1 revision 2”" in read(PAGE)
+    app.answer("change-paid", new_world.frank, 2)
+    assert "Write “order 1 revision 2”" not in read(PAGE)
