@@ -7,8 +7,9 @@ import threading
 import time
 from collections.abc import Callable, Sequence
 from concurrent.futures import ThreadPoolExecutor
-from typing import Any
+from typing import Any, TypeVar
 
+Figure = TypeVar("Figure")
 Side = Callable[[Any], object]
 """Runs one operation: a call of the product, or of its peer."""
 Make = Callable[[int], Any]
@@ -46,4 +47,14 @@ def by_turns(
         things = [[make(side) for _ in range(times)] for side in (0, 1)]
         took = {side: timed(callers, things[side], sides[side]) for side in ((0, 1) if turn % 2 else (1, 0))}
         found.append((took[0], took[1]))
+    return found[1:]
+
+
+def take_turns(rounds: int, first: Callable[[], Figure], second: Callable[[], Figure]) -> list[tuple[Figure, Figure]]:
+    """Take two measurements in each round, and alternate their order. An extra first round is a warm-up."""
+    found = []
+    for turn in range(rounds + 1):
+        order = (first, second) if turn % 2 else (second, first)
+        figures = {measure: measure() for measure in order}
+        found.append((figures[first], figures[second]))
     return found[1:]

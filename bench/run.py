@@ -38,6 +38,7 @@ from real_nodes import node  # noqa: E402
 from rows import COLUMNS, Row, compared, per_second, within_budget  # noqa: E402
 from servers import COMMAND, postgres, server  # noqa: E402
 from sqlalchemy import insert  # noqa: E402
+from tenfold import measure_tenfold  # noqa: E402
 from up import up  # noqa: E402
 from waiting import waiting  # noqa: E402
 from world import World, fill  # noqa: E402
@@ -232,6 +233,7 @@ def _printed(*command: str) -> str:
 BENCHMARKS = {
     each.__name__: each for each in (calls, growth, start, server, waiting, postgres, node, up, gateway, people)
 }
+BENCHMARKS["tenfold"] = measure_tenfold
 
 
 def main() -> int:
