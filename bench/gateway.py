@@ -5,7 +5,6 @@ from __future__ import annotations
 import re
 import shutil
 import subprocess
-import sys
 from collections.abc import Iterator
 from pathlib import Path
 
@@ -36,15 +35,11 @@ CADDYFILE = """{{
 """By default, Caddy would have nginx compress each answer, and unpack it again. A gateway does not."""
 
 
-def gateway(folder: Path, rounds: int, _stored: int) -> Iterator[Row]:
+def measure_gateway(folder: Path, rounds: int, _stored: int) -> Iterator[Row]:
     """Let wrk ask both over TLS, and alternate which one is first. An extra first round is a warm-up."""
-    try:
-        if reason := nodes.missing() or public.missing() or ("" if shutil.which("wrk") else "it needs wrk"):
-            raise Missing(reason)
-        nginx = applications.nginx().but({"/etc/nginx/conf.d/default.conf": entry(SITE, mode=0o644)})
-    except Missing as error:
-        print(f"not measured: {error}", file=sys.stderr)
-        return
+    if reason := nodes.missing() or public.missing() or ("" if shutil.which("wrk") else "it needs wrk"):
+        raise Missing(reason)
+    nginx = applications.nginx().but({"/etc/nginx/conf.d/default.conf": entry(SITE, mode=0o644)})
     with _grid(folder) as grid:
         internet = grid.node.internet
         dns, authority = NameServer(internet).records, Authority(internet)

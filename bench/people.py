@@ -24,7 +24,7 @@ HARDWARE = {"cru": 64, "mru": 256, "sru": 4000}
 IMAGE = "https://hub.example/shop.flist"
 
 
-def people(folder: Path, rounds: int, stored: int) -> Iterator[Row]:
+def measure_people(folder: Path, rounds: int, stored: int) -> Iterator[Row]:
     """Measure the elapsed time at a server with many nodes, and one customer who has all reservations."""
     with workloadmanager.start(path=folder / "store") as wm:
         world = World(wm)

@@ -6,7 +6,6 @@ import io
 import json
 import os
 import socket
-import sys
 import threading
 import time
 from collections import Counter
@@ -41,15 +40,11 @@ MINUTES = 2
 TIMEOUT = 1800
 
 
-def node(folder: Path, rounds: int, _stored: int) -> Iterator[Row]:
+def measure_node(folder: Path, rounds: int, _stored: int) -> Iterator[Row]:
     """Compare the start and the change of a container with those by hand, and a full node with fixed limits."""
-    try:
-        if reason := missing():
-            raise Missing(reason)
-        nginx = applications.nginx()
-    except Missing as error:
-        print(f"not measured: {error}", file=sys.stderr)
-        return
+    if reason := missing():
+        raise Missing(reason)
+    nginx = applications.nginx()
     many = nginx.but({f"/opt/{number // 1000}/{number}.js": "" for number in range(FILES)})
     with _grid(folder) as grid:
         images = [grid.registry.push(f"library/nginx:{tag}", image) for tag, image in (("1", nginx), ("many", many))]

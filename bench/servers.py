@@ -22,7 +22,7 @@ from pathlib import Path
 import redis
 from rows import Row, compared, per_second
 from support.postgres_server import running_server
-from world import World, fill
+from world import FAR, World, fill
 
 import workloadmanager
 
@@ -30,13 +30,12 @@ CALLERS = 8
 STREAMS, BROWSERS = 300, 50
 RELOAD_INTERVAL = 5.0
 """Seconds after which a browser reloads its page."""
-FAR = 10**9
 COMMAND = Path(sys.executable).with_name("workloadmanager")
 HERE = Path(__file__).resolve().parent
 POLL = "tfgrid.workloads.workload_manager.workloads_list"
 
 
-def server(folder: Path, rounds: int, stored: int) -> Iterator[Row]:
+def measure_server(folder: Path, rounds: int, stored: int) -> Iterator[Row]:
     """Compare the CPU time of a poll with that of the peer on Starlette, each in a separate process."""
     with workloadmanager.start(path=folder / "store") as wm:
         world = World(wm)
@@ -56,7 +55,7 @@ def server(folder: Path, rounds: int, stored: int) -> Iterator[Row]:
         yield compared(what, beside, "≤ 1.30", table="growth")
 
 
-def postgres(folder: Path, rounds: int, stored: int) -> Iterator[Row]:
+def measure_postgres(folder: Path, rounds: int, stored: int) -> Iterator[Row]:
     """Compare the registrations per second of several servers on one PostgreSQL with those of the peer.
 
     Three servers with separate stores on disk show what the machine can do without the database.

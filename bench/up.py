@@ -36,16 +36,12 @@ $run -d --name web -m 128m -v ./site.conf:/etc/nginx/conf.d/default.conf:ro dock
 """What the Compose file says, with its health checks and their interval. It makes no network."""
 
 
-def up(folder: Path, rounds: int, _stored: int) -> Iterator[Row]:
+def measure_up(folder: Path, rounds: int, _stored: int) -> Iterator[Row]:
     """Measure from the command until the app answers through nginx. The first round, which pulls, does not count."""
-    try:
-        if reason := missing():
-            raise Missing(reason)
-        images = {"library/nginx:stable": applications.nginx(), "library/postgres:15": applications.postgres()}
-        images |= {"library/redis:7": applications.redis(), "example/guestbook:1": applications.guestbook()}
-    except Missing as error:
-        print(f"not measured: {error}", file=sys.stderr)
-        return
+    if reason := missing():
+        raise Missing(reason)
+    images = {"library/nginx:stable": applications.nginx(), "library/postgres:15": applications.postgres()}
+    images |= {"library/redis:7": applications.redis(), "example/guestbook:1": applications.guestbook()}
     with _grid(folder) as grid:
         for name, image in images.items():
             grid.registry.push(name, image)

@@ -93,7 +93,7 @@ class Nodes:
         return time.perf_counter()
 
 
-def waiting(folder: Path, rounds: int, stored: int) -> Iterator[Row]:
+def measure_waiting(folder: Path, rounds: int, stored: int) -> Iterator[Row]:
     """Measure how soon a node has its work, from when the last signature is sent, and the server's share of a core."""
     del stored
     _, files = resource.getrlimit(resource.RLIMIT_NOFILE)

@@ -15,6 +15,8 @@ from workloadmanager.signing import Key, sign
 from workloadmanager.threebot import WorkloadManager
 
 NODES = 100
+FAR = 10**9
+"""The cursor of a node that has seen every reservation."""
 WIREGUARD_KEYS = [b64encode(bytes((number,)) * 32).decode() for number in (1, 2)]
 
 
