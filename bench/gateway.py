@@ -16,6 +16,8 @@ from support.machines.images import entry
 from support.machines.public import DOMAIN, Authority, NameServer, Visitor
 from support.waiting import until
 
+from workloadmanager.node.gateway._caddy import _GO_TUNING
+
 NAMES = (f"site.{DOMAIN}", "direct.example")
 CONNECTIONS, SECONDS = 32, 4
 SITE = "server { listen 80; access_log off; root /usr/share/nginx/html; }\n"
@@ -73,6 +75,7 @@ def _serve_directly(grid: BenchGrid, direct: Host, authority: Authority) -> None
     direct.ip("address add 192.0.2.1/30 dev nginx", "link set nginx up")
     (direct.home / "Caddyfile").write_text(CADDYFILE.format(authority=authority.url, name=NAMES[1]))
     direct.environment["SSL_CERT_FILE"] = str(authority.bundle)
+    direct.environment |= _GO_TUNING
     # As the gateway's, it has a session of its own: Linux can share the cores among sessions.
     direct.start("setsid", "caddy", "run", stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
 
