@@ -14,7 +14,7 @@ from peer.models import State
 from peer.tables import farms, nodes, users
 from rows import Row, compared, per_second
 from sqlalchemy import insert
-from world import FAR, World, fill
+from world import FAR, World, fill, offer_node
 
 import workloadmanager
 from workloadmanager.threebot import WorkloadManager
@@ -27,11 +27,13 @@ class Both:
         self.wm = wm
         self.world = World(self.wm)
         self.plain = plain
+        every = (*self.world.nodes, self.world.busy_node)
+        for node_id in every:
+            offer_node(wm, node_id)
         people = [(self.world.customer_tid, self.world.customer), (self.world.farmer_tid, self.world.farmer)]
         with self.plain.engine.begin() as rows:
             rows.execute(insert(users), [{"tid": tid, "public_key": key.public_key} for tid, key in people])
             rows.execute(insert(farms), [{"id": self.world.farm_id, "farmer_tid": self.world.farmer_tid}])
-            every = (*self.world.nodes, self.world.busy_node)
             rows.execute(insert(nodes), [{"node_id": node_id, "farm_id": self.world.farm_id} for node_id in every])
         for register in (self.register_ours, self.register_theirs):
             fill(register, self.world, stored)

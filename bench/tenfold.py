@@ -13,8 +13,9 @@ from measuring import take_turns, timed
 from rows import Row, compared
 from support.http_app import Server
 from support.money import DAY, disks, set_prices
-from support.revisions import FEATURES, App, container
+from support.revisions import App, container
 from support.world import World
+from world import offer_node
 
 import workloadmanager
 
@@ -22,7 +23,6 @@ Measure = Callable[[], float]
 """Runs one round, and returns the processor seconds of one operation."""
 TIMES = 4
 """The operations in a round."""
-HARDWARE = {"cru": 10_000, "mru": 10_000, "sru": 100_000, "hru": 100_000}
 RULE = {"everybody": True, "disk": 100_000}
 """Accepts free orders, with a limit for each customer that nobody reaches."""
 
@@ -143,10 +143,7 @@ def measure_tenfold(folder: Path, rounds: int, _stored: int) -> Iterator[Row]:
 def _open_world(store: Path) -> Iterator[World]:
     """Yield a world whose node ``north`` has room for all orders, and makes an offer as real nodes do."""
     with World(path=str(store)) as world:
-        node_id = world.north.node_id
-        kinds = ["container", "volume", "network"]
-        world.manager.nodes_update_total_capacity(node_id=node_id, resource=HARDWARE)
-        world.manager.nodes_offer(node_id=node_id, kinds=kinds, images=["docker"], features=FEATURES, root_size=2)
+        offer_node(world.manager, world.north.node_id)
         yield world
 
 

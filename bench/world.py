@@ -11,10 +11,13 @@ from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 from typing import Any
 
+from workloadmanager.node._node import FEATURES
 from workloadmanager.signing import Key, sign
 from workloadmanager.threebot import WorkloadManager
 
 NODES = 100
+HARDWARE = {"cru": 10_000, "mru": 10_000, "sru": 100_000, "hru": 100_000}
+"""Enough for all orders of a benchmark."""
 FAR = 10**9
 """The cursor of a node that has seen every reservation."""
 WIREGUARD_KEYS = [b64encode(bytes((number,)) * 32).decode() for number in (1, 2)]
@@ -98,6 +101,13 @@ class World:
         """Return the customer's signature to delete a reservation."""
         facts = {"json": reservation.json, "reservation_id": reservation.id, "tid": self.customer_tid}
         return str(sign(self.customer, "delete", **facts))
+
+
+def offer_node(wm: WorkloadManager, node_id: str) -> None:
+    """Report a capacity and a root size, as real nodes do. Each registration is then checked against the free disk."""
+    wm.nodes_update_total_capacity(node_id=node_id, resource=HARDWARE)
+    kinds = ["container", "volume", "network", "zdb"]
+    wm.nodes_offer(node_id=node_id, kinds=kinds, images=["docker", "flist"], features=list(FEATURES), root_size=2)
 
 
 def fill(register: Callable[[dict[str, Any]], object], world: World, count: int) -> None:
