@@ -1,4 +1,4 @@
-"""Benchmarks of what people wait for: an order in the browser, and their own page in a large grid."""
+"""Benchmarks of what people wait for: an order, and their own page in a large grid."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from html import unescape
 from pathlib import Path
 
 import httpx
-from rows import Row, compared, within_budget
+from rows import Row, within_budget
 from servers import COMMAND, serving
 from world import World, fill
 
@@ -22,6 +22,10 @@ from workloadmanager.signing import Key, sign_login
 NODES = 10_000
 HARDWARE = {"cru": 64, "mru": 256, "sru": 4000}
 IMAGE = "https://hub.example/shop.flist"
+CLICK_BUDGET = 1.0
+"""The seconds that a person accepts after sending a form."""
+COMMAND_BUDGET = 2.0
+"""The seconds that a person accepts for a command that asks a server."""
 
 
 def measure_people(folder: Path, rounds: int, stored: int) -> Iterator[Row]:
@@ -30,10 +34,11 @@ def measure_people(folder: Path, rounds: int, stored: int) -> Iterator[Row]:
         world = World(wm)
         key = Key.generate()
         newcomer = wm.phonebook.add(name="newcomer", public_key=key.public_key).id
+        fill(lambda order: wm.reservation_register(reservation=order), world, stored)
+        # These come last, as a node that does not poll is offline after 20 minutes.
         more = [{"node_id": Key.generate().node_id, "farm_id": world.farm_id} for _ in range(NODES - len(world.nodes))]
         with ThreadPoolExecutor(32) as pool:
             list(pool.map(lambda node: wm.nodes_add(node=node | {"total_resources": HARDWARE}), more))
-        fill(lambda order: wm.reservation_register(reservation=order), world, stored)
     begun = time.perf_counter()
     with serving(folder / "store") as (_, port, http), httpx.Client(base_url=f"http://127.0.0.1:{http}") as browser:
         browser.timeout = httpx.Timeout(120)
@@ -47,22 +52,19 @@ def measure_people(folder: Path, rounds: int, stored: int) -> Iterator[Row]:
             if user:
                 _log_in(browser, *user)
             for _ in range(rounds):
-                found.append(_elapsed(load))
+                found.append(_time_action(load))
                 with workloadmanager.start(path=folder / "store") as other:
                     other.reservation_register(reservation=world.order())
             yield within_budget(f"{name}, slowest load", 0.3, found, slowest=True)
         browser.cookies.clear()
-        found = [
-            (
-                _elapsed(partial(_order_in_browser, browser, newcomer)),
-                _elapsed(partial(_order_in_terminal, folder / f"order{turn}.yaml", port, newcomer)),
-            )
-            for turn in range(rounds + 1)
-        ]
-        yield compared("ordering in the browser, beside the command line", found[1:], "≤ 1.00", table="growth")
+        found = [_time_action(partial(_order_by_form, browser, newcomer)) for _ in range(rounds + 1)]
+        yield within_budget("ordering by form: the server answers its two requests", 2 * CLICK_BUDGET, found[1:])
+        files = [folder / f"order{turn}.yaml" for turn in range(rounds + 1)]
+        found = [_time_action(partial(_order_in_terminal, file, port, newcomer)) for file in files]
+        yield within_budget("ordering by command line: `reservation new` and `register`", 2 * COMMAND_BUDGET, found[1:])
 
 
-def _elapsed(action: Callable[[], object]) -> float:
+def _time_action(action: Callable[[], object]) -> float:
     begun = time.perf_counter()
     action()
     return time.perf_counter() - begun
@@ -80,7 +82,7 @@ def _load(browser: httpx.Client, path: str) -> None:
     browser.get(path, headers={"accept": "text/html"}).raise_for_status()
 
 
-def _order_in_browser(browser: httpx.Client, tid: int) -> None:
+def _order_by_form(browser: httpx.Client, tid: int) -> None:
     """Send the form for a container with a disk, and then what its review holds."""
     container = {"image": IMAGE, "cpu": "1", "memory": "1", "disk": "10", "variables": "", "secrets": ""}
     form = {"customer": str(tid), "description": "", "time": "30", "farm": "", "country": "", "connect": ""}
