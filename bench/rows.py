@@ -1,4 +1,4 @@
-"""The results of benchmarks, as rows of four tables. Each row has the median and the range of its rounds."""
+"""The results of benchmarks, as rows of five tables. Each row has the median and the range of its rounds."""
 
 from __future__ import annotations
 
@@ -12,6 +12,7 @@ Unit = Callable[[float], str]
 
 COLUMNS = {
     "peer": ("workload manager", "peer", "ratio", "range", "bar"),
+    "nomad": ("workload manager", "Nomad", "ratio", "range", "bar"),
     "podman": ("workload manager", "podman", "ratio", "difference", "range", "bar"),
     "growth": ("measured", "baseline", "ratio", "range", "bar"),
     "budget": ("measured", "range", "budget"),

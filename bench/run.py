@@ -27,6 +27,7 @@ sys.path[:0] = [str(REPOSITORY / "bench"), str(REPOSITORY / "tests")]
 from calls import measure_calls
 from gateway import measure_gateway
 from growth import measure_growth
+from nomad import measure_nomad
 from page import PAGE, head_of, with_results
 from people import measure_people
 from real_nodes import measure_node
@@ -45,6 +46,7 @@ BENCHMARKS = {
     "tenfold": (measure_tenfold, 7),
     "start": (measure_start, 21),
     "server": (measure_server, 7),
+    "nomad": (measure_nomad, 7),
     "waiting": (measure_waiting, 7),
     "postgres": (measure_postgres, 7),
     "people": (measure_people, 7),

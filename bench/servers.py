@@ -208,8 +208,8 @@ def _polls(process: int, clients: list[Callable[[str], object]], nodes: list[str
 
 def processor_seconds(process: int) -> float:
     """Return the CPU time of a process so far, from Linux."""
-    fields = Path(f"/proc/{process}/stat").read_text().rpartition(")")[2].split()
-    return (int(fields[11]) + int(fields[12])) / os.sysconf("SC_CLK_TCK")
+    clock = ~process << 3 | 2  # as clock_getcpuclockid makes it; /proc counts only in steps of 10 ms
+    return time.clock_gettime(clock)
 
 
 @contextmanager
