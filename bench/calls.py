@@ -85,7 +85,9 @@ def _compare_calls(both: Both, rounds: int) -> Iterator[Row]:
 
 def _list_reads(both: Both) -> Iterator[tuple[str, int, int, Make, tuple[Side, Side], str]]:
     """Yield the benchmarks that read: name, callers, calls in a round, argument, sides, limit."""
-    wm, plain, world = both.wm, both.plain, both.world
+    wm = both.wm
+    plain = both.plain
+    world = both.world
 
     def number(_side: int) -> int:
         return random.randint(1, 1000)

@@ -8,7 +8,7 @@ import subprocess
 from collections.abc import Iterator
 from pathlib import Path
 
-from real_nodes import BenchGrid, _grid
+from real_nodes import BenchGrid, open_grid
 from rows import Row, compared, per_second
 from support.machines import applications, nodes, public
 from support.machines.hosts import Host, Missing, run
@@ -19,7 +19,8 @@ from support.waiting import until
 from workloadmanager.node.gateway._caddy import _GO_TUNING
 
 NAMES = (f"site.{DOMAIN}", "direct.example")
-CONNECTIONS, SECONDS = 32, 4
+CONNECTIONS = 32
+SECONDS = 4
 SITE = "server { listen 80; access_log off; root /usr/share/nginx/html; }\n"
 """Without a log, as its cost on both sides would hide that of the gateway."""
 CADDYFILE = """{{
@@ -42,10 +43,12 @@ def measure_gateway(folder: Path, rounds: int, _stored: int) -> Iterator[Row]:
     if reason := nodes.missing() or public.missing() or ("" if shutil.which("wrk") else "it needs wrk"):
         raise Missing(reason)
     nginx = applications.nginx().but({"/etc/nginx/conf.d/default.conf": entry(SITE, mode=0o644)})
-    with _grid(folder) as grid:
+    with open_grid(folder) as grid:
         internet = grid.node.internet
-        dns, authority = NameServer(internet).records, Authority(internet)
-        visitor, direct = Visitor(internet, 80, authority), Host(internet, 9)
+        dns = NameServer(internet).records
+        authority = Authority(internet)
+        visitor = Visitor(internet, 80, authority)
+        direct = Host(internet, 9)
         dns |= {f"*.{DOMAIN}": grid.node.address, NAMES[1]: direct.address}
         _publish(grid, grid.registry.push("library/nginx:1", nginx), authority)
         _serve_directly(grid, direct, authority)

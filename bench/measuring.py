@@ -29,11 +29,13 @@ def timed(callers: int, things: Sequence[Any], perform: Callable[[Any], object])
 
     with ThreadPoolExecutor(callers) as pool:
         running = [pool.submit(run, things[number::callers]) for number in range(callers)]
-        used, clock = time.process_time(), time.perf_counter()
+        used = time.process_time()
+        clock = time.perf_counter()
         ready.wait()
-        for each in running:
-            each.result()
-        used, clock = time.process_time() - used, time.perf_counter() - clock
+        for future in running:
+            future.result()
+        used = time.process_time() - used
+        clock = time.perf_counter() - clock
     gc.unfreeze()
     return used / len(things), clock / len(things)
 

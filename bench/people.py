@@ -43,12 +43,14 @@ def measure_people(folder: Path, rounds: int, stored: int) -> Iterator[Row]:
     with serving(folder / "store") as (_, port, http), httpx.Client(base_url=f"http://127.0.0.1:{http}") as browser:
         browser.timeout = httpx.Timeout(120)
         yield within_budget(f"`serve` is ready, {stored:,} reservations wait", 60, [time.perf_counter() - begun])
-        customer, farmer = (world.customer_tid, world.customer), (world.farmer_tid, world.farmer)
+        customer = (world.customer_tid, world.customer)
+        farmer = (world.farmer_tid, world.farmer)
         pages = [("front page", "/", None), ("Apps of the customer", "/apps", customer)]
         pages += [("page of an app", "/reservations/1", customer), ("Farm", "/farm", farmer)]
         pages += [("Apps of the newcomer", "/apps", (newcomer, key)), ("order form", "/order", (newcomer, key))]
         for name, path, user in pages:
-            load, found = partial(_load, browser, path), []
+            load = partial(_load, browser, path)
+            found = []
             if user:
                 _log_in(browser, *user)
             for _ in range(rounds):

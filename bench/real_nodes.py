@@ -30,7 +30,8 @@ from workloadmanager.node.system._process import enter_netns
 from workloadmanager.signing import seal, sign
 
 FILES = 135_000
-NETWORKS, CONTAINERS_EACH = 50, 2
+NETWORKS = 50
+CONTAINERS_EACH = 2
 EXTRA = 1.0
 """The seconds that a start, or the gap in service of a change, may take longer than by hand."""
 MAX_POLL_GAP = 10.0
@@ -46,7 +47,7 @@ def measure_node(folder: Path, rounds: int, _stored: int) -> Iterator[Row]:
         raise Missing(reason)
     nginx = applications.nginx()
     many = nginx.but({f"/opt/{number // 1000}/{number}.js": "" for number in range(FILES)})
-    with _grid(folder) as grid:
+    with open_grid(folder) as grid:
         images = [grid.registry.push(f"library/nginx:{tag}", image) for tag, image in (("1", nginx), ("many", many))]
         grid.start_node("--every", "0.05")
         yield _start("start of nginx, its image present", grid, images[0], rounds)
@@ -61,7 +62,9 @@ class BenchGrid:
     """A workload manager in this process, and a registry and a node on computers of their own."""
 
     def __init__(self, wm: Any, internet: Internet) -> None:
-        self.wm, self.world, self._numbers = wm, World(wm), count(1)
+        self.wm = wm
+        self.world = World(wm)
+        self._numbers = count(1)
         self.registry = Registry(Host(internet, 5, FAR))
         place = ("--farm", self.world.farm_id, "--connect", wm.addresses[0])
         self.node = RealNode(internet, 1, *place, "--root-size", "1GiB", "--image-space", "4GiB")
@@ -70,7 +73,8 @@ class BenchGrid:
     def start_node(self, *options: str) -> None:
         """Start the agent anew, and wait for its first poll."""
         self.node.restart_agent(*options)
-        self._node_id, begun = self.node.node_id, time.monotonic()
+        self._node_id = self.node.node_id
+        begun = time.monotonic()
         until(lambda: self.last_poll() > begun, "the first poll")
 
     def last_poll(self, *, or_waits: bool = False) -> float:
@@ -80,7 +84,8 @@ class BenchGrid:
 
     def network(self) -> dict[str, Any]:
         """Return a new network on the node alone."""
-        (private, public), number = new_keys(), next(self._numbers)
+        private, public = new_keys()
+        number = next(self._numbers)
         resource = {"node_id": self._node_id, "iprange": "10.30.1.0/24", "wireguard_listen_port": 2000 + number}
         resource |= {"wireguard_private_key_encrypted": seal(self._node_id, private), "wireguard_public_key": public}
         return {"workload_id": 1, "name": f"net{number}", "iprange": "10.30.0.0/16", "network_resources": [resource]}
@@ -122,19 +127,20 @@ class BenchGrid:
     def runs(self, reservation: Any) -> bool:
         """Return whether all its workloads run. None may have failed."""
         workloads = self.wm.reservation_get(reservation_id=reservation.id, status=True).status.workloads
-        if failed := [each.message for each in workloads if each.status == "error"]:
+        if failed := [workload.message for workload in workloads if workload.status == "error"]:
             raise RuntimeError(f"reservation {reservation.id} has failed: {failed}")
-        return all(each.status == "ok" for each in workloads)
+        return all(workload.status == "ok" for workload in workloads)
 
     def delete(self, reservation: Any) -> None:
         """Delete a reservation, and wait until it is gone."""
-        number, signature = reservation.id, self.world.agreed(reservation)
+        number = reservation.id
+        signature = self.world.agreed(reservation)
         self.wm.sign_delete(reservation_id=number, tid=self.world.customer_tid, signature=signature)
         until(lambda: self.wm.reservation_get(reservation_id=number).next_action.name == "deleted", "the deletion")
 
 
 @contextmanager
-def _grid(folder: Path) -> Iterator[BenchGrid]:
+def open_grid(folder: Path) -> Iterator[BenchGrid]:
     folder.chmod(0o711)  # users of containers have to pass through
     with workloadmanager.start(path=folder / "store", gedis=f"unix://{folder}/socket") as wm:
         internet = Internet(folder)
@@ -147,7 +153,8 @@ def _grid(folder: Path) -> Iterator[BenchGrid]:
 
 def _start(what: str, grid: BenchGrid, image: str, rounds: int) -> Row:
     """Measure from the payment, and from the command, until podman has started the program."""
-    network, name = grid.network(), image.removeprefix("docker://")
+    network = grid.network()
+    name = image.removeprefix("docker://")
     first = grid.wait(grid.order(networks=[network], containers=[grid.container(image, network, 2)]))  # has the image
     grid.node.run("podman", "pull", "--quiet", name, timeout=TIMEOUT)
     started = ("inspect", "--format", "{{json .State.StartedAt}}")
@@ -175,7 +182,8 @@ def _start(what: str, grid: BenchGrid, image: str, rounds: int) -> Row:
 
 def _gap(grid: BenchGrid, images: tuple[str, str], rounds: int) -> Row:
     """Measure for how long nginx does not answer when its image changes. By hand, it needs no network of its own."""
-    network, names = grid.network(), [each.removeprefix("docker://") for each in images]
+    network = grid.network()
+    names = [image.removeprefix("docker://") for image in images]
     reservation = grid.wait(grid.order(networks=[network], containers=[grid.container(images[0], network, 2)]))
     (namespace,) = grid.node.namespaces()
     run = ("podman", "run", "--detach", "--network", "host", "--memory", "128m", "--cpus", "1")
@@ -257,7 +265,8 @@ def _many_containers(grid: BenchGrid, image: str) -> Iterator[Row]:
 def _polls(grid: BenchGrid) -> Iterator[list[float]]:
     """Yield a list that gets the seconds between the polls of a block, and from the last one to its end."""
     gaps: list[float] = []
-    polls, done = {grid.last_poll(or_waits=True)}, threading.Event()
+    polls = {grid.last_poll(or_waits=True)}
+    done = threading.Event()
 
     def watch() -> None:
         while not done.wait(0.1):

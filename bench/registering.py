@@ -15,7 +15,8 @@ from world import World
 
 import workloadmanager
 
-SECONDS, CALLERS = 2, 16
+SECONDS = 2
+CALLERS = 16
 
 
 def main(address: str, side: str = "") -> None:

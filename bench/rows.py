@@ -53,7 +53,8 @@ def percent(share: float) -> str:
 def compared(what: str, found: Pairs, bar: str, *, unit: Unit = duration, table: str = "peer") -> Row:
     """Compare two sides by the median of their ratios. ``bar`` is ``≤`` or ``≥``, and a number."""
     ratios = [ours / theirs for ours, theirs in found]
-    ratio, limit = statistics.median(ratios), float(bar[2:])
+    ratio = statistics.median(ratios)
+    limit = float(bar[2:])
     cells = (*_medians(found, unit), f"{ratio:.2f}", _range(ratios, "{:.2f}".format), bar)
     return Row(table, what, cells, ratio <= limit if bar.startswith("≤") else ratio >= limit)
 
@@ -61,7 +62,8 @@ def compared(what: str, found: Pairs, bar: str, *, unit: Unit = duration, table:
 def beside_podman(what: str, found: Pairs, max_difference: float) -> Row:
     """Compare seconds with those of plain podman commands. The bar is for the difference, not for the ratio."""
     ratio = statistics.median(ours / theirs for ours, theirs in found)
-    differences, unit = [ours - theirs for ours, theirs in found], "{:.2f} s".format
+    differences = [ours - theirs for ours, theirs in found]
+    unit = "{:.2f} s".format
     difference = statistics.median(differences)
     cells = (*_medians(found, unit), f"{ratio:.1f}", unit(difference), _range(differences, unit))
     return Row("podman", what, (*cells, f"≤ {max_difference:g} s more"), difference <= max_difference)

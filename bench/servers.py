@@ -27,7 +27,8 @@ from world import FAR, World, fill
 import workloadmanager
 
 CALLERS = 8
-STREAMS, BROWSERS = 300, 50
+STREAMS = 300
+BROWSERS = 50
 RELOAD_INTERVAL = 5.0
 """Seconds after which a browser reloads its page."""
 COMMAND = Path(sys.executable).with_name("workloadmanager")
@@ -46,10 +47,12 @@ def measure_server(folder: Path, rounds: int, stored: int) -> Iterator[Row]:
             sides = (ours, http, peer) if turn % 2 else (peer, http, ours)
             took = {side: side(world.nodes) for side in sides}
             found.append((took[ours], took[http], took[peer]))
-        yield compared("poll at the server, 8 connections", [(each[0], each[2]) for each in found[1:]], "≤ 0.50")
-        served = [(10 / each[0], 10 / each[2]) for each in found[1:]]
+        yield compared(
+            "poll at the server, 8 connections", [(figures[0], figures[2]) for figures in found[1:]], "≤ 0.50"
+        )
+        served = [(10 / figures[0], 10 / figures[2]) for figures in found[1:]]
         yield compared("nodes that one core serves, a poll every 10 s", served, "≥ 2.00", unit="{:,.0f}".format)
-        yield compared("the same poll over HTTP", [each[1:] for each in found[1:]], "≤ 1.00")
+        yield compared("the same poll over HTTP", [figures[1:] for figures in found[1:]], "≤ 1.00")
         beside = [_beside_watchers(port, world.nodes) for _ in range(rounds)]
         what = f"poll with {STREAMS} event streams and {BROWSERS} browsers, beside none"
         yield compared(what, beside, "≤ 1.30", table="growth")
@@ -76,7 +79,7 @@ def measure_postgres(folder: Path, rounds: int, stored: int) -> Iterator[Row]:
         ][1:]
 
     def pairs(measured: str, baseline: str) -> list[tuple[float, float]]:
-        return [(each[measured], each[baseline]) for each in found]
+        return [(figures[measured], figures[baseline]) for figures in found]
 
     yield compared("registrations at three servers", pairs("three", "peer"), "≥ 1.00", unit=per_second)
     growth = partial(compared, unit=per_second, table="growth")
@@ -96,9 +99,9 @@ def _registering(*arguments: str) -> Iterator[subprocess.Popen[str]]:
 
 def _rate_of(processes: Sequence[subprocess.Popen[str]]) -> float:
     """Let some processes register at once, and return their total rate per second."""
-    for each in processes:
-        print("go", file=each.stdin, flush=True)
-    return sum(float(each.stdout.readline()) for each in processes)
+    for process in processes:
+        print("go", file=process.stdin, flush=True)
+    return sum(float(process.stdout.readline()) for process in processes)
 
 
 Polling = Callable[[list[str]], float]
@@ -111,7 +114,7 @@ def serving(store: Path) -> Iterator[tuple[int, int, int]]:
     addresses = ["--listen", "tcp://127.0.0.1:0", "--http", "127.0.0.1:0"]
     with _process([COMMAND, "--store", store, "serve", "--json", *addresses]) as process:
         ready = json.loads(process.stdout.readline())
-        port, http = (int(ready[each][0]["address"].rpartition(":")[2]) for each in ("addresses", "http"))
+        port, http = (int(ready[kind][0]["address"].rpartition(":")[2]) for kind in ("addresses", "http"))
         yield process.pid, port, http
 
 
@@ -145,7 +148,7 @@ def _http_polling(process: int, port: int, path: str) -> Polling:
     def polling(nodes: list[str]) -> float:
         with ExitStack() as stack:
             connections = [stack.enter_context(closing(HTTPConnection("127.0.0.1", port))) for _ in range(CALLERS)]
-            return _polls(process, [partial(poll, each) for each in connections], nodes)
+            return _polls(process, [partial(poll, connection) for connection in connections], nodes)
 
     return polling
 
@@ -195,15 +198,15 @@ def _browse(port: int, ended: threading.Event) -> None:
         browser.getresponse().read()
 
 
-def _polls(process: int, clients: list[Callable[[str], object]], nodes: list[str], each: int = 400) -> float:
+def _polls(process: int, clients: list[Callable[[str], object]], nodes: list[str], times: int = 400) -> float:
     def run(poll: Callable[[str], object]) -> None:
-        for node_id in random.choices(nodes, k=each):
+        for node_id in random.choices(nodes, k=times):
             poll(node_id)
 
     before = processor_seconds(process)
     with ThreadPoolExecutor(len(clients)) as pool:
         list(pool.map(run, clients))
-    return (processor_seconds(process) - before) / (each * len(clients))
+    return (processor_seconds(process) - before) / (times * len(clients))
 
 
 def processor_seconds(process: int) -> float:

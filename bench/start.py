@@ -22,7 +22,8 @@ import workloadmanager
 
 def measure_start(folder: Path, rounds: int, stored: int) -> Iterator[Row]:
     """Compare start times with limits in seconds, and a command with a plain one that prints the same."""
-    store, plain = folder / "store", f"sqlite:///{folder}/users.db"
+    store = folder / "store"
+    plain = f"sqlite:///{folder}/users.db"
     with workloadmanager.start(path=store) as wm:
         world = World(wm)
         fill(lambda order: wm.reservation_register(reservation=order), world, min(stored, 1000))

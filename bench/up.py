@@ -9,7 +9,7 @@ import time
 from collections.abc import Iterable, Iterator
 from pathlib import Path
 
-from real_nodes import TIMEOUT, BenchGrid, _grid
+from real_nodes import TIMEOUT, BenchGrid, open_grid
 from rows import Row, beside_podman
 from support.machines import applications
 from support.machines.hosts import Host, Missing
@@ -42,7 +42,7 @@ def measure_up(folder: Path, rounds: int, _stored: int) -> Iterator[Row]:
         raise Missing(reason)
     images = {"library/nginx:stable": applications.nginx(), "library/postgres:15": applications.postgres()}
     images |= {"library/redis:7": applications.redis(), "example/guestbook:1": applications.guestbook()}
-    with _grid(folder) as grid:
+    with open_grid(folder) as grid:
         for name, image in images.items():
             grid.registry.push(name, image)
         grid.start_node()
@@ -83,7 +83,8 @@ def _ordered(grid: BenchGrid, laptop: Host) -> float:
         laptop, "up", "--yes", "--key", "./seed", "--node", grid.node.node_id, "--volume-size", "files=1GiB"
     )
     connect, places = printed.splitlines()[-2:]
-    tunnel, address = connect.rpartition(" ")[2], places.partition(" (web)")[0].rpartition(" ")[2]
+    tunnel = connect.rpartition(" ")[2]
+    address = places.partition(" (web)")[0].rpartition(" ")[2]
     laptop.run("wg-quick", "up", tunnel)
     until(lambda: laptop.fetch(address) == "guestbook 1", "an answer")
     seconds = time.monotonic() - begun

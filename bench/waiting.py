@@ -33,7 +33,8 @@ class Connection:
     """A connection of the Redis protocol. The client library takes too much processor time for so many."""
 
     def __init__(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
-        self._reader, self._writer = reader, writer
+        self._reader = reader
+        self._writer = writer
 
     async def call(self, name: str, **arguments: object) -> Any:
         """Make a call, and return its reply."""
@@ -53,7 +54,8 @@ class Nodes:
     """Nodes that poll until they have work."""
 
     def __init__(self, port: int) -> None:
-        self._port, self._connections = port, list[Connection]()
+        self._port = port
+        self._connections = list[Connection]()
         self.work: dict[str, asyncio.Task[float]] = {}  # when each node has got work, by node id
 
     async def connect(self, key: Key | None = None) -> Connection:
@@ -98,7 +100,8 @@ def measure_waiting(folder: Path, rounds: int, stored: int) -> Iterator[Row]:
     del stored
     _, files = resource.getrlimit(resource.RLIMIT_NOFILE)
     resource.setrlimit(resource.RLIMIT_NOFILE, (files, files))
-    keys, payments = [Key.generate() for _ in range(NODES)], {}
+    keys = [Key.generate() for _ in range(NODES)]
+    payments = {}
     with workloadmanager.start(path=folder / "store") as wm, ThreadPoolExecutor(32) as pool:
         world = World(wm)
         list(pool.map(lambda key: wm.directory.add_node(node_id=key.node_id, farm_id=world.farm_id), keys))
@@ -115,11 +118,14 @@ async def _measure(
     process: int, port: int, keys: list[Key], wait: float, payments: dict[str, Any]
 ) -> tuple[list[float], list[float]]:
     """Return the seconds until the node of each payment had its work, and the share of a core around that time."""
-    nodes, delays, shares = Nodes(port), [], []
+    nodes = Nodes(port)
+    delays = []
+    shares = []
     farmer = await nodes.connect()
     await nodes.start(keys, wait)
     for node_id, payment in payments.items():
-        used, begun = processor_seconds(process), time.perf_counter()
+        used = processor_seconds(process)
+        begun = time.perf_counter()
         await farmer.call(SIGN, **payment)
         delays.append(await asyncio.wait_for(nodes.work[node_id], WAIT) - begun)
         await asyncio.sleep(WINDOW + random.uniform(0, 0.1))

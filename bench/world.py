@@ -27,7 +27,8 @@ class World:
     """A customer, a farmer and a farm of 100 nodes, registered with a workload manager."""
 
     def __init__(self, wm: WorkloadManager) -> None:
-        self.customer, self.farmer = Key.generate(), Key.generate()
+        self.customer = Key.generate()
+        self.farmer = Key.generate()
         name = self.farmer.node_id[:8]  # several worlds can share a store
         self.customer_tid = wm.phonebook.add(name=f"customer-{name}", public_key=self.customer.public_key).id
         self.farmer_tid = wm.phonebook.add(name=f"farmer-{name}", public_key=self.farmer.public_key).id
@@ -43,7 +44,9 @@ class World:
         """Return a signed reservation of 3 KB on two nodes: a volume, a container, a zdb and a network."""
         first, second = random.sample(self.nodes, 2)
         number = next(self._numbers)
-        network, port, other_port = f"net{number}", next(self._ports[first]), next(self._ports[second])
+        network = f"net{number}"
+        port = next(self._ports[first])
+        other_port = next(self._ports[second])
         here, there = WIREGUARD_KEYS
         return self.signed(
             description=f"order {number}",
