@@ -140,10 +140,17 @@ def _peer(database: Path) -> Iterator[Polling]:
         yield _http_polling(process.pid, port, f"/nodes/{{}}/workloads?cursor={FAR}")
 
 
+def _fetch_path(connection: HTTPConnection, path: str) -> None:
+    connection.request("GET", path)
+    answer = connection.getresponse()
+    text = answer.read()
+    if answer.status != 200:
+        raise RuntimeError(f"{path} was answered with {answer.status}: {text[:300]!r}")
+
+
 def _http_polling(process: int, port: int, path: str) -> Polling:
     def poll(connection: HTTPConnection, node_id: str) -> None:
-        connection.request("GET", path.format(node_id))
-        connection.getresponse().read()
+        _fetch_path(connection, path.format(node_id))
 
     def polling(nodes: list[str]) -> float:
         with ExitStack() as stack:
@@ -161,8 +168,7 @@ def _beside_watchers(port: int, nodes: list[str]) -> tuple[float, float]:
         taken = []
         for node_id in random.choices(nodes, k=1000):
             begun = time.perf_counter()
-            connection.request("GET", f"/api/v2/nodes/{node_id}/workloads?cursor={FAR}")
-            connection.getresponse().read()
+            _fetch_path(connection, f"/api/v2/nodes/{node_id}/workloads?cursor={FAR}")
             taken.append(time.perf_counter() - begun)
         return statistics.median(taken)
 
@@ -182,11 +188,12 @@ def _watched(port: int) -> Iterator[None]:
             stream.sendall(b"GET /api/v2/events HTTP/1.1\r\nHost: localhost\r\n\r\n")
             if b" 200 " not in (answer := stream.recv(4096)):
                 raise RuntimeError(f"a stream was refused: {answer.decode()}")
-        browsing.submit(_browse, port, ended)
+        browsers = browsing.submit(_browse, port, ended)
         try:
             yield
         finally:
             ended.set()
+        browsers.result()
 
 
 def _browse(port: int, ended: threading.Event) -> None:
@@ -194,8 +201,7 @@ def _browse(port: int, ended: threading.Event) -> None:
     for browser in itertools.cycle(browsers):
         if ended.wait(RELOAD_INTERVAL / BROWSERS):
             return
-        browser.request("GET", "/api/v2/reservations?order=newest")
-        browser.getresponse().read()
+        _fetch_path(browser, "/api/v2/reservations?order=newest")
 
 
 def _polls(process: int, clients: list[Callable[[str], object]], nodes: list[str], times: int = 400) -> float:
