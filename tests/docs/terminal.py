@@ -12,12 +12,11 @@ import sys
 from dataclasses import dataclass
 from pathlib import Path
 
+from support.output import drop_slow_commits
+
 PROMPT, CONTINUED = "$ ", "> "
 _MARK = "--- the next command of the page is number"
 _SECONDS = 240
-
-SLOW_COMMIT = re.compile(r"^a commit took [0-9.]+ s\n", re.MULTILINE)
-"""The warning that any example can log on a busy machine."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -87,7 +86,7 @@ def type_in(blocks, folder, environment):
     commands = [command for block in there if block.kind == "console" for command in commands_of(block)]
     script = "\n".join(f"printf '\\n%s %d\\n' '{_MARK}' {number}\n{each.text}" for number, each in enumerate(commands))
     status, output = _run(script, folder, environment)
-    pieces = re.split(rf"(?m)^{_MARK} \d+\n", SLOW_COMMIT.sub("", output))[1:]
+    pieces = re.split(rf"(?m)^{_MARK} \d+\n", drop_slow_commits(output))[1:]
     return Transcript(status, dict(zip(commands, pieces, strict=False)), missing)
 
 

@@ -14,13 +14,14 @@ from shutil import which
 from typing import get_origin
 
 import pytest
+from support.output import drop_slow_commits
 
 from workloadmanager import errors, start
 from workloadmanager.actors import CALLS
 from workloadmanager.rules import Settings
 
 from .pages import PAGES, REPOSITORY, blocks, names
-from .terminal import SLOW_COMMIT, type_in, variables
+from .terminal import type_in, variables
 
 DOORWAYS = (
     "",
@@ -62,7 +63,7 @@ def test_the_python_of_a_page_runs_from_top_to_bottom(page, tmp_path):
         timeout=60,
         check=False,
     )
-    assert (finished.returncode, SLOW_COMMIT.sub("", finished.stderr)) == (0, "")
+    assert (finished.returncode, drop_slow_commits(finished.stderr)) == (0, "")
 
 
 def pass_over(program, page):
