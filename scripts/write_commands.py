@@ -57,12 +57,13 @@ def is_argument(parameter: Parameter) -> bool:
 
 
 def label_of(parameter: Parameter) -> str:
-    """Return a parameter as it is typed, as ``--lines N`` or ``[FILE]``."""
+    """Return a parameter as it is typed, as ``--tail N`` or ``[FILE]``."""
     if is_argument(parameter):
         return str(parameter.metavar) if parameter.required else f"[{parameter.metavar.strip('[]')}]"
-    return ", ".join((*parameter.opts, *parameter.secondary_opts)) + (
-        "" if parameter.is_flag else f" {parameter.metavar}"
-    )
+    name, *others = parameter.opts
+    short = [flag for flag in others if not flag.startswith("--")]  # further long names are old ones
+    label = ", ".join((name, *short, *parameter.secondary_opts))
+    return label if parameter.is_flag else f"{label} {parameter.metavar}"
 
 
 def row_of(parameter: Parameter) -> str:

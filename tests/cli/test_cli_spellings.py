@@ -11,7 +11,7 @@ from .conftest import NODE
 
 OLD_SPELLINGS = re.compile(
     r"workload (logs|exec|restart)|reservation sign (delete|extend|decline)|reservation delete \S+ --key"
-    r"|--(install|show)-completion"
+    r"|--(install|show)-completion|--(every|patience)\b|(logs|--tail)\b.* --lines|(node \w+|--data-dir)\b.* --folder"
 )
 
 
@@ -77,7 +77,16 @@ def test_logs_takes_the_short_options_of_docker():
     assert (given["follow"], given["lines"]) == (True, 5)
 
 
-def test_the_manual_has_one_spelling_of_each_command(repository):
-    pages = [repository / "README.md", *repository.glob("docs/*.md"), *repository.glob("examples/*.md")]
+def test_the_manual_the_pages_and_the_messages_have_one_spelling_of_each_command(repository):
+    """`test_cli_page_commands.py` has the commands that pages put together."""
+    folders = ("actors", "cli", "client", "directory", "drafts", "examples", "host", "node", "rules", "server", "web")
+    patterns = ["README.md", "docs/*.md", "examples/*.md", "examples/**/*.yaml", "web/templates/*", "web/static/*.js"]
+    patterns += [f"{folder}/**/*.py" for folder in folders]
+    declaration = re.compile(r'^OLD_OPTIONS = .*|Option\("--[a-z-]+", "--[a-z-]+"', re.MULTILINE)
+    found = {}
+    for pattern in patterns:
+        for file in repository.glob(pattern):
+            if old := OLD_SPELLINGS.search(declaration.sub("", file.read_text(encoding="utf-8"))):
+                found[str(file)] = old[0]
     assert OLD_SPELLINGS.search("workloadmanager workload logs 1-1")
-    assert [page.name for page in pages if OLD_SPELLINGS.search(page.read_text(encoding="utf-8"))] == []
+    assert found == {}

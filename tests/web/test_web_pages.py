@@ -524,7 +524,7 @@ def test_the_commands_of_a_page_reach_the_server_that_shows_it(closed, more):
         made = world.bring("pay")
         page = httpx.get(f"{base}/reservations/{made.id}/sign", headers=headers, follow_redirects=True).text
         options = f"--connect {address}{more.format(world.frank.tid)}"
-        assert f"workloadmanager reservation sign farmer {made.id} --key KEY {options}<" in page
+        assert f"workloadmanager reservation sign farmer {made.id} {options}<" in page
 
 
 def test_a_command_that_works_only_beside_the_server_says_so(new_world, new_server, get_new_page):

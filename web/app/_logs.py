@@ -40,7 +40,7 @@ def log_data(page: PageRequest, case: Case, items: Sequence[Item]) -> PageData:
         return {"frames": frames, "logged": []}
     chosen = _chosen(page, case, logged)
     has_ssh = chosen.node_id in with_ssh
-    follow = page.command(f"logs {chosen.id} --follow{' --key KEY' * has_ssh}", tid)
+    follow = page.command(f"logs {chosen.id} --follow", tid)
     has_shell = has_ssh and chosen.state.word == RUNNING
     reservation = case.reservation
     number = chosen.ref.workload_id
@@ -53,7 +53,7 @@ def log_data(page: PageRequest, case: Case, items: Sequence[Item]) -> PageData:
         "is_framed": origins[chosen.id] in frames and bool(rules.client_peers(data) or not data.networks),
         "has_ssh": has_ssh,
         "follow": follow if has_commands else None,
-        "shell": page.command(f"exec {chosen.id} --key KEY", tid) if has_shell and is_open else None,
+        "shell": page.command(f"exec {chosen.id}", tid) if has_shell and is_open else None,
         "is_shut": has_shell and not is_open,
     }
 

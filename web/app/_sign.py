@@ -89,7 +89,7 @@ def sign_page(page: PageRequest) -> PageData:
         "can_decline": purpose in PAYMENTS
         and not is_credit
         and tid in rules.can_sign(without_proposal(case), Purpose.decline, page.deadline_time),
-        **page.command(f"reservation {_command(page, purpose, number, until)} --key KEY", tid),
+        **page.command(_write_command(case, purpose, tid, number, until), tid),
     }
 
 
@@ -97,16 +97,21 @@ def _payments(page: PageRequest, purpose: Purpose, tid: int, number: int) -> lis
     return [each.state for each in payments_in(page, page.case, number if purpose in EXTENDING else 0, tid)]
 
 
-def _command(page: PageRequest, purpose: Purpose, number: int, until: int) -> str:
+def _write_command(case: Case, purpose: Purpose, tid: int, number: int, until: int) -> str:
     """Return the arguments of the equivalent command. They name the request, as the customer could replace it."""
-    reservation_id = page.case.reservation.id
-    requests = len(page.case.terms.requests)
-    end = f'--until "{datetime.fromtimestamp(until, UTC):%Y-%m-%d %H:%M:%S}"'
+    reservation_id = case.reservation.id
+    if purpose is Purpose.delete:
+        return f"down {reservation_id}"
+    if purpose is Purpose.decline:
+        return f"reservation decline {reservation_id}"
     if purpose not in EXTENDING:
-        return f"sign {purpose} {reservation_id}"
-    if number > requests:
-        return f"extend {reservation_id} {end}"
-    return f"sign {purpose} {reservation_id} {end if number == requests else f'--extension {number}'}"
+        return f"reservation sign {purpose} {reservation_id}"
+    command = f"reservation extend {reservation_id}"
+    if purpose is Purpose.extend_paid:
+        command += f" --extension {number}"
+        if tid == case.reservation.customer_tid:  # her --until would ask for that end
+            return command
+    return f'{command} --until "{datetime.fromtimestamp(until, UTC):%Y-%m-%d %H:%M:%S}"'
 
 
 def _terms(

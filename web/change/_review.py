@@ -109,7 +109,7 @@ def revision_page(page: PageRequest, purpose: Purpose) -> PageData:
         "waits": waits,
         "can_decline": waits and purpose is Purpose.change_paid,
         **({} if waits else {"signers": []}),
-        **page.command(f"reservation {verb} {reservation_id} --revision {number} --key KEY", tid),
+        **page.command(f"reservation {verb} {reservation_id} --revision {number}", tid),
     }
 
 

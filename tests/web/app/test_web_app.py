@@ -169,7 +169,8 @@ def test_a_shell_is_named_only_where_the_machine_gives_one(new_world, read):
     App(new_world, containers=containers, signing_request_delete={"signers": [new_world.bob.tid], "quorum_min": 1})
     assert ("workloadmanager logs 1-3 --follow" in read(), "workloadmanager exec" in read()) == (True, False)
     with_ssh(new_world)
-    assert "workloadmanager exec 1-3 --key KEY" in read()
+    assert "workloadmanager exec 1-3 " in read()
+    assert "--key" not in read()
     (other,) = (each for each in read().links if "service=1-4" in each)
     web = read(path=other)
     assert ("workloadmanager logs 1-4" in web, "workloadmanager exec" in web, "It has no shell" in web) == (

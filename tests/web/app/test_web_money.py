@@ -119,7 +119,7 @@ def test_the_reservation_of_a_trusted_customer_does_not_wait_for_its_payment(new
         "order 1 extension 2",
     ]
     assert f"extend-paid 1 {new_world.frank.tid} 1 {NOW + 40 * DAY}" in confirms[1]
-    assert "reservation sign extend-paid 1 --extension 1" in confirms[1]
+    assert "reservation extend 1 --extension 1" in confirms[1]
 
 
 def test_a_free_reservation_that_a_rule_will_accept_waits_only_for_its_co_signers(new_world, read, form):
@@ -159,7 +159,7 @@ def test_a_farmer_reads_that_a_request_was_replaced_and_signs_the_one_that_she_s
     assert "300 days more, until 2027-12-11 08:00 UTC Price 300.00 EUR" in page
     assert "Reference order 1 extension 2 Keep in mind alice.3bot asked for 2027-02-24 08:00 UTC before" in page
     assert f"extend-paid 1 {new_world.frank.tid} 2 {NOW + 330 * DAY}" in page
-    assert 'reservation sign extend-paid 1 --until "2027-12-11 08:00:00"' in page
+    assert 'reservation extend 1 --extension 2 --until "2027-12-11 08:00:00"' in page
 
 
 def test_who_deletes_reads_what_happens_to_the_money(new_world, read):

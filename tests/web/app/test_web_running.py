@@ -44,7 +44,7 @@ def test_a_customer_chooses_an_end_and_reads_what_happens_before_signing(new_wor
         "Afterwards 2 of bob.3bot, carol.3bot, dave.3bot must sign, too. frank.3bot and grace.3bot must confirm the "
         "payment. Then it runs until 2027-02-14 08:00 UTC." in page
     )
-    assert "reservation extend 1 --until &#34;2027-02-14 08:00:00&#34; --key KEY" in page.response.text
+    assert "reservation extend 1 --until &#34;2027-02-14 08:00:00&#34;<" in page.response.text
     assert "until 2027-03-01 00:00 UTC" in follow(get_new_page, f"{path}/extend?days=&date=2027-03-01")[0]
 
 

@@ -73,7 +73,7 @@ def test_a_co_signer_reads_what_differs_and_signs_that_text_with_its_number(new_
     assert ("db:1" in shown(page), "deletes data" in page) == (False, False)
     text = shared.history(number=2).revisions[0].json
     assert signed(page) == f"tfgrid.workloads/2 change 1 {new_world.bob.tid} 2\n{text}".encode()
-    assert "reservation sign change 1 --revision 2 --key KEY" in page
+    assert "reservation sign change 1 --revision 2<" in page.response.text
 
 
 def test_secrets_are_only_named_and_no_change_goes_unmentioned(shared, read):
@@ -164,7 +164,7 @@ def test_a_farmer_reads_the_added_capacity_alone_and_can_decline_it(new_world, a
     assert "Reference “order 1 revision 2”, account first bank." in page
     assert signed(page).startswith(f"tfgrid.workloads/2 change-paid 1 {new_world.frank.tid} 2\n".encode())
     decline = read(link(page, "purpose=decline"), "frank")
-    assert "reservation decline 1 --revision 2 --key KEY" in decline
+    assert "reservation decline 1 --revision 2<" in decline.response.text
     arguments = {"reservation_id": 1, "tid": new_world.frank.tid, "revision": 2, "reason": "no disks left"}
     new_world.call("sign_decline", signature=new_world.frank.key.sign_bytes(signed(decline)).hex(), **arguments)
     page = read(PAGE)
