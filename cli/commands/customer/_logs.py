@@ -68,8 +68,9 @@ def print_logs(
     with closing(errors):
         for error in errors:
             complain(str(error))
-            if not isinstance(error, NotFound):  # as in Compose, a service that has not started is no failure
-                has_failed = True
+            for note in getattr(error, "__notes__", ()):
+                complain(note)
+            has_failed = True
     if has_failed:
         raise Exit(REFUSED)
 
@@ -77,11 +78,11 @@ def print_logs(
 def _read_in_turn(targets: Mapping[str, Target], request: client.ssh_protocol.Logs, write: Write) -> Errors:
     """Write the logs of containers, given by their prefixes, one after the other."""
     for prefix, target in targets.items():
-        with _open_logs(target, request) as read:
-            try:
+        try:
+            with _open_logs(target, request) as read:
                 _copy_lines(read, prefix, write)
-            except WorkloadManagerError as error:
-                yield error
+        except WorkloadManagerError as error:
+            yield error
 
 
 def _follow_all(
@@ -97,9 +98,14 @@ def _follow_all(
             events.put(error)
         events.put(None)
 
+    readers = {}
     with ExitStack() as stack:
         with session.handle_or_client:  # closed before the logs, which can take days
-            readers = {prefix: stack.enter_context(_open_logs(target, request)) for prefix, target in targets.items()}
+            for prefix, target in targets.items():
+                try:
+                    readers[prefix] = stack.enter_context(_open_logs(target, request))
+                except WorkloadManagerError as error:
+                    yield error
         for prefix, read in readers.items():
             Thread(target=queue_lines, args=(read, prefix), name="logs", daemon=True).start()
         for _ in readers:
@@ -127,6 +133,8 @@ def _copy_lines(read: Reader, prefix: str, write: Write) -> None:
 
     try:
         read(write_lines)
+    except NotFound as error:  # as in Compose, a service that has not started is no failure
+        complain(str(error))
     finally:
         if unfinished:
             write_lines(b"\n")

@@ -5,13 +5,13 @@ from __future__ import annotations
 from contextlib import suppress
 from graphlib import TopologicalSorter
 
-from ....errors import Conflict, InputError
+from ....errors import Conflict, InputError, WorkloadManagerError
 from ..._command import command
 from ..._lazy import client, rules
 from ..._session import Session
 from ..._text import Style, status_of
 from ...reservations._containers import current_text
-from ...reservations._customer import OwnKey
+from ...reservations._customer import OwnKey, find_customer
 from ._services import Selection, Service, Services, read_services, select_services
 from ._up_files import Name, Owner
 from ._workload_target import Target
@@ -30,23 +30,35 @@ def restart(session: Session, services: Services = None, *, key: OwnKey = "", na
             run_tool(connection, client.ssh_protocol.Restart())
         session.say({"workload_id": connection.gwid}, f"{connection.gwid} runs again.")
         return
+    ordered = _list_in_order(session, selection)
+    reservation = session.manager.reservation_get(reservation_id=selection.reservation_id)
+    find_customer(session, key, reservation.customer_tid)  # a wrong key is no failure of one service
     restarted = []
     failed = {}
-    for service in _list_in_order(session, selection):
+    for service in ordered:
         gwid = service.status.workload_id
-        with Target(session, gwid, key).connect() as connection:
-            try:
+        try:
+            with Target(session, gwid, key).connect() as connection:
                 run_tool(connection, client.ssh_protocol.Restart())
-            except Conflict as error:  # it keeps no other service from its restart
-                failed[service.name] = error.message
-                continue
+        except WorkloadManagerError as error:  # it keeps no other service from its restart
+            failed[service.name] = error
+            continue
         restarted.append(gwid)
         session.note(f"{service.name} runs again.", "")
     if failed:
-        reasons = "; ".join(f"{service}: {message}" for service, message in failed.items())
-        raise Conflict(f"not all services run again: {reasons}", next_step=f"ps {selection.reservation_id}")
+        raise _join_errors(failed, selection.reservation_id)
     if session.as_json:
         session.result({"workload_ids": restarted})
+
+
+def _join_errors(failed: dict[str, WorkloadManagerError], reservation_id: int) -> Conflict:
+    """Return one error with the reasons and the advice for all services that failed."""
+    reasons = "; ".join(f"{service}: {error.message}" for service, error in failed.items())
+    joined = Conflict(f"not all services run again: {reasons}", next_step=f"ps {reservation_id}")
+    notes = [note for error in failed.values() for note in getattr(error, "__notes__", ())]
+    for note in dict.fromkeys(notes):
+        joined.add_note(note)
+    return joined
 
 
 def _list_in_order(session: Session, selection: Selection) -> list[Service]:

@@ -4,7 +4,12 @@ The node of these tests takes no SSH, so a tool ends by naming the container tha
 `tests/node/ssh/test_node_compose_verbs.py` has the tools at a real one.
 """
 
+from contextlib import AbstractContextManager
+from types import SimpleNamespace
+
 import pytest
+
+from workloadmanager.errors import Conflict, NotFound, PermissionDenied, Unavailable
 
 from ..apps import shop_in
 
@@ -69,7 +74,8 @@ def test_a_word_that_means_no_service_is_answered_with_those_that_there_are(shop
 def test_a_restart_of_an_app_begins_with_what_others_depend_on_and_leaves_out_what_is_stopped(shop):
     shop.edit("image: nginx:1.27", "image: nginx:1.27\n    depends_on: [db]")
     shop.up()
-    assert f"the node of {find_gwid(shop, 'db')} " in shop.run("restart", 1).err
+    first = shop.run("restart", 1).err.partition("the node of ")[2]
+    assert first.startswith(f"{find_gwid(shop, 'db')} ")
     shop.run("stop db --yes")
     refused = shop.run("restart", 1)
     assert "Stopped: db." in refused.out
@@ -90,3 +96,65 @@ def test_options_after_the_command_belong_to_it_but_not_under_the_old_name(shop)
     assert "--user: " in shop.run("exec -T -u ! web ls", 1).err
     assert "offers no tools" in shop.run("exec web ls --user=! --help", 1).err
     assert "--user: " in shop.run("workload exec 1/web ls --user=!", 1).err
+
+
+class Connection(SimpleNamespace, AbstractContextManager):
+    """Stands in for an SSH connection."""
+
+    def __exit__(self, *_):
+        pass
+
+
+@pytest.fixture
+def break_web(shop, monkeypatch):
+    """Replace SSH: the first service fails at its `login` or in its `tool`, and the second one answers."""
+
+    def replace_ssh(step, error):
+        def connect(target):
+            name = target.status.name
+
+            def run(_request, write, _write_error, **_):
+                if name == "web":
+                    raise error
+                write(b"ready\n")
+                return 0
+
+            if name == "web" and step == "login":
+                raise error
+            return Connection(gwid=target.gwid, run=run)
+
+        error.add_note("Ask its farmer.")
+        monkeypatch.setattr("workloadmanager.cli.commands.customer._workload_target.Target.connect", connect)
+
+    assert list(list_states(shop)) == ["web", "db"]
+    return replace_ssh
+
+
+FAILURES = [("login", Unavailable), ("login", PermissionDenied), ("tool", Conflict), ("tool", Unavailable)]
+
+
+@pytest.mark.parametrize(("step", "kind"), [*FAILURES, ("tool", NotFound)])
+def test_a_service_that_fails_keeps_no_other_from_its_restart(shop, break_web, step, kind):
+    break_web(step, kind("it is broken"))
+    finished = shop.run("restart", 1)
+    assert finished.out == "db runs again.\n"
+    assert "web: it is broken" in finished.err
+    assert "Ask its farmer." in finished.err
+
+
+@pytest.mark.parametrize("line", ["logs", "logs --follow"])
+@pytest.mark.parametrize(("step", "kind"), FAILURES)
+def test_a_service_that_fails_hides_no_log_of_another(shop, break_web, line, step, kind):
+    break_web(step, kind("it is broken"))
+    finished = shop.run(line, 1)
+    assert finished.out == "db  | ready\n"
+    assert "it is broken" in finished.err
+    assert "Ask its farmer." in finished.err
+
+
+@pytest.mark.parametrize("line", ["logs", "logs --follow"])
+def test_a_service_without_a_log_yet_is_no_failure(shop, break_web, line):
+    break_web("tool", NotFound("it has not started"))
+    finished = shop.run(line)
+    assert finished.out == "db  | ready\n"
+    assert "it has not started" in finished.err
