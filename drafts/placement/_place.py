@@ -1,11 +1,12 @@
 """Adds what a `Spec` leaves out and nobody can write by hand: nodes with capacity, and a network with its keys."""
 
+from collections import Counter
 from collections.abc import Iterable, Sequence
 from contextlib import suppress
 from copy import deepcopy
 from typing import NamedTuple
 
-from ...errors import NotFound, Unavailable
+from ...errors import InputError, NotFound, Unavailable
 from ...models.documents import Container, Data, Kubernetes, Volume, Zdb
 from ...models.manager import Manager
 from ...rules import Resources, container_resources, image_form
@@ -21,6 +22,7 @@ from ._sites import Defaults, publish
 _KINDS = {"containers": "container", "volumes": "volume", "zdbs": "zdb", "kubernetes": "kubernetes"}
 _IN_NETWORKS = ("containers", "zdbs", "kubernetes")
 _DISK_TYPES = {"volumes": "type", "zdbs": "disk_type"}
+_MAX_ADDRESSES = 253  # those of a node's /24, without its own
 _FIXED_NETWORK = "the networks of this file; add it there, or leave out networks, so that one is made"
 
 
@@ -67,6 +69,7 @@ def place_workloads(
         for container in containers:
             container.pop("publish", None)
         return Placed(data, "", remarks)
+    _check_addresses(spec, data)
     network, more = connect(manager, tid, node_ids, containers, requirements, defaults)
     data["networks"] = [network.fields]  # it comes last, so that the other workloads keep their ids
     return Placed(data, network.access, [*remarks, *more])
@@ -152,6 +155,16 @@ def _assign_node(
         if _takes_any_disk(workload, model):
             chosen = next(types, "HDD")
             fields[_DISK_TYPES[workload.kind]] = chosen if workload.kind == "volumes" else chosen.lower()
+
+
+def _check_addresses(spec: Spec, data: Fields) -> None:
+    """Refuse more workloads on a node than it has addresses in a new network."""
+    members = filter(_is_outside, spec.select("containers", "kubernetes"))
+    for node_id, number in Counter(member.get_fields(data).get("node_id") for member in members).items():
+        if node_id and number > _MAX_ADDRESSES:
+            error = InputError(f"the network has no address left on node {node_id}; put some workloads on another node")
+            error.add_note(f"A node has addresses for {_MAX_ADDRESSES} containers and machines; this needs {number}.")
+            raise error
 
 
 def _list_known_nodes(manager: Manager, node_ids: Iterable[str | None]) -> list[str]:

@@ -477,3 +477,14 @@ def test_an_option_that_cannot_be_right_is_refused(cli, nodes, options, said):
     finished = cli("reservation", "new", *options.split(" "))
     assert (finished.status, said in finished.err, "hunter2" in finished.err) == (1, True, False), finished.err
     assert list(nodes.glob("shop*")) == []
+
+
+@pytest.mark.usefixtures("nodes")
+def test_more_containers_than_a_node_has_addresses_are_refused(cli, new):
+    options = ["--node", "home", "--no-access", *["--container", FLIST] * 253]
+    assert new(*options)["containers"][-1]["network_connection"][0]["ipaddress"].endswith(".254")
+    for more in (["--container", FLIST], ["--kubernetes", "1", "--ssh-key", "id.pub"]):
+        refused = cli("reservation", "new", "-", "--customer", "alice", "--yes", *options, *more)
+        assert refused.status == 1, refused.out[-1000:]
+        assert f"no address left on node {HOME.node_id}; put some workloads on another node" in refused.err
+        assert "253" in refused.err
