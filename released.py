@@ -1,5 +1,6 @@
 """All deprecated names of earlier versions. Each still does its job, and warns with what to use instead."""
 
+import sys
 import time
 import warnings
 from collections.abc import Callable, Mapping
@@ -45,6 +46,29 @@ def _is_cut_short(self: Any, farmer: int, end: int, place: int = -1) -> bool:  #
     return any(lost[node_id][0] < until and place < lost[node_id][1] for node_id in self.nodes_of(farmer) & lost.keys())
 
 
+def _take_address(self: Any, node_id: str) -> object:  # noqa: ANN401
+    address = next(self.addresses[node_id], None)
+    if address is None:
+        raise InputError(f"the network has no address left on node {node_id}; put some workloads on another node")
+    return address
+
+
+def _get_drafts() -> Any:  # noqa: ANN401
+    """Return the package `drafts`, which imports this module. It is loaded wherever one of its objects exists."""
+    return sys.modules["workloadmanager.drafts"]
+
+
+def _read_project_data(self: object) -> object:
+    spec = _get_drafts().compose.read_project_spec(self)
+    containers = [service.fields | {"secret_environment": service.secrets} for service in spec.select("containers")]
+    return {"containers": containers, "volumes": [volume.fields for volume in spec.select("volumes")]}
+
+
+def _read_project_options(self: object) -> object:
+    spec = _get_drafts().compose.read_project_spec(self)
+    return {(workload.kind, workload.index): workload.options for workload in spec.workloads}
+
+
 _NO_COUNTS = property(lambda _: SimpleNamespace(keys=0, documents=0))
 _UNCOUNTED = "nothing: reads are not counted any more"
 _NOT_LATE = "nothing: all index rows are written at once"
@@ -53,6 +77,12 @@ _MEMBERS: Mapping[str, Mapping[str, tuple[str, object]]] = {
     "Kind": {
         "quick": ("Kind.annotation", property(lambda kind: kind.annotation)),
         "raw": ("nothing: every value is decoded", property(lambda _: False)),
+        "human": ("Kind.shows", lambda self, value: self.shows(value)),
+    },
+    "Network": {"next_address": ("complete, which gives workloads their addresses", _take_address)},
+    "Project": {
+        "data": ("read_project_spec", _read_project_data),
+        "options": ("read_project_spec", _read_project_options),
     },
     "Schema": {
         "lazy": ("Schema.type", property(lambda schema: schema.type)),

@@ -109,10 +109,6 @@ class Kind:
         """Return the default for a new object."""
         return self.draws() if self.draws else self.empty()
 
-    def human(self, value: Value) -> Value:
-        """Return a value for people."""
-        return self.shows(value)
-
 
 def hooked_type(name: str, basis: type, convert: Callable[[Any], Value]) -> type:
     """Return an annotation for values that msgspec cannot check itself; `run_hook` calls ``convert`` for them.

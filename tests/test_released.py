@@ -16,7 +16,7 @@ import pytest
 from support.surface import calls, commands, extended, names, released, routes
 from support.world import EXPIRED
 
-from workloadmanager import actors, bcdb, rules
+from workloadmanager import actors, bcdb, drafts, rules
 from workloadmanager.threebot.service import Configuration, check
 
 REPOSITORY = Path(__file__).parent.parent
@@ -88,7 +88,14 @@ def schema_of(world):
     return world.manager.registry.get("tfgrid.phonebook.user.1")
 
 
+def make_network(world):
+    """A network on one node of a world."""
+    return drafts.make_network("net", [world.manager.directory.get_node("node-1")])
+
+
 STAND_INS = {
+    "Kind.human": lambda world: schema_of(world).fields[0].kind.human("a") == "a",
+    "Network.next_address": lambda world: make_network(world).next_address("node-1").endswith(".1.2"),
     "actors.Letter": lambda _: isinstance(actors.Letter("get", {}), actors.Letter),
     "actors.Seldom": lambda _: isinstance(actors.Seldom(60), actors.Seldom),
     "actors.answer_here": lambda _: actors.answer_here([]) == 0,

@@ -8,6 +8,7 @@ from math import ceil
 from typing import Any, Literal
 
 from ...errors import Problem
+from ...released import with_released
 from ...rules import File
 from ..inputs._options import WrittenOptions
 from ..inputs._site_syntax import Publication
@@ -130,6 +131,7 @@ class Volume:
     is_stated: bool = False  # whether the customer set the size
 
 
+@with_released
 @dataclass
 class Project:
     """A Compose file that can be ordered."""
@@ -143,23 +145,13 @@ class Project:
     files: list[str] = field(default_factory=list)  # the local files that it read, beside the Compose file
     readings: list[Reading] = field(default_factory=list)
 
-    def data(self) -> dict[str, Any]:
-        """Return the containers and volumes of ``data_reservation``, unsealed. Mounts name their volumes."""
-        containers = [each.container() for each in self.services.values()]
-        return {"containers": containers, "volumes": [{"size": each.size} for each in self.volumes.values()]}
-
-    def options(self) -> dict[tuple[str, int], WrittenOptions]:
-        """Return the options of the workloads in `data`, by ``(list, index)``."""
-        options = {("containers", at): each.options() for at, each in enumerate(self.services.values())}
-        return options | {("volumes", at): WrittenOptions({"name": name}) for at, name in enumerate(self.volumes)}
-
     def notes_without_ports(self, services: Collection[str]) -> list[Problem]:
         """Return the notes, except those that say that the ports of these services are not public."""
         paths = {each.part.get("ports").path for each in self.services.values() if each.name in services}
         return [each for each in self.notes if each.path not in paths]
 
     def located(self, problem: Problem) -> Problem:
-        """Map a validation error in `data` to its key and line in the Compose file."""
+        """Map a validation error in its reservation to its key and line in the Compose file."""
         found = _WORKLOAD.fullmatch(problem.path)
         is_container = found and found[1] == "containers"
         parts = [each.part for each in (self.services.values() if is_container else self.volumes.values())]

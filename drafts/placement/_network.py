@@ -21,6 +21,7 @@ from nacl.public import PrivateKey
 
 from ...errors import Conflict, InputError
 from ...models.documents import Data, NodeEntry
+from ...released import with_released
 from ...rules import client_peers, is_endpoint, node_key
 from ...schema import to_dict
 from ...signing import seal
@@ -39,6 +40,7 @@ LOCAL_NAMES = (".local", ".lan", ".home", ".internal", ".arpa")
 """The suffixes of host names that only resolve in a LAN."""
 
 
+@with_released
 class Network(NamedTuple):
     """A new network."""
 
@@ -47,13 +49,6 @@ class Network(NamedTuple):
     apart: list[str]  # ids of nodes that no other node of it can reach
     access: str  # the WireGuard configuration of the customer's computer, with its private key; empty if it is no peer
     private_endpoint: str = ""  # that computer's endpoint, if it is only reachable from a LAN
-
-    def next_address(self, node_id: str) -> str:
-        """Return an unused address on a node."""
-        address = next(self.addresses[node_id], None)
-        if address is None:
-            raise InputError(f"the network has no address left on node {node_id}; put some workloads on another node")
-        return address
 
 
 class _Peer(NamedTuple):

@@ -6,6 +6,7 @@ import pytest
 from support.composing import one, problems_of, project_of, service_with
 
 from workloadmanager.drafts import Choices, compose_file_in, folder_at
+from workloadmanager.drafts.compose import read_project_spec
 from workloadmanager.rules import File
 
 
@@ -69,7 +70,7 @@ def test_local_files_are_copied_as_they_are_and_sealed(folder):
     project = project_of(service_with(mounts), folder_at(folder))
     conf, script = File(b"\xff $HOME\r\n", 0o644), File(b"", 0o755)
     files = {"/a.conf": conf, "/etc/app/run.sh": script, "/etc/app/sites/a.conf": conf, "/run.sh": script}
-    assert project.options()["containers", 0].secret == {"files": files}
+    assert read_project_spec(project).workloads[0].options.secret == {"files": files}
     assert (project.files, project.notes) == (["current/a.conf", "conf/run.sh", "conf/sites/a.conf"], [])
 
 

@@ -38,14 +38,19 @@ volumes:
 
 def test_a_project_gives_the_data_and_the_options_of_a_reservation():
     project = project_of(APP, environ={"PASSWORD": "pa$$word", "UNNAMED": "x"})
-    web, db = project.data()["containers"]
+    with pytest.deprecated_call():
+        data = project.data()
+    with pytest.deprecated_call():
+        options = project.options()
+    assert list(options) == [("containers", 0), ("containers", 1), ("volumes", 0)]
+    web, db = data["containers"]
     assert (project.name, project.shell_variables) == ("choirsite", ["PASSWORD"])
     assert (web["flist"], web["secret_environment"]) == ("docker://docker.io/library/nginx:1.27", {"TZ": "Europe/Oslo"})
     assert (db["environment"], db["secret_environment"]) == ({"EMPTY": ""}, {"POSTGRES_PASSWORD": "pa$$word"})
     assert (web["capacity"], db["capacity"]) == ({"cpu": 1, "memory": 1024}, {"cpu": 2, "memory": 512})
     assert db["volumes"] == [{"volume_id": "rows", "mountpoint": "/var/lib/postgresql/data"}]
-    assert project.data()["volumes"] == [{"size": 5}]
-    assert [each.public for each in project.options().values()] == [
+    assert data["volumes"] == [{"size": 5}]
+    assert [written.public for written in options.values()] == [
         {"name": "web", "depends_on": {"db": "service_healthy"}, "millicores": 250},
         {
             "name": "db",

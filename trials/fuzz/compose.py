@@ -6,6 +6,7 @@ An input is the Compose file; after a zero byte follows ``.env``, and after a se
 import json
 
 from workloadmanager.drafts import folder_of, is_compose, read_compose
+from workloadmanager.drafts.compose import read_project_spec
 from workloadmanager.errors import InputError, WorkloadManagerError
 from workloadmanager.text_files import text_of
 
@@ -34,7 +35,8 @@ def TestOneInput(data):  # noqa: N802 - the name that fuzzers look for
             content = files.get(problem.source, data)
             assert 0 <= problem.line <= len(content.decode(errors="replace").splitlines()) + 1, problem
         return
-    written = json.dumps([project.as_dict(), project.data()], allow_nan=False, ensure_ascii=False).encode()
+    spec = read_project_spec(project)
+    written = json.dumps([project.as_dict(), spec.as_data()], allow_nan=False, ensure_ascii=False).encode()
     assert b"UNNAMED" in data or SHELL["UNNAMED"].encode() not in written, "it reads a variable that it does not name"
     assert all(str(each).isprintable() for each in project.notes)
     assert project.services
@@ -42,4 +44,4 @@ def TestOneInput(data):  # noqa: N802 - the name that fuzzers look for
         assert service.image
         assert min(service.millicores, service.memory) > 0
         assert {*service.volumes.values()} <= project.volumes.keys()
-    assert len(project.options()) == len(project.services) + len(project.volumes)
+    assert len(spec.workloads) == len(project.services) + len(project.volumes)
