@@ -69,6 +69,11 @@ def _read_project_options(self: object) -> object:
     return {(workload.kind, workload.index): workload.options for workload in spec.workloads}
 
 
+def _list_parts(self: object) -> Any:  # noqa: ANN401
+    drafts = _get_drafts()
+    return drafts.list_parts(drafts.own_registry(), self)
+
+
 _NO_COUNTS = property(lambda _: SimpleNamespace(keys=0, documents=0))
 _UNCOUNTED = "nothing: reads are not counted any more"
 _NOT_LATE = "nothing: all index rows are written at once"
@@ -84,6 +89,8 @@ _MEMBERS: Mapping[str, Mapping[str, tuple[str, object]]] = {
         "data": ("read_project_spec", _read_project_data),
         "options": ("read_project_spec", _read_project_options),
     },
+    "Requirements": {"parts": ("list_parts", _list_parts)},
+    "Container": {"part": ("list_parts", lambda self: _list_parts(_get_drafts().Requirements(containers=[self]))[0])},
     "Schema": {
         "lazy": ("Schema.type", property(lambda schema: schema.type)),
         "decode_lazy": ("Schema.decode", lambda self, data: self.decode(data)),

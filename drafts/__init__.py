@@ -52,6 +52,7 @@ from .inputs._requirements import NO_GATEWAY, Container, Part, Requirements, ima
 from .inputs._site_syntax import Publication, label_from, port_in, publication_of, web_name
 from .inputs._syntax import format_of, write_order_text
 from .inputs._variables import split_command
+from .placement._needs import list_parts
 from .placement._network import access_of, configuration_of, make_network
 from .placement._nodes import default_image, farms_with_capacity, is_online
 from .placement._sites import DnsRecord, Route, dns_records, route_of
@@ -83,7 +84,7 @@ __all__ += ["Choices", "Deployed", "Folder", "Project", "Reading", "Service", "V
 __all__ += ["compose_file_in", "folder_at", "folder_of", "is_compose", "read_compose", "reservation_name"]
 # From forms:
 __all__ += ["Part", "Pasted", "ProjectDraft", "Route", "label_from", "port_in", "read_pasted", "route_of"]
-__all__ += ["compute_payment_deadline", "make_draft", "split_command"]
+__all__ += ["compute_payment_deadline", "list_parts", "make_draft", "split_command"]
 # `up` and rollback:
 __all__ += ["App", "Change", "Customer", "NewOrder", "Present", "check_order_file", "read_present", "rollback"]
 __all__ += ["access_of", "check_hidden_data", "data_in", "find_deployed"]

@@ -2,7 +2,6 @@
 
 from contextlib import AbstractContextManager
 from dataclasses import replace
-from secrets import token_urlsafe
 from time import time
 from typing import Any, NamedTuple
 
@@ -15,7 +14,7 @@ from .inputs._requirements import Requirements
 from .inputs._requirements_spec import read_requirements_spec
 from .inputs._spec import locating
 from .inputs._types import Fields
-from .placement._place import sum_needs
+from .placement._needs import sum_needs
 
 
 class Draft(NamedTuple):
@@ -55,11 +54,11 @@ def make_draft(manager: Manager, customer_tid: int, requirements: Requirements, 
 
 
 def _plan_requirements(manager: Manager, customer_tid: int, sources: Sources, terms: Fields, now: int) -> Plan:
-    password = token_urlsafe(15)
-    spec = replace(read_requirements_spec(sources.requirements, password), terms=terms)
+    spec = replace(read_requirements_spec(sources.requirements), terms=terms)
     made = plan(manager, spec, customer_tid, sources, now)
     InputError.raise_if_any(made.problems)
     if any(zdb["password"] for zdb in made.data["zdbs"]):
+        password = spec.select("zdbs")[0].secrets["password"]
         made.remarks.append(f"The password of the databases is {password}: keep it, it is shown only once.")
     return made
 

@@ -94,7 +94,9 @@ def make_network(world):
 
 
 STAND_INS = {
-    "Kind.human": lambda world: schema_of(world).fields[0].kind.human("a") == "a",
+    "Container.part": lambda _: drafts.Container(cpu=0.5).part().needs == {"container", "network", "options"},
+    "Requirements.parts": lambda _: drafts.Requirements(disks=[2], zdbs=[3]).parts()[1].disks == (3,),
+    "Kind.human": lambda world: schema_of(world).properties[0].kind.human("a") == "a",
     "Network.next_address": lambda world: make_network(world).next_address("node-1").endswith(".1.2"),
     "actors.Letter": lambda _: isinstance(actors.Letter("get", {}), actors.Letter),
     "actors.Seldom": lambda _: isinstance(actors.Seldom(60), actors.Seldom),

@@ -6,7 +6,8 @@ from dataclasses import dataclass, field
 from typing import NamedTuple
 
 from ...errors import InputError, printable
-from ...rules import FLIST_ADDRESS, IMAGE_NAME, Resources, image_form
+from ...released import with_released
+from ...rules import FLIST_ADDRESS, IMAGE_NAME, Resources
 from ._site_syntax import Publication
 
 IMAGE = "nginx:stable"
@@ -28,6 +29,7 @@ class Part(NamedTuple):
     disks: tuple[int, ...] = ()  # the GiB of each volume that can be on SSD or HDD
 
 
+@with_released
 @dataclass(kw_only=True)
 class Container:
     """A container with its volumes."""
@@ -41,15 +43,8 @@ class Container:
     publish: Sequence[Publication] = ()  # its public names
     options: Mapping[str, object] = field(default_factory=dict)  # fields of `WorkloadOptions` that are not secret
 
-    def part(self) -> Part:
-        """Return what it needs from its node."""
-        kinds = ["container", "network", *(["volume"] if self.mounts else ())]
-        kinds += [image_form(self.image)] if self.image else []
-        kinds += ["options"] if self.cpu % 1 or self.options else []
-        disks = tuple(size for size, _ in self.mounts)
-        return Part(Resources(cpu=self.cpu, memory=self.memory), frozenset(kinds), containers=1, disks=disks)
 
-
+@with_released
 @dataclass(kw_only=True)
 class Requirements:
     """The workloads that a customer asks for, and constraints on their nodes. Storage is in GiB."""
@@ -74,15 +69,6 @@ class Requirements:
     def has_network(self) -> bool:
         """Whether any of its workloads needs a network."""
         return bool(self.containers or self.zdbs or self.machines)
-
-    def parts(self) -> list[Part]:
-        """Return the parts in the order in which the draft has them."""
-        return [
-            *(each.part() for each in self.containers),
-            *(Part(Resources(), frozenset({"volume"}), disks=(size,)) for size in self.disks),
-            *(Part(Resources(), frozenset({"zdb", "network"}), disks=(size,)) for size in self.zdbs),
-            *[Part(MACHINE, frozenset({"kubernetes", "network"}))] * self.machines,
-        ]
 
 
 def image_address(text: str, *, path: str = "") -> str:

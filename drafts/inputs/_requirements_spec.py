@@ -3,7 +3,7 @@
 from collections.abc import Iterator
 from itertools import count
 from math import ceil
-from secrets import token_hex
+from secrets import token_hex, token_urlsafe
 
 from ._options import WrittenOptions
 from ._requirements import Container, Requirements
@@ -11,8 +11,8 @@ from ._spec import Spec, WorkloadSpec
 from ._types import Fields
 
 
-def read_requirements_spec(requirements: Requirements, password: str) -> Spec:
-    """Return what some requirements order, with a group for each of their parts. ``password`` is that of the 0-dbs.
+def read_requirements_spec(requirements: Requirements) -> Spec:
+    """Return what some requirements order, with a group for each of their parts.
 
     Mounted volumes get the first ids. Empty fields keep a place for what `plan` fills in, where a file shows it.
     """
@@ -30,7 +30,7 @@ def read_requirements_spec(requirements: Requirements, password: str) -> Spec:
         containers.append(_read_container(container, index, group, mounts))
     for size in requirements.disks:
         volumes.append(WorkloadSpec("volumes", len(volumes), _write_volume(size), group=next(groups)))
-    zdbs = list(_read_zdbs(requirements, password, groups))
+    zdbs = list(_read_zdbs(requirements, groups))
     machines = list(_read_machines(requirements, groups))
     return Spec(workloads=[*containers, *volumes, *zdbs, *machines], omits_unsealable=True)
 
@@ -60,7 +60,8 @@ def _write_volume(size: int) -> Fields:
     return {"node_id": "", "size": size, "type": None}
 
 
-def _read_zdbs(requirements: Requirements, password: str, groups: Iterator[int]) -> Iterator[WorkloadSpec]:
+def _read_zdbs(requirements: Requirements, groups: Iterator[int]) -> Iterator[WorkloadSpec]:
+    password = token_urlsafe(15)
     for index, size in enumerate(requirements.zdbs):
         fields = {"node_id": "", "size": size, "disk_type": None, "mode": "user", "password": ""}
         yield WorkloadSpec("zdbs", index, fields, secrets={"password": password}, group=next(groups))

@@ -100,6 +100,13 @@ class Spec:
         """Return the workloads of some kinds, in the order of these."""
         return [workload for kind in kinds for workload in self.workloads if workload.kind == kind]
 
+    def list_groups(self) -> list[list[WorkloadSpec]]:
+        """Return the workloads of each group, in the order of the groups' numbers."""
+        groups = dict[int, list[WorkloadSpec]]()
+        for workload in self.workloads:
+            groups.setdefault(workload.group, []).append(workload)
+        return [groups[number] for number in sorted(groups)]
+
     def list_missing(self) -> list[Problem]:
         """Return an error for each missing variable or file. Only a running reservation can do without them."""
         return [need.refusal for workload in self.workloads for need in workload.needs if need.refusal]

@@ -15,6 +15,7 @@ from ...models.replies import FoundNode, NodeResources
 from ...rules import IMAGES, Resources, WorkloadKind, cores_of, root_resources
 from ...schema import NOT_SET
 from ..inputs._requirements import FLIST, IMAGE, Part, Requirements
+from ._needs import list_parts
 
 UNLIMITED = Resources(*[2**60] * len(Resources._fields))
 
@@ -62,7 +63,8 @@ class Placement(NamedTuple):
 
 def default_image(manager: Manager, requirements: Requirements) -> str:
     """Suggest an image for the first container, in a format that the chosen node runs."""
-    return IMAGE if "docker" in _offer_of(choose_nodes(manager, requirements, requirements.parts())[0].node) else FLIST
+    placements = choose_nodes(manager, requirements, list_parts(manager.registry, requirements))
+    return IMAGE if "docker" in _offer_of(placements[0].node) else FLIST
 
 
 def farms_with_capacity(
@@ -77,7 +79,7 @@ def farms_with_capacity(
         Unavailable: even all farms together cannot run the parts.
     """
     farms = defaultdict[int, list[FoundNode]](list)
-    parts = parts or requirements.parts()
+    parts = parts or list_parts(manager.registry, requirements)
     able = {}
     for node in () if requirements.nodes else _candidates(manager, requirements, parts):
         farms[node.farm_id].append(node)

@@ -7,21 +7,17 @@ from copy import deepcopy
 from typing import NamedTuple
 
 from ...errors import InputError, NotFound, Unavailable
-from ...models.documents import Container, Data, Kubernetes, Volume, Zdb
+from ...models.documents import Data
 from ...models.manager import Manager
-from ...rules import Resources, container_resources, image_form
-from ...schema import NOT_SET, to_dict
-from ..inputs._requirements import MACHINE, Part, Requirements
+from ..inputs._requirements import Part, Requirements
 from ..inputs._spec import Spec, WorkloadSpec
 from ..inputs._types import Fields
 from ._connect import connect
 from ._gateways import Gateways
+from ._needs import DISK_TYPES, IN_NETWORKS, KINDS, is_outside, lacks_node, list_unplaced, sum_needs, takes_any_disk
 from ._nodes import Placement, choose_nodes, place_on, placement_remarks
 from ._sites import Defaults, publish
 
-_KINDS = {"containers": "container", "volumes": "volume", "zdbs": "zdb", "kubernetes": "kubernetes"}
-_IN_NETWORKS = ("containers", "zdbs", "kubernetes")
-_DISK_TYPES = {"volumes": "type", "zdbs": "disk_type"}
 _MAX_ADDRESSES = 253  # those of a node's /24, without its own
 _FIXED_NETWORK = "the networks of this file; add it there, or leave out networks, so that one is made"
 
@@ -36,13 +32,13 @@ class Placed(NamedTuple):
 
 def lacks_nodes(spec: Spec) -> bool:
     """Return whether a workload names no node."""
-    return any(map(_lacks_node, spec.select(*_KINDS)))
+    return any(map(lacks_node, spec.select(*KINDS)))
 
 
 def lacks_network(spec: Spec) -> bool:
     """Return whether a network has to be created. A 0-db that names its node needs none."""
-    outside = filter(_is_outside, spec.workloads)
-    needs_one = any(workload.kind != "zdbs" or _lacks_node(workload) for workload in outside)
+    outside = filter(is_outside, spec.workloads)
+    needs_one = any(workload.kind != "zdbs" or lacks_node(workload) for workload in outside)
     return needs_one and not spec.select("networks")
 
 
@@ -63,7 +59,7 @@ def place_workloads(
         publish(containers, Gateways(manager, members, requirements.gateway, _FIXED_NETWORK), defaults)
         return Placed(data, "", remarks)
     spread = [placement.node.node_id for placement in placements] if len(placements) > 1 else []
-    outside = [workload.get_fields(data) for workload in spec.select(*_IN_NETWORKS) if _is_outside(workload)]
+    outside = [workload.get_fields(data) for workload in spec.select(*IN_NETWORKS) if is_outside(workload)]
     node_ids = _list_known_nodes(manager, [*spread, *(workload.get("node_id") for workload in outside)])
     if not node_ids:
         for container in containers:
@@ -80,29 +76,6 @@ def members_in(whole: Fields) -> list[str]:
     return [each["node_id"] for network in whole["networks"] for each in network["network_resources"]]
 
 
-def sum_needs(workloads: Sequence[WorkloadSpec], model: Data) -> Part:
-    """Return what those of some workloads that name no node need together."""
-    resources = Resources()
-    needs = {"network"} if any(map(_is_outside, workloads)) else set[str]()
-    containers = 0
-    disks = []
-    for workload in _list_unplaced(workloads):
-        needs.add(_KINDS[workload.kind])
-        if not workload.options.is_empty:
-            needs.add("options")
-        if workload.kind == "containers":
-            container = model.containers[workload.index]
-            millicores = workload.options.public.get("millicores", 0)
-            resources = resources.plus(container_resources(to_dict(container.capacity), millicores))
-            needs |= _list_features(container)
-            containers += 1
-        elif _takes_any_disk(workload, model):
-            disks.append(_get_size(workload, model))
-        elif size := _get_size(workload, model):
-            resources = resources.plus(_get_unit(workload, model), size)
-    return Part(resources, frozenset(needs), containers, tuple(disks))
-
-
 def _put_on_nodes(
     manager: Manager, data: Fields, spec: Spec, model: Data, requirements: Requirements
 ) -> list[Placement]:
@@ -110,10 +83,8 @@ def _put_on_nodes(
 
     If the spec names several nodes, nothing is chosen, and the registration reports the missing ``node_id``.
     """
-    groups = dict[int, list[WorkloadSpec]]()
-    for workload in sorted(spec.workloads, key=lambda workload: workload.group):
-        groups.setdefault(workload.group, []).append(workload)
-    parts = [sum_needs(group, model) for group in groups.values()]
+    groups = spec.list_groups()
+    parts = [sum_needs(group, model) for group in groups]
     named = {workload.fields.get("node_id") or "" for workload in spec.workloads}
     named |= {resource.node_id for network in model.networks for resource in network.network_resources}
     named.discard("")
@@ -127,7 +98,7 @@ def _put_on_nodes(
         except NotFound:  # the registration reports it
             _assign_node(data, spec.workloads, model, min(named), ())
             return []
-    for group, placement in zip(groups.values(), placements, strict=True):
+    for group, placement in zip(groups, placements, strict=True):
         _assign_node(data, group, model, placement.node.node_id, placement.types)
     return placements
 
@@ -149,17 +120,17 @@ def _assign_node(
     data: Fields, workloads: Sequence[WorkloadSpec], model: Data, node_id: str, disk_types: Iterable[str]
 ) -> None:
     types = iter(disk_types)
-    for workload in _list_unplaced(workloads):
+    for workload in list_unplaced(workloads):
         fields = workload.get_fields(data)
         fields["node_id"] = node_id
-        if _takes_any_disk(workload, model):
+        if takes_any_disk(workload, model):
             chosen = next(types, "HDD")
-            fields[_DISK_TYPES[workload.kind]] = chosen if workload.kind == "volumes" else chosen.lower()
+            fields[DISK_TYPES[workload.kind]] = chosen if workload.kind == "volumes" else chosen.lower()
 
 
 def _check_addresses(spec: Spec, data: Fields) -> None:
     """Refuse more workloads on a node than it has addresses in a new network."""
-    members = filter(_is_outside, spec.select("containers", "kubernetes"))
+    members = filter(is_outside, spec.select("containers", "kubernetes"))
     for node_id, number in Counter(member.get_fields(data).get("node_id") for member in members).items():
         if node_id and number > _MAX_ADDRESSES:
             error = InputError(f"the network has no address left on node {node_id}; put some workloads on another node")
@@ -173,46 +144,3 @@ def _list_known_nodes(manager: Manager, node_ids: Iterable[str | None]) -> list[
         with suppress(NotFound):  # the registration reports it, with all other errors
             known.append(manager.directory.get_node(node_id).node_id)
     return known
-
-
-def _list_unplaced(workloads: Sequence[WorkloadSpec]) -> list[WorkloadSpec]:
-    return [workload for kind in _KINDS for workload in workloads if workload.kind == kind and _lacks_node(workload)]
-
-
-def _lacks_node(workload: WorkloadSpec) -> bool:
-    return not workload.fields.get("node_id")
-
-
-def _is_outside(workload: WorkloadSpec) -> bool:
-    """Return whether a workload needs a network, but names none."""
-    names_one = workload.fields.get("network_connection") or workload.fields.get("network_id")
-    return workload.kind in _IN_NETWORKS and not names_one
-
-
-def _list_features(container: Container) -> set[str]:
-    """Return what the node of a container has to offer for its image and its networks."""
-    features = {image_form(container.flist)} if container.flist else set[str]()
-    if len(container.network_connection) > 1:
-        features.add("networks")
-    return features
-
-
-def _takes_any_disk(workload: WorkloadSpec, model: Data) -> bool:
-    """Return whether a workload needs storage of a valid size, and leaves the disk type open."""
-    field = _DISK_TYPES.get(workload.kind)
-    return field is not None and workload.fields.get(field) is None and _get_size(workload, model) > 0
-
-
-def _get_size(workload: WorkloadSpec, model: Data) -> int:
-    """Return the size of a volume, a 0-db or a Kubernetes machine; 0 if it has no valid one."""
-    sized: Volume | Zdb | Kubernetes = getattr(model, workload.kind)[workload.index]
-    return sized.size if 0 < sized.size < NOT_SET else 0
-
-
-def _get_unit(workload: WorkloadSpec, model: Data) -> Resources:
-    """Return the resources for a ``size`` of 1."""
-    if workload.kind == "kubernetes":
-        return MACHINE
-    is_volume = workload.kind == "volumes"
-    disk_type = model.volumes[workload.index].type if is_volume else model.zdbs[workload.index].disk_type
-    return Resources(ssd=1) if disk_type == "ssd" else Resources(hdd=1)

@@ -8,7 +8,18 @@ from typing import NamedTuple
 
 from starlette.datastructures import QueryParams
 
-from ...drafts import Container, Draft, Pasted, Project, ProjectDraft, Publication, label_from, port_in, read_pasted
+from ...drafts import (
+    Container,
+    Draft,
+    Pasted,
+    Project,
+    ProjectDraft,
+    Publication,
+    label_from,
+    list_parts,
+    port_in,
+    read_pasted,
+)
 from ...errors import InputError, Problem
 from ...models.manager import Manager
 from ...words import count, size
@@ -74,7 +85,7 @@ class ComposeForm(OrderForm):
         """Parse the file, and apply the fields beside it."""
         super().read()
         self.requirements.containers = [_SMALL]
-        self.needs = [_SMALL.part()]
+        self.needs = list_parts(self._calls.registry, self.requirements)
         if not self.once["file"].strip():
             self.errors["file"] = "Paste your Compose file here."
             return

@@ -16,6 +16,7 @@ from ...drafts import (
     default_image,
     image_address,
     label_from,
+    list_parts,
     make_draft,
     port_in,
     split_command,
@@ -42,11 +43,6 @@ class _Container(Container):
 
     has_options: bool = False  # from the earlier one
     likes: list[str] = field(default_factory=list)  # the earlier disk for each mount
-
-    def part(self) -> Part:
-        """Return the resources and features that it needs of its node."""
-        part = super().part()
-        return part._replace(needs=part.needs | {"options"}) if self.has_options else part
 
 
 class ImageForm(OrderForm):
@@ -112,7 +108,19 @@ class ImageForm(OrderForm):
             with self.field(f"ssh_keys-{index}"):
                 requirements.ssh_keys = ssh_keys_of(typed["ssh_keys"], "this")
         self.names = [name for each in self._containers for name in each.publish]
-        self.needs = [] if any(name.partition("-")[0] in _SIZES for name in self.errors) else requirements.parts()
+        if not any(name.partition("-")[0] in _SIZES for name in self.errors):
+            try:
+                self.needs = self._list_needs()
+            except InputError as error:
+                self.note(error)
+
+    def _list_needs(self) -> list[Part]:
+        """Return what each part needs of its node, with the options that it copies."""
+        parts = list_parts(self._calls.registry, self.requirements)
+        for index, container in enumerate(self._containers):
+            if container.has_options:
+                parts[index] = parts[index]._replace(needs=parts[index].needs | {"options"})
+        return parts
 
     def _disks(self) -> list[int]:
         """Give the services their further disks, and return the sizes of those that none mounts."""

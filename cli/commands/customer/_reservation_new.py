@@ -225,7 +225,7 @@ def _complete(
 ) -> None:
     """Ask for what the options leave out of the workloads. ``one`` is a container without its image."""
     for_containers = one.environment or one.secret_environment or one.mounts or one.publish
-    if not requirements.containers and (for_containers or not requirements.parts()):
+    if not requirements.containers and (for_containers or not (requirements.disks or requirements.has_network)):
         requirements.containers = [one]
         default = drafts.default_image(session.manager, requirements)
         one.image = drafts.image_address(questions.answer("--container", "Image to run", default, drafts.image_address))
