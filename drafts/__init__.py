@@ -49,7 +49,9 @@ from .inputs._lookup import farm_of, gwid_of, node_of, user_of
 from .inputs._options import files_in
 from .inputs._order_file import NAMED, OPTIONS, RESERVATION, own_registry
 from .inputs._requirements import NO_GATEWAY, Container, Part, Requirements, image_address, ssh_keys_of, variables_of
+from .inputs._requirements_spec import read_requirements_spec
 from .inputs._site_syntax import Publication, label_from, port_in, publication_of, web_name
+from .inputs._spec import Spec, WorkloadSpec
 from .inputs._syntax import format_of, write_order_text
 from .inputs._variables import split_command
 from .placement._needs import list_parts
@@ -85,6 +87,7 @@ __all__ += ["compose_file_in", "folder_at", "folder_of", "is_compose", "read_com
 # From forms:
 __all__ += ["Part", "Pasted", "ProjectDraft", "Route", "label_from", "port_in", "read_pasted", "route_of"]
 __all__ += ["compute_payment_deadline", "list_parts", "make_draft", "split_command"]
+__all__ += ["Spec", "WorkloadSpec", "read_requirements_spec"]
 # `up` and rollback:
 __all__ += ["App", "Change", "Customer", "NewOrder", "Present", "check_order_file", "read_present", "rollback"]
 __all__ += ["access_of", "check_hidden_data", "data_in", "find_deployed"]

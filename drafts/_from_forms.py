@@ -12,7 +12,7 @@ from .compose import Project, read_project_spec
 from .finishing._sources import Sources
 from .inputs._requirements import Requirements
 from .inputs._requirements_spec import read_requirements_spec
-from .inputs._spec import locating
+from .inputs._spec import Spec, locating
 from .inputs._types import Fields
 from .placement._needs import sum_needs
 
@@ -34,7 +34,7 @@ def draft_of(
     are checked, and a name without a port gets the port that its image exposes.
     """
     sources = Sources(requirements=requirements, asks_registries=asks_registries)
-    made = _plan_requirements(manager, customer_tid, sources, {}, int(time()))
+    made = _plan_requirements(manager, customer_tid, sources, read_requirements_spec(requirements), int(time()))
     data = made.placed
     for wanted, container in zip(requirements.containers, made.spec.select("containers"), strict=True):
         fields = container.get_fields(data)
@@ -47,14 +47,19 @@ def draft_of(
     return Draft(data, made.access, made.remarks)
 
 
-def make_draft(manager: Manager, customer_tid: int, requirements: Requirements, terms: Fields, now: int) -> Draft:
-    """Return the complete draft of some requirements. ``terms`` has further fields, such as the expiry."""
-    made = _plan_requirements(manager, customer_tid, Sources(requirements=requirements), terms, now)
+def make_draft(
+    manager: Manager, customer_tid: int, requirements: Requirements, terms: Fields, now: int, spec: Spec | None = None
+) -> Draft:
+    """Return the complete draft of some requirements. ``terms`` has further fields, such as the expiry.
+
+    ``spec`` is what `read_requirements_spec` made of them, if the caller has added to that.
+    """
+    spec = replace(spec or read_requirements_spec(requirements), terms=terms)
+    made = _plan_requirements(manager, customer_tid, Sources(requirements=requirements), spec, now)
     return Draft(made.data, made.access, made.remarks)
 
 
-def _plan_requirements(manager: Manager, customer_tid: int, sources: Sources, terms: Fields, now: int) -> Plan:
-    spec = replace(read_requirements_spec(sources.requirements), terms=terms)
+def _plan_requirements(manager: Manager, customer_tid: int, sources: Sources, spec: Spec, now: int) -> Plan:
     made = plan(manager, spec, customer_tid, sources, now)
     InputError.raise_if_any(made.problems)
     if any(zdb["password"] for zdb in made.data["zdbs"]):

@@ -58,8 +58,9 @@ def lacks_node(workload: WorkloadSpec) -> bool:
 
 
 def is_outside(workload: WorkloadSpec) -> bool:
-    """Return whether a workload needs a network, but names none."""
-    names_one = workload.fields.get("network_connection") or workload.fields.get("network_id")
+    """Return whether a workload needs a network, but names none. Asking for a public address names none."""
+    connections = workload.fields.get("network_connection") or ()
+    names_one = workload.fields.get("network_id") or any(fields != {"public_ip6": True} for fields in connections)
     return workload.kind in IN_NETWORKS and not names_one
 
 

@@ -11,6 +11,7 @@ from typing import Any, NamedTuple
 import msgspec
 from starlette.datastructures import QueryParams
 
+from ...drafts import Spec, WorkloadSpec
 from ...errors import InputError, NotFound, Problem
 from ...models.documents import Container, Kubernetes, SigningRequest, Volume, Zdb
 from ...rules import (
@@ -216,57 +217,62 @@ class Earlier:
         """Return the names of the sealed variables of a container."""
         return list(ref.container.secret_environment) if (ref := self._container(like)) else []
 
-    def copy(self, data: _Fields, copies: Mapping[str, Sequence[Copy]], customer_tid: int) -> list[str]:
-        """Add to a draft's data what the form has no fields for. Return remarks on what could not be copied.
+    def copy(self, spec: Spec, copies: Mapping[str, Sequence[Copy]], nodes: Sequence[str], tid: int) -> list[str]:
+        """Add to the spec of customer ``tid`` what the form has no fields for. Return remarks on what is missing.
 
-        ``copies`` has an entry for each of the draft's containers, volumes and zdbs.
+        ``copies`` has an entry for each of its containers, volumes and zdbs, and ``nodes`` the node of each group.
 
         Raises:
             InputError: a password was not typed again, and the earlier one cannot be used.
         """
+        model = spec.with_defaults(self._page.site.context.registry, self._page.deadline_time)
+        for volume in spec.select("volumes"):  # one that the form mounts nowhere has no id yet
+            volume.fields["workload_id"] = model.volumes[volume.index].workload_id
         pairs = [
-            (kind, index, new, copy, ref)
+            (new, copy, ref)
             for kind in _COPIED
-            for index, (new, copy) in enumerate(zip(data[kind], copies[kind], strict=True))
+            for new, copy in zip(spec.select(kind), copies[kind], strict=True)
             if (ref := self._refs.get(copy.like)) and f"{ref.kind.name}s" == kind
         ]
-        volumes = {copy.like: new for kind, _, new, copy, _ in pairs if kind == "volumes"}
-        nodes = {ref.options.name: new["node_id"] for _, _, new, _, ref in pairs if ref.options}
         remarks = list[str]()
         problems = list[Problem]()
-        for kind, index, new, copy, ref in pairs:
+        for new, copy, ref in pairs:
             old = to_dict(ref.container)
             options = msgspec.to_builtins(ref.options) or {}
-            new |= {name: old[name] for name in _COPIED[kind]}
-            if kind == "containers":
+            options.pop("workload_id", None)
+            new.fields.update({name: old[name] for name in _COPIED[new.kind]})
+            if new.kind == "containers":
+                node_id = nodes[new.group]
                 # Never copy secrets for another customer: she could choose an image that prints them.
-                is_same = (new["node_id"], customer_tid) == (old["node_id"], self._reservation.customer_tid)
-                new["secret_environment"] |= {name: old["secret_environment"][name] for name in copy.secrets}
+                is_same = (node_id, tid) == (old["node_id"], self._reservation.customer_tid)
+                new.fields["secret_environment"] = {name: old["secret_environment"][name] for name in copy.secrets}
                 if copy.secrets and not is_same:
                     message = f"type {', '.join(copy.secrets)} again: it is sealed for another machine or person"
-                    problems.append(Problem(message, f"containers[{index}].secret_environment"))
-                lacks = self._copy_container(new, ref, volumes)
-                lacks += _fit(options, [name for name in nodes if nodes[name] == new["node_id"]], is_same=is_same)
-                remarks += [f"Unlike before, {_title(ref)} {each}." for each in lacks]
-            if options.keys() - {"workload_id"}:
-                data.setdefault("options", []).append(options | {"workload_id": new["workload_id"]})
+                    problems.append(Problem(message, f"containers[{new.index}].secret_environment"))
+                beside = {link.like: other for other, link, _ in pairs if nodes[other.group] == node_id}
+                names = [named.name for like in beside if (named := self._refs[like].options)]
+                lacks = self._copy_container(new.fields, ref, beside)
+                lacks += _fit(options, names, is_same=is_same)
+                remarks += [f"Unlike before, {_title(ref)} {lack}." for lack in lacks]
+            new.options.public = options | new.options.public  # what was typed wins
         InputError.raise_if_any(problems)
         return remarks
 
-    def _copy_container(self, new: _Fields, ref: WorkloadRef, volumes: Mapping[str, _Fields]) -> list[str]:
-        """Copy the fields that depend on other parts of the draft. Return remarks on what is missing."""
+    def _copy_container(self, new: _Fields, ref: WorkloadRef, beside: Mapping[str, WorkloadSpec]) -> list[str]:
+        """Copy the other fields, and return what is missing. ``beside`` has the copies on its node by earlier id."""
         old = ref.container
         lacks = []
         unlisted = {name: text for name, text in old.environment.items() if not _fits_a_line(text)}
         new["environment"] = unlisted | new["environment"]
-        new["network_connection"][0]["public_ip6"] = _is_public(ref)
+        if _is_public(ref):
+            new["network_connection"] = [{"public_ip6": True}]
         earlier = self._data.containers[: self._data.containers.index(old)]
         shared = {self._volumes.get(mount.volume_id) for each in earlier for mount in each.volumes}
         for mount in old.volumes:  # the form has a disk only at the first container that mounts it
             if (like := self._volumes.get(mount.volume_id, "")) in shared:
-                if like in volumes and volumes[like]["node_id"] == new["node_id"]:
-                    volume_id = f"-{volumes[like]['workload_id']}"
-                    new["volumes"].append({"volume_id": volume_id, "mountpoint": mount.mountpoint})
+                if like in beside:
+                    volume_id = f"-{beside[like].fields['workload_id']}"
+                    new.setdefault("volumes", []).append({"volume_id": volume_id, "mountpoint": mount.mountpoint})
                 else:
                     lacks.append(f"shares no disk at {mount.mountpoint}")
         return lacks

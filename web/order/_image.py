@@ -13,12 +13,15 @@ from ...drafts import (
     Draft,
     Part,
     Publication,
+    Spec,
+    WorkloadSpec,
     default_image,
     image_address,
     label_from,
     list_parts,
     make_draft,
     port_in,
+    read_requirements_spec,
     split_command,
     ssh_keys_of,
     variables_of,
@@ -41,7 +44,6 @@ _MIN_MILLICORES = 10
 class _Container(Container):
     """A container that may copy an earlier one."""
 
-    has_options: bool = False  # from the earlier one
     likes: list[str] = field(default_factory=list)  # the earlier disk for each mount
 
 
@@ -118,7 +120,7 @@ class ImageForm(OrderForm):
         """Return what each part needs of its node, with the options that it copies."""
         parts = list_parts(self._calls.registry, self.requirements)
         for index, container in enumerate(self._containers):
-            if container.has_options:
+            if self.earlier and self.earlier.has_options(self.parts["container"][index]["like"], *container.likes):
                 parts[index] = parts[index]._replace(needs=parts[index].needs | {"options"})
         return parts
 
@@ -142,12 +144,10 @@ class ImageForm(OrderForm):
             if typed["path"].strip()[:1] not in ("", "/"):
                 self.errors[f"path-{index}"] = "It begins with /, as in /data."
         self._copies["volumes"] = [*(Copy(like) for one in containers for like in one.likes), *map(Copy, unmounted)]
-        for one in containers:
-            one.has_options |= bool(self.earlier and self.earlier.has_options(*one.likes))
         return sizes
 
     def _container(self, index: int, typed: Mapping[str, str]) -> _Container:
-        one = _Container(has_options=bool(self.earlier and self.earlier.has_options(typed["like"])))
+        one = _Container()
         with self.field(f"image-{index}"):
             one.image = image_address(typed["image"])
         if not one.image and "flist" not in typed["image"]:  # the error would mention flists
@@ -206,29 +206,16 @@ class ImageForm(OrderForm):
         return kept
 
     def draft(self, tid: int, more: Fields, *, takes_names: bool) -> Draft:
-        """Return the order with complete data."""
-        draft = make_draft(self._calls, tid, self.requirements, more, self._now)
-        data = draft.data
-        typed = data.pop("options", ())
-        unlike = self.earlier.copy(data, self._copies, tid) if self.earlier else []
-        listed = {entry["workload_id"]: entry for entry in data.pop("options", ())}
-        for entry in typed:  # it wins over what was copied
-            listed.setdefault(entry["workload_id"], {}).update(entry)
+        """Return the order with complete data. `requirements` has to name the node of each part by its id."""
+        spec = read_requirements_spec(self.requirements)
+        unlike = self.earlier.copy(spec, self._copies, self.requirements.nodes, tid) if self.earlier else []
         if takes_names:
-            for number, stem in self._stems(data):
-                taken = [each["name"].lower() for each in listed.values() if "name" in each]
-                listed.setdefault(number, {"workload_id": number}).setdefault("name", free_name(stem, taken))
-        options = [each for each in listed.values() if len(each) > 1]
-        return Draft(data | ({"options": options} if options else {}), draft.access, [*draft.remarks, *unlike])
-
-    def _stems(self, data: Fields) -> Iterator[tuple[int, str]]:
-        """Yield the workload id and the default name of each container and volume."""
-        for index, (one, container) in enumerate(zip(self._containers, data["containers"], strict=True)):
-            yield container["workload_id"], _stem_of(one.image) if index else "web" if one.publish else "app"
-        paths = {mount["volume_id"]: mount["mountpoint"] for each in data["containers"] for mount in each["volumes"]}
-        for number in (each["workload_id"] for each in data["volumes"]):
-            stem = label_from(paths.get(f"-{number}", "").rstrip("/").rpartition("/")[2])
-            yield number, "disk" if name_problem(stem, MAX_NAME) else stem
+            for workload, stem in _list_default_names(spec):
+                taken = [other.options.public.get("name", "").lower() for other in spec.workloads]
+                workload.options.public.setdefault("name", free_name(stem, taken))
+        draft = make_draft(self._calls, tid, self.requirements, more, self._now, spec)
+        draft.remarks.extend(unlike)
+        return draft
 
     def _field_of(self, problem: Problem) -> str:
         keys = re.findall("[a-z_]+", problem.path)
@@ -238,6 +225,20 @@ class ImageForm(OrderForm):
         name = next((_FIELDS[key] for key in reversed(keys) if key in _FIELDS), "")
         kind = next((kind for kind, fields in self.PARTS.items() if name in fields), "")
         return f"{name}-{number + 1}" if number < len(self.parts.get(kind, ())) else "all"
+
+
+def _list_default_names(spec: Spec) -> Iterator[tuple[WorkloadSpec, str]]:
+    """Yield each container and volume with its default name."""
+    paths = {}
+    for container in spec.select("containers"):
+        first = "web" if "publish" in container.fields else "app"
+        yield container, _stem_of(container.fields["flist"]) if container.index else first
+        for mount in container.fields.get("volumes", ()):
+            paths[mount["volume_id"]] = mount["mountpoint"]
+    for volume in spec.select("volumes"):
+        path = paths.get(f"-{volume.fields.get('workload_id')}", "")
+        stem = label_from(path.rstrip("/").rpartition("/")[2])
+        yield volume, "disk" if name_problem(stem, MAX_NAME) else stem
 
 
 def _stem_of(image: str) -> str:
