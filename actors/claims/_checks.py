@@ -58,7 +58,7 @@ def _refuse(case: Case, event: Event, reasons: list[str]) -> None:
         message = f"revision {case.proposal.number} of reservation {number} is not possible any more: {why}"
     if getattr(event, "purpose", None) in (rules.Purpose.farmer, rules.Purpose.change_paid):
         advice = "if it is paid, decline it and then confirm the payment, which is listed as a refund"
-        raise Conflict(f"{message}; {advice}", next_step=f"reservation decline {number} --key KEY")
+        raise Conflict(f"{message}; {advice}", next_step=f"reservation decline {number}")
     raise Conflict(message)
 
 

@@ -22,16 +22,21 @@ def world(request):
         yield made
 
 
+def read_command(world, reservation, purpose, person, **query):
+    """Return the arguments of the command that a signing page shows."""
+    url = f"{min(world.manager.addresses)}/reservations/{reservation.id}/sign"
+    query |= {"purpose": purpose, "as": person.tid}
+    page = httpx.get(url, params=query, headers={"authorization": f"Bearer {SECRET}"}).text
+    return unescape(re.search(r'"choice"><code>workloadmanager (.*?)</code>', page)[1])
+
+
 @pytest.fixture
 def sign(world, cli, folder):
     """Type the command of a page on a computer that has one key."""
     (folder / "keys").mkdir(mode=0o700)
 
     def type_command(reservation, purpose, person, *more, status=0, **query):
-        url = f"{min(world.manager.addresses)}/reservations/{reservation.id}/sign"
-        query |= {"purpose": purpose, "as": person.tid}
-        page = httpx.get(url, params=query, headers={"authorization": f"Bearer {SECRET}"}).text
-        line = unescape(re.search(r'"choice"><code>workloadmanager (.*?)</code>', page)[1])
+        line = read_command(world, reservation, purpose, person, **query)
         assert not OLD_SPELLINGS.search(line)
         assert "--key" not in line
         key_file(folder / "keys" / "own.key", person.key)
@@ -73,4 +78,19 @@ def test_a_farmer_who_is_the_customer_confirms_her_extension_and_asks_for_no_oth
     sign(made, "farmer", world.frank)
     sign(made, "extend", world.frank, until=end)
     sign(made, "extend-paid", world.frank)
+    assert world.status(made).ends == end
+
+
+def test_a_farmer_who_repeats_her_agreement_as_a_cosigner_confirms_no_payment(world, cli, folder):
+    made = world.register_signed(world.order(signing_request_provision={"signers": [world.frank.tid], "quorum_min": 1}))
+    world.sign(made, "provision", world.frank)
+    world.sign(made, "farmer", world.frank)
+    end = world.status(made).ends
+    world.answer("extend", made, world.alice, until=end + 3600)
+    line = read_command(world, made, "extend", world.frank)
+    (folder / "keys").mkdir(mode=0o700)
+    key_file(folder / "keys" / "own.key", world.frank.key)
+    for _ in range(2):
+        cli(*shlex.split(line.replace("KEY", "own")))
+    assert (world.get(made).history[-1].call, world.get(made).history[-1].who) == ("sign_extend", str(world.frank.tid))
     assert world.status(made).ends == end

@@ -111,6 +111,9 @@ def _write_command(case: Case, purpose: Purpose, tid: int, number: int, until: i
         command += f" --extension {number}"
         if tid == case.reservation.customer_tid:  # her --until would ask for that end
             return command
+    elif tid in case.farmers and tid != case.reservation.customer_tid:
+        # Once the co-signers have agreed, the usual command would confirm the payment for her.
+        command = f"reservation sign {purpose} {reservation_id}"
     return f'{command} --until "{datetime.fromtimestamp(until, UTC):%Y-%m-%d %H:%M:%S}"'
 
 
