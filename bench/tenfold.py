@@ -28,20 +28,28 @@ RULE = {"everybody": True, "disk": 100_000}
 
 
 @contextmanager
-def prepare_earnings(world: World, size: int) -> Iterator[Measure]:
-    """Have paid volumes at a farm, one every ten minutes. Measure the shortest page of its earnings."""
-    set_prices(world)
-    for _ in range(size):
+def prepare_earnings(world: World, size: int, *, is_first: bool = False) -> Iterator[Measure]:
+    """Have paid volumes at a farm, one every ten minutes. Measure the shortest page of its earnings after one more."""
+
+    def add_order() -> None:
         world.clock.now += 600
         reservation = world.register_signed(disks(world, {world.north: 10}, signing_request_provision={}))
         world.sign(reservation, "farmer", world.frank)
         _report_workloads(world, reservation)
 
-    def read(_number: int) -> None:
-        world.clock.now += 1
-        assert len(world.manager.farms_earnings(farm_id=1, limit=1).payments) == 1
+    def read(farm_id: int) -> None:
+        assert len(world.manager.farms_earnings(farm_id=farm_id, limit=1).payments) == 1
 
-    yield lambda: timed(1, range(TIMES), read)[0]
+    def measure() -> float:
+        add_order()
+        if is_first:
+            world.manager.store.rebuild()  # this clears the change log, so what is in memory is of no use
+        return timed(1, [1], read)[0]
+
+    set_prices(world)
+    for _ in range(size):
+        add_order()
+    yield measure
 
 
 @contextmanager
@@ -117,6 +125,7 @@ def prepare_accepting(world: World, size: int) -> Iterator[Measure]:
 
 CASES = (
     ("`farms_earnings` with `limit=1`", "paid orders", 200, "≤ 2", prepare_earnings),
+    ("the first such call of a server", "paid orders", 200, "≤ 2", partial(prepare_earnings, is_first=True)),
     ("page of an app", "revisions", 40, "≤ 2", prepare_page),
     ("page of an app", "paid revisions", 40, "≤ 2", partial(prepare_page, is_paid=True)),
     ("register", "running orders of the customer", 40, "≤ 2", prepare_registration),
