@@ -175,6 +175,16 @@ def duration_in(text: str) -> int | None:
     return seconds or None
 
 
+def parse_grace(text: str, *, path: str = "") -> int:
+    """Parse a duration that can be ``0``, ``0 days`` or ``none`` into seconds, or raise `InputError`."""
+    if re.fullmatch(r"none|0+ *[a-z]*", text.strip().lower()):
+        return 0
+    seconds = duration_in(text)
+    if seconds is None:
+        raise InputError("is not a duration; write it as 7 days, or 0 for none", path=path)
+    return seconds
+
+
 def moment_in(text: str) -> int | None:
     """Parse a date in UTC into Unix time; None for other strings. Ambiguous dates are refused."""
     lowered = " ".join(text.lower().split())

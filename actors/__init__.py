@@ -56,7 +56,7 @@ from .runtime._waiting import WaitingRequest as WaitingRequest  # for the server
 from .runtime._waiting import seconds_to_wait as seconds_to_wait  # for all that have a timeout
 from .transactions._accepting import accept_waiting as accept_waiting  # for the directory alone
 from .transactions._accepting import with_accepted
-from .transactions._changes import HOLD_RELEASED, expire_due
+from .transactions._changes import HOLD_RELEASED, SUSPENDED, expire_due
 from .transactions._idempotency import MAX_KEY_LENGTH as MAX_KEY_LENGTH  # for the server alone
 from .transactions._lost_nodes import mark_node_lost as mark_node_lost  # for the directory alone
 from .transactions._lost_nodes import offline_nodes
@@ -82,6 +82,7 @@ __all__ += ["ELSEWHERE", "Context", "Directory", "Documents", "Farm", "Happened"
 __all__ += ["Meter", "Meters", "Node", "Phonebook", "RateLimit", "User", "clock_warning", "expire_due"]
 __all__ += [
     "HOLD_RELEASED",
+    "SUSPENDED",
     "forget_reserved_resources",
     "offline_nodes",
     "payments_for",

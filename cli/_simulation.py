@@ -25,7 +25,7 @@ class Offer(TypedDict, total=False):
 def offer_everything(manager: Manager, node_id: str, gateway: str = "", **offer: Unpack[Offer]) -> None:
     """Offer all kinds of workloads, and all features. Without an architecture, nobody asks registries for the node."""
     kinds = list(rules.WorkloadKind.__members__)
-    features = ["options", "networks", "change", "stop", "mounts", "hostname"]
+    features = ["options", "networks", "change", "stop", "mounts", "hostname", rules.GRACE_FEATURE]
     with suppress(NotFound):  # a server without offers
         if gateway:
             manager.nodes_offer(**offer, node_id=node_id, kinds=kinds, features=features, gateway=gateway)
@@ -45,7 +45,9 @@ def simulated_report(workload: Workload) -> dict[str, Any] | None:
     if str(workload.type) != "container":
         return None
     options = rules.options_in(workload.content)
-    report = rules.ContainerReport(done=options.restart != "always", stopped=options.stopped)
+    is_suspended = "suspended" in workload.content
+    is_stopped = options.stopped or is_suspended
+    report = rules.ContainerReport(done=options.restart != "always", stopped=is_stopped, suspended=is_suspended)
     return msgspec.to_builtins(report) or None
 
 

@@ -181,7 +181,7 @@ def status_of(workload: StatusWorkload) -> str:
     if workload.offline:
         return "offline"
     if workload.stopped and not workload.done:
-        return "stopped"
+        return "expired" if workload.suspended else "stopped"
     if workload.reverted:
         return "reverted"
     return "done" if workload.done else workload.status

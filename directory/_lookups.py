@@ -80,6 +80,7 @@ class NodeLookups:
             ports=ports,
             free_nodes=tuple(free),
             accept_rules=_rules_by_node(nodes, terms),
+            graces={node_id: terms[node.farm_id].grace for node_id, node in nodes.items() if node.farm_id in terms},
         )
         return known, found
 

@@ -1,4 +1,4 @@
-"""What is stored beside the entry of a farm: accept rule, contact, a price in another currency, former nodes."""
+"""What is stored beside the entry of a farm: accept rule, contact, grace, a price in another currency, former nodes."""
 
 import hashlib
 from decimal import Decimal
@@ -7,7 +7,7 @@ import msgspec
 
 from ..bcdb import Filter, Reader, Transaction
 from ..models.documents import FarmEntry
-from ..rules import OPEN, AcceptRule, Availability, Tariff, with_fields
+from ..rules import DEFAULT_GRACE, OPEN, AcceptRule, Availability, Tariff, with_fields
 from ._entries import SideCollection
 
 NO_RULE = AcceptRule()
@@ -31,6 +31,7 @@ class FarmTerms(msgspec.Struct, frozen=True, omit_defaults=True):
     rule: AcceptRule = NO_RULE
     price: OtherPrice | None = None
     contact: str = ""  # how customers reach the farmer, in her words
+    grace: int = DEFAULT_GRACE  # the seconds for which it keeps the data of expired reservations
 
 
 NO_TERMS = FarmTerms()

@@ -11,7 +11,7 @@ from ..errors import InputError, Problem, WorkloadManagerError
 from ..models.manager import Manager
 from ..rules import SITES_PATH, RegistryLogin
 from .finishing._images import ImageSettings, check_images
-from .finishing._node_support import drop_unsupported_options
+from .finishing._node_support import can_ask_for_grace, drop_unsupported_options
 from .finishing._sealing import Sealer
 from .finishing._secret_digests import Entry
 from .finishing._sources import Sources
@@ -124,6 +124,8 @@ def plan(
     warnings = drop_unsupported_options(manager, data["containers"], list(entries.values()))
     if entries or spec.listed_options:
         data["options"] = [*entries.values(), *deepcopy(spec.listed_options)]
+    if running is None and can_ask_for_grace(manager, data):
+        data["grace"] = True
     return Plan(
         spec=spec,
         data=data,

@@ -11,7 +11,7 @@ from ..errors import Conflict, InputError, NotFound, Problem, Unavailable
 from ..models.documents import Reservation
 from ..models.manager import Manager
 from ..models.replies import ReservationWithStatus, Status
-from ..rules import LIVE, OPTION_FEATURES, check_name, image_form, sites_of
+from ..rules import GRACE_FEATURE, LIVE, OPTION_FEATURES, check_name, image_form, sites_of
 from ..schema import to_dict
 from ..signing import sign
 from ..words import DAY, date
@@ -215,10 +215,11 @@ class App:
         return True
 
     def _add_preferences(self, customer: Customer) -> Sources:
-        """Return the sources for a new app. Its node should support revisions, and if possible all its options."""
+        """Return the sources for a new app. Its node should support revisions, and best its options and grace."""
         given = {name for workload in self._spec.workloads for name in workload.options.public}
         wanted = {feature for name, feature in OPTION_FEATURES.items() if name in given}
-        preferences = list(dict.fromkeys((frozenset({"change", *wanted}), frozenset({"change"}))))
+        best_first = ({"change", *wanted, GRACE_FEATURE}, {"change", *wanted}, {"change"})
+        preferences = list(dict.fromkeys(map(frozenset, best_first)))
         requirements = replace(
             self._sources.requirements, network=self.name, seed=customer.seed, preferences=preferences
         )

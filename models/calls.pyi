@@ -337,6 +337,7 @@ class CallMethods(Protocol):
         currency: str | None = ...,
         contact: str | None = ...,
         location: documents.Location | Mapping[str, object] | None = ...,
+        grace: int | None = ...,
     ) -> documents.FarmEntry: ...
     def farms_remove(self, *, farm_id: int) -> documents.FarmEntry: ...
     def farms_accept(

@@ -99,6 +99,8 @@ class Status(Protocol):
     waiting: int
     warnings: list[str]
     sites: list[StatusSite]
+    grace: int
+    kept_until: int
 
 class StatusWorkload(Protocol):
     workload_id: str
@@ -115,6 +117,7 @@ class StatusWorkload(Protocol):
     reverted: bool
     stopped: bool
     offline: bool
+    suspended: bool
 
 class StatusSite(Protocol):
     name: str
@@ -298,6 +301,7 @@ class FarmTerms(Protocol):
     sru: float
     account: str
     contact: str
+    grace: int
 
 class FarmAcceptance(Protocol):
     farm_id: int

@@ -36,7 +36,7 @@ from .system._podman import Podman
 from .system._podman_storage import Storage, default_image_space
 from .system._process import short_hash
 from .system._tasks import State, Task, Tasks, Trial, seconds_until
-from .system._workload import LocalWorkload, since_in
+from .system._workload import LocalWorkload
 
 _RESTART_DELAY = 10.0  # seconds until a container that exited is restarted while its next image is pulled
 
@@ -161,7 +161,7 @@ class Machine:
     def check(self, workload: Workload) -> str:
         """Return why a workload does not run, or an empty string. This is fast: it runs no program."""
         task = self._tasks.get(self._name(workload))
-        if task is None or task.deletes or task.workload.since != since_in(workload.content):
+        if task is None or not _is_for(task, self._local(workload)):
             return "it is starting"
         task, is_restart = self.inside.start_restart(task)
         if task.state == "pending":
@@ -343,8 +343,9 @@ def _worst_of(statuses: list[tuple[State, str]]) -> tuple[State, str]:
 
 
 def _is_for(task: Task, workload: LocalWorkload) -> bool:
-    """Return whether a task brings up this version of a workload."""
-    return not task.deletes and task.workload.since == workload.since
+    """Return whether a task brings up this version of a workload, suspended or not."""
+    own = task.workload
+    return not task.deletes and own.since == workload.since and own.is_suspended == workload.is_suspended
 
 
 def _is_blocked(task: Task) -> bool:

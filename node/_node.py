@@ -25,7 +25,7 @@ from .trust._verify import Trust
 
 logger = logging.getLogger(__name__)
 
-FEATURES = ("options", "networks", "change", "stop", "mounts", "hostname")
+FEATURES = ("options", "networks", "change", "stop", "mounts", "hostname", "grace")
 """The features that this node supports (``docs/directory.md``)."""
 
 _REPORT_INTERVAL = 600.0  # seconds; a node that sends no report counts as offline

@@ -44,6 +44,8 @@ from .hosting._data_plan import list_images_to_inspect as list_images_to_inspect
 from .hosting._data_plan import list_known_folders as list_known_folders
 from .hosting._data_plan import plan_data as plan_data
 from .hosting._data_plan import warn_of_passwords as warn_of_passwords
+from .hosting._grace import DEFAULT_GRACE, GRACE_FEATURE, MAX_GRACE
+from .hosting._grace import decide_grace as decide_grace
 from .hosting._networks import client_peers, node_address, node_address_beside
 from .hosting._networks import iter_network_members as iter_network_members
 from .hosting._offers import AVAILABLE, IMAGES, Availability, image_form
@@ -104,7 +106,7 @@ from .lifecycle._events import (
 from .lifecycle._handout import SECRET_FIELDS, envelope, hand_out, turn_of, without_secrets
 from .lifecycle._revising import get_changes as get_changes
 from .lifecycle._revising import remove_workloads as remove_workloads
-from .lifecycle._states import TABLE, Row, Trigger, next_deadline, next_due
+from .lifecycle._states import TABLE, Row, Trigger, next_deadline, next_due, next_stop
 from .lifecycle._tasks import SIGNING, Task, ends_soon, tasks_of, waits_for, who_signs, why_invalid
 from .money._bills import MAX_WAIT, PaymentState
 from .money._bills import Bill as Bill
@@ -250,6 +252,7 @@ __all__ += ["Difference", "Growth", "Heading", "Proposal", "Proposed", "Revision
 __all__ += ["heading_of", "is_name", "outcome_of", "plan_of", "reverted"]
 # The options of containers:
 __all__ += ["SEALABLE", "ContainerReport", "File", "Healthcheck", "RegistryLogin", "WorkloadOptions", "options_in"]
+__all__ += ["DEFAULT_GRACE", "GRACE_FEATURE", "MAX_GRACE", "next_stop"]
 __all__ += ["DEFAULT_GRACE_PERIOD", "MAX_GRACE_PERIOD", "OPTION_FEATURES"]
 __all__ += ["MAX_FILES_BYTES", "are_options", "options_of", "read_options", "unseal_options"]
 __all__ += ["MAX_ALIAS", "MAX_NAME", "name_problem"]

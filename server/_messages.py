@@ -20,6 +20,7 @@ from ..rules import (
     is_free,
     is_stopped,
     label_of,
+    next_deadline,
     plan_of,
     refunds_of,
     site_statuses,
@@ -91,10 +92,27 @@ def task_part(context: Context, case: Case, task: Task) -> Part:
     title = f"Order {number}: {label.format(customer='the customer', farmers='the farmers')}"
     part = Part(title, facts, task_path(case, purpose, tid) if purpose else f"/reservations/{number}", details)
     if task.does == "end" and case.reservation.data_reservation.containers:
-        how = "Its data is deleted at its end. To copy a folder of a service to your computer, with your key file:"
-        command = f"workload export {number}/SERVICE FOLDER data.tar --role user:{tid} --login ./KEY-FILE"
-        return part._replace(details=[how], command=command)
+        return _add_export(part, case)
     return part
+
+
+def _add_export(part: Part, case: Case) -> Part:
+    """Add to a part when the data of a reservation goes, and how its customer copies it."""
+    reservation = case.reservation
+    when = date(next_deadline(case)) if case.terms.grace else "its end"
+    how = f"Its data is deleted at {when}. To copy a folder of a service to your computer, with your key file:"
+    login = f"--role user:{reservation.customer_tid} --login ./KEY-FILE"
+    return part._replace(details=[how], command=f"workload export {reservation.id}/SERVICE FOLDER data.tar {login}")
+
+
+def suspension_part(case: Case) -> Part | None:
+    """Return that a reservation has expired, and how to save it; None if it runs again, or is gone."""
+    if not case.terms.suspended:
+        return None
+    number = case.reservation.id
+    facts = [f"Extend it before {date(next_deadline(case))}, and it starts again with its data."]
+    part = Part(f"Order {number}: It has expired, and is stopped", facts, f"/reservations/{number}")
+    return _add_export(part, case) if case.reservation.data_reservation.containers else part
 
 
 def _plan(case: Case, proposal: Proposal) -> Iterator[str]:
@@ -163,7 +181,11 @@ def news_part(context: Context, case: Case, news: News) -> Part:
     costs = not all(is_free(case, farmer) for farmer in case.farmers or (0,))
     who = "Its signers" if news.who.isdigit() else "The operator"
     paid = "paid" if costs else "accepted"
-    facts = [f"It runs until {date(case.ends)}."] * (news.kind in (RUNS, NOT_EXTENDED) and case.ends > 0)
+    facts = list[str]()
+    if news.kind in (RUNS, NOT_EXTENDED) and case.terms.suspended:
+        facts.append(f"It has expired. Its data is deleted at {date(next_deadline(case))}.")
+    elif news.kind in (RUNS, NOT_EXTENDED) and case.ends:
+        facts.append(f"It runs until {date(case.ends)}.")
     details = list[str]()
     if news.kind in (DECLINED, NOT_EXTENDED):
         reasons = [each.reason for each in case.terms.declined if str(each.tid) == news.who]

@@ -6,7 +6,7 @@ from typing import Any
 import msgspec
 from msgspec.structs import replace
 
-from ..actors import Context
+from ..actors import SUSPENDED, Context
 from ..bcdb import Filter, Reader, Record, Transaction
 from ..directory import Preferences
 from ..rules import SIGNING, Case, NextAction, get_changes, outcome_of, statuses_of
@@ -30,6 +30,7 @@ CATEGORIES = {
     LOST: {"fails", "ends"},
     DECLINED: {"fails"},
     EXPIRED: {"fails"},
+    SUSPENDED: {"fails", "ends"},
     NOT_EXTENDED: {"fails"},
     CHANGED: {"waits"},
     NOT_CHANGED: {"fails"},
@@ -107,7 +108,9 @@ def _began_to_run(context: Context, record: Record, entries: Sequence[Any], sinc
     """Return whether all workloads of a reservation run, and one of them was reported since a time."""
     is_reported = any(each.call == "set_workload_result" and each.epoch >= since for each in entries)
     case = context.documents.readable(record) if is_reported and record.state == NextAction.deploy else None
-    return case is not None and all(each.status == "ok" for each in statuses_of(case))
+    if case is None or case.terms.suspended:
+        return False
+    return all(workload.status == "ok" for workload in statuses_of(case))
 
 
 def _kind_of(entry: Any, customer_tid: int) -> str:  # noqa: ANN401 - an object of a schema
@@ -118,6 +121,8 @@ def _kind_of(entry: Any, customer_tid: int) -> str:  # noqa: ANN401 - an object 
     match entry.call:
         case "nodes_remove":
             return LOST
+        case call if call == SUSPENDED:
+            return SUSPENDED
         case "sign_decline":
             return DECLINED if entry.to_state == NextAction.invalid.name else NOT_EXTENDED
         case "sign_delete" if ends and entry.who != str(customer_tid):

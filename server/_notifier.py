@@ -11,7 +11,18 @@ from typing import NamedTuple
 import pykka
 from msgspec.structs import replace
 
-from ..actors import APPROVE, OFFLINE, OUTAGE, Context, NodeTask, NodeTasks, RateLimit, current_tasks, paying_tasks
+from ..actors import (
+    APPROVE,
+    OFFLINE,
+    OUTAGE,
+    SUSPENDED,
+    Context,
+    NodeTask,
+    NodeTasks,
+    RateLimit,
+    current_tasks,
+    paying_tasks,
+)
 from ..bcdb import Reader, Transaction
 from ..directory import PREFERENCES, Preferences, preferences_in
 from ..errors import WorkloadManagerError
@@ -40,6 +51,7 @@ from ._messages import (
     news_part,
     node_part,
     revision_part,
+    suspension_part,
     task_part,
 )
 from ._news import ENDED_BY_OTHERS, REVISION_NEWS, RUNS, collect_news
@@ -267,6 +279,8 @@ class Notifier(pykka.ThreadingActor):
         case = record and self._context.documents.readable(record)
         if not case or (news.kind == RUNS and (case.state is not NextAction.deploy or reverted(case))):
             return None
+        if news.kind == SUSPENDED:
+            return suspension_part(case)
         return (revision_part if news.kind in REVISION_NEWS else news_part)(self._context, case, news)
 
     def _deliver(

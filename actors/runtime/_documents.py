@@ -203,6 +203,8 @@ class Documents:
             terms.requests or terms.retries or terms.stopped or terms.lost or terms.dropped or terms.changes
         )
         does_run = len(results) == len(body.placements) and all(result.state == ResultState.ok for result in results)
+        if terms.suspended:
+            return False
         return is_quiet and does_run and not any(FULL in result.data_json for result in results)
 
     def readable(self, record: Record) -> Case | None:

@@ -32,6 +32,8 @@ METADATA = "reservation_metadata"
 """The collection with the customers' own notes, by reservation id."""
 HOLD_RELEASED = "hold_released"
 """The call in the history when an unpaid reservation stops holding its capacity, names and ports."""
+SUSPENDED = "suspended"
+"""The call in the history when a reservation expires, and its grace period begins."""
 TERMS_COUNTER = "reservation_terms"  # the store's counter that says which `Terms` all reservations have; see `_upgrade`
 TERMS_VERSION = 1  # its current value
 _BATCH_SIZE = 64
@@ -116,7 +118,11 @@ def current_case(context: Context, transaction: Transaction, record: Record, now
     if not 0 < record.deadline <= now:
         return case
     step = rules.apply(case, DeadlinePassed(), now)
-    call = "deadline" if step.case.terms.is_released == case.terms.is_released else HOLD_RELEASED
+    call = "deadline"
+    if step.case.terms.is_released != case.terms.is_released:
+        call = HOLD_RELEASED
+    elif set(step.case.terms.suspended) - set(case.terms.suspended):
+        call = SUSPENDED
     return _write(context, transaction, step, Cause(call, "", context.clock()), before=case)
 
 

@@ -149,6 +149,8 @@ class Statuses:
             sites=self._sites(case, statuses) if case.terms.sites else [],
             tasks=tasks,
             ends=case.ends,
+            grace=min(map(case.grace_of, case.running_farmers()), default=0),
+            kept_until=rules.next_deadline(case) if case.terms.suspended else 0,
             asked=requests[-1].until if requests else 0,
             asked_ends=[each.until for each in requests],
             requests=len(requests),

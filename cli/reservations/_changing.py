@@ -16,6 +16,7 @@ from .._lazy import drafts
 from .._session import Session
 from .._text import NOT_SET, Style
 from ._confirming import next_signature
+from ._expiry import refuse_expired
 from ._money import cost_of, say_how_to_pay
 from ._overview import is_stopped
 from ._revision_signing import answer_revision, say_plan
@@ -77,6 +78,7 @@ class Run:
         """Show the plan of a revision, what it costs, and who has to sign."""
         session = self.session
         present = change.present
+        refuse_expired(present.reply)
         dry_run = change.dry_run
         name = f" ({present.current.name})" if present.current.name else ""
         if dry_run is not None:

@@ -13,7 +13,7 @@ from shlex import quote
 from typing import TYPE_CHECKING
 
 from ...errors import InputError
-from ...words import date, span
+from ...words import span
 from .._lazy import rules
 from .._session import Session
 from .._text import NOT_SET, Column, minute, table
@@ -273,9 +273,3 @@ def end_of(reply: ReservationWithStatus) -> int:
         if is_initial(payment) or (payment.number and (payment.farmer_tid, payment.number) not in late)
     )
     return max(ends, default=reply.reservation.data_reservation.expiration_reservation)
-
-
-def say_end(session: Session, reply: ReservationWithStatus | None) -> None:
-    """Print the effective end, if it differs from the one in the signed text."""
-    if reply and reply.status.ends not in (0, reply.reservation.data_reservation.expiration_reservation):
-        session.note(f"It runs until {date(reply.status.ends)}; the signed text keeps its first end.")

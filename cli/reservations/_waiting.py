@@ -16,7 +16,7 @@ from .._lazy import rules
 from .._session import Session
 from .._text import NOT_SET, Style, is_in, status_of
 from ._access import say_how_to_reach
-from ._money import say_end
+from ._expiry import say_end
 from ._overview import choose_verb
 from ._sites import record_lines
 
@@ -210,6 +210,8 @@ def describe_absent_nodes(session: Session, workloads: Iterable[StatusWorkload])
 
 def _is_running(status: Status) -> bool:
     """Return whether all workloads run, and all names are served."""
+    if status.kept_until:
+        return False
     is_served = all(site.status == "ok" for site in status.sites)
     return is_served and all(workload.status == "ok" and not workload.offline for workload in status.workloads)
 

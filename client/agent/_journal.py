@@ -35,6 +35,7 @@ class Entry(msgspec.Struct):
     asked: int = 0  # the ``since`` that the server has, and that results repeat
     reverted: str = ""  # why another version runs than that one
     is_leaving: bool = False  # whether the server wants it to be deleted: it is not started again
+    is_suspended: bool = False  # whether it has expired: it stays stopped, and a change waits
 
     def __repr__(self) -> str:
         """Leave out the workload, which has secrets."""

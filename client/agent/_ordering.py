@@ -48,6 +48,9 @@ def hold_back(
     ``leaving`` has the ids of the workloads that are being deleted. ``has_run`` says whether an earlier version runs.
     """
     staying = [each for each in siblings if each.gwid not in leaving]
+    if workload.content.get("suspended"):
+        _wait_for_suspensions(workload, staying)
+        return
     if _is_stopped(workload.content):
         _wait_for_dependents(workload, staying)
         return
@@ -61,6 +64,19 @@ def _wait_for_dependents(workload: Workload, siblings: Iterable[TrackedWorkload]
         latest = other.latest["content"]
         if other.entry.wanted and _is_stopped(latest) and _name(workload.content) in _needs(latest):
             raise InProgress(f"waiting for {_name(latest) or other.gwid} to stop")
+
+
+def _wait_for_suspensions(workload: Workload, siblings: Iterable[TrackedWorkload]) -> None:
+    """Wait for the containers that are being suspended, too, and that depend on this one.
+
+    One that runs an earlier version is not waited for, as the dependencies of two revisions can form a circle.
+    """
+    for other in siblings:
+        entry = other.entry
+        content = other.latest["content"]
+        is_stopping = entry.is_suspended and entry.has_run and other.phase in (Phase.SWITCHING, Phase.RESTORING)
+        if is_stopping and not entry.reverted and _name(workload.content) in _needs(content):
+            raise InProgress(f"waiting for {_name(content) or other.gwid} to stop")
 
 
 def _wait_for_earlier_users(workload: Workload, siblings: Iterable[TrackedWorkload], leaving: Collection[str]) -> None:

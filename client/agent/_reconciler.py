@@ -3,7 +3,7 @@
 from collections.abc import Callable, Collection
 
 from ...errors import Overloaded, Unavailable, in_words
-from ...rules import parse_gwid
+from ...rules import parse_gwid, with_fields
 from ...schema import to_dict
 from ._journal import Entry
 from ._ordering import hold_back, in_processing_order
@@ -90,7 +90,7 @@ class Reconciler:
         """Verify and record the workloads of a poll. Those of one revision enter the journal atomically."""
         verdicts: list[tuple[Workload, Workload | str]] = []
         postponed = set()
-        for workload in workloads:
+        for workload in map(_without_suspension, workloads):
             try:
                 verdicts.append((workload, self._verify(workload)))
             except (Unavailable, Overloaded) as error:
@@ -102,7 +102,10 @@ class Reconciler:
                 self._take(verdict)
         for polled, verdict in verdicts:
             self._answer(polled, verdict if isinstance(verdict, str) else "", is_queued=polled.workload_id in queued)
-        if verdicts:
+        for polled in workloads:
+            if tracked := self._tracked.get(polled.workload_id):
+                tracked.set_suspended(is_suspended=polled.content.get("suspended") is True)
+        if workloads:
             self._journal.save()
 
     def _verify(self, workload: Workload) -> Workload | str:
@@ -190,6 +193,14 @@ class Reconciler:
         others = [each for each in self._tracked.values() if each.gwid != workload.workload_id]
         siblings = [each for each in others if reservation_of(each.gwid) == reservation_id]
         hold_back(workload, siblings, self._leaving, has_run=has_run)
+
+
+def _without_suspension(workload: Workload) -> Workload:
+    """Return a workload without ``suspended``. Like a deletion, that is the server's word, and no part of a version."""
+    if "suspended" not in workload.content:
+        return workload
+    content = {name: value for name, value in workload.content.items() if name != "suspended"}
+    return with_fields(workload, content=content)
 
 
 def reservation_of(gwid: str) -> int:

@@ -6,7 +6,7 @@ from enum import Enum, auto
 from typing import Any
 
 from ...errors import in_words
-from ...rules import embedded_text
+from ...rules import embedded_text, with_fields
 from ...schema import to_dict
 from ._journal import Entry
 from ._reports import Reports, data_json_of, logger
@@ -29,6 +29,7 @@ class Phase(Enum):
 
     NEW = auto()  # the first attempt of its version has no outcome yet
     RESTORING = auto()  # it ran before an agent restart or a revision, so being down is not yet a failure
+    SWITCHING = auto()  # it is being suspended, or started again after that
     RUNNING = auto()
     DOWN = auto()  # it failed, and waits for the next attempt
     STARTING = auto()  # it failed, and an attempt is in progress
@@ -83,8 +84,11 @@ class TrackedWorkload:
 
     @property
     def workload(self) -> Workload:
-        """The last good version, or else the latest one."""
-        return self._object("workload", self.entry.workload)
+        """The last good version, or else the latest one. Its content says if it is ``suspended``."""
+        workload = self._object("workload", self.entry.workload)
+        if self.entry.is_suspended:
+            return with_fields(workload, content={**workload.content, "suspended": True})
+        return workload
 
     @property
     def latest(self) -> dict[str, Any]:
@@ -94,7 +98,16 @@ class TrackedWorkload:
     @property
     def is_settled(self) -> bool:
         """Whether the outcome of its latest version is known."""
-        return not self.entry.step and self.phase not in (Phase.NEW, Phase.RESTORING)
+        return not self.entry.step and self.phase not in (Phase.NEW, Phase.RESTORING, Phase.SWITCHING)
+
+    def set_suspended(self, *, is_suspended: bool) -> None:
+        """Begin to stop it for its grace period, or to start it again. The caller saves the journal."""
+        if is_suspended == self.entry.is_suspended:
+            return
+        logger.info("workload %s %s", self.gwid, "has expired, and is suspended" if is_suspended else "is resumed")
+        self.entry.is_suspended = is_suspended
+        if self.phase is not Phase.NEW:
+            self._begin(Phase.SWITCHING)
 
     def take(self, workload: Workload) -> None:
         """Make a verified version the wanted one. The caller saves the journal."""
@@ -155,9 +168,9 @@ class TrackedWorkload:
         entry = self.entry
         if entry.state == "deleted" or not entry.is_verified:
             return
-        if entry.wanted and self._change(self._object("wanted", entry.wanted)):
+        if entry.wanted and not entry.is_suspended and self._change(self._object("wanted", entry.wanted)):
             return
-        if self.phase is Phase.NEW or entry.step == "returns":
+        if self.phase in (Phase.NEW, Phase.SWITCHING) or entry.step == "returns":
             self._deploy()
         elif self._callbacks.check is not None:
             try:
@@ -234,9 +247,9 @@ class TrackedWorkload:
         """Make an attempt to deploy it, or go on with one."""
         workload = self.workload
         now = self._reports.clock()
-        is_first = self.phase is Phase.NEW
+        is_first = self.phase in (Phase.NEW, Phase.SWITCHING)
         try:
-            if not self.entry.has_run and self.entry.asked:
+            if self.entry.is_suspended or (not self.entry.has_run and self.entry.asked):
                 self._gate(workload, False)  # noqa: FBT003 - see `Gate`
             self._data = _checked(self._callbacks.deploy(workload))
         except InProgress as progress:
@@ -308,7 +321,7 @@ class TrackedWorkload:
             self._fail(problem)
 
     def _runs(self, data: object) -> None:
-        logger.info("workload %s runs", self.gwid)
+        logger.info("workload %s %s", self.gwid, "is stopped" if self.entry.is_suspended else "runs")
         self.phase = Phase.RUNNING
         self._backoff.has_ended = False
         self._reports.round.deployed.append(self.gwid)

@@ -9,10 +9,11 @@ from msgspec.structs import asdict
 
 from ...actors import Page, Role, accept_waiting, check_numbers
 from ...bcdb import Transaction
-from ...errors import Conflict, InputError, NotFound
+from ...errors import Conflict, InputError, NotFound, Problem
 from ...models.documents import FarmEntry, Location, Price
-from ...rules import AcceptRule, with_fields
+from ...rules import MAX_GRACE, AcceptRule, with_fields
 from ...schema import schema_of, to_dict
+from ...words import DAY
 from .._checks import MAX_LIST_LENGTH, name_problems, refuse, value_problems
 from .._currencies import MODEL_CURRENCIES, digits_of
 from .._entries import check_farm_name, without_unset_values
@@ -36,7 +37,8 @@ mru = (F)          # of a GiB of memory
 hru = (F)          # of a GiB of hard disk
 sru = (F)          # of a GiB of solid-state disk
 account = (S)      # where to pay, in the farmer's words; can be empty
-contact = (S)      # how customers reach the farmer, in her words; can be empty"""
+contact = (S)      # how customers reach the farmer, in her words; can be empty
+grace = (I)        # the seconds for which the farm keeps the data of an expired reservation"""
 
 
 class FarmsRegister(EntryCall):
@@ -112,11 +114,17 @@ class FarmsList(EntryCall):
         return self._output.type(farms=farms)
 
 
-class FarmsEdit(EntryCall):
-    """Change the name, the farmer, the location, the prices, the accounts or the contact of a farm.
+def _check_grace(seconds: int | None) -> list[Problem]:
+    if seconds is None or 0 <= seconds <= MAX_GRACE:
+        return []
+    return [Problem(f"must be from 0 to {MAX_GRACE // DAY} days", "grace")]
 
-    Existing reservations keep their farmers and prices. A new farmer begins without a contact, and without a rule of
-    `farms_accept`.
+
+class FarmsEdit(EntryCall):
+    """Change the name, the farmer, the location, the prices, the accounts, the contact or the grace of a farm.
+
+    Existing reservations keep their farmers, prices and grace. A new farmer begins without a contact, and without a
+    rule of `farms_accept`.
 
     The entry of a farm can name only EUR, USD, TFT, AED and GBP. In any other ``currency``, a farm has one price, which
     `farms_terms` returns, and its entry has none.
@@ -135,6 +143,7 @@ class FarmsEdit(EntryCall):
     currency = (S)            # the ISO 4217 code for the only one of resource_prices, as CHF, instead of its own
     contact = (S)             # how customers reach the farmer, as plain text, which `farms_terms` returns; "" for none
     location = (O) !tfgrid.directory.location.1   # where it is
+    grace = (I)               # the seconds for which it keeps the data of an expired reservation; at most 90 days
     ```
 
     ```out
@@ -164,6 +173,7 @@ class FarmsEdit(EntryCall):
         currency: str = "",
         contact: str | None = None,
         location: Location | None = None,
+        grace: int | None = None,
     ) -> Future[object]:
         self._check_owner(self._directory.get_farm(farm_id).threebot_id, "farm_id")
         if farmer_tid is not None:
@@ -174,7 +184,7 @@ class FarmsEdit(EntryCall):
         changed |= {} if location is None else {"location": location}
         contact = contact and " ".join(contact.split())
         problems = (value_problems(field, value, field) for field, value in (changed | {"contact": contact}).items())
-        refuse(chain(name_problems(name) if name else (), *problems))
+        refuse(chain(name_problems(name) if name else (), *problems, _check_grace(grace)))
         other = None
         strict = not self._is_operator
         if currency:
@@ -186,6 +196,8 @@ class FarmsEdit(EntryCall):
                 change_terms(transaction, farm_id, rule=NO_RULE, contact="")
             if contact is not None:
                 change_terms(transaction, farm_id, contact=contact)
+            if grace is not None:
+                change_terms(transaction, farm_id, grace=grace)
             if resource_prices is not None:
                 change_terms(transaction, farm_id, price=other)
             edited = with_fields(farm, name=name or farm.name, threebot_id=farmer_tid or farm.threebot_id, **changed)
@@ -334,7 +346,9 @@ class FarmsTerms(EntryCall):
             price = {name: float(getattr(tariff, name)) for name in ("cru", "mru", "hru", "sru")}
             price |= {"currency": tariff.currency, "digits": tariff.digits}
         account = next(iter(farm.wallet_addresses), "")
-        return self._output.new(farm_id=farm_id, **rule, **price, account=account, contact=terms.contact)
+        return self._output.new(
+            farm_id=farm_id, **rule, **price, account=account, contact=terms.contact, grace=terms.grace
+        )
 
 
 def _rule_fields(rule: AcceptRule, customers: Iterable[int]) -> dict[str, object]:

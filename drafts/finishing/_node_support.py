@@ -1,9 +1,12 @@
-"""Leaves out the options that the node of a container is too old for, so that a file which ran there still does."""
+"""Leaves out what a node or its server is too old for, so that a file which ran there still does."""
 
 from collections import defaultdict
+from contextlib import suppress
 
+from ...errors import NotFound, PermissionDenied
 from ...models.manager import Manager
-from ...rules import OPTION_FEATURES
+from ...rules import GRACE_FEATURE, OPTION_FEATURES
+from ...schema import NOT_SET
 from ..inputs._types import Fields
 from ..placement._nodes import features_of
 
@@ -33,3 +36,13 @@ def drop_unsupported_options(manager: Manager, containers: list[Fields], options
                     name = entry.get("name") or f"workload {entry['workload_id']}"
                     warnings.append(f"Warning: {name} {consequence}, until the farmer upgrades its node.")
     return warnings
+
+
+def can_ask_for_grace(manager: Manager, data: Fields) -> bool:
+    """Return whether the server and the nodes of all containers and disks know grace periods."""
+    node_ids = {workload["node_id"] for kind in ("containers", "volumes", "zdbs") for workload in data[kind]}
+    with suppress(NotFound, PermissionDenied):  # an earlier server, or a customer who is not logged in
+        if node_ids and all(node_id and GRACE_FEATURE in features_of(manager, node_id) for node_id in node_ids):
+            farm_id = manager.directory.get_node(min(node_ids)).farm_id
+            return manager.farms_terms(farm_id=farm_id).grace != NOT_SET
+    return False

@@ -30,6 +30,7 @@ OFFERS = {
     "options": "options such as names, commands and fractions of a core",
     "networks": "several networks for a container",
     "change": "changes of what runs",
+    "grace": "keeping data after the expiry",
     "stop": "stopping containers as they ask",
     "mounts": "read-only mounts",
     "hostname": "host names",

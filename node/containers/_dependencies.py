@@ -119,7 +119,7 @@ class Dependencies:
 
     def _is_met(self, task: Task, name: str, condition: str) -> bool:
         other = self._sibling(task, name)
-        if other is None:
+        if other is None or other.workload.is_suspended:
             return False
         if other.workload.options.stopped:  # only its customer can start it, so only a job is worth the wait
             return condition != "service_completed_successfully" or bool((other.result_data or {}).get("done"))

@@ -213,6 +213,9 @@ class ContainerLifecycle:
 
     def _keep_stopped(self, task: Task, record: Record, old: ContainerState, options: WorkloadOptions) -> None:
         """Create a container with its folders, and do not start it."""
+        if task.workload.is_suspended and old.is_running:
+            record.boot_id = ""  # as at a shutdown: if the agent ends now, the exit is not taken for that of a job
+            task.workload.save_record(record)
         had_image = record.image is not None
         image = self._provide_image(task, record, options)
         self._replace(task, record, old, options, image, had_image=had_image)

@@ -50,6 +50,7 @@ def report_of(workload: LocalWorkload, record: Record, http_ports: tuple[int, ..
         image_volumes=_shorten(in_root),
         done=record.is_done,
         stopped=workload.options.stopped,
+        suspended=workload.is_suspended,
         mounted_image_volumes=_shorten(mounted),
         mounts=tuple(zip(mountpoints, volume_ids, strict=True)),
     )

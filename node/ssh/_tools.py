@@ -91,7 +91,14 @@ class Tools:
             return task
         raise NotFound(f"{self.gwid} is not on this node any more")
 
+    def _refuse_suspended(self) -> None:
+        if self._task().workload.is_suspended:
+            raise Conflict(
+                f"{self.gwid} has expired; until it is extended, you can only export its files and read logs"
+            )
+
     def _require_consent(self) -> None:
+        self._refuse_suspended()
         record = self._task().workload.load_record() or Record()
         predates_shells = record.is_prepared and not record.keeps_folders  # until its first revision
         if not self._keys.allows_exec(self.gwid, self.origin, predates_shells=predates_shells):
@@ -145,6 +152,7 @@ class Tools:
                 work.wait(0 if piece else FOLLOW_INTERVAL)
 
     def _restart(self, work: Work, task: Task) -> None:
+        self._refuse_suspended()
         record = task.workload.load_record() or Record()
         if record.is_done or record.failure:
             raise Conflict(f"{self.gwid} is a job that has ended; a revision with a higher `attempt` runs it again")

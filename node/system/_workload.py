@@ -76,7 +76,8 @@ class LocalWorkload:
     @property
     def fingerprint(self) -> str:
         """Is equal for versions that differ only in whether they are stopped."""
-        fields = {name: value for name, value in self.spec.items() if name not in ("revision", "hosts", "options")}
+        ignored = ("revision", "hosts", "options", "suspended")
+        fields = {name: value for name, value in self.spec.items() if name not in ignored}
         options = msgspec.structs.replace(self.options, stopped=False)
         return short_hash(json.dumps(msgspec.to_builtins([fields, options]), sort_keys=True))
 
@@ -84,6 +85,11 @@ class LocalWorkload:
     def since(self) -> int:
         """Identifies its version: when a revision last changed it, or 0 if none has."""
         return since_in(self.spec)
+
+    @property
+    def is_suspended(self) -> bool:
+        """Whether it has expired, and only keeps its data."""
+        return "suspended" in self.spec
 
     def at(self, since: int) -> "LocalWorkload":
         """Return a copy that refers to the record and the root file system of another version."""
@@ -105,8 +111,9 @@ class LocalWorkload:
 
     @cached_property
     def options(self) -> WorkloadOptions:
-        """Its options, without the sealed ones."""
-        return options_in(self.spec)
+        """Its options, without the sealed ones. A suspended container is ``stopped``."""
+        options = options_in(self.spec)
+        return msgspec.structs.replace(options, stopped=True) if self.is_suspended else options
 
     def veth(self, index: int) -> str:
         """Return the bridge end of the veth pair to one of its networks."""

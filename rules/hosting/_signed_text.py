@@ -6,6 +6,7 @@ The models keep their md5, so newer fields travel only in the JSON text that the
 - ``options`` (``docs/options.md``), whose entries `read_options` reads
 - ``publish`` (``docs/publish.md``), whose entries `read_sites` reads
 - ``prices`` (``docs/money.md``)
+- ``grace`` (``docs/expiry.md``)
 """
 
 import hashlib
@@ -29,7 +30,7 @@ DIFFERS_FROM_JSON = "differs from the json text, which is signed; leave out json
 MAX_DEVICE_NAME = 60
 
 _LISTS: Mapping[str, Callable[[object], tuple[Any, list[Problem]]]] = {"options": read_options, "publish": read_sites}
-_IN_DATA = ("name", *_LISTS)  # clients can send these in ``data_reservation``, too
+_IN_DATA = ("name", "grace", *_LISTS)  # clients can send these in ``data_reservation``, too
 _NAME = re.compile(r"[a-z0-9][a-z0-9_-]{0,62}")
 _MAX_UNIX_TIME = 2**34
 _Number = Annotated[int, msgspec.Meta(ge=0, lt=2**31)]
@@ -58,6 +59,7 @@ class Extras(msgspec.Struct, frozen=True):
     sites: Sites = ()  # the field ``publish``
     prices: Any = None  # as signed, for `check_prices`; None if the text has none
     heading: Heading | None = None  # only `parse_extras` sets it, and only for a revision
+    grace: bool = False  # whether the customer asks for a grace period
 
 
 # A text that was registered
@@ -161,7 +163,19 @@ def read_extras(signed: Mapping[str, Any] | None, in_data: Mapping[str, object])
         name = signed.get("name")
         prices = signed.get("prices")
     valid_name = str(name) if is_name(name) else ""
-    return Extras(valid_name, options, sites, prices), problems
+    return Extras(valid_name, options, sites, prices, grace=_read_grace(signed, in_data, problems)), problems
+
+
+def _read_grace(signed: Mapping[str, Any] | None, in_data: Mapping[str, object], problems: list[Problem]) -> bool:
+    """Return whether a text asks for grace. Any value but true can be a client's own. Add errors to ``problems``."""
+    sent = in_data.get("grace")
+    if signed is None:
+        if not isinstance(sent, bool | None):
+            problems.append(Problem("must be true or false; the farm sets its length", "data_reservation.grace"))
+        return sent is True
+    if sent and sent != signed.get("grace"):
+        problems.append(Problem(DIFFERS_FROM_JSON, "data_reservation.grace"))
+    return signed.get("grace") is True
 
 
 def _read_list(field: str, signed: Mapping[str, Any] | None, in_data: object, problems: list[Problem]) -> Any:  # noqa: ANN401 - of `_LISTS`
@@ -247,10 +261,10 @@ def _parse_amount(amount: object) -> Decimal:
 
 
 def append_extras(text: str, extras: Extras) -> str:
-    """Add options, public names and the reservation's name to the JSON text of its data."""
+    """Add options, public names, the reservation's name and its wish for grace to the JSON text of its data."""
     for field, value in (("options", extras.options), ("publish", extras.sites), ("name", extras.name)):
         text = _append_field(text, field, value)
-    return text
+    return _append_field(text, "grace", extras.grace)
 
 
 def append_prices(text: str, prices: Sequence[Price]) -> str:

@@ -38,7 +38,8 @@ def mark_found(case: Case, event: events.NodeFound, _now: int) -> Step:
 def stop_farmers(case: Case, farmers: list[int], now: int) -> Step:
     """Return the step that deletes everything at the nodes of some farmers."""
     stopping = [farmer for farmer in farmers if farmer not in case.terms.stopped]
-    after = case.agreed_on(stopped={**case.terms.stopped, **dict.fromkeys(stopping, now)})
+    suspended = tuple([farmer for farmer in case.terms.suspended if farmer not in stopping])
+    after = case.agreed_on(stopped={**case.terms.stopped, **dict.fromkeys(stopping, now)}, suspended=suspended)
     nodes = {node_id for farmer in stopping for node_id in case.nodes_of(farmer)}
     return _queue_deletions(with_fields(after, progress=(), proposal=None), nodes)
 

@@ -126,6 +126,8 @@ def _complete_container(content: dict[str, Any], case: Case, container: Containe
         local_id = read_local_id(mount["volume_id"])
         if local_id:
             mount["volume_id"] = format_gwid(case.reservation.id, local_id)
+    if case.is_suspended(container.node_id):
+        content["suspended"] = True
     if case.options:
         content["hosts"] = _collect_hosts(case, container)
 

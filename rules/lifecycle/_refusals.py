@@ -27,3 +27,10 @@ def make_conflict(case: Case, reason: str) -> Conflict:
     """Return the error for an event that comes at the wrong time."""
     reservation_id = case.reservation.id
     return Conflict(f"reservation {reservation_id} {reason}", next_step=f"reservation get {reservation_id}")
+
+
+def refuse_suspended(case: Case) -> Conflict:
+    """Return the error for a change of something that is in its grace period."""
+    number = case.reservation.id
+    message = f"reservation {number} has expired, and only keeps its data: extend it first, or delete it"
+    return Conflict(message, next_step=f"reservation extend {number} --for 30d")

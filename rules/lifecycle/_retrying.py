@@ -10,13 +10,15 @@ from ..reservation._enums import WorkloadKind
 from ..reservation._formats import format_gwid
 from ..reservation._reports import read_served_urls, report_of
 from . import _events as events
-from ._refusals import make_conflict
+from ._refusals import make_conflict, refuse_suspended
 
 
 def can_retry(case: Case, event: events.Retried, _now: int) -> bool:
     """The workload failed, and no data would be lost, or the customer accepts the loss."""
     gwid = format_gwid(case.reservation.id, event.workload_id)
     failed = _find_failures(case, event.workload_id)
+    if not failed and case.terms.suspended:
+        raise refuse_suspended(case)
     if not failed:
         raise make_conflict(case, f"has no failed workload {gwid} that can be tried again")
     if any(read_served_urls(result) is not None for placement, result in case.reports() if placement in failed):

@@ -16,7 +16,7 @@ from ..reservation._formats import format_gwid
 from ..reservation._quorum import quorum, signers_of
 from ..reservation._terms import Changes, Growth, Stamp
 from . import _events as events
-from ._refusals import check_signer, make_conflict
+from ._refusals import check_signer, make_conflict, refuse_suspended
 
 _MAX_UNPAID = 16  # growths that never took effect are kept, in case their payment arrives late
 
@@ -109,6 +109,8 @@ def _check_proposal(case: Case, proposal: Proposal) -> None:
         for node_id in difference.node_ids:
             if node_id in case.lost_nodes() and not is_stop:
                 raise make_conflict(case, f"cannot change workload {gwid}: its node is lost")
+            if case.is_suspended(node_id):
+                raise refuse_suspended(case)
             if case.is_ending(node_id, difference.workload_id):
                 raise make_conflict(case, f"cannot change workload {gwid}: it is being deleted or retried")
 

@@ -12,13 +12,14 @@ import msgspec
 
 from ...errors import Conflict, PermissionDenied
 from ...released import with_released
-from ..reservation._case import GRACE, Case, Step, with_fields
+from ..reservation._case import Case, Placement, Step, with_fields
 from ..reservation._enums import CATEGORY_OF, NextAction, Purpose, ResultState, WorkloadKind
 from ..reservation._formats import format_gwid
 from ..reservation._quorum import quorum
 from ..reservation._reports import read_since
 from . import _ending as ending
 from . import _events as events
+from . import _expiring as expiry
 from . import _extending as extend
 from . import _paying as money
 from . import _retrying as retry
@@ -150,11 +151,6 @@ def has_reservation_expired(case: Case, _event: object, now: int) -> bool:
     return now >= case.reservation.data_reservation.expiration_reservation
 
 
-def has_paid_time_expired(case: Case, _event: object, now: int) -> bool:
-    """`expiration_reservation` or a farmer's extended end has come; three days later if an extension awaits her."""
-    return now >= next_deadline(case)
-
-
 # Effects
 
 
@@ -180,12 +176,6 @@ def delete_all(case: Case, _event: object, now: int) -> Step:
     return ending.stop_farmers(case, case.running_farmers(), now)
 
 
-def delete_expired(case: Case, _event: object, now: int) -> Step:
-    """Queue the deletion of the workloads on the nodes of each farmer whose end has come."""
-    farmers = [farmer for farmer in case.running_farmers() if _compute_stop_time(case, farmer) <= now]
-    return ending.stop_farmers(case, farmers, now)
-
-
 def record_result(case: Case, event: events.Reported, _now: int, **changes: object) -> Step:
     """Record the result, and remove the workload from the node's queue."""
     kind = next(placement.kind for placement in case.placements if placement.workload_id == event.workload_id)
@@ -201,6 +191,8 @@ def record_result(case: Case, event: events.Reported, _now: int, **changes: obje
         stamp = case.stamp_of(*row)
         if stamp.is_pending:
             after = after.changed(stamps={**case.terms.changes.stamps, row: stamp._replace(is_pending=False)})
+    if case.terms.grace and after.is_pending(Placement(event.workload_id, kind, event.node_id), result):
+        return Step(after, enqueue=(row,))  # it was suspended or resumed while the result was on its way
     return Step(after, dequeue=(row,))
 
 
@@ -273,7 +265,8 @@ _LINES: tuple[tuple[tuple[NextAction | None, ...], str, Condition, NextAction | 
     (EARLY,            "node_lost",           ending.uses_node,          invalid, ending.mark_lost),
     ((deploy, delete), "node_lost",           ending.uses_node,          SAME,    ending.mark_lost),
     ((deploy, delete), "node_found",          ending.uses_node,          SAME,    ending.mark_found),
-    ((deploy,),        "deadline",            has_paid_time_expired,     SAME,    delete_expired),
+    ((deploy,),        "deadline",            expiry.has_time_expired,   SAME,    expiry.expire_workloads),
+    ((deploy,),        "at once",             expiry.is_extended,        SAME,    expiry.resume_containers),
 )
 # fmt: on
 
@@ -318,29 +311,28 @@ TABLE = tuple(
 
 
 def next_deadline(case: Case) -> int:
-    """Return the Unix time at which a reservation becomes invalid, or its first workloads end; 0 for never."""
+    """Return the Unix time at which a reservation becomes invalid, or its first workloads are deleted; 0 for never."""
     data = case.reservation.data_reservation
     if case.state in EARLY:
         return min(data.expiration_provisioning, data.expiration_reservation)
     if case.state is not deploy:
         return 0
-    return min([_compute_stop_time(case, farmer) for farmer in case.running_farmers()], default=0)
+    return min([expiry.compute_deletion_time(case, farmer) for farmer in case.running_farmers()], default=0)
+
+
+def next_stop(case: Case) -> int:
+    """Return the `next_deadline` of a reservation, or when its containers are suspended if that comes first."""
+    deadline = next_deadline(case)
+    if not case.terms.grace or case.state is not deploy:
+        return deadline
+    running = [farmer for farmer in case.running_farmers() if farmer not in case.terms.suspended]
+    return min([deadline, *[expiry.compute_stop_time(case, farmer) for farmer in running]])
 
 
 def next_due(case: Case) -> int:
-    """Return the `next_deadline` of a reservation, or the end of its unpaid hold if that comes first."""
-    deadline = next_deadline(case)
+    """Return the `next_stop` of a reservation, or the end of its unpaid hold if that comes first."""
+    deadline = next_stop(case)
     holds_until = case.terms.holds_until
     if holds_until and case.state in EARLY and case.holds:
         return min(deadline, holds_until)
     return deadline
-
-
-def _compute_stop_time(case: Case, farmer: int) -> int:
-    """Return when the workloads at a farmer's nodes are deleted, in Unix time."""
-    end = case.end_of(farmer)
-    if not case.terms.requests:
-        return end
-    if farmer in quorum(case, Purpose.extend_paid).missing and quorum(case, Purpose.extend).reached:
-        return end + GRACE
-    return end

@@ -10,7 +10,7 @@ from ..reservation._case import Case
 from ..reservation._enums import NextAction, Purpose
 from ..reservation._quorum import quorum
 from ..reservation._reports import full_volumes, reverted
-from ._states import next_deadline
+from ._states import next_deadline, next_stop
 
 SIGNING = {NextAction.create: Purpose.customer, NextAction.sign: Purpose.provision, NextAction.pay: Purpose.farmer}
 """The states that wait for signatures, with the purpose of the signatures."""
@@ -62,8 +62,10 @@ def tasks_of(case: Case, since: Callable[[], int] = lambda: 0, *, now: int = 0) 
         if full_volumes(case):
             tasks.append(Task(customer, "free_space", until=0, urgent_from=0))
         tasks += _list_signing_tasks(case)
-        ending = ends_soon(case.reservation.customer_tid, case.reservation.epoch, next_deadline(case))
-        if ending.begins <= now:
+        ending = ends_soon(case.reservation.customer_tid, case.reservation.epoch, next_stop(case))
+        if case.terms.suspended:
+            tasks.append(Task(customer, "end", until=next_deadline(case), urgent_from=0))
+        elif ending.begins <= now:
             tasks.append(ending)
     for refund in refunds_of(case):
         tasks.append(Task(customer, "payment_returned", until=0, urgent_from=0))
@@ -114,7 +116,7 @@ def _list_asked_purposes(case: Case) -> list[Purpose]:
 def _list_quorum_tasks(case: Case, purpose: Purpose) -> list[Task]:
     """Return a task for each person whose signature for a purpose is missing."""
     counted = quorum(case, purpose)
-    until = next_deadline(case)
+    until = next_stop(case)
     does = f"sign_{purpose.name}"
     done = len(counted.signed)
     free = [tid for tid in counted.missing if purpose in _PAID and is_free(case, tid)]

@@ -10,11 +10,13 @@ from ...models.documents import Container, Data, Kubernetes, Network, Reservatio
 from ...released import with_released
 from ._enums import NextAction, ResultState, WorkloadKind
 from ._formats import format_gwid
-from ._options import Options, WorkloadOptions
+from ._options import Options, WorkloadOptions, is_suspension
 from ._terms import Answer, Growth, Sites, Stamp, Terms
 
-GRACE = 3 * 86400
-"""The grace period in seconds: workloads run on this long if their farmer has not answered an extension."""
+ANSWER_TIME = 3 * 86400
+"""The seconds for which workloads run on after their end, if their farmer has not answered an extension."""
+
+_GRACE_PART = 4  # a grace period lasts at most a quarter of the paid time
 
 Document = TypeVar("Document")
 
@@ -218,7 +220,14 @@ class Case(msgspec.Struct, frozen=True, gc=False):
             return False
         if self.is_ending(*placement.row):
             return not is_deletion(result)
-        return result is None or self.stamp_of(*placement.row).is_pending
+        if result is None or self.stamp_of(*placement.row).is_pending:
+            return True
+        can_be_suspended = self.terms.grace > 0 and placement.kind == WorkloadKind.container
+        return can_be_suspended and is_suspension(result.data_json) != self.is_suspended(placement.node_id)
+
+    def is_suspended(self, node_id: str) -> bool:
+        """Return whether a node has to keep the containers stopped, as they are in their grace period."""
+        return self.owner_of(node_id) in self.terms.suspended
 
     def is_ending(self, node_id: str, workload_id: int) -> bool:
         """Return whether a node has to delete a workload, if it has not done so yet."""
@@ -237,8 +246,8 @@ class Case(msgspec.Struct, frozen=True, gc=False):
             for placement, result in self.reports()
             if result is not None
             and result.state == ResultState.error
-            and not self.stamp_of(*placement.row).is_pending
             and not self.is_ending(*placement.row)
+            and not (self.is_suspended(placement.node_id) or self.is_pending(placement, result))
             and placement.node_id not in self.terms.lost
         ]
 
@@ -276,6 +285,13 @@ class Case(msgspec.Struct, frozen=True, gc=False):
     def end_of(self, farmer: int) -> int:
         """Return until when the workloads at a farmer's nodes are paid, in Unix time."""
         return self.terms.ends.get(farmer, self.first_end)
+
+    def grace_of(self, farmer: int) -> int:
+        """Return for how many seconds a farmer's nodes keep the workloads after they have expired."""
+        if not self.terms.grace:
+            return 0
+        paid = self.end_of(farmer) - self.terms.priced - self.terms.delay
+        return min(self.terms.grace, paid // _GRACE_PART)
 
     def end_of_workload(self, workload_id: int, node_id: str = "") -> int:
         """Return until when a workload is paid on a node, or on the last of its nodes."""

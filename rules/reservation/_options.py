@@ -113,3 +113,21 @@ class ContainerReport(msgspec.Struct, frozen=True, omit_defaults=True):
     stopped: bool = False  # whether it does not run, as its option ``stopped`` asks
     mounted_image_volumes: tuple[str, ...] = ()  # its other VOLUME folders: their data moves back without the volume
     mounts: tuple[tuple[str, str], ...] = ()  # each mount point with the global id of its volume
+    suspended: bool = False  # whether it is stopped because the manager has suspended it
+
+
+class _Suspension(msgspec.Struct):
+    """The field `ContainerReport.suspended` in the ``data_json`` of a result."""
+
+    suspended: bool = False
+
+
+_decode_suspension = msgspec.json.Decoder(_Suspension).decode
+
+
+def is_suspension(data_json: str) -> bool:
+    """Return whether the data of a result says that its container is suspended."""
+    try:
+        return _decode_suspension(data_json or "{}").suspended
+    except (ValueError, RecursionError):
+        return False

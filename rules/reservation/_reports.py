@@ -57,6 +57,7 @@ def report_of(result: Result | None) -> ContainerReport:
         done=report.done,
         reverted=report.reverted,
         stopped=report.stopped,
+        suspended=report.suspended,
     )
 
 

@@ -146,7 +146,7 @@ class Terms(msgspec.Struct, frozen=True, array_like=True):
     returned: tuple[tuple[int, int], ...] = ()  # farmer and number of each full refund that earlier versions stored
     dropped: tuple[str, ...] = ()  # lost nodes that were refunded, and have to delete everything
     rates: Mapping[str, tuple[int, str]] = {}  # the farm and the price for 30 days of each node that costs something
-    priced: int = 0  # from when its prices count; 0 for its epoch
+    priced: int = 0  # from when its prices count; 0 for its epoch, unless it has a grace period
     delay: int = 0  # the seconds by which its first end moved, as it had to wait
     free: tuple[int, ...] = ()  # the farmers at whose nodes it costs nothing
     accepted: tuple[Acceptance, ...] = ()
@@ -159,3 +159,5 @@ class Terms(msgspec.Struct, frozen=True, array_like=True):
     tariffs: Mapping[int, tuple[str, ...]] = {}  # the unit prices of each farm at registration
     changes: Changes | None = None  # None until its customer signs a revision
     sites: Sites = ()  # what the current revision publishes
+    grace: int = 0  # the seconds for which its farms keep its data after the expiry; see `Case.grace_of`
+    suspended: tuple[int, ...] = ()  # the farmers at whose nodes it has expired, and is in its grace period

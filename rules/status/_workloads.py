@@ -9,7 +9,7 @@ from ...errors import Conflict
 from ...models.documents import Data, Result
 from ...models.replies import StatusWorkload
 from ...words import count, time_left
-from ..lifecycle._states import next_deadline
+from ..lifecycle._states import next_deadline, next_stop
 from ..lifecycle._tasks import SIGNING, describe_signers, ends_soon, who_signs, why_invalid
 from ..reservation._case import Case, Placement, Progress, is_deletion, with_fields
 from ..reservation._enums import NextAction, Purpose, ResultState
@@ -36,6 +36,7 @@ class WorkloadStatus(msgspec.Struct, frozen=True):
     reverted: bool = False  # whether that failed, and an earlier version runs; its status is ok, its message says why
     stopped: bool = False  # whether its node keeps the container stopped; its status is ok
     offline: bool = False  # whether its status is ok only by the last report of a node that is offline
+    suspended: bool = False  # whether it is stopped because it has expired; its status is ok
 
 
 def statuses_of(case: Case, offline: Collection[str] = ()) -> tuple[WorkloadStatus, ...]:
@@ -72,6 +73,7 @@ def statuses_of(case: Case, offline: Collection[str] = ()) -> tuple[WorkloadStat
                 revision=stamp.number,
                 reverted=is_ok and report.reverted,
                 stopped=is_ok and report.stopped,
+                suspended=is_ok and report.suspended,
                 offline=is_ok and node_id in offline,
             )
         )
@@ -169,7 +171,9 @@ def summary_of(
         others.append(f"{offline} {noun} offline")
     if full := full_volumes(case):
         others.append(f"{count(len(full), 'volume')} nearly full")
-    ending = ends_soon(case.reservation.customer_tid, case.reservation.epoch, next_deadline(case))
-    if state is NextAction.deploy and ending.begins <= now:
+    ending = ends_soon(case.reservation.customer_tid, case.reservation.epoch, next_stop(case))
+    if case.terms.suspended:
+        others.append(f"is deleted in {time_left(next_deadline(case) - now)} unless extended")
+    elif state is NextAction.deploy and ending.begins <= now:
         others.append(f"ends in {time_left(case.ends - now)}")
     return ", ".join([f"{counted[goal]} of {len(statuses)} {goal}", *others])

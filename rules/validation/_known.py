@@ -46,6 +46,7 @@ class KnownEntries(msgspec.Struct, frozen=True):
     volumes: Mapping[str, object] = {}  # deprecated: `check_other_reservations` checks volumes
     free_nodes: Collection[str] = ()  # the nodes that are ``free_to_use``
     accept_rules: Mapping[str, AcceptRule] = {}  # by node id; absent if its farm has none
+    graces: Mapping[str, int] = {}  # the seconds of grace, by node id; the default if it is absent
 
     def __post_init__(self) -> None:
         """Accept the fields of earlier versions."""

@@ -44,7 +44,7 @@ class Shop:
         manager.nodes_add(
             node={"node_id": NODE.node_id, "farm_id": 1, "address": "192.0.2.7", "total_resources": total}
         )
-        self.offer("options", "change", "stop", "mounts", "hostname")
+        self.offer("options", "change", "stop", "mounts", "hostname", "grace")
         self.write(COMPOSE)
 
     def offer(self, *features):
@@ -91,7 +91,7 @@ class Shop:
 
     def _deploy(self, workload, verb="runs"):
         name, image = options_in(workload.content).name or workload.workload_id, workload.content.get("flist", "")
-        is_stopped = options_in(workload.content).stopped
+        is_stopped = options_in(workload.content).stopped or "suspended" in workload.content
         if ("broken" in image or name in self.crashing) and not is_stopped:
             raise RuntimeError("it ended with code 1")
         self.did.append(f"stops {name}" if is_stopped else f"{verb} {name}")
@@ -101,6 +101,7 @@ class Shop:
             report["mounts"] = [(mount["mountpoint"], mount["volume_id"]) for mount in mounts]
         if is_stopped:
             report["stopped"] = True
+            report["suspended"] = "suspended" in workload.content
         for folder in self.folders.get(image.rpartition("/")[2], ()):
             is_mounted = any(folder.startswith(mount["mountpoint"]) for mount in workload.content["volumes"])
             report.setdefault("mounted_image_volumes" if is_mounted else "image_volumes", []).append(folder)

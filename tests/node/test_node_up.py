@@ -2,6 +2,7 @@
 
 import shutil
 import subprocess
+import tarfile
 from pathlib import Path
 
 import pytest
@@ -48,7 +49,35 @@ def up(here, options="", status=0):
     return typed(here, f"up --key ./alice.seed --yes --timeout {START} {options}", status)
 
 
-def test_five_services_keep_their_data_through_a_new_image_a_broken_one_and_a_larger_volume(here):
+def expire_for_a_day(here, reservation):
+    """Let the app expire, and extend it a day later. Meanwhile its node restarts, and its customer copies her files."""
+    (node,) = here.nodes
+
+    def count_suspended():
+        return sum(workload.suspended for workload in here.world.status(reservation).workloads)
+
+    here.inside(reservation, 2, "echo kept > /in-the-root")
+    here.world.clock.now = here.world.status(reservation).ends
+    until(lambda: count_suspended() == 5, "the suspension")
+    assert node.podman("ps", "--quiet") == ""
+    assert "database system is shut down" in typed(here, "logs db --key ./alice.seed").splitlines()[-1]
+    assert "has expired" in typed(here, "run db --key ./alice.seed -- true", status=1)
+    typed(here, "workload export 1/app /data files.tar --key ./alice.seed")
+    with tarfile.open(here.laptop.home / "files.tar") as archive:
+        assert any(member.isfile() for member in archive)
+
+    here.world.clock.now += 86_400
+    node.reboot().start_agent()
+    until(lambda: len(node.disks()) >= 8, "the disks of images, volumes and containers")
+    assert node.podman("ps", "--quiet") == ""
+    typed(here, "reservation extend 1 --for 30d --key ./alice.seed")
+    typed(here, "reservation extend 1 --key ./alice.seed")  # as its farmer
+    until(lambda: set(here.status(reservation).values()) == {"ok"}, "the start")
+    assert count_suspended() == 0
+    assert here.inside(reservation, 2, "cat /in-the-root") == "kept"
+
+
+def test_five_services_keep_their_data_through_changes_a_stop_and_their_expiry(here):
     connect, places = up(here, "--volume-size files=1GiB").splitlines()[-2:]
     here.laptop.run("wg-quick", "up", connect.rpartition(" ")[2])
     address = places.partition(" (web)")[0].rpartition(" ")[2]
@@ -85,6 +114,10 @@ def test_five_services_keep_their_data_through_a_new_image_a_broken_one_and_a_la
     assert "shut down" in typed(here, "run db --key ./alice.seed -- pg_controldata")
     typed(here, f"start web --key ./alice.seed --yes --timeout {START}")
     assert visit(1) == "migrations=1 postgres=6 redis=6 file=6"
+
+    up(here, "--image app=example/guestbook:3", status=1)  # so an earlier version than the signed one expires
+    expire_for_a_day(here, reservation)
+    assert visit(1) == "migrations=1 postgres=7 redis=7 file=7"
 
     typed(here, "down --key ./alice.seed --yes")
     typed(here, "reservation watch 1 --until deleted --timeout 80")

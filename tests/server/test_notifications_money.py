@@ -4,6 +4,7 @@ import pytest
 from support.money import DAY, disks, set_prices
 from support.notifying import GRID, NotifiedWorld, check
 from support.receivers import serving_mail
+from support.revisions import App
 from support.world import OPERATOR
 
 import workloadmanager
@@ -197,4 +198,16 @@ def test_a_customer_hears_once_that_her_volume_is_nearly_full(grid, notify):
     grid.report("1-1", grid.north, data_json='{"nearly_full": "files"}')
     (text,) = notify()
     assert "Disk 1-1: nine tenths of its files are used." in text
+    assert notify() == []
+
+
+def test_she_hears_once_that_her_app_has_expired_and_when_its_data_goes(grid, notify):
+    grid.subscribe(grid.alice, about=["fails"])
+    app = App(grid, grace=True)
+    grid.clock.now = app.status().ends
+    app.work()
+    (text,) = notify()
+    assert "It has expired, and is stopped" in text
+    assert "Extend it before 2027-02-21 08:00 UTC" in text
+    assert "workload export 1/SERVICE" in text
     assert notify() == []

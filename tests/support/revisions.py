@@ -6,7 +6,7 @@ from support.money import DAY
 
 from workloadmanager.signing import sign
 
-FEATURES = ["options", "networks", "change", "stop", "mounts", "hostname"]
+FEATURES = ["options", "networks", "change", "stop", "mounts", "hostname", "grace"]
 
 
 def offer_change(world, machine, features=FEATURES):
@@ -123,7 +123,8 @@ class App:
             if each.to_delete:
                 self.world.gone(each.workload_id, self.world.north)
             else:
-                data = json.dumps({"since": each.content.get("revision", {}).get("since", 0), **facts})
+                marks = {"stopped": True, "suspended": True} if "suspended" in each.content else {}
+                data = json.dumps({"since": each.content.get("revision", {}).get("since", 0), **marks, **facts})
                 self.world.report(each.workload_id, self.world.north, state, message=message, data_json=data)
 
     def status(self):

@@ -60,6 +60,6 @@ def _row(page: PageRequest, case: Case) -> PageData:
         "more": max(len(names) - _MAX_ADDRESSES, 0),
         "answers": state.word in (RUNNING, CHANGING),
         "has_services": bool(case.reservation.data_reservation.containers),
-        "ends": case.ends if runs else 0,
+        "ends": case.ends if runs and not case.terms.suspended else 0,
         "ends_soon": runs and ending.begins <= page.deadline_time,
     }

@@ -132,10 +132,15 @@ def _while_running(page: PageRequest, case: Case, items: Sequence[Item]) -> Iter
         yield _notice(f"Stopped: {', '.join(stopped)}", note)
     for tid, at in case.terms.stopped.items():
         yield _notice(f"The part at {page.person(tid)} has ended", f"It ran until {date(at)}.")
-    if case.ends <= page.deadline_time:
+    if case.terms.suspended:
+        erased = rules.next_deadline(case)
+        note = f"Extend it before {date(erased)}, and it starts again. The added time counts from its old end."
+        yield _notice(f"It has expired, and its data is erased in {page.left(erased)}", note, is_bad=True)
+    elif case.ends <= page.deadline_time:
         awaited = "an answer" if costs_nothing(case) else "the payment"
-        left = page.left(rules.next_deadline(case))
-        yield _notice("Its end has passed", f"Without {awaited}, it is deleted in {left}.", is_bad=True)
+        left = page.left(rules.next_stop(case))
+        fate = "stops" if case.terms.grace else "is deleted"
+        yield _notice("Its end has passed", f"Without {awaited}, it {fate} in {left}.", is_bad=True)
 
 
 def _notice(headline: str, note: str, node_id: str = "", *, is_bad: bool = False) -> PageData:
@@ -181,6 +186,8 @@ def _may(page: PageRequest, case: Case) -> PageData:
 
 
 def _takes_changes(page: PageRequest, case: Case) -> bool:
+    if case.terms.suspended:
+        return False
     offers = page.site.context.availability_of({each.node_id for each in case.placements})
     return any("change" in each.features for each in offers.values())
 

@@ -23,7 +23,7 @@ from ..page._sign_summary import (
 )
 from ..page._signatures import signatures_wanted
 from ..page._site import EXTENDING, NO_LIMIT, PAYMENTS, REVISING, PageData, PageRequest, Redirect, sign_path, task_path
-from ..page._state import can_extend
+from ..page._state import can_extend, describe_end
 from ..page._warnings import warnings_in
 
 QUESTIONS = {
@@ -214,7 +214,7 @@ def extend_page(page: PageRequest) -> PageData:
         problem = "Give a number of days, or a date such as 2027-03-01." if days or day else ""
     except (Conflict, InputError) as error:
         problem = f"{error.message}."
-    summary = [("Now", [f"it ends {date(case.ends)}, in {page.left(case.ends)}"])]
+    summary = [("Now", [describe_end(page, case)])]
     summary += [("Price", [f"{price} for 30 days"])] if (price := monthly_price(case)) else []
     return {**heading(page, "How long should this app run?", summary), "days": days, "day": day, "problem": problem}
 
@@ -241,7 +241,7 @@ def remind_page(page: PageRequest) -> PageData:
             if tid == person or (not person and tid != page.caller.tid):
                 names[page.person(tid)] = None
                 path = task_path(case, purpose, tid)
-                until = date(rules.next_deadline(case))
+                until = date(rules.next_stop(case))
                 lines.append((page.person(tid), f"{line_of(case)}, before {until}: {base}{path}"))
     if not lines:
         raise Redirect(back)

@@ -1,22 +1,23 @@
-"""The form for a farm's name, location, prices, account and contact."""
+"""The form for a farm's name, location, prices, account, contact and grace."""
 
 import re
 from collections.abc import Mapping
+from contextlib import suppress
 from decimal import Decimal
 from typing import TypedDict
 
-from ...amounts import money_in
+from ...amounts import money_in, parse_grace
 from ...directory import MAX_TEXT_LENGTH, MODEL_CURRENCIES, FarmEntry, digits_of
 from ...errors import Conflict, InputError
-from ...rules import Resources, Tariff, prices_of
+from ...rules import DEFAULT_GRACE, MAX_GRACE, Resources, Tariff, prices_of
 from ...schema import to_dict
-from ...words import DAY
+from ...words import DAY, span
 from ..page._farm_access import own_farm, town_of, unit_price
 from ..page._labels import sentence_of
 from ..page._site import PageData, PageRequest, Redirect
 
 _PRICES = ("cru", "mru", "sru", "hru")
-_FIELDS = ("name", "town", "currency", *_PRICES, "account", "contact", "no_account", "free")
+_FIELDS = ("name", "town", "currency", *_PRICES, "account", "contact", "grace", "no_account", "free")
 _FIELD_OF = {"name": "name", "location": "town", "wallet_addresses": "account", "contact": "contact"}
 """The form field for each argument of the calls."""
 _SIGNS = {"€": "EUR", "EURO": "EUR", "£": "GBP"}
@@ -32,6 +33,7 @@ class _FarmChanges(TypedDict, total=False):
     resource_prices: list[Mapping[str, object]]
     wallet_addresses: list[str]
     contact: str
+    grace: int
 
 
 class FarmForm:
@@ -44,13 +46,14 @@ class FarmForm:
 
     def __init__(self, page: PageRequest, farm: FarmEntry | None = None) -> None:
         self._page = page
-        stored = _format_fields(page, farm) if farm else {"currency": "EUR", "free": "on"}
+        stored = _format_fields(page, farm) if farm else {"currency": "EUR", "grace": span(DEFAULT_GRACE), "free": "on"}
         sent: Mapping[str, str] = stored if page.form is None else page.form
         self.typed = {name: " ".join(sent.get(name, "").split()) for name in _FIELDS}
         self.errors: dict[str, str] = {}
         self.is_sent = page.form is not None and page.form.get("do") != "look"
         self._may_lack_prices = farm is not None and not stored.get("cru")
         self._tariff = self._read_tariff()
+        self._grace = None if self.typed["grace"] in ("", stored["grace"]) else self._read_grace()
 
     def page_data(self) -> PageData:
         """Return what the template ``farm_fields.html`` needs."""
@@ -90,6 +93,14 @@ class FarmForm:
         hard_disk = amounts.get("hru", amounts["sru"])
         return Tariff(0, 0, currency, "", amounts["cru"], amounts["mru"], hard_disk, amounts["sru"], digits)
 
+    def _read_grace(self) -> int | None:
+        """Return the seconds of grace; None if they are invalid."""
+        with suppress(InputError):
+            if (seconds := parse_grace(self.typed["grace"])) <= MAX_GRACE:
+                return seconds
+        self.errors["grace"] = f"Type a time of up to {span(MAX_GRACE)}, such as 7 days, or 0."
+        return None
+
     def save(self, farm: FarmEntry | None) -> int:
         """Update a farm, or create one for the user. Return its id, or 0 after validation errors."""
         typed = self.typed
@@ -119,6 +130,8 @@ class FarmForm:
         tariff = self._tariff
         accounts = [typed["account"], *farm.wallet_addresses[1:]] if typed["account"] else []
         changes: _FarmChanges = {"contact": typed["contact"], "wallet_addresses": accounts}
+        if self._grace is not None:
+            changes["grace"] = self._grace
         if typed["name"] != farm.name:
             changes["name"] = typed["name"]
         if typed["town"] != town_of(farm):
@@ -146,6 +159,7 @@ def _format_fields(page: PageRequest, farm: FarmEntry) -> dict[str, str]:
     """Return the field values for a stored farm."""
     terms = page.calls.farms_terms(farm_id=farm.id)
     texts = {"name": farm.name, "town": town_of(farm), "account": terms.account, "contact": terms.contact}
+    texts["grace"] = span(terms.grace) if terms.grace else "0"
     amounts = {"cru": terms.cru, "mru": terms.mru, "sru": terms.sru}
     if terms.hru != terms.sru:
         amounts["hru"] = terms.hru

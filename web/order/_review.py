@@ -23,6 +23,7 @@ from ...rules import (
     placements_of,
     signed_bytes,
     sites_of,
+    with_fields,
     with_signature,
 )
 from ..page._labels import in_page_words
@@ -141,6 +142,7 @@ def _case_of(page: PageRequest, checked: ReservationWithStatus) -> Case:
     )
     free = tuple({payment.farmer_tid for payment in status.payments if payment.state == PaymentState.free})
     terms = Terms(owners=owners, prices=prices, priced=page.deadline_time, free=free, sites=sites_of(made.json))
+    terms = with_fields(terms, grace=status.grace)
     farmers = sorted(set(owners.values()))
     options = options_of(made.json)
     return open_case(

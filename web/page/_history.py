@@ -5,7 +5,7 @@ from collections.abc import Iterator, Sequence
 from itertools import groupby
 from typing import NamedTuple
 
-from ...actors import ASSUMED, HOLD_RELEASED
+from ...actors import ASSUMED, HOLD_RELEASED, SUSPENDED
 from ...models.replies import HistoryEntry
 from ...rules import ACCEPTED, Case, Purpose, Result, ResultState, WorkloadKind, is_free, parse_gwid, quorum
 from ...words import count
@@ -29,6 +29,7 @@ _DID = {
     "nodes_remove": "marked a machine as lost",
     "workloads_list": "came back after it was marked as lost",
     HOLD_RELEASED: "passed, so this unpaid order no longer holds room, names and ports",
+    SUSPENDED: "passed, so it stopped, and kept its data",
     ASSUMED: "had a day to remove a part, and never reports that",
 }
 _REVISED = {
@@ -185,7 +186,7 @@ def _workload(case: Case, result: Result) -> str:
 
 
 def _who(page: PageRequest, entry: HistoryEntry) -> str:
-    if entry.call in ("deadline", HOLD_RELEASED):
+    if entry.call in ("deadline", HOLD_RELEASED, SUSPENDED):
         return "A deadline"
     if entry.call in (_REPORT, "workload_deleted", "workloads_list", ASSUMED):
         return f"machine {page.node(entry.who)}"

@@ -13,6 +13,7 @@ from ._labels import contents_of, describe_site, image_of, part_label, present, 
 from ._money import PAID_DAYS, once_accepted, payments_in, price_rows, without_proposal
 from ._parts import items_of
 from ._site import EXTENDING, PAYMENTS, PageData, PageRequest
+from ._state import describe_end, describe_grace
 
 _Summary = Iterator[tuple[str, Iterable[str]]]
 
@@ -60,6 +61,7 @@ def terms_of_order(page: PageRequest, case: Case) -> _Summary:
     """Yield the duration, the price and the signers of the deletion, for the customer and co-signers."""
     payments = payments_in(page, once_accepted(page, case), 0)
     yield "How long", _time_of_order(page, case, payments, case.first_end)
+    yield "At its end", [describe_grace(case)]
     yield from price_rows(page, payments)
     if case.reservation.data_reservation.signing_request_delete.signers:
         yield "Deleted by", [rules.quorum(case, Purpose.delete).who(page.person)]
@@ -95,7 +97,7 @@ def otherwise(page: PageRequest, case: Case) -> tuple[str, Iterable[str]]:
     """Return when a reservation ends if nobody deletes it."""
     if case.state in SIGNING:
         return "Otherwise", [f"it waits for its signatures until {date(rules.next_deadline(case))}"]
-    return "Otherwise", [f"it ends {date(case.ends)}, in {page.left(case.ends)}"]
+    return "Otherwise", [describe_end(page, case)]
 
 
 def keep_in_mind(warnings: Sequence[str], remarks: Sequence[str] = ()) -> list[tuple[str, Iterable[str]]]:

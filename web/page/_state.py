@@ -5,7 +5,7 @@ from typing import NamedTuple
 from ... import rules
 from ...errors import Conflict
 from ...rules import SIGNING, Case, NextAction, Retried, WorkloadStatus
-from ...words import span
+from ...words import date, span
 from ._labels import number_of_part, one_line, part_name
 from ._site import PageRequest
 
@@ -14,13 +14,14 @@ STARTING = "Starting"
 RUNNING = "Running"
 CHANGING = "Changing"
 STOPPED = "Stopped"
+EXPIRED = "Expired"
 FAILED = "Failed"
 OFFLINE = "Offline"
 ENDED = "Ended"
 DONE = "Done"
 """Only for a service: a job that exited successfully."""
 
-_MARKS = {RUNNING: "ok", DONE: "ok", FAILED: "bad", OFFLINE: "bad", STOPPED: "open", ENDED: "open"}
+_MARKS = {RUNNING: "ok", DONE: "ok", FAILED: "bad", OFFLINE: "bad", EXPIRED: "bad", STOPPED: "open", ENDED: "open"}
 _WORST_FIRST = (FAILED, OFFLINE, CHANGING, STARTING)
 _MAX_REASON_LENGTH = 200
 
@@ -43,6 +44,8 @@ def app_state(page: PageRequest, case: Case) -> State:
         return State(WAITING, f"it waits for {rules.who_signs(case, page.person)}")
     if case.state is not NextAction.deploy:
         return State(ENDED, _why_ended(page, case))
+    if case.terms.suspended:
+        return State(EXPIRED, f"its data is erased in {page.left(rules.next_deadline(case))}")
     parts = [(each, service_state(page, case, each)) for each in rules.statuses_of(case)]
     for word in _WORST_FIRST:
         for status, state in parts:
@@ -67,6 +70,8 @@ def service_state(page: PageRequest, case: Case, status: WorkloadStatus) -> Stat
         return State(ENDED, "its machine has not removed it yet" if status.status == "pending" else "")
     if status.status == "lost":
         return State(OFFLINE, f"the machine {page.node(node_id)} was marked as lost")
+    if case.is_suspended(node_id) and not page.offline_for(node_id):
+        return State(EXPIRED)
     if status.status == "error" and not (case.terms.sites and not can_retry(page, case, number)):  # or only a name
         return State(FAILED, message or "its machine gave no reason")
     if status.status == "deleted":
@@ -74,7 +79,8 @@ def service_state(page: PageRequest, case: Case, status: WorkloadStatus) -> Stat
     if seconds := page.offline_for(node_id):
         return State(OFFLINE, f"the machine {page.node(node_id)} has not answered for {span(seconds)}")
     if status.status == "pending":
-        return State(CHANGING if status.revision > 1 and not is_retried else STARTING, message)
+        is_change = case.stamp_of(node_id, number).is_pending and not is_retried
+        return State(CHANGING if is_change else STARTING, message)
     return _describe_settled(status)
 
 
@@ -84,6 +90,20 @@ def _describe_settled(status: WorkloadStatus) -> State:
     if status.done:
         return State(DONE, reason)
     return State(STOPPED if status.stopped else RUNNING, reason)
+
+
+def describe_end(page: PageRequest, case: Case) -> str:
+    """Return when a deployed app ends, or when it loses its data if it has expired."""
+    if case.terms.suspended:
+        return f"it expired {date(case.ends)}, and its data is erased {date(rules.next_deadline(case))}"
+    return f"it ends {date(case.ends)}, in {page.left(case.ends)}"
+
+
+def describe_grace(case: Case) -> str:
+    """Return what happens at the end of an app, as a clause."""
+    if grace := min(map(case.grace_of, case.running_farmers()), default=0):
+        return f"it stops, and keeps its data for {span(grace)}"
+    return "its data is erased"
 
 
 def can_retry(page: PageRequest, case: Case, workload_id: int) -> bool:

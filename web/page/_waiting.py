@@ -5,13 +5,13 @@ from typing import NamedTuple
 
 from ... import rules
 from ...models.replies import AttentionActor
-from ...rules import PURPOSE_OF, SIGNING, Case, Payment, PaymentState, Purpose, WorkloadKind, next_deadline
+from ...rules import PURPOSE_OF, SIGNING, Case, Payment, PaymentState, Purpose, WorkloadKind
 from ...words import as_sentence, span
 from ._labels import line_of, part_label, present
 from ._menu import FARMERS_TASKS
 from ._money import costs_nothing, monthly_price, payments_in, sum_of
 from ._site import PAYMENTS, REVISING, PageRequest, node_path, task_path
-from ._state import app_state, can_extend
+from ._state import app_state, can_extend, describe_grace
 
 _MAX_TASKS = 20
 """The number of rows. The most urgent tasks come first."""
@@ -99,7 +99,7 @@ def _apps(page: PageRequest, actor: AttentionActor, tid: int) -> Iterator[Task]:
     """Yield the apps that wait for one task of a person."""
     for case in page.cases(actor.reservations[:_MAX_TASKS]):
         number = case.reservation.id
-        until = actor.until and next_deadline(case)
+        until = actor.until and rules.next_stop(case)
         make = {"look": _failure, "free_space": _full_disk, "outage": _outage, "end": _end, "pay": _payment}.get(
             actor.does
         )
@@ -137,9 +137,12 @@ def _outage(page: PageRequest, case: Case) -> Task:
 
 def _end(page: PageRequest, case: Case) -> Task:
     path = f"/reservations/{case.reservation.id}"
-    head = f"{line_of(case)} ends in {page.left(next_deadline(case))}"
+    head = f"{line_of(case)} ends in {page.left(rules.next_stop(case))}"
     data = present(case).reservation.data_reservation
-    then = "Then its data is erased." if data.volumes or data.zdbs else "Then it stops."
+    then = f"Then {describe_grace(case)}." if data.volumes or data.zdbs else "Then it stops."
+    if case.terms.suspended:
+        head = f"{line_of(case)} has expired"
+        then = as_sentence(app_state(page, case).reason)
     if can_extend(case):
         price = "" if costs_nothing(case) else monthly_price(case)
         more = f"30 more days cost {price}." if price else "Nothing renews by itself."

@@ -10,6 +10,7 @@ from ..._lazy import rules
 from ..._session import Session
 from ..._text import Column, Style, status_of
 from ...reservations._customer import OwnKey
+from ...reservations._expiry import say_expired
 from ...reservations._overview import describe_state
 from ._services import Service, Services, read_services, select_services
 from ._up_files import Name, Owner
@@ -46,9 +47,10 @@ def list_services(session: Session, services: Services = None, *, key: OwnKey = 
     document = {"reservation_id": reply.reservation.id, "name": reply.status.name, "services": rows}
     session.rows(document, rows, columns=COLUMNS, empty="")
     for row in rows:
-        if row["message"] and row["state"] not in ("running", "stopped", "done"):
+        if row["message"] and row["state"] not in ("running", "stopped", "expired", "done"):
             session.note(f"{row['name']}: {' | '.join(row['message'].splitlines())}", Style.WARNING)
     session.note(describe_state(reply.reservation, reply))
+    say_expired(session, reply)
 
 
 def _describe_service(reply: ReservationWithStatus, service: Service) -> Row:

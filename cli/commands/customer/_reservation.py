@@ -33,6 +33,7 @@ from ...reservations._confirming import Amount, Expected, Extension, check_reser
 from ...reservations._containers import current_text, say_containers, say_options
 from ...reservations._customer import OwnKey, find_signer
 from ...reservations._ended_access import marked, remove_ended_access
+from ...reservations._expiry import say_end, say_grace
 from ...reservations._money import (
     after_deletion,
     is_initial,
@@ -40,7 +41,6 @@ from ...reservations._money import (
     payments_table,
     revision_of,
     say_costs,
-    say_end,
     say_how_to_pay,
 )
 from ...reservations._order_file import read_order
@@ -142,6 +142,7 @@ def _show_dry_run(session: Session, order: drafts.Order, tried: Reservation, rem
     with suppress(InputError):  # older servers have no status for a dry run
         reply = session.manager.reservation_register(reservation=order.reservation, dry_run=True, status=True)
         say_sites(session, reply)
+        say_grace(session, reply)
         say_costs(session, [] if order.prices else payments_in(reply))
         say_warnings(session, reply)
     session.note("Nothing is stored.")

@@ -17,6 +17,7 @@ from ..._text import Style, is_in, paint, time_text
 from ...reservations._confirming import Amount, Expected, Extension, checked_request
 from ...reservations._customer import OwnKey, find_signer
 from ...reservations._ended_access import remove_ended_access
+from ...reservations._expiry import describe_expiry
 from ...reservations._money import cost_of, is_free, say_how_to_pay
 from ...reservations._revision_signing import RevisionNumber, decline_revision, waiting_revision
 from ...reservations._waiting import (
@@ -42,6 +43,10 @@ if TYPE_CHECKING:
 
 UNTIL = "Stop in this state, or when everything is running; can be repeated. By default: invalid or deleted."
 LATER = "The new end, as 2027-03-01 (UTC). A co-signer or farmer signs only if the request has this end."
+_REASONS = {
+    "hold_released": "unpaid, it holds no capacity, names or ports any more",
+    "suspended": "it has expired, and keeps its data for its grace period",
+}
 
 
 def who_did(session: Session, entry: HistoryEntry) -> str:
@@ -52,9 +57,7 @@ def who_did(session: Session, entry: HistoryEntry) -> str:
 
 def what_happened(entry: HistoryEntry) -> str:
     """Return the call of a change in the history, with the reason if a rule made it."""
-    reason = {**rules.ACCEPTED, "hold_released": "unpaid, it holds no capacity, names or ports any more"}.get(
-        entry.call
-    )
+    reason = rules.ACCEPTED.get(entry.call) or _REASONS.get(entry.call)
     return f"{entry.call} ({reason})" if reason else entry.call
 
 
@@ -104,6 +107,8 @@ def extend(
     ends = now.status.ends
     asked = now.status.asked
     state = f"runs until {time_text(ends)}" if ends else is_in(now.reservation.next_action)
+    if now.status.kept_until:
+        state = describe_expiry(now)
     later = f", and its customer asks for {time_text(asked)}" if 0 < ends < asked else ""
     session.say(answer, f"{counted_signatures(session, answer)}; reservation {reservation} {state}{later}.")
     say_how_to_pay(session, now)
@@ -117,6 +122,8 @@ def _ask_for_end(
     order = reply.reservation
     status = reply.status
     preview = session.manager.reservation_get(reservation_id=order.id, status=True, until=end)
+    if status.kept_until and end > status.ends:
+        session.note(f"The added time counts from its old end, {time_text(status.ends)}.")
     if price := cost_of(preview.status.added):
         session.note(f"The added time costs {price}.")
     elif end > status.ends and is_free(status.payments):

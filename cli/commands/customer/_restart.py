@@ -12,6 +12,7 @@ from ..._session import Session
 from ..._text import Style, status_of
 from ...reservations._containers import current_text
 from ...reservations._customer import OwnKey, find_customer
+from ...reservations._expiry import refuse_expired
 from ._services import Selection, Service, Services, read_services, select_services
 from ._up_files import Name, Owner
 from ._workload_target import Target
@@ -64,6 +65,7 @@ def _join_errors(failed: dict[str, WorkloadManagerError], reservation_id: int) -
 def _list_in_order(session: Session, selection: Selection) -> list[Service]:
     """Return the services to restart, each after those that it depends on."""
     reply, services = read_services(session, selection)
+    refuse_expired(reply)
     start = f"start {selection.reservation_id}"
     if not selection.services:
         stopped = [service.name for service in services if status_of(service.status) == "stopped"]

@@ -29,6 +29,7 @@ from ...reservations._access import (
 from ...reservations._changing import DeleteData, DryRun, HideData, Run, Yes, confirm
 from ...reservations._customer import OwnKey
 from ...reservations._ended_access import marked, remove_ended_access
+from ...reservations._expiry import say_grace
 from ...reservations._money import payments_in, say_costs
 from ...reservations._order_file import sources_for
 from ...reservations._preview import workload_lines
@@ -237,6 +238,7 @@ def _order(run: Run, name: str, order: drafts.NewOrder, connect: Connect) -> Non
     say_sites(session, reply)
     run.remark([*order.remarks, *offline_warnings(session.manager, node_ids)])
     say_warnings(session, reply)
+    say_grace(session, reply)
     say_costs(session, payments_in(reply))
     run.say_who_signs(
         [payment.farmer_tid for payment in payments_in(reply) if payment.state == "due"],

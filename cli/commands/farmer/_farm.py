@@ -12,8 +12,9 @@ from typing import TYPE_CHECKING, Annotated, TypeAlias
 
 from typer import Argument, Option
 
+from ....amounts import parse_grace
 from ....errors import NotFound
-from ....words import date
+from ....words import date, span
 from ..._command import Misuse, command
 from ..._entries import KEPT, refuse_nothing
 from ..._lazy import address, drafts, schema
@@ -46,6 +47,8 @@ Prices: TypeAlias = Annotated[list[str] | None, Option(metavar="PRICE", help=PRI
 Wallets: TypeAlias = Annotated[list[str] | None, Option("--wallet", metavar="TEXT", help=WALLET)]
 CONTACT = "How customers reach you, such as a mail address or a phone number."
 Contact: TypeAlias = Annotated[str | None, Option(metavar="TEXT", help=CONTACT)]
+GRACE = "How long an expired reservation keeps its data, as 7d (the default); 0 deletes it at once."
+Grace: TypeAlias = Annotated[str, Option(metavar="TIME", help=GRACE)]
 Farm = Annotated[str, Argument(metavar="ID|NAME", help="The farm's id or name.")]
 Name = Annotated[str, Argument(metavar="NAME", help="The farm's name.")]
 Farmer = Annotated[str, Option(metavar="TID|NAME", help="The user who owns the farm; by default, you as logged in.")]
@@ -67,6 +70,7 @@ def add_farm(
     price: Prices = None,
     wallet: Wallets = None,
     contact: Contact = None,
+    grace: Grace = "",
     accept: Accept = None,
     max_cpu: MaxCpu = "",
     max_memory: MaxMemory = "",
@@ -74,7 +78,7 @@ def add_farm(
     max_time: MaxTime = "",
 ) -> None:
     """Add a farm. Adding the same one again changes nothing but what the options set."""
-    fields = _fields(price, wallet, contact)
+    fields = _fields(price, wallet, contact, grace)
     limits = limit_arguments(max_cpu, max_memory, max_disk, max_time)
     farmer_tid = drafts.user_of(session.manager, farmer) if farmer else _logged_in_user(session)
     known = 0
@@ -128,6 +132,7 @@ def edit_farm(
     price: Prices = None,
     wallet: Wallets = None,
     contact: Contact = None,
+    grace: Grace = "",
     accept: Accept = None,
     no_accept: NoAccept = None,
     max_cpu: MaxCpu = "",
@@ -138,9 +143,9 @@ def edit_farm(
     """Rename a farm, give it to another farmer, or set its prices, accounts and contact, and whom it accepts.
 
     Prices, accounts and contact replace the old ones; an empty string ("") removes them. Existing reservations
-    keep their prices. --accept adds to the accepted customers, and also starts their waiting reservations.
+    keep their prices and grace. --accept adds to the accepted customers, and also starts their waiting reservations.
     """
-    fields = _fields(price, wallet, contact)
+    fields = _fields(price, wallet, contact, grace)
     limits = limit_arguments(max_cpu, max_memory, max_disk, max_time)
     refuse_nothing(name, farmer, fields, accept, no_accept, limits)
     farm_id = drafts.farm_of(session.manager, farm)
@@ -207,13 +212,15 @@ def remove_farm(session: Session, farm: Farm) -> None:
     session.say(removed, f"Farm {removed.id} ({removed.name}) is removed.")
 
 
-def _fields(prices: list[str] | None, wallets: list[str] | None, contact: str | None) -> FarmChanges:
-    """Return the arguments of `farms_edit` for the prices, the accounts and the contact that are given."""
+def _fields(prices: list[str] | None, wallets: list[str] | None, contact: str | None, grace: str) -> FarmChanges:
+    """Return the arguments of `farms_edit` for the prices, the accounts, the contact and the grace that are given."""
     fields = price_arguments(prices)
     if wallets is not None:
         fields["wallet_addresses"] = [text for text in wallets if text.strip()]
     if contact is not None:
         fields["contact"] = contact
+    if grace:
+        fields["grace"] = parse_grace(grace, path="--grace")
     return fields
 
 
@@ -254,6 +261,8 @@ def _show(session: Session, farm: FarmEntry, **more: object) -> FarmTerms | None
             prices[:1] = [describe_price(terms, terms.digits)]
         about = {"price for 30 days": prices[0] if prices else "none: it is agreed outside", "other prices": prices[1:]}
         about["contact"] = "" if terms is None else terms.contact
+        if terms is not None and terms.grace != schema.NOT_SET:
+            about["grace period"] = span(terms.grace) if terms.grace else "none"
         about["accepted without confirmation"] = "none" if terms is None else describe_rule(session, terms)
         parts = (indent(describe_mapping({title: part}), INDENT) for title, part in about.items() if part)
         shown = copy(farm)

@@ -37,6 +37,7 @@ class FarmChanges(TypedDict, total=False):
     currency: str
     wallet_addresses: list[str]
     contact: str
+    grace: int
 
 
 def price_arguments(texts: Sequence[str] | None) -> FarmChanges:

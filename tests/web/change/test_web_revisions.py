@@ -308,3 +308,20 @@ def test_the_page_asks_for_a_payment_on_credit_that_is_too_old_for_its_list(new_
     assert "Write “order 1 revision 2”" in read(PAGE)
     app.answer("change-paid", new_world.frank, 2)
     assert "Write “order 1 revision 2”" not in read(PAGE)
+
+
+def test_an_expired_app_offers_no_change_and_leads_to_its_extension(new_world, read):
+    app = App(new_world, grace=True)
+    new_world.clock.now += 29 * DAY
+    app.work()
+    assert f"{PAGE}/change" in read(PAGE).links
+    assert "Then it stops, and keeps its data for 7 days." in read("/apps")
+    new_world.clock.now += 2 * DAY
+    app.work()
+    page = read(PAGE)
+    assert "It has expired, and its data is erased in 6 days" in page
+    assert f"{PAGE}/extend" in page.links
+    assert f"{PAGE}/change" not in page.links
+    assert "has expired" in read("/apps")
+    assert "its data is erased 2027-02-21" in read(f"{PAGE}/extend")
+    assert "counts from its old end" in read(f"{PAGE}/extend?days=1")

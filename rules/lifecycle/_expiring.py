@@ -1,0 +1,89 @@
+"""Conditions and effects of the table of states, for the expiry and its grace period (``docs/expiry.md``).
+
+The first lines of their docstrings are printed on the page ``docs/states.md``.
+"""
+
+from collections.abc import Collection
+
+from ..reservation._case import ANSWER_TIME, Case, Step, with_fields
+from ..reservation._enums import Purpose, WorkloadKind
+from ..reservation._quorum import quorum
+from ._ending import stop_farmers
+
+# Times, each for the nodes of one farmer, in Unix time
+
+
+def compute_stop_time(case: Case, farmer: int) -> int:
+    """Return until when the workloads run."""
+    end = case.end_of(farmer)
+    if not case.terms.requests:
+        return end
+    if farmer in quorum(case, Purpose.extend_paid).missing and quorum(case, Purpose.extend).reached:
+        return end + ANSWER_TIME
+    return end
+
+
+def compute_deletion_time(case: Case, farmer: int) -> int:
+    """Return when the workloads are deleted."""
+    return compute_stop_time(case, farmer) + case.grace_of(farmer)
+
+
+# Conditions
+
+
+def has_time_expired(case: Case, _event: object, now: int) -> bool:
+    """`expiration_reservation` or a farmer's extended end has come; three days later if an extension awaits her."""
+    return bool(_list_due_deletions(case, now) or _list_due_suspensions(case, now))
+
+
+def is_extended(case: Case, _event: object, now: int) -> bool:
+    """An extension has moved the end of suspended containers into the future."""
+    return bool(_list_due_resumptions(case, now))
+
+
+# Effects
+
+
+def expire_workloads(case: Case, _event: object, now: int) -> Step:
+    """Queue the deletion of the workloads at that farmer; until a grace period is over, only suspend the containers."""
+    deleted = stop_farmers(case, _list_due_deletions(case, now), now)
+    expired = _list_due_suspensions(deleted.case, now)
+    if not expired:
+        return deleted
+    suspended = _queue_containers(deleted.case.agreed_on(suspended=(*deleted.case.terms.suspended, *expired)), expired)
+    return with_fields(suspended, enqueue=deleted.enqueue + suspended.enqueue)
+
+
+def resume_containers(case: Case, _event: object, now: int) -> Step:
+    """Queue those containers to run again."""
+    extended = _list_due_resumptions(case, now)
+    others = tuple([farmer for farmer in case.terms.suspended if farmer not in extended])
+    return _queue_containers(case.agreed_on(suspended=others), extended)
+
+
+def _list_due_deletions(case: Case, now: int) -> list[int]:
+    return [farmer for farmer in case.running_farmers() if compute_deletion_time(case, farmer) <= now]
+
+
+def _list_due_suspensions(case: Case, now: int) -> list[int]:
+    running = [farmer for farmer in case.running_farmers() if farmer not in case.terms.suspended]
+    return [farmer for farmer in running if compute_stop_time(case, farmer) <= now]
+
+
+def _list_due_resumptions(case: Case, now: int) -> list[int]:
+    return [farmer for farmer in case.terms.suspended if case.end_of(farmer) > now]
+
+
+def _queue_containers(case: Case, farmers: Collection[int]) -> Step:
+    """Return the step that queues the containers at some farmers, but for those whose last report fits already."""
+    pending = []
+    settled = []
+    for placement, result in case.reports():
+        if placement.kind != WorkloadKind.container or case.owner_of(placement.node_id) not in farmers:
+            continue
+        if case.is_pending(placement, result):
+            pending.append(placement.row)
+        else:
+            settled.append(placement.row)
+    progress = tuple([entry for entry in case.progress if (entry.node_id, entry.workload_id) not in settled])
+    return Step(with_fields(case, progress=progress), enqueue=tuple(pending), dequeue=tuple(settled))
