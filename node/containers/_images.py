@@ -106,7 +106,7 @@ class Images:
         self._by_customer = KeyedSemaphore(_PULLS_PER_CUSTOMER)
         self._by_name = KeyedSemaphore(1)
         self._backoff = PullBackoff()
-        self._lock = threading.Lock()  # keeps images from being removed while one is pinned
+        self._lock = threading.RLock()  # keeps images from being removed while one is pinned
         self._users: set[str] = set()  # the names of the containers that hold the storage
         self._pulls = 0
 
@@ -114,7 +114,8 @@ class Images:
         """Open the storage, and keep it until `release`."""
         with self._lock:
             self._users.add(workload.name)
-            self._storage.open()
+            if self._storage.open():
+                self.remove_unused()  # only pinned images were synced; a pull would reuse the torn layers of others
 
     def keep(self, workload: LocalWorkload, record: Record) -> None:
         """Save a record whose image did not come from `provide`. This pins the image."""

@@ -80,11 +80,12 @@ class Storage:
     def exists(self) -> bool:
         return self._file.exists()
 
-    def open(self) -> None:
-        """Mount the storage, and create it if it is missing. Idempotent."""
+    def open(self) -> bool:
+        """Mount the storage, and create it if it is missing. Return whether the machine was off since its last use."""
         with self._lock:
             if self._is_open:
-                return
+                return False
+            was_off = self.exists and not self._mountpoint.is_mount()
             if not self.exists:
                 self._remove_files()  # left by a crash, or by a podman that ran after `remove`
             make_traversable(self._home)
@@ -95,7 +96,10 @@ class Storage:
                 make_traversable(folder)
             self.downloads.mkdir(mode=0o700)
             self._configure()
+            if was_off:
+                self._remove_torn_files()
             self._is_open = True
+            return was_off
 
     def remove(self) -> None:
         """Delete the storage with all images, which frees its disk space. Idempotent."""
@@ -125,6 +129,16 @@ class Storage:
             return (self._mountpoint / "storage/overlay-images" / image_id / f"={key}").read_bytes()
         except FileNotFoundError:
             return b""
+
+    def _remove_torn_files(self) -> None:
+        """Remove the files of new layers that a power cut has left empty. podman can do without them.
+
+        With an empty ``lower``, it cannot inspect the container. With an empty ``link``, it deletes all layers' links.
+        """
+        for name in ("lower", "link"):
+            for file in self._mountpoint.glob(f"storage/overlay/*/{name}"):
+                if not file.stat().st_size:
+                    file.unlink()
 
     def _remove_files(self) -> None:
         for folder in (self._home, self._runtime):

@@ -2,8 +2,10 @@
 
 import shutil
 import signal
+from pathlib import Path
 
 import pytest
+from support.machines.images import busybox
 from support.machines.node_faults import Programs
 from support.waiting import until
 
@@ -99,6 +101,28 @@ def test_all_runs_again_with_its_data_after_a_restart_of_the_machine(here, node,
 
     until(is_back, "the second start")
     assert seen == {"ok"}
+
+
+def test_a_container_runs_again_after_a_power_cut_has_emptied_the_files_of_its_new_layer(here, node, shop):
+    here.wait(shop())
+    until(lambda: starts(node) == 1, "the first start")
+    upper = node.podman("inspect", "--format", "{{.GraphDriver.Data.UpperDir}}", node.podman("ps", "--quiet"))
+    layer = Path(upper).parent
+    node.run("truncate", "--size", 0, layer / "link", layer / "lower")
+    node.reboot().start_agent()
+    until(lambda: starts(node) == 2, "the second start")
+
+
+def test_an_image_is_pulled_again_after_a_power_cut_has_emptied_the_files_of_its_pull(here, node, launch):
+    image = here.registry.push("example/torn:1", busybox().but({"/greeting": "hello"}))
+    here.wait(launch("sleep 600"))
+    node.podman("pull", "--tls-verify=false", image)  # no container has it yet, as before the node's own sync
+    assert node.run(
+        "find", node.folder / "podman", "-name", "greeting", "-print", "-exec", "truncate", "-s0", "{}", "+"
+    )
+    node.reboot().start_agent()
+    reservation = here.wait(launch("sleep 600", flist=image))
+    assert here.inside(reservation, 1, "cat /greeting") == "hello"
 
 
 @pytest.mark.parametrize("has_bridge", [True, False])
