@@ -14,7 +14,7 @@ from workloadmanager.signing import sign
 from ..client.conftest import listening
 from .conftest import ALICE, NODE, SECRET, answering
 
-MOMENT = re.compile(r"\d{4}-\d\d-\d\d[T ]\d\d:\d\d(:\d\d)?|\d+ \w+ ago")
+MOMENT = re.compile(r'\d{4}-\d\d-\d\d[T ]\d\d:\d\d(:\d\d)?|\d+ \w+ ago|"age": \d+')
 
 
 def said(err):
