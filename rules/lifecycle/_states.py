@@ -265,8 +265,8 @@ _LINES: tuple[tuple[tuple[NextAction | None, ...], str, Condition, NextAction | 
     (EARLY,            "node_lost",           ending.uses_node,          invalid, ending.mark_lost),
     ((deploy, delete), "node_lost",           ending.uses_node,          SAME,    ending.mark_lost),
     ((deploy, delete), "node_found",          ending.uses_node,          SAME,    ending.mark_found),
-    ((deploy,),        "deadline",            expiry.has_time_expired,   SAME,    expiry.expire_workloads),
     ((deploy,),        "at once",             expiry.is_extended,        SAME,    expiry.resume_containers),
+    ((deploy,),        "deadline",            expiry.has_time_expired,   SAME,    expiry.expire_workloads),
 )
 # fmt: on
 

@@ -56,7 +56,7 @@ def expire_for_a_day(here, reservation):
     def count_suspended():
         return sum(workload.suspended for workload in here.world.status(reservation).workloads)
 
-    here.inside(reservation, 2, "echo kept > /in-the-root")
+    assert here.inside(reservation, 2, "echo kept > /var/tmp/note; cat /var/tmp/note") == "kept"
     here.world.clock.now = here.world.status(reservation).ends
     until(lambda: count_suspended() == 5, "the suspension")
     assert node.podman("ps", "--quiet") == ""
@@ -74,7 +74,7 @@ def expire_for_a_day(here, reservation):
     typed(here, "reservation extend 1 --key ./alice.seed")  # as its farmer
     until(lambda: set(here.status(reservation).values()) == {"ok"}, "the start")
     assert count_suspended() == 0
-    assert here.inside(reservation, 2, "cat /in-the-root") == "kept"
+    assert here.inside(reservation, 2, "cat /var/tmp/note") == "kept"
 
 
 def test_five_services_keep_their_data_through_changes_a_stop_and_their_expiry(here):

@@ -131,6 +131,22 @@ class Customer:
         self._check_lives(running=0)
         self.type("start", *SIGNED, "--timeout", PATIENCE)
 
+    def step_expire_and_extend(self):
+        """Be a day late with the extension. The agent may be killed as soon as it has heard of the expiry."""
+        world = self.grid.world
+        reservation = self._reservation()
+        (node,) = self.grid.nodes
+        heard = node.log.read_text().count("is suspended")
+        world.clock.now = world.status(reservation).ends + 86_400
+        if self.random.random() < 0.5:
+            until(lambda: node.log.read_text().count("is suspended") > heard, "the poll", PATIENCE)
+            node.restart_agent()
+        until(lambda: any(part.suspended for part in world.status(reservation).workloads), "the suspension", PATIENCE)
+        self._check_lives(running=0)
+        extend = ("reservation", "extend", reservation.id, "--key", "./alice.seed")
+        self.type(*extend, "--for", "30d")
+        self.type(*extend)  # as its farmer
+
     def step_kill_agent(self):
         """Kill the agent in the middle of a revision that moves data."""
         (node,) = self.grid.nodes

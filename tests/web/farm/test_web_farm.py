@@ -184,6 +184,15 @@ def test_a_farm_without_prices_can_stay_so(read, send):
     assert "Prices agreed with each customer Account none Contact ring twice" in page
 
 
+def test_a_farmer_sets_how_long_expired_apps_are_kept(read, send):
+    form = fields(read("/farms/3/edit"))
+    assert form["grace"] == "7 days"
+    for typed in ("7", "1 year"):
+        assert wrong(send("/farms/3/edit", **form | {"grace": typed})) == ["grace"]
+    assert "Expired apps are kept for 14 days" in send("/farms/3/edit", **form | {"grace": "2 Weeks"})
+    assert "Expired apps are erased at once" in send("/farms/3/edit", **form | {"grace": "0 days"})
+
+
 def test_a_farmer_trusts_a_customer_by_name_and_takes_it_back(new_world, send):
     made = ordered(new_world)
     new_world.call("users_edit", tid=new_world.mallory.tid, json='{"name": "everybody"}')
