@@ -38,7 +38,7 @@ def host(request, tmp_path_factory):
 def test_whatever_is_called_comes_to_what_the_rules_say(host, amount, first_seed):
     """Each store gets half of the calls. The store is consistent.
 
-    Every row of the table is used, but for those of revisions, which the trial of a year has to use.
+    Every row of the table is used, but for those of revisions and grace periods, which the trial of a year has to use.
     """
     seed = first_seed
     while host.steps < amount["steps"] // 2:

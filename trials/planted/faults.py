@@ -217,7 +217,7 @@ FAULTS = {
             "for purpose in (Purpose.provision, Purpose.delete):",
             "for purpose in (Purpose.provision,):",
             A_YEAR,
-            r"AssertionError: \d+ counts, 0 waits",
+            r"AssertionError: (\d+ counts, 0 waits|a farmer is asked for room before)",  # the second if it adds room
         ),
         "a late result of an earlier version counts": Fault(
             "rules/lifecycle/_states.py",
@@ -246,6 +246,20 @@ FAULTS = {
             "tariffs, 30 * 86_400,",
             A_YEAR,
             "AssertionError: the amount is",
+        ),
+        "an app is deleted at its end despite its grace period": Fault(
+            "rules/lifecycle/_expiring.py",
+            "if compute_deletion_time(case, farmer) <= now]",
+            "if compute_stop_time(case, farmer) <= now]",
+            A_YEAR,
+            "AssertionError: it (is in delete|was suspended)",  # the second if another farmer's part runs on
+        ),
+        "an extension does not tell the node to resume": Fault(
+            "rules/lifecycle/_expiring.py",
+            "_queue_containers(case.agreed_on(suspended=others), extended)",
+            "Step(case.agreed_on(suspended=others))",
+            A_YEAR,
+            "is paid for, and stays stopped",
         ),
         "a guest brings a lost node back": Fault(
             "actors/polling_calls.py",

@@ -9,6 +9,7 @@ from datetime import UTC, datetime
 from fractions import Fraction
 
 from histories.year.books import PARTS
+from histories.year.expiring import Expiring
 from histories.year.running import HOLD, Running
 from histories.year.texts import total
 from histories.year.times import HOUR
@@ -21,12 +22,13 @@ def month_of(time):
     return f"{datetime.fromtimestamp(time, UTC):%Y-%m}"
 
 
-class Audit(Running):
+class Audit(Running, Expiring):
     """The checks of a year."""
 
     def __init__(self, year):
         self.year, self.times, self.met = year, year.times, year.met
         self.references = {}  # the payment that each farmer knows by each reference
+        self.resumed = 0  # how many parts of orders were resumed
         self.closed = {}  # what each farm earned in each month that is over
 
     # An order
@@ -39,6 +41,7 @@ class Audit(Running):
             self._follow(order, reply)
             self._state(order, str(reply.reservation.next_action), reply.status)
             self._hold(order, any(each.call == "hold_released" for each in reply.history))
+            self.check_grace(order, reply)
             self.revisions(order, reply.status)
             self._payments(order, reply.status)
             self._refunds(order, reply.status)
@@ -58,6 +61,8 @@ class Audit(Running):
                 order.accept(farmer, entry.call, revision)
                 self.met[entry.call + (" for room" if revision else " for an extension" * bool(order.requests))] += 1
         self.count(order)
+        if reply.history[order.read :]:
+            self.follow_resumptions(order)
         order.read = len(reply.history)
         if order.state == "waiting" and order.is_agreed and not order.awaited:
             order.deploy(self._moved(order, reply.status.ends - order.data.expiration_reservation))
@@ -213,8 +218,10 @@ class Audit(Running):
         elif gwid not in order.tried and machine.node_id not in order.dropped:
             assert farmer in order.stops, f"workload {gwid} is deleted, and nobody has ended it: {order}"
             _, who = order.stops[farmer]
-            is_over = self.times.now + HOUR >= order.ends[farmer]
-            assert is_over or who != "deadline", f"workload {gwid} is paid until {order.ends[farmer]}, and deleted"
+            kept_until = order.ends[farmer] + order.grace.compute_length(farmer)
+            is_over = self.times.now + HOUR >= kept_until
+            assert is_over or who != "deadline", f"workload {gwid} has to stay until {kept_until}, and is deleted"
+            self.met["a container is deleted after grace"] += who == "deadline" and gwid in machine.suspended
         return None
 
     def machine(self, machine):
@@ -224,6 +231,8 @@ class Audit(Running):
             order = self.year.order_of(gwid)
             assert gwid in map(order.gwid, order.changes.current.workloads), f"workload {gwid} is removed, and runs on"
             latest = order.stops_at(farmer) + self.times.late
+            if farmer in order.grace.suspended:
+                latest += order.grace.compute_length(farmer)
             assert self.times.now <= latest, f"workload {gwid} runs on at {self.times}, and ended at {latest}"
             assert farmer in order.running, f"workload {gwid} runs on, though it was ended"
             assert node not in order.dropped, f"workload {gwid} runs on, though the money for it is back"

@@ -13,6 +13,7 @@ from math import ceil
 from typing import Any, NamedTuple
 
 from histories.model.orders import GRACE
+from histories.year.grace import Grace
 from histories.year.revisions import Changes, Revision
 from histories.year.times import DAY
 
@@ -136,10 +137,12 @@ class Order:
     reports: dict[int, tuple[int, str]] = field(default_factory=dict)  # the revision that it reported on, and how
     read: int = 0  # how many entries of its history were checked
     changes: Changes = field(init=False)
+    grace: Grace = field(init=False)
 
     def __post_init__(self, workloads):
         first = Revision(1, self.signed.json, workloads, outcome="counted")
         self.changes = Changes(self, first, {node: [share] for node, share in self.shares.items()})
+        self.grace = Grace(self)
         self.ends = dict.fromkeys(self.farmers, self.data.expiration_reservation)
         for farmer in self.farmers:
             monthly = {node: self.shares[node].monthly for node in self.nodes(farmer)}
@@ -159,7 +162,7 @@ class Order:
 
     @property
     def running(self):
-        """The farmers whose part runs."""
+        """The farmers whose part runs, or is in its grace period."""
         return [tid for tid in self.farmers if self.state == "running" and tid not in self.stops]
 
     @property
@@ -220,7 +223,7 @@ class Order:
         return [node for node, each in self.shares.items() if each.farmer == farmer and node not in self.lost]
 
     def stops_at(self, farmer):
-        """Return when the part of a farmer is over: three days later if her answer is missing."""
+        """Return when the part of a farmer expires: three days later if her answer is missing."""
         return self.ends[farmer] + GRACE * (farmer in self.awaited)
 
     def bills_of(self, farmer, number, revision=0):
@@ -320,13 +323,14 @@ class Order:
         else:
             self.taken.add(farmer)
 
-    def hear(self, gwid, revision, word):
+    def hear(self, gwid, revision, word, *, is_suspended):
         """Note a node's result. One that says deleted is a failure, unless the node was told to delete it."""
         number = int(gwid.partition("-")[2])
         if word == "deleted" and (gwid in self.tried or number in self.changes.removed):
             self.forget(gwid)
         elif revision == self.changes.versions[number]:
             self.reports[number] = revision, "error" if word == "deleted" else word
+            self.grace.reported[gwid] = is_suspended
 
     def forget(self, gwid):
         """Note that a node has deleted a workload as it was told."""
@@ -358,7 +362,8 @@ class Order:
         """Note the deadlines that have come."""
         if self.state == "waiting" and now >= self.data.expiration_provisioning:
             self.state = "invalid"
-        self._stop([tid for tid in self.running if now >= self.stops_at(tid)], now, "deadline")
+        self._stop([tid for tid in self.running if now >= self.grace.compute_deletion_time(tid)], now, "deadline")
+        self.grace.suspend_parts(now)
 
     def lose(self, node, now):
         """Note that a node is given up."""

@@ -21,6 +21,7 @@ PRICES = {
 }
 """For 30 days of a core, and of a GiB of memory, hard disk and SSD."""
 LIMITS = {"millicores": (0, 1500, 3000), "memory": (0, 2048, 6000), "disk": (0, 60, 300), "seconds": (0, 40 * DAY)}
+GRACES = (0, 2 * DAY, 5 * DAY, 12 * DAY, 20 * DAY, 90 * DAY)
 
 
 @dataclass
@@ -35,6 +36,7 @@ class Farm:
     trusted: set[int] = field(default_factory=set)
     everybody: bool = False
     limits: dict[str, int] = field(default_factory=lambda: dict.fromkeys(LIMITS, 0))
+    grace: int = 7 * DAY
 
     def set_prices(self, world, currency, factor):
         """Ask for a multiple of the usual prices in a currency."""
@@ -47,6 +49,11 @@ class Farm:
         self.account = account
         world.call("farms_edit", farm_id=self.id, wallet_addresses=[account, "savings"])
 
+    def set_grace(self, world, seconds):
+        """Give new orders another grace period."""
+        self.grace = seconds
+        world.call("farms_edit", farm_id=self.id, grace=seconds)
+
     def allows(self, room, seconds):
         """Return whether its rule for everybody allows one customer so much room, for so long."""
         cores, memory, hdd, ssd = room
@@ -57,12 +64,15 @@ class Farm:
 class Machine:
     """A simulated node, which knows only what the manager tells it."""
 
-    def __init__(self, year, name, farm, *, is_free=False):
+    def __init__(self, year, name, farm, *, is_free=False, can_suspend=True):
         self.year, self.farm, self.is_free = year, farm, is_free
         self.entry = Entry(key_of(name).node_id, key_of(name))
         self.node_id = self.entry.node_id
         self.runs = {}  # the version of each workload that runs, and each disk that exists
         self.tried = {}  # the revision of each that it was last told to run, and its since
+        self.can_suspend = can_suspend
+        self.suspended = set()  # the containers that it keeps stopped
+        self.unsent = set()  # those that it has suspended or resumed, and not yet reported
         self.cursor, self.is_up, self.is_lost, self.is_scrap = 0, True, False, False
         self.enter()
 
@@ -70,11 +80,14 @@ class Machine:
         """Add it to its farm."""
         world = self.year.world
         world.manager.directory.add_node(node_id=self.node_id, farm_id=self.farm.id)
-        world.call("nodes_offer", node_id=self.node_id, kinds=["container", "volume", "network"], **_OFFER)
+        features = ["options", "change", "grace"] if self.can_suspend else ["options", "change"]
+        world.call("nodes_offer", node_id=self.node_id, features=features, **_OFFER)
         world.call("nodes_set_free_to_use", node_id=self.node_id, free_to_use=self.is_free)
 
     def poll(self):
         """Do what the manager says, and report it; a report can get lost."""
+        audit = self.year.audit
+        resumed = audit.resumed
         year, world = self.year, self.year.world
         if self.is_lost:
             self.enter()
@@ -82,6 +95,9 @@ class Machine:
         year.times.note()
         if self.is_lost:
             year.find(self, "a lost node polls")
+        overtaken = self.unsent - {workload.workload_id for workload in found.workloads}
+        for workload in found.workloads:
+            self._switch_container(workload)
         has_reported_all = True
         for each in found.workloads:
             gwid, order = each.workload_id, year.order_of(each.workload_id)
@@ -93,14 +109,36 @@ class Machine:
             elif each.to_delete:
                 world.gone(gwid, self.entry)
                 order.forget(gwid)
+                audit.follow_suspended(order)
             else:
                 self.report(gwid, word)
-        year.audit.machine(self)
+        for gwid in sorted(overtaken):  # like a real node, it repeats a report until that arrives
+            self.report(gwid, self.word(gwid) if gwid in self.runs else "error")
+        if overtaken or audit.resumed > resumed:  # its own reports have queued something
+            self.poll()
+            return
+        audit.machine(self)
+        audit.check_containers(self)
         if has_reported_all and found.workloads and year.happens(0.3):
             year.audit.room(self)
 
     def _delete(self, gwid):
         self.runs.pop(gwid, None)
+        self.suspended.discard(gwid)
+        self.unsent.discard(gwid)
+
+    def _switch_container(self, workload):
+        """Suspend or resume a container, if the poll says so."""
+        if workload.to_delete:
+            return
+        self.year.audit.check_suspension(workload, self)
+        gwid = workload.workload_id
+        is_suspended = workload.content.get("suspended", False)
+        if is_suspended != (gwid in self.suspended):
+            self.suspended ^= {gwid}
+            self.unsent.add(gwid)
+            if not self.year.times.behind:
+                self.year.met["a container is suspended" if is_suspended else "a container is resumed"] += 1
 
     def _run(self, gwid, wanted, revision):
         """Start a version, and return how that went. If it fails, the one that ran before runs on."""
@@ -121,9 +159,13 @@ class Machine:
         """Say that the version it was last told to run is ok, reverted, deleted, or has an error."""
         (number, since), order = self.tried[gwid], self.year.order_of(gwid)
         facts = {"since": since} | ({"reverted": True} if word == "reverted" else {})
+        if gwid in self.suspended:
+            facts["suspended"] = True
         state = "ok" if word == "reverted" else word
         reply = self.year.world.report(gwid, self.entry, state, message=message, data_json=json.dumps(facts))
-        order.hear(gwid, number, word)
+        order.hear(gwid, number, word, is_suspended=gwid in self.suspended)
+        self.unsent.discard(gwid)
+        self.year.audit.follow_suspended(order)
         return reply
 
     def share(self, room):
@@ -133,4 +175,4 @@ class Machine:
         return Share(farm.farmer.tid, farm.id, farm.currency, prices or None, room)
 
 
-_OFFER = {"images": ["docker"], "features": ["options", "change"]}
+_OFFER = {"images": ["docker"], "kinds": ["container", "volume", "network"]}

@@ -6,7 +6,7 @@ ROWS = {
     ("deploy", "at once", "deploy"),
     *((state, "sign_change_paid", state) for state in ("deploy", "delete", "deleted")),
 }
-"""The rows of the table of states that only revisions use. The other histories have no revisions."""
+"""The rows of the table of states that only revisions and grace periods use. The other histories have neither."""
 
 KINDS = {
     "a container with options",
@@ -74,4 +74,18 @@ KINDS = {
     "refused: an earlier version mounts a disk",
     "refused: an extension waits",
     "refused: a workload is lost or over",
+    "refused: it has expired",
+    "a container is suspended",
+    "a container is resumed",
+    "a container is deleted after grace",
+    "a resumption",
+    "a resumption at only some farmers",
+    "a resumption with co-signers",
+    "a resumption after a revision",
+    "a decline in the grace period",
+    "grace for a quarter of the paid time",
+    "grace for the time of a farm",
+    "grace that waits for a farmer",
+    "grace with a lost node",
+    "no grace on an old node",
 }

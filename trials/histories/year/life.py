@@ -9,6 +9,7 @@ It knows by itself the true time, for how long the manager was off, who signed, 
 - a revision is refused exactly if the manual says so, and no workload is pending after its node has reported on it,
 - what is over is deleted, only later by the time for which the manager was off, and by three days for a farmer who has
   not answered a request,
+- what has a grace period is suspended at its end, keeps its data for that time, and runs again if it is extended,
 - whoever is named by ``reservations_attention`` can do what it says, and a new server would name the same.
 """
 
@@ -20,7 +21,7 @@ from random import Random
 
 from histories.year.audit import Audit, month_of
 from histories.year.changing import Changing
-from histories.year.farms import LIMITS, PRICES, Farm, Machine
+from histories.year.farms import GRACES, LIMITS, PRICES, Farm, Machine
 from histories.year.people import People
 from histories.year.times import DAY, HOUR, YEAR, Times
 from support.world import GUEST, NOW, World
@@ -30,9 +31,11 @@ from workloadmanager.bcdb import Timekeeper
 from workloadmanager.errors import Internal, WorkloadManagerError
 
 WEIGHTS = {
-    "register": 9,
+    "register": 7,
+    "order_for_a_short_time": 2.5,
     "do_what_is_asked": 40,
     "ask_for_later": 8,
+    "change_a_grace": 1.5,
     "sign_a_deletion": 1.5,
     "delete_as_the_operator": 1.5,
     "decline": 1.5,
@@ -121,6 +124,8 @@ class Year(People, Changing):
             self.pass_time()
             for weights in (WEIGHTS, WEIGHTS, CHANGES, WEIGHTS, WEIGHTS):
                 getattr(self, *self.random.choices(list(weights), list(weights.values())))()
+            if self.happens(0.35):
+                self.extend_late()
             order = self.random.choice(self.recent() or [*self.orders.values()])
             self.audit.order(order)
             if order.changes.revisions[1:]:
@@ -135,7 +140,10 @@ class Year(People, Changing):
         now = self.now
         for order in self.orders.values():
             if order.is_open:
+                suspended = order.grace.suspended
                 order.pass_time(now)
+                if order.grace.suspended != suspended:
+                    self.audit.order(order)
 
     # What happens, beside what `People` do
 
@@ -174,6 +182,11 @@ class Year(People, Changing):
         else:
             farm.set_account(self.world, f"account {self.times.now}")
             self.met["a new account"] += 1
+
+    def change_a_grace(self):
+        """Let a farm give another grace period. What is ordered keeps its own."""
+        farm = self.random.choice(list(self.farms.values()))
+        farm.set_grace(self.world, self.random.choice(GRACES))
 
     def change_a_rule(self):
         """Let a farmer trust other customers, and accept everybody within some limits, or no longer."""
@@ -252,6 +265,7 @@ class Year(People, Changing):
     def be_off(self):
         """Stop the manager for up to a month, and start it again."""
         self.met["an outage"] += 1
+        self.audit.check_suspended_orders()
         self.world.manager.stop()
         self.times.is_doubted = False
         self.times.pass_while_off(self.random.randrange(30 * DAY))
@@ -261,6 +275,7 @@ class Year(People, Changing):
 
     def set_the_clock(self):
         """Set the clock wrong by some days or a year, or right; then the operator may confirm it."""
+        self.audit.check_suspended_orders()
         self.times.ahead = 0 if self.times.ahead else self.random.choice([-YEAR, -3 * DAY, 3 * DAY, YEAR, 0, 0, 0, 0])
         self.met["a wrong clock"] += bool(self.times.ahead)
         if self.times.behind:  # money counts in the month that the clock shows
@@ -297,8 +312,9 @@ class Year(People, Changing):
     # Helpers
 
     def add_machine(self, farm, *, is_free):
-        """Put a new machine into a farm."""
-        machine = Machine(self, f"machine {len(self.machines)}", farm, is_free=is_free)
+        """Put a new machine into a farm. Every fifth is too old for grace periods."""
+        number = len(self.machines)
+        machine = Machine(self, f"machine {number}", farm, is_free=is_free, can_suspend=number % 5 != 4)
         self.machines[machine.node_id] = machine
 
     def poll_as(self, caller, node_id, cursor=0):

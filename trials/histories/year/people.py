@@ -8,6 +8,7 @@ from functools import partial
 
 from histories.year.audit import month_of
 from histories.year.books import Order
+from histories.year.grace import predict_grace
 from histories.year.texts import BROKEN, Box, Network, data_of, first_workloads, of_kind, room_on
 from histories.year.times import DAY
 from support.world import OPERATOR
@@ -36,6 +37,18 @@ class People:
             self.sign(order, "customer", order.customer)
             self.hurry(order)
 
+    def order_for_a_short_time(self):
+        """Order something that starts at once, and is likely to expire before anybody ends it."""
+        usable = [machine for machine in self.machines.values() if not machine.is_lost]
+        awake = [machine for machine in usable if self.is_awake(machine.farm.farmer.tid)]
+        machines = self.random.sample(awake, min(2, len(awake)))
+        signers = self.random.sample(list(self.people), self.random.choice([0, 1]))
+        asks = [{"signers": signers, "quorum_min": len(signers)}] * 2
+        end = self.times.now + self.random.randint(8, 14) * DAY
+        times = {"expiration_provisioning": self.times.now + 5 * DAY, "expiration_reservation": end}
+        if order := self.place(machines, asks, times):
+            self.hurry(order)
+
     def hurry(self, order):
         """Let those who are awake do at once what an order waits for."""
         for _ in range(6):
@@ -49,6 +62,23 @@ class People:
             self.ask(order, self.random.choice([0, 1, 10, 10, 60]) * DAY)
             if self.happens(0.4):
                 self.hurry(order)
+
+    def extend_late(self):
+        """Let a customer find her order in its grace period. She can try a revision, and mostly extends it."""
+        order = self.any_order(lambda order: order.grace.suspended)
+        if not order:
+            return
+        self.poll_for(order)
+        if self.happens(0.5):
+            self.propose(order, self.draft(order))
+        if self.happens(0.25):
+            return
+        self.ask(order, self.random.choice([1, 5, 5, 10]) * DAY)
+        if order.awaited and self.happens(0.3):
+            self.decline(order)
+        if self.happens(0.8):
+            self.hurry(order)
+            self.poll_for(order)
 
     def sign_a_deletion(self):
         """Let those who can sign the deletion do so; sometimes not enough of them."""
@@ -71,15 +101,16 @@ class People:
             self.world.call("sign_delete", caller=OPERATOR, reservation_id=order.signed.id)
             self.end(order, "operator")
 
-    def decline(self):
+    def decline(self, order=None):
         """Let a farmer decline an order, or its extension."""
-        if order := self.any_order(lambda each: each.awaited):
+        if order := order or self.any_order(lambda each: each.awaited):
             person = self.people[self.random.choice(order.farmers)]
             if self.attempt(lambda: self.world.answer("decline", order.signed, person)):
                 if order.state == "waiting":
                     self.end(order, "farmer")
                 else:
                     order.requests[-1].answered.add(person.tid)
+                    self.met["a decline in the grace period"] += person.tid in order.grace.suspended
                 self.audit.order(order)
 
     def pay_late(self):
@@ -123,6 +154,8 @@ class People:
         workloads = first_workloads(self.random, [each.node_id for each in machines], len(self.orders))
         shares = {each.node_id: each.share(room_on(each.node_id, workloads)) for each in machines}
         frame = {"signing_request_provision": asks[0], "signing_request_delete": asks[1], **times}
+        if self.happens(0.75):
+            frame["grace"] = True
         data = data_of(workloads) | frame
         reservation = {"customer_tid": customer.tid, "data_reservation": data}
         register = partial(self.world.call, "reservation_register", reservation=reservation)
@@ -130,6 +163,10 @@ class People:
         if not made:
             return None
         order = self.orders[made.id] = Order(made, customer, shares, workloads, frame, replace(self.times))
+        if "grace" in frame:
+            order.grace.given = predict_grace(machines, workloads)
+            is_offered = all(machine.farm.grace for machine in machines)
+            self.met["no grace on an old node"] += is_offered and not order.grace.given
         self.met.update(["a container with options"] * ("options" in data))
         self.audit.order(order)
         return order
@@ -151,7 +188,7 @@ class People:
             self.get_money_back(order)
         elif does == "look":
             self.try_again(order)
-        elif does == "end":
+        elif does == "end" and (not order.grace.given or self.happens(0.3)):  # with grace, many put it off
             self.ask(order, 30 * DAY)
 
     def sign(self, order, purpose, person):
@@ -168,11 +205,19 @@ class People:
         can_run = any(map(order.nodes, order.running))
         if not self.attempt(lambda: self.world.answer("extend", order.signed, order.customer, until=until)):
             self.met["no extension of what is lost"] += not can_run
+            assert not self._can_save(order, until), f"it cannot be extended in its grace period: {order}"
             return False
         assert can_run or not added, f"order {order.signed.id} has only lost nodes, and is extended"
         self.met["an extension without a lost node"] += bool(order.lost and added)
         self._agree(order, lambda: order.ask(until))
         return True
+
+    def _can_save(self, order, until):
+        """Return whether an order is in its grace period, and nothing speaks against a request for a new end."""
+        grace = order.grace
+        is_kept = all(self.now < order.ends[farmer] + grace.compute_length(farmer) for farmer in order.running)
+        can_resume = any(order.nodes(farmer) and order.ends[farmer] <= self.now < until for farmer in grace.suspended)
+        return is_kept and can_resume and order.customer.tid not in order.deleting
 
     def _agree(self, order, note):
         """Enter a signature into the books. With the last one, the rules of the farmers count."""
@@ -227,7 +272,9 @@ class People:
         one, retry = workloads[number], partial(self.world.call, "workload_retry", gwid=failed.workload_id)
         if failed.reverted:
             assert not self.attempt(partial(retry, delete_data=True)), "the version that works is deleted"
-        if isinstance(one, Box) and (failed.reverted or BROKEN in one.image):
+        if order.grace.covers_node(one.node):
+            assert not self.attempt(partial(retry, delete_data=True)), "it is tried again in its grace period"
+        elif isinstance(one, Box) and (failed.reverted or BROKEN in one.image):
             self.repair(order, number)
         elif failed.reverted:
             self.propose(order, self.write(order, workloads | {number: one._replace(size=one.size + 1)}))
@@ -236,6 +283,7 @@ class People:
             users = [each for each, box in boxes if number in box.mounts or (is_network and box.node == one.node)]
             order.tried |= set(map(order.gwid, (number, *users)))
             retry(delete_data=True)
+            self.audit.follow_suspended(order)
 
     def get_money_back(self, order):
         """Get from one farmer what the manager says that she owes, and say so twice."""

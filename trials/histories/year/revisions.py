@@ -125,6 +125,8 @@ class Changes:
         for number, one in self.touched(revision).items():
             if one.node in order.lost or order.shares[one.node].farmer not in order.running:
                 yield "a workload is lost or over"
+            if order.grace.covers_node(one.node):
+                yield "it has expired"
             if order.gwid(number) in order.tried:
                 yield "a workload is tried again"
         for number, box in of_kind(Box, old).items():

@@ -35,6 +35,8 @@ class Running:
         changes, shown = order.changes, {int(each.workload_id.partition("-")[2]): each for each in status.workloads}
         expected = changes.current.number, changes.waiting.number if changes.waiting else 0
         assert (status.revision, status.waiting) == expected, f"{status.revision} counts, {status.waiting} waits"
+        asks_farmer = any(task.does == "sign_change_paid" for task in status.tasks)
+        assert changes.is_agreed or not asks_farmer, "a farmer is asked for room before the co-signers have agreed"
         assert changes.current.workloads.keys() <= shown.keys(), "a workload is gone that no revision has removed"
         if not order.running:
             return
@@ -43,10 +45,12 @@ class Running:
             found, (version, word) = shown[number], order.reports.get(number, (0, ""))
             assert found.revision == changes.versions[number], f"{found} is of revision {changes.versions[number]}"
             if order.is_live(one.node) and order.gwid(number) not in order.tried:
-                word = word if version == found.revision else "pending"
+                if version != found.revision or order.grace.awaits_report(number):
+                    word = "pending"
                 assert found.reverted == (word == "reverted"), f"{found} should be {word}"
                 if word in ("ok", "reverted"):
                     assert found.offline != self._is_online(found.node_id), found
+                    assert found.suspended == order.grace.stops_workload(one), found
                     word = "ok"
                 assert str(found.status) == word, f"{found} should be {word}"
 
@@ -64,7 +68,9 @@ class Running:
             self.met[f"the outcome {found.outcome}"] += 1
         if all(map(changes.is_settled, changes.current.workloads)) and not changes.removed and not order.tried:
             is_whole = all(map(order.is_live, order.shares))
-            assert not is_whole or reply.revisions[reply.current - 1].outcome == "ok", "all of it runs"
+            outcome = reply.revisions[reply.current - 1].outcome
+            is_switching = any(map(order.grace.awaits_report, changes.current.workloads))
+            assert not is_whole or outcome == "ok" or (is_switching and outcome == "starting"), "all of it runs"
 
     def version(self, order, number, content):
         """Check that a node gets a workload as the text has it that everybody signed, and return it."""
