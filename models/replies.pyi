@@ -100,6 +100,7 @@ class Status(Protocol):
     warnings: list[str]
     sites: list[StatusSite]
     grace: int
+    expired: bool
     kept_until: int
 
 class StatusWorkload(Protocol):

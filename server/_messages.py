@@ -111,7 +111,8 @@ def suspension_part(case: Case) -> Part | None:
         return None
     number = case.reservation.id
     facts = [f"Extend it before {date(next_deadline(case))}, and it starts again with its data."]
-    part = Part(f"Order {number}: It has expired, and is stopped", facts, f"/reservations/{number}")
+    what = "It has expired, and is stopped" if case.has_expired else "A part of it has expired"
+    part = Part(f"Order {number}: {what}", facts, f"/reservations/{number}")
     return _add_export(part, case) if case.reservation.data_reservation.containers else part
 
 
@@ -183,7 +184,9 @@ def news_part(context: Context, case: Case, news: News) -> Part:
     paid = "paid" if costs else "accepted"
     facts = list[str]()
     if news.kind in (RUNS, NOT_EXTENDED) and case.terms.suspended:
-        facts.append(f"It has expired. Its data is deleted at {date(next_deadline(case))}.")
+        facts.append(
+            f"{'It' if case.has_expired else 'A part'} has expired. Its data is deleted at {date(next_deadline(case))}."
+        )
     elif news.kind in (RUNS, NOT_EXTENDED) and case.ends:
         facts.append(f"It runs until {date(case.ends)}.")
     details = list[str]()

@@ -150,6 +150,7 @@ class Statuses:
             tasks=tasks,
             ends=case.ends,
             grace=min(map(case.grace_of, case.running_farmers()), default=0),
+            expired=case.has_expired,
             kept_until=rules.next_deadline(case) if case.terms.suspended else 0,
             asked=requests[-1].until if requests else 0,
             asked_ends=[each.until for each in requests],

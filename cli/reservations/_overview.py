@@ -60,7 +60,7 @@ def choose_verb(reservation: Reservation, reply: ReservationWithStatus | None) -
     """Return a verb for how a reservation is doing. Once it is deployed, that depends on its workloads."""
     if not reply or str(reservation.next_action) != "deploy":
         return is_in(reservation.next_action)
-    if reply.status.kept_until:
+    if reply.status.expired:
         return "has expired"
     found = {workload.status for workload in reply.status.workloads}
     if "error" in found:

@@ -210,7 +210,7 @@ def describe_absent_nodes(session: Session, workloads: Iterable[StatusWorkload])
 
 def _is_running(status: Status) -> bool:
     """Return whether all workloads run, and all names are served."""
-    if status.kept_until:
+    if status.expired or any(workload.suspended for workload in status.workloads):
         return False
     is_served = all(site.status == "ok" for site in status.sites)
     return is_served and all(workload.status == "ok" and not workload.offline for workload in status.workloads)

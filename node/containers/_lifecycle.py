@@ -216,6 +216,8 @@ class ContainerLifecycle:
         if task.workload.is_suspended and old.is_running:
             record.boot_id = ""  # as at a shutdown: if the agent ends now, the exit is not taken for that of a job
             task.workload.save_record(record)
+            self._end(task, record, old)  # first, as the steps below can fail
+            old = self._state_after_end(task.workload, record)
         had_image = record.image is not None
         image = self._provide_image(task, record, options)
         self._replace(task, record, old, options, image, had_image=had_image)

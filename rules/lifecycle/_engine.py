@@ -104,7 +104,7 @@ def _apply_rows(case: Case, row: Row | None, event: events.Event, now: int) -> S
         step = row.does(case, event, now)
         case = step.case
         enqueue += step.enqueue
-        dequeue += step.dequeue
+        dequeue = (*[queued for queued in dequeue if queued not in step.enqueue], *step.dequeue)  # the later row wins
         if row.target is not row.state:
             moves.append(row.target)
         row = _find_row(row.target, case, None, now)

@@ -25,7 +25,7 @@ def compute_stop_time(case: Case, farmer: int) -> int:
 
 def compute_deletion_time(case: Case, farmer: int) -> int:
     """Return when the workloads are deleted."""
-    return compute_stop_time(case, farmer) + case.grace_of(farmer)
+    return max(compute_stop_time(case, farmer) + case.grace_of(farmer), case.terms.kept.get(farmer, 0))
 
 
 # Conditions
@@ -39,6 +39,11 @@ def has_time_expired(case: Case, _event: object, now: int) -> bool:
 def is_extended(case: Case, _event: object, now: int) -> bool:
     """An extension has moved the end of suspended containers into the future."""
     return bool(_list_due_resumptions(case, now))
+
+
+def is_kept_longer(case: Case, _event: object, _now: int) -> bool:
+    """An extension awaits a farmer, which postpones the end of a grace period."""
+    return bool(case.terms.grace and _find_postponed_deletions(case))
 
 
 # Effects
@@ -59,6 +64,18 @@ def resume_containers(case: Case, _event: object, now: int) -> Step:
     extended = _list_due_resumptions(case, now)
     others = tuple([farmer for farmer in case.terms.suspended if farmer not in extended])
     return _queue_containers(case.agreed_on(suspended=others), extended)
+
+
+def record_deletion_time(case: Case, _event: object, _now: int) -> Step:
+    """Record that time, so that a decline cannot delete the data sooner."""
+    return Step(case.agreed_on(kept={**case.terms.kept, **_find_postponed_deletions(case)}))
+
+
+def _find_postponed_deletions(case: Case) -> dict[int, int]:
+    """Return the times of deletion that depend on an unanswered request, by farmer."""
+    awaited = [farmer for farmer in case.running_farmers() if compute_stop_time(case, farmer) > case.end_of(farmer)]
+    times = {farmer: compute_deletion_time(case, farmer) for farmer in awaited}
+    return {farmer: time for farmer, time in times.items() if time > case.terms.kept.get(farmer, 0)}
 
 
 def _list_due_deletions(case: Case, now: int) -> list[int]:

@@ -31,8 +31,7 @@ def is_requested(case: Case, event: events.Answered, now: int) -> bool:
         )
     if case.terms.suspended and event.until <= now:
         raise make_conflict(case, f"would stay expired: an extension counts from its old end, {moment(earliest)}")
-    kept_until = min(case.end_of(farmer) + case.grace_of(farmer) for farmer in case.running_farmers())
-    if kept_until <= now and not quorum(case.agreed_on(agreed=()), Purpose.extend).reached:
+    if earliest <= now and not case.terms.grace and not quorum(case.agreed_on(agreed=()), Purpose.extend).reached:
         raise make_conflict(case, "would end at once: it only runs on for the request that its co-signers agreed to")
     return True
 

@@ -266,6 +266,7 @@ _LINES: tuple[tuple[tuple[NextAction | None, ...], str, Condition, NextAction | 
     ((deploy, delete), "node_lost",           ending.uses_node,          SAME,    ending.mark_lost),
     ((deploy, delete), "node_found",          ending.uses_node,          SAME,    ending.mark_found),
     ((deploy,),        "at once",             expiry.is_extended,        SAME,    expiry.resume_containers),
+    ((deploy,),        "at once",             expiry.is_kept_longer,     SAME,    expiry.record_deletion_time),
     ((deploy,),        "deadline",            expiry.has_time_expired,   SAME,    expiry.expire_workloads),
 )
 # fmt: on

@@ -57,7 +57,7 @@ def tasks_of(case: Case, since: Callable[[], int] = lambda: 0, *, now: int = 0) 
     customer = str(case.reservation.customer_tid)
     tasks = _list_node_tasks(case, since)
     if case.state is NextAction.deploy:
-        if case.failed() or reverted(case):
+        if not case.has_expired and (case.failed() or reverted(case)):
             tasks.append(Task(customer, "look", until=0, urgent_from=0))
         if full_volumes(case):
             tasks.append(Task(customer, "free_space", until=0, urgent_from=0))

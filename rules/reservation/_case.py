@@ -149,6 +149,14 @@ class Case(msgspec.Struct, frozen=True, gc=False):
         return not self.is_over and not (self.terms.is_released and self.state < NextAction.deploy)
 
     @property
+    def has_expired(self) -> bool:
+        """Whether all of it is in its grace period, but for networks. Otherwise a part can be."""
+        if not self.terms.suspended:
+            return False
+        hosts = {placement.node_id for placement in self.placements if placement.kind != WorkloadKind.network}
+        return all(self.is_suspended(node_id) or self.owner_of(node_id) in self.terms.stopped for node_id in hosts)
+
+    @property
     def revision(self) -> int:
         """The number of the current revision; 1 if it was never changed."""
         return self.terms.changes.current if self.terms.changes else 1

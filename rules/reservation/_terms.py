@@ -161,3 +161,4 @@ class Terms(msgspec.Struct, frozen=True, array_like=True):
     sites: Sites = ()  # what the current revision publishes
     grace: int = 0  # the seconds for which its farms keep its data after the expiry; see `Case.grace_of`
     suspended: tuple[int, ...] = ()  # the farmers at whose nodes it has expired, and is in its grace period
+    kept: Mapping[int, int] = {}  # until when its data was promised while an extension waited, by farmer

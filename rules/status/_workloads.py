@@ -173,7 +173,8 @@ def summary_of(
         others.append(f"{count(len(full), 'volume')} nearly full")
     ending = ends_soon(case.reservation.customer_tid, case.reservation.epoch, next_stop(case))
     if case.terms.suspended:
-        others.append(f"is deleted in {time_left(next_deadline(case) - now)} unless extended")
+        verb = "is deleted" if case.has_expired else "a part is deleted"
+        others.append(f"{verb} in {time_left(next_deadline(case) - now)} unless extended")
     elif state is NextAction.deploy and ending.begins <= now:
         others.append(f"ends in {time_left(case.ends - now)}")
     return ", ".join([f"{counted[goal]} of {len(statuses)} {goal}", *others])

@@ -13,6 +13,7 @@ from ...errors import Problem
 from ...models.documents import Data, Reservation, SigningRequest
 from ...schema import NOT_SET, brief
 from ...words import moment
+from ..hosting._grace import GRACE_FEATURE
 from ..hosting._networks import check_networks
 from ..hosting._offers import AVAILABLE, Availability, check_option_support
 from ..hosting._option_checks import check_options
@@ -97,10 +98,14 @@ def check_revision_nodes(case: Case, proposal: Proposal, known: KnownEntries) ->
     """Check that the nodes of a revision support changes, and can give the capacity that it adds."""
     touched = {node_id for difference in plan_of(case, proposal) for node_id in difference.node_ids} - case.lost_nodes()
     added = compute_added_amounts(case, proposal)
+    hosts = {container.node_id for container in proposal.data.containers}
     for node_id in sorted(touched):
         node = known.availability.get(node_id, AVAILABLE)
         if "change" not in node.features:
             yield Problem(f"node {node_id!r} cannot change what runs; its farmer has to upgrade it", "data_reservation")
+        elif case.terms.grace and node_id in hosts and GRACE_FEATURE not in node.features:
+            message = f"node {node_id!r} cannot suspend containers for a grace period; its farmer has to upgrade it"
+            yield Problem(message, "data_reservation")
         elif node_id in added:
             reason = _explain_closed_node(node, is_sold=known.farmers.get(node_id) != case.owner_of(node_id))
             if reason:

@@ -135,7 +135,9 @@ def _while_running(page: PageRequest, case: Case, items: Sequence[Item]) -> Iter
     if case.terms.suspended:
         erased = rules.next_deadline(case)
         note = f"Extend it before {date(erased)}, and it starts again. The added time counts from its old end."
-        yield _notice(f"It has expired, and its data is erased in {page.left(erased)}", note, is_bad=True)
+        farmers = " and ".join(map(page.person, case.terms.suspended))
+        what = "It" if case.has_expired else f"The part at {farmers}"
+        yield _notice(f"{what} has expired, and its data is erased in {page.left(erased)}", note, is_bad=True)
     elif case.ends <= page.deadline_time:
         awaited = "an answer" if costs_nothing(case) else "the payment"
         left = page.left(rules.next_stop(case))
@@ -186,7 +188,7 @@ def _may(page: PageRequest, case: Case) -> PageData:
 
 
 def _takes_changes(page: PageRequest, case: Case) -> bool:
-    if case.terms.suspended:
+    if case.has_expired:
         return False
     offers = page.site.context.availability_of({each.node_id for each in case.placements})
     return any("change" in each.features for each in offers.values())

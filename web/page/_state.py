@@ -44,7 +44,7 @@ def app_state(page: PageRequest, case: Case) -> State:
         return State(WAITING, f"it waits for {rules.who_signs(case, page.person)}")
     if case.state is not NextAction.deploy:
         return State(ENDED, _why_ended(page, case))
-    if case.terms.suspended:
+    if case.has_expired:
         return State(EXPIRED, f"its data is erased in {page.left(rules.next_deadline(case))}")
     parts = [(each, service_state(page, case, each)) for each in rules.statuses_of(case)]
     for word in _WORST_FIRST:
@@ -95,7 +95,8 @@ def _describe_settled(status: WorkloadStatus) -> State:
 def describe_end(page: PageRequest, case: Case) -> str:
     """Return when a deployed app ends, or when it loses its data if it has expired."""
     if case.terms.suspended:
-        return f"it expired {date(case.ends)}, and its data is erased {date(rules.next_deadline(case))}"
+        what = "it" if case.has_expired else "a part"
+        return f"{what} expired {date(case.ends)}, and its data is erased {date(rules.next_deadline(case))}"
     return f"it ends {date(case.ends)}, in {page.left(case.ends)}"
 
 

@@ -141,8 +141,8 @@ def _end(page: PageRequest, case: Case) -> Task:
     data = present(case).reservation.data_reservation
     then = f"Then {describe_grace(case)}." if data.volumes or data.zdbs else "Then it stops."
     if case.terms.suspended:
-        head = f"{line_of(case)} has expired"
-        then = as_sentence(app_state(page, case).reason)
+        head = f"{line_of(case)} has expired" if case.has_expired else f"A part of {line_of(case)} has expired"
+        then = f"Its data is erased in {page.left(rules.next_deadline(case))}."
     if can_extend(case):
         price = "" if costs_nothing(case) else monthly_price(case)
         more = f"30 more days cost {price}." if price else "Nothing renews by itself."

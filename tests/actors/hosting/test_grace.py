@@ -167,3 +167,47 @@ def test_a_dry_run_says_whether_its_node_can_suspend_it(new_world, features, day
 def test_a_customer_cannot_name_its_length(new_world):
     order = {"customer_tid": new_world.alice.tid, "data_reservation": new_world.order(grace="30d")}
     assert new_world.refused("reservation_register", reservation=order).path == "data_reservation.grace"
+
+
+@pytest.mark.parametrize("how", ["declined", "withdrawn"])
+def test_the_date_of_its_deletion_never_comes_closer(new_world, app, how):
+    expire(app, days_ago=6)
+    ask(app, 30)
+    promised = app.status().kept_until
+    new_world.clock.now += 2 * DAY
+    if how == "declined":
+        new_world.answer("decline", app.reservation, new_world.frank)
+    else:
+        ask(app, 0)
+    assert (app.status().kept_until, promised) == (app.status().ends + 10 * DAY,) * 2
+
+
+def test_a_report_of_its_suspension_resumes_it_if_the_clock_is_back_before_its_end(new_world, app):
+    new_world.clock.now = app.status().ends
+    assert list_queue(app) == {3: "suspend", 4: "suspend"}
+    new_world.clock.now -= 10
+    new_world.report(f"{app.id}-3", new_world.north, data_json=json.dumps({"suspended": True}))
+    assert list_queue(app) == {3: "run"}
+
+
+def test_the_part_at_a_farmer_who_has_extended_it_runs_on_and_can_change(new_world):
+    for farm_id in (1, 2):
+        new_world.call("farms_accept", farm_id=farm_id, add=[new_world.alice.tid])
+    volumes = [
+        {"workload_id": 2, "node_id": new_world.north.node_id, "size": 10},
+        {"workload_id": 5, "node_id": new_world.south.node_id, "size": 1},
+    ]
+    app = App(new_world, grace=True, volumes=volumes)
+    new_world.call("farms_accept", farm_id=2, remove=[new_world.alice.tid])
+    ask(app, 30)
+    expire(app, days_ago=4)
+    assert (app.status().expired, app.status().kept_until) == (False, new_world.clock.now + 6 * DAY)
+    assert "a part is deleted in 6 days" in app.status().summary
+    app.change(app.edited(4, flist="docker://registry.example/web:2"))
+    assert list_queue(app) == {4: "run"}
+
+
+def test_a_revision_adds_no_container_to_a_node_that_cannot_suspend_it(new_world):
+    app = App(new_world, grace=True, containers=[], options=[])
+    offer_change(new_world, new_world.north, ["options", "change"])
+    assert "cannot suspend" in str(app.refused(app.draft() | {"containers": [container(new_world, 3)]}))

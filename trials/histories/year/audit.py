@@ -232,7 +232,7 @@ class Audit(Running, Expiring):
             assert gwid in map(order.gwid, order.changes.current.workloads), f"workload {gwid} is removed, and runs on"
             latest = order.stops_at(farmer) + self.times.late
             if farmer in order.grace.suspended:
-                latest += order.grace.compute_length(farmer)
+                latest = order.grace.compute_deletion_time(farmer) + self.times.late
             assert self.times.now <= latest, f"workload {gwid} runs on at {self.times}, and ended at {latest}"
             assert farmer in order.running, f"workload {gwid} runs on, though it was ended"
             assert node not in order.dropped, f"workload {gwid} runs on, though the money for it is back"

@@ -364,6 +364,7 @@ class Order:
             self.state = "invalid"
         self._stop([tid for tid in self.running if now >= self.grace.compute_deletion_time(tid)], now, "deadline")
         self.grace.suspend_parts(now)
+        self.grace.keep_promises()
 
     def lose(self, node, now):
         """Note that a node is given up."""

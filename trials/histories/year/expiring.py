@@ -32,6 +32,7 @@ class Expiring:
     def check_grace(self, order, reply):
         """Check how long the grace period of an order is, when it begins, and when it ends."""
         grace = order.grace
+        grace.keep_promises()
         status = reply.status
         begun = sum(entry.call == "suspended" for entry in reply.history)
         assert begun == grace.begun, f"it was suspended {begun} times instead of {grace.begun}"

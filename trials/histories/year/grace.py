@@ -23,6 +23,7 @@ class Grace:
     given: int = 0  # the seconds that its farms gave when it was ordered
     expired: set[int] = field(default_factory=set)  # the farmers whose part was suspended, and not resumed
     reported: dict[str, bool] = field(default_factory=dict)  # whether the last result of a workload says suspended
+    promised: dict[int, int] = field(default_factory=dict)  # the latest time of deletion that each part has had
     begun: int = 0  # how often a grace period has begun
 
     @property
@@ -37,7 +38,12 @@ class Grace:
 
     def compute_deletion_time(self, farmer):
         """Return when the part of a farmer loses its data."""
-        return self.order.stops_at(farmer) + self.compute_length(farmer)
+        return max(self.order.stops_at(farmer) + self.compute_length(farmer), self.promised.get(farmer, 0))
+
+    def keep_promises(self):
+        """Note the present times of deletion, which never come closer."""
+        if self.given:
+            self.promised = {farmer: self.compute_deletion_time(farmer) for farmer in self.order.running}
 
     def covers_node(self, node):
         """Return whether the workloads on a node are in their grace period."""

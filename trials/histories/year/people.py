@@ -222,6 +222,7 @@ class People:
     def _agree(self, order, note):
         """Enter a signature into the books. With the last one, the rules of the farmers count."""
         note()
+        order.grace.keep_promises()
         self.audit.order(order)
         self.audit.none_waits_in_vain(order, order.farmers)
 
