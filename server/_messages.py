@@ -184,9 +184,8 @@ def news_part(context: Context, case: Case, news: News) -> Part:
     paid = "paid" if costs else "accepted"
     facts = list[str]()
     if news.kind in (RUNS, NOT_EXTENDED) and case.terms.suspended:
-        facts.append(
-            f"{'It' if case.has_expired else 'A part'} has expired. Its data is deleted at {date(next_deadline(case))}."
-        )
+        expired = "It" if case.has_expired else "A part"
+        facts.append(f"{expired} has expired. Its data is deleted at {date(next_deadline(case))}.")
     elif news.kind in (RUNS, NOT_EXTENDED) and case.ends:
         facts.append(f"It runs until {date(case.ends)}.")
     details = list[str]()
