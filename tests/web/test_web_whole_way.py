@@ -74,9 +74,15 @@ def offer_a_gateway(grid, farmer):
     expect(farmer.get_by_role("region", name="Machines")).to_contain_text("Online")
 
 
+def reload_offers(page):
+    """Return the offers of the front page. The server caches them, so a new farm appears some seconds later."""
+    page.reload()
+    return page.get_by_role("region", name="Places and prices").inner_text()
+
+
 def order_with_a_typo(customer):
     """Return the file of her key."""
-    expect(customer.get_by_role("region", name="Places and prices")).to_contain_text("Mill loft")
+    until(lambda: "Mill loft" in reload_offers(customer), "the offer of the new farm", interval=1)
     key_file = join(customer, "Nadia")
     press(customer, "Continue")
     customer.wait_for_url("**/apps")

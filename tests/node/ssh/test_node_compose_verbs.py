@@ -18,6 +18,7 @@ def describe_service(here, name, address, **options):
     return here.container(here.nodes[0], address, entrypoint=f"sh -c '{script}'", options=options)
 
 
+@pytest.mark.usefixtures("ctrl_c")
 def test_a_customer_lists_reads_enters_and_restarts_a_whole_app(shared_grid):
     here = shared_grid()
     here.give_laptop_to_alice()

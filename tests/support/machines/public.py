@@ -169,6 +169,8 @@ class Visitor(Host):
     @contextmanager
     def browser(self):
         """Run Chromium on this computer for a block."""
+        # Chromium aborts its requests when an address becomes usable, as a link-local one does after about 2 s.
+        until(lambda: "tentative" not in self.ip("address show"), "the end of duplicate address detection")
         program = self.home / "chromium"
         program.write_text(f'#!/bin/sh\nexec {shlex.join(self.command("chromium"))} "$@"\n')
         program.chmod(0o755)
