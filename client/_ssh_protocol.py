@@ -73,7 +73,11 @@ class Usage(_Request, frozen=True):
     """Writes a `UsageReport`, as JSON."""
 
 
-Request = Exec | Run | Logs | Restart | Export | Import | Usage
+class Backup(_Request, frozen=True):
+    """In a backup container: takes a snapshot that begins after this request, and writes that `Snapshot` as JSON."""
+
+
+Request = Exec | Run | Logs | Restart | Export | Import | Usage | Backup
 
 
 class Amount(msgspec.Struct, frozen=True):

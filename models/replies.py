@@ -24,6 +24,8 @@ SCHEMAS = {
     "Status": "tfgrid.workloads.status.1",
     "StatusWorkload": "tfgrid.workloads.status.workload.1",
     "StatusSite": "tfgrid.workloads.status.site.1",
+    "StatusBackup": "tfgrid.workloads.status.backup.1",
+    "StatusSnapshot": "tfgrid.workloads.status.snapshot.1",
     "StatusTask": "tfgrid.workloads.status.task.1",
     "StatusPrice": "tfgrid.workloads.status.price.1",
     "StatusPayment": "tfgrid.workloads.status.payment.1",

@@ -69,12 +69,14 @@ from .hosting._signed_text import (
     sites_of,
 )
 from .hosting._signed_text import append_extras as append_extras
+from .hosting._signed_text import append_field as append_field
 from .hosting._signed_text import append_prices as append_prices
 from .hosting._signed_text import check_name as check_name
 from .hosting._signed_text import check_unknown_workloads as check_unknown_workloads
 from .hosting._signed_text import parse_extras as parse_extras
 from .hosting._signed_text import read_device_labels as read_device_labels
 from .hosting._signed_text import read_extras as read_extras
+from .hosting._signed_text import read_kept as read_kept
 from .hosting._signed_text import split_extras as split_extras
 from .hosting._sites import MAX_SITES, RESERVED_PREFIX, Route, is_below, is_host_name, proof_of, read_sites, routes_in
 from .hosting._sites import SITES_PATH as SITES_PATH
@@ -119,6 +121,15 @@ from .money._payments import build_payment as build_payment
 from .money._prices import Tariff, names_by_node, prices_of
 from .money._prices import recover_rates as recover_rates  # for the actors alone
 from .money._refunds import Refund, refunds_of
+from .reservation._backups import BACKUP_FEATURE as BACKUP_FEATURE
+from .reservation._backups import GOOD_TAG as GOOD_TAG
+from .reservation._backups import MANIFEST_PATH as MANIFEST_PATH
+from .reservation._backups import MAX_LISTED_SNAPSHOTS as MAX_LISTED_SNAPSHOTS
+from .reservation._backups import SOURCE_PREFIX as SOURCE_PREFIX
+from .reservation._backups import VOLUMES_FOLDER as VOLUMES_FOLDER
+from .reservation._backups import BackupReport as BackupReport
+from .reservation._backups import Manifest as Manifest
+from .reservation._backups import Snapshot as Snapshot
 from .reservation._case import (
     Case,
     Placement,
@@ -149,7 +160,9 @@ from .reservation._options import (
     WorkloadOptions,
     options_in,
 )
+from .reservation._options import Backup as Backup
 from .reservation._options import Options as Options
+from .reservation._options import Restore as Restore
 from .reservation._quorum import Quorum, can_extend, quorum, signers_of
 from .reservation._quorum import is_shell_allowed as is_shell_allowed
 from .reservation._reports import FULL as FULL

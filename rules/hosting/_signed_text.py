@@ -7,6 +7,7 @@ The models keep their md5, so newer fields travel only in the JSON text that the
 - ``publish`` (``docs/publish.md``), whose entries `read_sites` reads
 - ``prices`` (``docs/money.md``)
 - ``grace`` (``docs/expiry.md``)
+- ``kept`` and ``replaces`` (``docs/backups.md``)
 """
 
 import hashlib
@@ -123,6 +124,14 @@ def read_device_labels(json: str) -> dict[str, tuple[str, int]]:
                 added = 0
             labels[device["public_key"]] = (device["name"][:MAX_DEVICE_NAME], added)
     return labels
+
+
+def read_kept(json: str) -> dict[str, str]:
+    """Return the customer's own copies of the sealed values in a signed text. Malformed entries are left out."""
+    listed = parse_json_object(json or "{}", "json").get("kept")
+    if not isinstance(listed, dict):
+        return {}
+    return {label: copy for label, copy in listed.items() if isinstance(copy, str)}
 
 
 def digest_of(json: str) -> str:
@@ -263,8 +272,8 @@ def _parse_amount(amount: object) -> Decimal:
 def append_extras(text: str, extras: Extras) -> str:
     """Add options, public names, the reservation's name and its wish for grace to the JSON text of its data."""
     for field, value in (("options", extras.options), ("publish", extras.sites), ("name", extras.name)):
-        text = _append_field(text, field, value)
-    return _append_field(text, "grace", extras.grace)
+        text = append_field(text, field, value)
+    return append_field(text, "grace", extras.grace)
 
 
 def append_prices(text: str, prices: Sequence[Price]) -> str:
@@ -273,10 +282,10 @@ def append_prices(text: str, prices: Sequence[Price]) -> str:
         {"farm": price.farm_id, "amount": price.amount, "currency": price.currency, "account": price.account}
         for price in prices
     ]
-    return _append_field(text, "prices", listed)
+    return append_field(text, "prices", listed)
 
 
-def _append_field(text: str, field: str, value: object) -> str:
+def append_field(text: str, field: str, value: object) -> str:
     """Append a field to the JSON text of an object, unless the value is empty. The rest keeps its bytes."""
     if not value:
         return text

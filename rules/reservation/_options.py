@@ -8,6 +8,8 @@ from typing import Any, Literal
 
 import msgspec
 
+from ._backups import BACKUP_FEATURE
+
 OPTIONS_PATH = "data_reservation.options"  # the path of errors, also for options in the signed text
 
 Condition = Literal["service_started", "service_healthy", "service_completed_successfully"]
@@ -42,6 +44,23 @@ class RegistryLogin(_Part, frozen=True):
     password: str
 
 
+class Backup(_Part, frozen=True):
+    """Makes a container the one that backs up its app. Its sealed variables have restic's password and login."""
+
+    to: str  # the URL of the repository, without a login
+    every: int = 3600  # seconds
+    max_pause: float = 30  # seconds for which the volumes can be frozen
+
+
+class Restore(_Part, frozen=True):
+    """Asks the backup container to replace the content of the volumes, once."""
+
+    snapshot: str  # its full id
+    number: int  # the revision that first asked for it; a node never carries out this or a lower one again
+    source: str = ""  # the URL of its repository, if that is not ``backup.to``; see `SOURCE_PREFIX`
+    preload: bool = False  # a move has only begun: the app stays stopped, and is not backed up
+
+
 class WorkloadOptions(_Part, frozen=True):
     """The options of one workload. A volume has only a name."""
 
@@ -72,6 +91,8 @@ class WorkloadOptions(_Part, frozen=True):
     stopped: bool = False  # the container is kept with its files, and does not run
     read_only: tuple[str, ...] = ()  # the paths of volumes, of files and of folders of files that it cannot change
     hostname: str = ""  # by default its name
+    backup: Backup | None = None
+    restore: Restore | None = None  # only beside ``backup``
 
 
 Options = tuple[WorkloadOptions, ...]
@@ -86,6 +107,8 @@ OPTION_FEATURES: Mapping[str, str] = {
     "stopped": "stop",
     "read_only": "mounts",
     "hostname": "hostname",
+    "backup": BACKUP_FEATURE,
+    "restore": BACKUP_FEATURE,
 }
 """The feature that a node needs for an option, where ``options`` is not enough."""
 

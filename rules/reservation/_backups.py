@@ -1,0 +1,57 @@
+"""What a node reports of the backups of an app, and what each snapshot says about itself (``docs/backups.md``).
+
+An app with backups has one more container, with restic and the option ``backup``. It mounts all volumes of the app.
+"""
+
+from collections.abc import Mapping
+
+import msgspec
+
+BACKUP_FEATURE = "backup"
+"""The feature of a node that takes snapshots and restores them."""
+
+VOLUMES_FOLDER = "/volumes"
+"""Each volume is a folder in this one, in the backup container and in its snapshots."""
+
+MANIFEST_PATH = "/app/manifest.json"
+"""Where each good snapshot has its `Manifest`."""
+
+GOOD_TAG = "good"
+"""The restic tag of a snapshot that is complete, and from one moment. Only these are restored."""
+
+SOURCE_PREFIX = "FROM_"
+"""What precedes the variables of the repository to restore from, as in ``FROM_RESTIC_PASSWORD``."""
+
+MAX_LISTED_SNAPSHOTS = 64
+
+
+class Snapshot(msgspec.Struct, frozen=True, omit_defaults=True):
+    """A good snapshot."""
+
+    id: str  # restic's, with all 64 digits
+    time: int  # the moment that it shows, in Unix time by the node's clock
+    revision: int  # the current one of its reservation at that moment
+    size: int = 0  # bytes of its files
+    pause: float = 0  # seconds for which the app could not write
+    stopped: bool = False  # whether all other containers were stopped, so that it has the last write
+
+
+class BackupReport(msgspec.Struct, frozen=True, omit_defaults=True):
+    """The field ``backup`` in the ``data_json`` of a backup container's result."""
+
+    reservation_id: int
+    repository: str  # the option ``backup.to`` that the snapshots belong to
+    snapshots: tuple[Snapshot, ...] = ()  # the oldest first; thinned out to `MAX_LISTED_SNAPSHOTS`
+    failure: str = ""  # why the latest backup or check has failed; it never has a password
+    restored: int = 0  # the highest ``restore.number`` that has succeeded
+
+
+class Manifest(msgspec.Struct, frozen=True):
+    """The app that a snapshot belongs to. With it, a restore needs no record of the server."""
+
+    reservation_id: int
+    customer_tid: int
+    revision: int
+    json: str  # the signed text of that revision
+    signature: str  # the customer's
+    images: Mapping[int, str] = {}  # the digest of the image that each container ran, by workload id
