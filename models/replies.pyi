@@ -102,6 +102,8 @@ class Status(Protocol):
     grace: int
     expired: bool
     kept_until: int
+    replaces: int
+    backup: StatusBackup
 
 class StatusWorkload(Protocol):
     workload_id: str
@@ -129,6 +131,25 @@ class StatusSite(Protocol):
     status: str
     message: str
     cname: str
+
+class StatusBackup(Protocol):
+    workload_id: str
+    repository: str
+    every: int
+    last: int
+    overdue: bool
+    failure: str
+    restored: int
+    preloading: bool
+    snapshots: list[StatusSnapshot]
+
+class StatusSnapshot(Protocol):
+    snapshot_id: str
+    time: int
+    revision: int
+    size: float
+    pause: float
+    stopped: bool
 
 class StatusTask(Protocol):
     who: str
