@@ -162,7 +162,7 @@ class ReservationList(CallActor):
         wanted_name = name.encode(errors="replace")  # decoding a record takes much longer than this search
         reservations = []
         statuses = []
-        status_maker = Statuses(self._context) if status else None
+        status_maker = Statuses(self._context, with_snapshots=False) if status else None
         with reading(self._context) as reader:
             found = self._of_farm(reader, wanted, farm_id) if farm_id else reader.find(wanted)
             for record in page.filled_from(found):

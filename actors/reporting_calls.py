@@ -97,8 +97,9 @@ class SetWorkloadResult(_ReportingCall):
             is_new = all(each.signature != result.signature for each in case.reservation.results)
             is_proved = self._caller.role is Role.node or (is_new and self._context.node_key_of(node_id) is not None)
             mark_node_found(self._context, node_id, self._call.name, is_proved=is_proved)
-        event = rules.ResultReported(gwid.workload_id, node_id, result)
-        return self._change(gwid.reservation_id, event, self._by(node_id), self._state)
+        cause = self._by(node_id)
+        event = rules.ResultReported(gwid.workload_id, node_id, result, cause.now)
+        return self._change(gwid.reservation_id, event, cause, self._state)
 
     def _prepare(self, message: Mapping[str, Any]) -> Mapping[str, Any]:
         """Accept ``data_json`` as a JSON value, and a signature as hex text, as nodes send them."""

@@ -33,6 +33,7 @@ from ..models.documents import (
     Zdb,
 )
 from ..released import Plain, VolumeFact, plainly_right
+from .hosting._backup_checks import check_repository as check_repository
 from .hosting._data_layout import Move as Move
 from .hosting._data_layout import Place as Place
 from .hosting._data_layout import find_mountpoint as find_mountpoint
@@ -53,6 +54,7 @@ from .hosting._option_checks import MAX_ALIAS, MAX_FILES_BYTES, MAX_NAME, name_p
 from .hosting._option_labels import describe_options
 from .hosting._option_reading import read_options, unseal_options
 from .hosting._plan import Difference, plan_of
+from .hosting._plan import find_new_restore as find_new_restore
 from .hosting._registries import is_registry, may_pull_from, registry_of
 from .hosting._registries import program_of as program_of
 from .hosting._signed_text import DIFFERS_FROM_JSON as DIFFERS_FROM_JSON
@@ -85,6 +87,7 @@ from .lifecycle._accept_rules import ACCEPTED_AS_FREE as ACCEPTED_AS_FREE
 from .lifecycle._accept_rules import add_acceptance as add_acceptance
 from .lifecycle._accept_rules import decide_acceptance as decide_acceptance  # for the actors alone
 from .lifecycle._accept_rules import sum_free_resources as sum_free_resources
+from .lifecycle._backing_up import is_routine_report as is_routine_report
 from .lifecycle._engine import apply, as_deleted, can_sign, open_case, still_needed, with_signature
 from .lifecycle._events import (
     Accepted,
@@ -206,6 +209,9 @@ from .reservation._signatures import (
 from .reservation._terms import Acceptance, Answer, Growth, Price, Site, Stamp, Terms
 from .reservation._terms import Sites as Sites
 from .status._addresses import answers_at
+from .status._backups import BackupStatus as BackupStatus
+from .status._backups import build_backup_status as build_backup_status
+from .status._backups import describe_last_backup as describe_last_backup
 from .status._nodes import OFFLINE_AFTER as OFFLINE_AFTER
 from .status._nodes import is_online as is_online
 from .status._sites import SiteStatus, site_statuses

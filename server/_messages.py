@@ -15,6 +15,7 @@ from ..rules import (
     PaymentState,
     Proposal,
     Task,
+    build_backup_status,
     full_volumes,
     get_changes,
     is_free,
@@ -77,6 +78,8 @@ def task_part(context: Context, case: Case, task: Task) -> Part:
             f"Disk {label_of(case, number)}: nine tenths of its {used_up} are used."
             for number, used_up in full_volumes(case).items()
         ]
+    if task.does == "check_backups":
+        details += _describe_backups(context, case)
     if case.proposal and (task.does in OF_REVISION or (task.does == "pay" and case.growth)):
         details += _plan(case, case.proposal)
     if task.does in ("pay", "sign_farmer", "sign_extend_paid", *OF_REVISION):
@@ -94,6 +97,14 @@ def task_part(context: Context, case: Case, task: Task) -> Part:
     if task.does == "end" and case.reservation.data_reservation.containers:
         return _add_export(part, case)
     return part
+
+
+def _describe_backups(context: Context, case: Case) -> Iterator[str]:
+    """Yield when the last backup was taken, and why the latest one failed."""
+    backup = build_backup_status(case, context.deadline_time())
+    yield f"Last backup: {date(backup.last)}" if backup.last else "It has no backup yet."
+    if backup.failure:
+        yield f"Its machine says: {backup.failure}"
 
 
 def _add_export(part: Part, case: Case) -> Part:
@@ -222,7 +233,7 @@ def revision_part(context: Context, case: Case, news: News) -> Part | None:
         if not details:
             return None
     headline = _NEWS[news.kind].format(revision=number)
-    if news.kind == CHANGED and is_stopped(case.reservation.data_reservation, statuses_of(case)):
+    if news.kind == CHANGED and is_stopped(case.reservation.data_reservation, statuses_of(case), case.backup_id):
         headline = f"It is stopped, as version {number}"
     title = f"Order {news.reservation_id}: {headline}"
     return Part(title, facts, f"/reservations/{news.reservation_id}", details, waits=news.kind == ON_CREDIT)

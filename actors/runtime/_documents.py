@@ -189,7 +189,7 @@ class Documents:
     def all_run(self, record: Record) -> bool:
         """Return whether a reservation is in deploy with all workloads ok, none full and nothing pending.
 
-        It decodes only a part. It is False if the record is damaged.
+        It decodes only a part. It is False if the record is damaged, or has backups, which can become overdue.
         """
         if record.state != NextAction.deploy:
             return False
@@ -203,7 +203,7 @@ class Documents:
             terms.requests or terms.retries or terms.stopped or terms.lost or terms.dropped or terms.changes
         )
         does_run = len(results) == len(body.placements) and all(result.state == ResultState.ok for result in results)
-        if terms.suspended:
+        if terms.suspended or terms.backups:
             return False
         return is_quiet and does_run and not any(FULL in result.data_json for result in results)
 

@@ -108,6 +108,9 @@ def change_one(context: Context, reservation_id: int, event: Event, cause: Cause
     before = current_case(context, transaction, record_of(transaction, reservation_id), cause.deadline_time)
     _use(context, transaction, reservation_id, cause.single_use)
     step = rules.apply(before, event, cause.deadline_time, context.settings)
+    if step.changed and rules.is_routine_report(before, step.case, event, cause.deadline_time):
+        transaction.replace(context.documents.record(step.case))
+        return step.case
     claim(context, transaction, event, before, step.case, cause.deadline_time)
     return _write(context, transaction, step, cause, before=before)
 

@@ -40,7 +40,10 @@ def warnings_for(context: Context, case: rules.Case, wording: rules.Wording | No
     offline = offline_nodes(context, _running_nodes(case))
     names = context.names_of(offline) if offline else {}
     offline = {wording.node(node_id, names.get(node_id, "")): seen for node_id, seen in offline.items()}
-    return rules.warnings_of(case, others, ran_before=ran_before, nodes=nodes, offline=offline, wording=wording)
+    now = context.deadline_time() if case.terms.backups else 0
+    return rules.warnings_of(
+        case, others, ran_before=ran_before, nodes=nodes, offline=offline, wording=wording, now=now
+    )
 
 
 def _ran_before_clock(context: Context, reader: Reader, reservation: rules.Reservation) -> bool:
@@ -111,8 +114,9 @@ def _related(context: Context, reader: Reader, case: rules.Case) -> list[rules.C
 class Statuses:
     """Creates the statuses for one reply. Each name is looked up once."""
 
-    def __init__(self, context: Context) -> None:
+    def __init__(self, context: Context, *, with_snapshots: bool = True) -> None:
         self._context = context
+        self._with_snapshots = with_snapshots
         self._now = context.deadline_time()
         self._new_workload, self._new_task, self._new_price, self._new_refund, self._new_payment, self._new = (
             context.registry.get(f"tfgrid.workloads.{part}.1").type for part in _PARTS
@@ -143,7 +147,7 @@ class Statuses:
         ]
         requests = case.terms.requests
         payments = [self._accounts.added_to(case, each) for each in rules.payments_of(settled, self._now)]
-        return self._new(
+        status = self._new(
             summary=rules.summary_of(case, statuses, self._now, self._find_name, offline=len(offline)),
             workloads=workloads,
             sites=self._sites(case, statuses) if case.terms.sites else [],
@@ -163,7 +167,20 @@ class Statuses:
             warnings=list(warnings),
             refunds=[self._new_refund(**msgspec.structs.asdict(each)) for each in rules.refunds_of(settled)],
             payments=[self._new_payment(**msgspec.to_builtins(each)) for each in payments],
+            replaces=case.terms.replaces,
         )
+        if case.terms.backups or case.backup_options:
+            return rules.with_fields(status, backup=self._build_backup(case))
+        return status
+
+    def _build_backup(self, case: rules.Case) -> object:
+        backup = rules.build_backup_status(case, self._now)
+        listed = backup.snapshots if self._with_snapshots else ()
+        snapshots = [msgspec.structs.asdict(snapshot) for snapshot in listed]
+        for fields in snapshots:
+            fields["snapshot_id"] = fields.pop("id")
+        new = self._context.registry.get("tfgrid.workloads.status.backup.1").type
+        return msgspec.convert(msgspec.structs.asdict(backup) | {"snapshots": snapshots}, new)
 
     def _sites(self, case: rules.Case, statuses: Sequence[rules.WorkloadStatus]) -> list[object]:
         nodes = self._context.availability_of({each.node_id for each in case.terms.sites})

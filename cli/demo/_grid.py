@@ -21,9 +21,10 @@ from ...launcher import start
 from ...server import Http
 from ...signing import Key, sign, sign_result
 from .._entries import sign_reservation
-from .._simulation import offer_everything, simulated_report
+from .._simulation import Simulation, offer_everything
 
 if TYPE_CHECKING:
+    from ...client import Workload
     from ...models.documents import Reservation
 
 _MINUTE = 60
@@ -61,6 +62,7 @@ class DemoGrid:
 
     def __init__(self, address: str) -> None:
         self._numbers = count(1)
+        self._simulation = Simulation()
         self._data = tomllib.loads(Path(__file__).with_name("demo.toml").read_text("utf-8"))
         self._orders = [Order(**each) for each in self._data["orders"]]
         self._ago = 30.0 * 24 * _HOUR
@@ -127,16 +129,28 @@ class DemoGrid:
                     continue
                 if workload.to_delete:
                     self.manager.workload_deleted(workload_id=workload.workload_id, node_id=node_id)
-                    continue
-                is_container = str(workload.type) == "container"
-                data = (simulated_report(workload) or {}) | (_NGINX if is_container else {})
-                data |= {"since": workload.content["revision"]["since"]} if "revision" in workload.content else {}
-                said: dict[str, Any] = {"state": 1, "message": "", "data_json": json.dumps(data)}
-                if fails and is_container:
-                    said = {"state": 0, "message": fails, "data_json": ""}
+                    self._simulation.delete(workload)
+                elif fails and str(workload.type) == "container":
+                    self._send_result(workload, {"state": 0, "message": fails, "data_json": ""})
                     fails = ""
-                result = {**said, "signature": sign_result(self._nodes[node_id][0], **said)}
-                self.manager.set_workload_result(global_workload_id=workload.workload_id, result=result)
+                else:
+                    self._report(workload, self._simulation.deploy(workload) or {})
+        for container in self._simulation.list_containers(made.id):
+            if data := self._simulation.describe(container):
+                self._report(container, data)
+
+    def _report(self, workload: Workload, data: dict[str, Any]) -> None:
+        """Report that a workload runs."""
+        if str(workload.type) == "container" and "backup" not in data:
+            data = data | _NGINX
+        if "revision" in workload.content:
+            data = data | {"since": workload.content["revision"]["since"]}
+        self._send_result(workload, {"state": 1, "message": "", "data_json": json.dumps(data)})
+
+    def _send_result(self, workload: Workload, said: dict[str, Any]) -> None:
+        key, _ = self._nodes[workload.content["node_id"]]
+        result = {**said, "signature": sign_result(key, **said)}
+        self.manager.set_workload_result(global_workload_id=workload.workload_id, result=result)
 
     def _person(self, name: str) -> tuple[int, Key]:
         key = _key(name)

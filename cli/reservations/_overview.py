@@ -76,4 +76,4 @@ def choose_verb(reservation: Reservation, reply: ReservationWithStatus | None) -
 
 def is_stopped(reply: ReservationWithStatus) -> bool:
     """Return whether its customer has stopped a whole reservation."""
-    return rules.is_stopped(reply.reservation.data_reservation, reply.status.workloads)
+    return rules.is_stopped(reply.reservation.data_reservation, reply.status.workloads, reply.status.backup.workload_id)

@@ -225,7 +225,7 @@ class NodesOffer(_NodeCall):
     kinds = (LS)         # the kinds of workloads that it runs: container, volume, network, zdb, kubernetes
     images = (LS)        # the forms of image addresses: docker for docker://…, flist for all others
     public_ip6 = (B)     # whether containers can have public IPv6 addresses
-    features = (LS)      # what else it can do: options, networks, change, stop, mounts, hostname, grace, ssh
+    features = (LS)      # what else it can do: options, networks, change, stop, mounts, hostname, grace, backup, ssh
     root_size = (I)      # the GiB that the root of each container takes, on SSD if it has any; counted, not priced
     architecture = (S)   # of its processor, as images name it: amd64, arm64
     registries = (LS)    # the private hosts that it pulls images from, each HOST or HOST:PORT

@@ -13,7 +13,6 @@ from typing import Literal, NamedTuple
 from ...models.documents import Container, Reservation
 from ...schema import brief
 from ..reservation._case import WorkloadRef
-from ..reservation._enums import WorkloadKind
 from ..reservation._formats import format_gwid, read_local_id
 from ..reservation._options import ContainerReport, WorkloadOptions
 from ..reservation._reports import report_of
@@ -69,12 +68,12 @@ class Revising(NamedTuple):
     after: Sequence[WorkloadRef]
 
     def list_containers(self) -> list["_Container"]:
-        """Return the containers that exist before the revision."""
+        """Return the services that exist before the revision."""
         after = {ref.workload_id: ref for ref in self.after}
         reports = {result.workload_id: report_of(result) for result in self.reservation.results}
         containers = []
         for ref in self.before:
-            if ref.kind is WorkloadKind.container:
+            if ref.is_service:
                 gwid = format_gwid(self.reservation.id, ref.workload_id)
                 name = _get_options(ref).name or gwid
                 report = reports.get(gwid, ContainerReport())
@@ -202,7 +201,7 @@ def _plan_removal(revising: Revising, container: _Container, inspected: Inspecte
     """Yield the folders of a removed container: those on its own disk, and those that nobody sees as it did."""
     for path in container.report.image_volumes:
         yield container.describe(path, "deleted", "is deleted for good with its container, as it is on no volume")
-    remaining = [ref for ref in revising.after if ref.kind is WorkloadKind.container]
+    remaining = [ref for ref in revising.after if ref.is_service]
     mounted = {gwid for ref in remaining for gwid in revising.list_mounts(ref).values()}
     for path, gwid in container.mounts.items():
         if gwid not in mounted:
@@ -216,7 +215,7 @@ def _find_successor(revising: Revising, container: _Container, path: str) -> Wor
     """Return the added container that is most likely a removed one under a new name, by its program or its volume."""
     gwid = container.mounts[path]
     known = {ref.workload_id for ref in revising.before}
-    added = [ref for ref in revising.after if ref.kind is WorkloadKind.container and ref.workload_id not in known]
+    added = [ref for ref in revising.after if ref.is_service and ref.workload_id not in known]
 
     def rate_likeness(ref: WorkloadRef) -> tuple[bool, bool, bool]:
         mounts = revising.list_mounts(ref)

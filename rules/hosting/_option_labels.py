@@ -5,11 +5,12 @@ from collections.abc import Iterator, Sequence
 
 from ...errors import printable
 from ...schema import brief
-from ...words import count
-from ..reservation._options import File, Healthcheck, WorkloadOptions
+from ...words import count, duration
+from ..reservation._options import Backup, File, Healthcheck, Restore, WorkloadOptions
 from ..reservation._resources import cores_of
 
 _MAX_CONTENT = 1000  # characters of a file that are shown
+_SHORT_ID = 8  # digits of a snapshot's id, as restic shows it
 _CONDITIONS = {
     "service_started": "has started",
     "service_healthy": "is healthy",
@@ -38,6 +39,7 @@ def describe_options(options: WorkloadOptions | None, entrypoint: str = "") -> l
 
 def _label_options(options: WorkloadOptions) -> Iterator[tuple[str, str]]:
     """Yield a label and a text for each option. The text can be empty for an option that is not set."""
+    yield from _label_backups(options)
     yield "aliases", ", ".join(options.aliases)
     yield "host name", options.hostname
     yield "entrypoint", _format_arguments(options.entrypoint)
@@ -64,6 +66,27 @@ def _label_options(options: WorkloadOptions) -> Iterator[tuple[str, str]]:
         yield "registry login", options.registry_login.username
     if options.sealed:
         yield "sealed", "files, commands or a registry login, which only its node can read"
+
+
+def _label_backups(options: WorkloadOptions) -> Iterator[tuple[str, str]]:
+    """Yield the labels and texts of what a backup container does."""
+    if options.restore:
+        yield "restore", f"revision {options.restore.number} {describe_restore(options.restore)}"
+    if options.backup:
+        yield "backups", describe_backup(options.backup)
+
+
+def describe_backup(backup: Backup) -> str:
+    """Return where a backup container sends the data, and how often."""
+    pause = f"pausing writes for up to {backup.max_pause:g} s"
+    return f"sends a copy of all volumes to {backup.to} every {duration(backup.every)}, {pause}"
+
+
+def describe_restore(restore: Restore) -> str:
+    """Return what a restore does to the data."""
+    source = f" from {restore.source}" if restore.source else ""
+    purpose = ", to prepare a move" if restore.preload else ""
+    return f"REPLACES THE DATA of all volumes with snapshot {restore.snapshot[:_SHORT_ID]}{source}{purpose}"
 
 
 def _label_stopping(options: WorkloadOptions) -> Iterator[tuple[str, str]]:

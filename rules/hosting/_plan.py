@@ -8,13 +8,14 @@ import msgspec
 from ...errors import Problem
 from ...models.documents import Network
 from ...schema import NOT_SET, brief
-from ..reservation._case import Case, Proposal, QueueRow, WorkloadRef, workloads_of
+from ..reservation._case import Case, Proposal, QueueRow, WorkloadRef, with_fields, workloads_of
 from ..reservation._enums import WorkloadKind
 from ..reservation._formats import format_gwid, read_local_id
-from ..reservation._options import WorkloadOptions
+from ..reservation._options import Restore, WorkloadOptions
 from ..reservation._reports import report_of, reverted
 from ..reservation._resources import compute_resources
 from ._networks import iter_network_members
+from ._option_labels import describe_backup, describe_restore
 from ._sites import Route, Routes, build_routes
 
 _FIXED = ("signing_request_provision", "signing_request_delete", "expiration_provisioning", "expiration_reservation")
@@ -93,8 +94,33 @@ def _get_name(ref: WorkloadRef) -> str:
 def _describe_workload(ref: WorkloadRef, action: Literal["add", "remove"]) -> Difference:
     """Return the difference that adds or removes a whole workload, with its sizes and image as details."""
     values = _flatten_fields(ref)
-    details = ", ".join(_format_field(field, values[field]) for field in _UNITS if field in values)
+    sizes = ", ".join(_format_field(field, values[field]) for field in _UNITS if field in values)
+    backups = _describe_backups(None, ref.options) if action == "add" else _describe_backups(ref.options, None)
+    details = "; ".join([*backups, sizes])
     return Difference(ref.workload.workload_id, ref.kind.name, _get_name(ref), action, (), details, ref.node_ids)
+
+
+def _describe_backups(old: WorkloadOptions | None, new: WorkloadOptions | None) -> Iterator[str]:
+    """Yield what changes about the restore and the backups of a container. They come first in its details."""
+    before = old or WorkloadOptions()
+    after = new or WorkloadOptions()
+    if restore := find_new_restore(before, after):
+        yield f"it {describe_restore(restore)}"
+    elif after.restore and after.restore != before.restore:
+        yield "its move begins" if after.restore.preload else "its move ends"
+    elif new and before.restore and not after.restore:
+        yield "it no longer names a snapshot, which changes no data"
+    if after.backup != before.backup:
+        yield f"it {describe_backup(after.backup)}" if after.backup else "backups end"
+
+
+def find_new_restore(before: WorkloadOptions | None, after: WorkloadOptions | None) -> Restore | None:
+    """Return the restore that the next version of a container asks for, unless the present one does, too."""
+    old = before.restore if before else None
+    new = after.restore if after else None
+    if old and new and with_fields(old, preload=new.preload) == new:
+        return None
+    return new
 
 
 def _compare_versions(old: WorkloadRef, new: WorkloadRef, old_routes: Routes, new_routes: Routes) -> Difference | None:
@@ -150,8 +176,10 @@ def _describe_changes(fields: list[str], old: WorkloadRef, new: WorkloadRef) -> 
     """Describe the changed fields of a workload for people. Only sizes and images appear with their values."""
     before = _flatten_fields(old)
     after = _flatten_fields(new)
-    parts: dict[str, list[str]] = {}
+    parts: dict[str, list[str]] = {text: [] for text in _describe_backups(old.options, new.options)}
     for field in fields:
+        if field in ("backup", "restore"):
+            continue
         group, _, name = field.partition(".")
         if field in _UNITS and field in before and field in after:
             parts[f"{_format_field(field, before[field])} → {_format_value(field, after[field])}"] = []
@@ -280,7 +308,7 @@ def _check_removal(
 
 
 def _find_possible_users(case: Case, volume: WorkloadRef, after: Mapping[int, WorkloadRef]) -> list[str]:
-    """Return the remaining containers that mount a volume, or may still run an earlier version that does."""
+    """Return the remaining services that mount a volume, or may still run an earlier version that does."""
     number = volume.workload.workload_id
     node_id = volume.workload.node_id
     present = _index_current_workloads(case)
@@ -288,7 +316,7 @@ def _find_possible_users(case: Case, volume: WorkloadRef, after: Mapping[int, Wo
     unsettled = {placement.workload_id for placement in (*reverted(case), *case.failed())}
     users = []
     for other, ref in present.items():
-        if other in after and ref.kind is WorkloadKind.container and ref.workload.node_id == node_id:
+        if other in after and ref.is_service and ref.workload.node_id == node_id:
             stamp = case.stamp_of(node_id, other)
             mounts = any(
                 mount.volume_id == gwid or read_local_id(mount.volume_id) == number for mount in ref.workload.volumes

@@ -21,7 +21,7 @@ from typing import Annotated, Any
 import msgspec
 
 from ...errors import InputError, Problem
-from ...schema import brief
+from ...schema import NOT_SET, brief
 from ..reservation._options import Options
 from ..reservation._terms import Price, Sites
 from ._option_reading import parse_json_object, read_options
@@ -31,7 +31,7 @@ DIFFERS_FROM_JSON = "differs from the json text, which is signed; leave out json
 MAX_DEVICE_NAME = 60
 
 _LISTS: Mapping[str, Callable[[object], tuple[Any, list[Problem]]]] = {"options": read_options, "publish": read_sites}
-_IN_DATA = ("name", "grace", *_LISTS)  # clients can send these in ``data_reservation``, too
+_IN_DATA = ("name", "grace", "replaces", *_LISTS)  # clients can send these in ``data_reservation``, too
 _NAME = re.compile(r"[a-z0-9][a-z0-9_-]{0,62}")
 _MAX_UNIX_TIME = 2**34
 _Number = Annotated[int, msgspec.Meta(ge=0, lt=2**31)]
@@ -61,6 +61,7 @@ class Extras(msgspec.Struct, frozen=True):
     prices: Any = None  # as signed, for `check_prices`; None if the text has none
     heading: Heading | None = None  # only `parse_extras` sets it, and only for a revision
     grace: bool = False  # whether the customer asks for a grace period
+    replaces: int = 0  # the reservation that this one is moved or restored from
 
 
 # A text that was registered
@@ -172,7 +173,22 @@ def read_extras(signed: Mapping[str, Any] | None, in_data: Mapping[str, object])
         name = signed.get("name")
         prices = signed.get("prices")
     valid_name = str(name) if is_name(name) else ""
-    return Extras(valid_name, options, sites, prices, grace=_read_grace(signed, in_data, problems)), problems
+    grace = _read_grace(signed, in_data, problems)
+    replaces = _read_replaces(signed, in_data, problems)
+    return Extras(valid_name, options, sites, prices, grace=grace, replaces=replaces), problems
+
+
+def _read_replaces(signed: Mapping[str, Any] | None, in_data: Mapping[str, object], problems: list[Problem]) -> int:
+    """Return the id in ``replaces``, or 0. Any other signed value can be a client's own. Add errors to ``problems``."""
+    sent = in_data.get("replaces")
+    value = sent if signed is None else signed.get("replaces")
+    if sent and sent != value:
+        problems.append(Problem(DIFFERS_FROM_JSON, "data_reservation.replaces"))
+    if type(value) is int and 0 <= value < NOT_SET:
+        return value
+    if signed is None and sent is not None:
+        problems.append(Problem("must be the id of a reservation", "data_reservation.replaces"))
+    return 0
 
 
 def _read_grace(signed: Mapping[str, Any] | None, in_data: Mapping[str, object], problems: list[Problem]) -> bool:
@@ -270,10 +286,11 @@ def _parse_amount(amount: object) -> Decimal:
 
 
 def append_extras(text: str, extras: Extras) -> str:
-    """Add options, public names, the reservation's name and its wish for grace to the JSON text of its data."""
+    """Add options, public names, and the other extra fields of a registration to the JSON text of its data."""
     for field, value in (("options", extras.options), ("publish", extras.sites), ("name", extras.name)):
         text = append_field(text, field, value)
-    return append_field(text, "grace", extras.grace)
+    text = append_field(text, "grace", extras.grace)
+    return append_field(text, "replaces", extras.replaces)
 
 
 def append_prices(text: str, prices: Sequence[Price]) -> str:

@@ -161,6 +161,7 @@ class ResultReported(Reported, frozen=True):
     """A node sent a result, which can say that the workload is deleted."""
 
     name = "set_workload_result"
+    epoch: int = 0  # Unix time by the clock; the time of deadlines can be behind it
 
 
 class WorkloadDeleted(Reported, frozen=True):

@@ -100,7 +100,10 @@ def is_removal(case: Case, event: events.Reported, _now: int) -> bool:
 
 
 def _check_proposal(case: Case, proposal: Proposal) -> None:
-    """Refuse a revision that cannot be carried out now. A lost node can get a stop, which it finds if it returns."""
+    """Refuse a revision that cannot be carried out now.
+
+    A stop always can: a lost node finds it if it returns, and an expired app stays stopped if it is extended.
+    """
     InputError.raise_if_any(check_plan(case, proposal))
     stopped = {options.workload_id for options in proposal.options if options.stopped}
     for difference in plan_of(case, proposal):
@@ -109,7 +112,7 @@ def _check_proposal(case: Case, proposal: Proposal) -> None:
         for node_id in difference.node_ids:
             if node_id in case.lost_nodes() and not is_stop:
                 raise make_conflict(case, f"cannot change workload {gwid}: its node is lost")
-            if case.is_suspended(node_id):
+            if case.is_suspended(node_id) and not is_stop:
                 raise refuse_suspended(case)
             if case.is_ending(node_id, difference.workload_id):
                 raise make_conflict(case, f"cannot change workload {gwid}: it is being deleted or retried")

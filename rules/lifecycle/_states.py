@@ -17,6 +17,7 @@ from ..reservation._enums import CATEGORY_OF, NextAction, Purpose, ResultState, 
 from ..reservation._formats import format_gwid
 from ..reservation._quorum import quorum
 from ..reservation._reports import read_since
+from . import _backing_up as backups
 from . import _ending as ending
 from . import _events as events
 from . import _expiring as expiry
@@ -196,6 +197,11 @@ def record_result(case: Case, event: events.Reported, _now: int, **changes: obje
     return Step(after, dequeue=(row,))
 
 
+def record_report(case: Case, event: events.ResultReported, now: int) -> Step:
+    """Record the result and the snapshots that it lists, and remove the workload from the node's queue."""
+    return record_result(backups.keep_report(case, event, now), event, now)
+
+
 def mark_deleted(case: Case, event: events.Reported, now: int) -> Step:
     """Mark the workload as deleted, and remove it from the node's queue."""
     return record_result(case, event, now, state=type(event.result.state)(ResultState.deleted))
@@ -233,7 +239,7 @@ _LINES: tuple[tuple[tuple[NextAction | None, ...], str, Condition, NextAction | 
     (EARLY,            "deadline",            has_provisioning_expired,  invalid, do_nothing),
     (EARLY,            "deadline",            has_reservation_expired,   invalid, do_nothing),
     (EARLY,            "deadline",            money.has_hold_expired,    SAME,    money.release_hold),
-    ((deploy,),        "set_workload_result", is_current_result,         SAME,    record_result),
+    ((deploy,),        "set_workload_result", is_current_result,         SAME,    record_report),
     ((deploy,),        REPORT,                change.is_removal,         SAME,    change.drop_workload),
     ((deploy,),        REPORT,                is_deletion_for_retry,     SAME,    retry.queue_rerun),
     ((deploy,),        REPORT,                is_requested_deletion,     SAME,    mark_deleted),
@@ -267,6 +273,7 @@ _LINES: tuple[tuple[tuple[NextAction | None, ...], str, Condition, NextAction | 
     ((deploy, delete), "node_found",          ending.uses_node,          SAME,    ending.mark_found),
     ((deploy,),        "at once",             expiry.is_extended,        SAME,    expiry.resume_containers),
     ((deploy,),        "at once",             expiry.is_kept_longer,     SAME,    expiry.record_deletion_time),
+    ((deploy,),        "at once",             backups.has_new_period,    SAME,    backups.restart_periods),
     ((deploy,),        "deadline",            expiry.has_time_expired,   SAME,    expiry.expire_workloads),
 )
 # fmt: on

@@ -3,6 +3,7 @@
 An app with backups has one more container, with restic and the option ``backup``. It mounts all volumes of the app.
 """
 
+import re
 from collections.abc import Mapping
 
 import msgspec
@@ -24,6 +25,8 @@ SOURCE_PREFIX = "FROM_"
 
 MAX_LISTED_SNAPSHOTS = 64
 
+SNAPSHOT_ID = re.compile(r"[0-9a-f]{64}")
+
 
 class Snapshot(msgspec.Struct, frozen=True, omit_defaults=True):
     """A good snapshot."""
@@ -44,6 +47,18 @@ class BackupReport(msgspec.Struct, frozen=True, omit_defaults=True):
     snapshots: tuple[Snapshot, ...] = ()  # the oldest first; thinned out to `MAX_LISTED_SNAPSHOTS`
     failure: str = ""  # why the latest backup or check has failed; it never has a password
     restored: int = 0  # the highest ``restore.number`` that has succeeded
+
+
+class BackupRecord(msgspec.Struct, frozen=True, array_like=True):
+    """What the server keeps of the reports. It outlives the backup container and its results."""
+
+    period: int = 0  # the seconds between two backups; 0 while none are expected
+    counted_from: int = 0  # the last snapshot, or since when backups are expected, in the time of deadlines
+    last: int = 0  # the time of the last snapshot, which everybody may see
+    repository: str = ""
+    snapshots: tuple[Snapshot, ...] = ()
+    failure: str = ""
+    restored: int = 0
 
 
 class Manifest(msgspec.Struct, frozen=True):

@@ -77,6 +77,11 @@ class WorkloadRef(msgspec.Struct, frozen=True):
         return cast("int", self.workload.workload_id)
 
     @property
+    def is_service(self) -> bool:
+        """Whether it is a container, and not the one that takes the backups."""
+        return self.kind is WorkloadKind.container and not (self.options and self.options.backup)
+
+    @property
     def container(self) -> Container:
         """The workload with its type, if it is a container."""
         return cast("Container", self.workload)
@@ -178,6 +183,26 @@ class Case(msgspec.Struct, frozen=True, gc=False):
     def removed(self) -> tuple[int, ...]:
         """The workloads that a revision has removed. They stay in the data until their nodes have deleted them."""
         return self.terms.changes.removed if self.terms.changes else ()
+
+    @property
+    def backup_options(self) -> WorkloadOptions | None:
+        """The options of the container that takes its backups; None if they are off."""
+        for options in self.options:
+            if options.backup and options.workload_id not in self.removed:
+                return options
+        return None
+
+    @property
+    def backup_id(self) -> str:
+        """The global id of that container; empty if backups are off."""
+        options = self.backup_options
+        return format_gwid(self.reservation.id, options.workload_id) if options else ""
+
+    @property
+    def is_preloading(self) -> bool:
+        """Whether it is the target of a move that has not ended."""
+        options = self.backup_options
+        return bool(options and options.restore and options.restore.preload)
 
     def stamp_of(self, node_id: str, workload_id: int) -> Stamp:
         """Return which revision last changed a workload on a node."""

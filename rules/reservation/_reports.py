@@ -7,7 +7,11 @@ from typing import Literal
 
 import msgspec
 
+from ...errors import printable
 from ...models.documents import Result
+from ...schema import brief
+from ...words import DAY
+from ._backups import MAX_LISTED_SNAPSHOTS, SNAPSHOT_ID, BackupReport, Snapshot
 from ._case import Case, Placement, with_fields
 from ._enums import CATEGORY_OF, ResultState, WorkloadKind
 from ._formats import is_port, read_address
@@ -27,6 +31,7 @@ _BEFORE_LOGS = "; its last output: "
 _BETWEEN_LINES = " | "
 
 _MAX_QUOTED = 600  # characters of logs
+_MAX_SIZE = 2**63  # bytes of a snapshot
 
 _decode_report = msgspec.json.Decoder(ContainerReport).decode
 
@@ -137,6 +142,58 @@ def full_volumes(case: Case) -> dict[int, str]:
     return found
 
 
+class _Backups(msgspec.Struct):
+    """The report in the ``data_json`` of a backup container's result."""
+
+    backup: BackupReport | None = None
+
+
+_decode_backups = msgspec.json.Decoder(_Backups).decode
+_decode_fields = msgspec.json.Decoder(dict[str, msgspec.Raw]).decode
+
+
+def read_backup_report(result: Result) -> BackupReport | None:
+    """Return the report in a result, without impossible snapshots; None if it is missing or malformed."""
+    try:
+        report = _decode_backups(result.data_json or "{}").backup
+    except (ValueError, RecursionError):
+        return None
+    if report is None:
+        return None
+    by_id = {snapshot.id: snapshot for snapshot in report.snapshots if _is_possible(snapshot)}
+    snapshots = sorted(by_id.values(), key=lambda snapshot: snapshot.time)
+    failure = printable(brief(" ".join(report.failure.split()), _MAX_QUOTED))
+    return with_fields(report, snapshots=tuple(snapshots[-MAX_LISTED_SNAPSHOTS:]), failure=failure)
+
+
+def _is_possible(snapshot: Snapshot) -> bool:
+    has_amounts = 0 <= snapshot.size < _MAX_SIZE and 0 <= snapshot.pause <= DAY
+    return has_amounts and snapshot.time > 0 and snapshot.revision > 0 and bool(SNAPSHOT_ID.fullmatch(snapshot.id))
+
+
+def _hide_backups(case: Case) -> Case:
+    """Return a case without the repository, the snapshots and the failure of its backups."""
+    if case.terms.backups:
+        case = case.agreed_on(backups=with_fields(case.terms.backups, repository="", snapshots=(), failure=""))
+    if shown := case.backup_options:
+        hidden = with_fields(shown, backup=with_fields(shown.backup, to=""))
+        case = with_fields(case, options=tuple([hidden if entry is shown else entry for entry in case.options]))
+    return case
+
+
+def _hide_backup_report(result: Result) -> Result:
+    """Return a result without its `BackupReport`, and without the message, which may repeat the failure."""
+    if '"backup"' not in result.data_json:
+        return result
+    try:
+        fields = _decode_fields(result.data_json)
+    except (ValueError, RecursionError):
+        return with_fields(result, data_json="")
+    if fields.pop("backup", None) is None:
+        return result
+    return with_fields(result, message="", data_json=msgspec.json.encode(fields).decode())
+
+
 def append_log_lines(reason: str, lines: Sequence[str]) -> str:
     """Return the message of a failed container's result: the reason, and the end of its logs."""
     if not lines:
@@ -153,7 +210,8 @@ def split_log_lines(message: str) -> tuple[str, list[str]]:
 
 
 def without_logs(case: Case) -> Case:
-    """Return a case without the messages and data that can quote the logs of its containers."""
+    """Return a case without the messages and data that can quote the logs of its containers, or list its backups."""
+    case = _hide_backups(case)
     results = [hide_logs(result) for result in case.reservation.results]
     if results == case.reservation.results:
         return case
@@ -165,6 +223,7 @@ def hide_logs(result: Result) -> Result:
 
     A reverted container is ok, but its message is hidden too, as it says why the revision failed.
     """
+    result = _hide_backup_report(result)
     if report_of(result).reverted and result.state == ResultState.ok:
         return with_fields(result, message=_FOR_PARTIES)
     if result.state == ResultState.ok or result.category != CATEGORY_OF[WorkloadKind.container]:

@@ -8,6 +8,8 @@ from typing import NamedTuple
 
 import msgspec
 
+from ._backups import BackupRecord
+
 Amounts = tuple[int, int, int, int]
 """Thousandths of cores, MiB of memory, and GiB of hard disk and of SSD."""
 
@@ -162,3 +164,5 @@ class Terms(msgspec.Struct, frozen=True, array_like=True):
     grace: int = 0  # the seconds for which its farms keep its data after the expiry; see `Case.grace_of`
     suspended: tuple[int, ...] = ()  # the farmers at whose nodes it has expired, and is in its grace period
     kept: Mapping[int, int] = {}  # until when its data was promised while an extension waited, by farmer
+    replaces: int = 0  # the reservation that it was moved or restored from
+    backups: BackupRecord | None = None  # None if it never had any

@@ -9,6 +9,7 @@ from ...errors import Conflict
 from ...models.documents import Data, Result
 from ...models.replies import StatusWorkload
 from ...words import count, time_left
+from ..lifecycle._backing_up import is_backup_overdue
 from ..lifecycle._states import next_deadline, next_stop
 from ..lifecycle._tasks import SIGNING, describe_signers, ends_soon, who_signs, why_invalid
 from ..reservation._case import Case, Placement, Progress, is_deletion, with_fields
@@ -93,11 +94,16 @@ def _decide_status(case: Case, placement: Placement, result: Result | None) -> s
     return ResultState(result.state).name
 
 
-def is_stopped(data: Data, workloads: Sequence[WorkloadStatus | StatusWorkload]) -> bool:
-    """Return whether all containers of a reservation are stopped, but for jobs that are done."""
+def is_stopped(data: Data, workloads: Sequence[WorkloadStatus | StatusWorkload], backup_id: str = "") -> bool:
+    """Return whether all services of a reservation are stopped, but for jobs that are done.
+
+    ``backup_id`` is the global id of its backup container, which is no service.
+    """
     if not any(workload.stopped for workload in workloads):
         return False
     idle = {parse_gwid(workload.workload_id).workload_id for workload in workloads if workload.stopped or workload.done}
+    if backup_id:
+        idle.add(parse_gwid(backup_id).workload_id)
     return all(container.workload_id in idle for container in data.containers)
 
 
@@ -162,6 +168,7 @@ def summary_of(
     if reverted:
         others.append(f"{len(reverted)} reverted")
     stopped = [workload for workload in statuses if workload.stopped and not workload.done]
+    stopped = [workload for workload in stopped if workload.workload_id != case.backup_id]
     if stopped:
         others.append(f"{len(stopped)} stopped")
     if case.proposal:
@@ -171,6 +178,7 @@ def summary_of(
         others.append(f"{offline} {noun} offline")
     if full := full_volumes(case):
         others.append(f"{count(len(full), 'volume')} nearly full")
+    others += _summarise_backups(case, now)
     ending = ends_soon(case.reservation.customer_tid, case.reservation.epoch, next_stop(case))
     if case.terms.suspended:
         verb = "is deleted" if case.has_expired else "a part is deleted"
@@ -178,3 +186,12 @@ def summary_of(
     elif state is NextAction.deploy and ending.begins <= now:
         others.append(f"ends in {time_left(case.ends - now)}")
     return ", ".join([f"{counted[goal]} of {len(statuses)} {goal}", *others])
+
+
+def _summarise_backups(case: Case, now: int) -> list[str]:
+    """Return what is wrong with the backups of a reservation."""
+    if case.terms.backups is None or case.state is not NextAction.deploy:
+        return []
+    if is_backup_overdue(case, now):
+        return ["backup overdue"]
+    return ["backup failed"] if case.terms.backups.failure else []

@@ -11,6 +11,7 @@ from ..reservation._case import Case, is_deletion
 from ..reservation._enums import NextAction
 from ..reservation._formats import Gwid, format_gwid, read_gwid, read_local_id
 from ..reservation._reports import full_volumes, report_of
+from ..status._backups import build_backup_status
 from ._known import iter_foreign_mounts, list_foreign_members
 
 
@@ -54,12 +55,13 @@ def warnings_of(
     nodes: Mapping[str, Availability] = MappingProxyType({}),
     offline: Mapping[str, int] = MappingProxyType({}),
     wording: Wording = _PROTOCOL,
+    now: int = 0,
 ) -> list[str]:
     """Return warnings about what can lose a reservation's data, end it early, or has no effect.
 
     ``others`` has the customer's reservations on the same nodes that are neither over nor being deleted. ``ran_before``
     is whether nodes got it from version 0.1.0, with its end. ``nodes`` has the offers of its nodes, ``offline`` the
-    last poll of those that are offline. ``wording`` says what things are called.
+    last poll of those that are offline. ``wording`` says what things are called. An overdue backup needs ``now``.
     """
     if case.state > NextAction.deploy:
         return []
@@ -71,6 +73,8 @@ def warnings_of(
         *_warn_of_image_volumes(case, wording),
         *_warn_of_terminals(case, nodes, wording),
     ]
+    if case.terms.backups:
+        warnings += _warn_of_backups(case, now, wording)
     for answer in case.terms.declined:
         reason = f" ({answer.reason})" if answer.reason else ""
         warnings.append(f"{wording.person(answer.tid)} declined the extension{reason}")
@@ -103,6 +107,16 @@ def _warn_of_full_volumes(case: Case, wording: Wording) -> Iterator[str]:
         yield f"{volume} {problem}; make it larger, or delete files"
 
 
+def _warn_of_backups(case: Case, now: int, wording: Wording) -> Iterator[str]:
+    """Yield a warning if the backup is overdue, and one if the latest has failed."""
+    backup = build_backup_status(case, now)
+    if backup.overdue:
+        last = f"the last good one is from {wording.time(backup.last)}" if backup.last else "there is no good one yet"
+        yield f"its backup is overdue: {last}"
+    if backup.failure:
+        yield f"its latest backup failed: {backup.failure}"
+
+
 def _warn_of_shared_volumes(case: Case, others: Sequence[Case], wording: Wording) -> Iterator[str]:
     """Yield a warning for each container that mounts a volume which a container of another reservation mounts."""
     theirs = {volume: (other, workload_id) for other in others for volume, workload_id in _iter_writers(other)}
@@ -117,12 +131,13 @@ def _warn_of_shared_volumes(case: Case, others: Sequence[Case], wording: Wording
 
 
 def _iter_writers(case: Case) -> Iterator[tuple[Gwid, int]]:
-    """Yield the volumes that containers mount, each with the id of the container, unless it is done or deleted."""
+    """Yield the volumes that services mount, each with the id of the container, unless it is done or deleted."""
     ended = {
         placement.workload_id for placement, result in case.reports() if is_deletion(result) or report_of(result).done
     }
+    backups = {options.workload_id for options in case.options if options.backup}
     for container in case.reservation.data_reservation.containers:
-        if container.workload_id in ended:
+        if container.workload_id in ended or container.workload_id in backups:
             continue
         for mount in container.volumes:
             local_id = read_local_id(mount.volume_id)

@@ -40,7 +40,7 @@ def revision_data(page: PageRequest, case: Case, ahead: Case, items: Sequence[It
     good = max((revision.number for revision in counted if revision.outcome == "ok"), default=0)
     runs = good if any(item.status.revision == case.revision for item in reverted) else case.revision
     is_offline = any(item.state.word == OFFLINE for item in items)
-    is_stopped = rules.is_stopped(case.reservation.data_reservation, [item.status for item in items])
+    is_stopped = rules.is_stopped(case.reservation.data_reservation, [item.status for item in items], case.backup_id)
     if is_offline or is_stopped or not is_running:
         runs = 0
     return {

@@ -52,7 +52,7 @@ def app_state(page: PageRequest, case: Case) -> State:
             if state.word == word:
                 is_about_part = word != OFFLINE and state.reason
                 return State(word, f"{part_name(case, status)}: {state.reason}") if is_about_part else state
-    if rules.is_stopped(case.reservation.data_reservation, [status for status, _ in parts]):
+    if rules.is_stopped(case.reservation.data_reservation, [status for status, _ in parts], case.backup_id):
         return State(STOPPED)
     went_back = next((status for status, _ in parts if status.reverted), None)
     return State(RUNNING, f"{part_name(case, went_back)} went back to its earlier version" if went_back else "")

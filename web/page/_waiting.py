@@ -21,6 +21,7 @@ TASK_LABELS = {
     "sign_farmer": ("pay", "Confirm the payment of {customer}", "Confirm…"),
     "pay": ("pay", "Pay {farmers}", "Pay…"),
     "look": ("container", "Look at what failed", "View…"),
+    "check_backups": ("volume", "Its backup is overdue", "View…"),
     "free_space": ("volume", "A disk is nearly full: make it larger, or delete files", "View…"),
     "end": ("clock", "Extend it, or copy your data", "Extend…"),
     "sign_extend": ("person", "Agree that {customer} uses it longer", "Agree…"),

@@ -18,13 +18,13 @@ from ..._command import InFarm, Interval, command
 from ..._entries import KEPT, refuse_nothing
 from ..._lazy import client, drafts
 from ..._session import Session
-from ..._simulation import offer_everything, simulated_change, simulated_report
+from ..._simulation import Simulation, offer_everything, simulated_change
 from . import _node_join  # noqa: F401 - it declares a command
 from ._node_output import label_node, node_columns, print_node
 from ._node_run import manager_for_node, say_that_it_polls
 
 if TYPE_CHECKING:
-    from ....client import Workload
+    from ....client import NodeAgent, Workload
     from ....models.manager import Manager
 
 Kind = StrEnum("Kind", ["zdb", "container", "volume", "network", "kubernetes"])
@@ -238,15 +238,17 @@ def simulate(
     Meanwhile, you can order workloads on it from another terminal. When you run it again, it is the same node and
     continues.
     """
+    simulation = Simulation()
 
     def deploy(workload: Workload) -> object:
         if str(workload.type) in (fail or ()):
             raise RuntimeError("simulated failure")
         session.note(f"runs {workload.type} {workload.workload_id}")
-        return simulated_report(workload)
+        return simulation.deploy(workload)
 
     def delete(workload: Workload) -> None:
         session.note(f"deletes {workload.type} {workload.workload_id}")
+        simulation.delete(workload)
 
     disks = {"hru": size_in(hdd, "GiB", path="--hdd"), "sru": size_in(ssd, "GiB", path="--ssd")}
     amount = {"cru": cpu, "mru": size_in(memory, "GiB", path="--memory"), **disks}
@@ -261,17 +263,29 @@ def simulate(
     offer_everything(manager, pair.node_id, gateway_domain, images=["docker", "flist"], public_ip6=True)
     following = session.command_line("up")
     say_that_it_polls(session, manager, pair.node_id, str(farm_id), once=once, following=following)
-    change = simulated_change(deploy)
-    with client.NodeAgent(manager, key=pair, deploy=deploy, delete=delete, change=change, interval=interval) as agent:
+    with client.NodeAgent(
+        manager,
+        key=pair,
+        deploy=deploy,
+        delete=delete,
+        change=simulated_change(deploy),
+        check=lambda _: "",  # without it, the agent does not call ``describe``
+        describe=simulation.describe,
+        interval=interval,
+    ) as agent:
         if once:
             agent.run_once()
         else:
-            stop = threading.Event()
-            threading.Thread(target=_report_uptime, args=(manager, pair.node_id, stop), daemon=True).start()
-            try:
-                agent.run(stop)
-            finally:
-                stop.set()
+            _run_until_interrupted(manager, agent)
+
+
+def _run_until_interrupted(manager: Manager, agent: NodeAgent) -> None:
+    stop = threading.Event()
+    threading.Thread(target=_report_uptime, args=(manager, agent.node_id, stop), daemon=True).start()
+    try:
+        agent.run(stop)
+    finally:
+        stop.set()
 
 
 def _report_uptime(manager: Manager, node_id: str, stop: threading.Event) -> None:

@@ -28,6 +28,7 @@ DOES = {
     "set_workload_result": "report on workloads",
     "workload_deleted": "delete workloads",
     "look": "look at a workload that failed",
+    "check_backups": "find out why a backup is overdue",
     "free_space": "enlarge a volume that is nearly full, or delete files",
     "outage": "ask the farmer about an offline node",
     "sign_extend": "agree to an extension",

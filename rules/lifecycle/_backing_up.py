@@ -1,0 +1,114 @@
+"""Keeps what nodes report of backups, and says when one is overdue (``docs/backups.md``).
+
+The first lines of the docstrings of conditions and effects are printed on the page ``docs/states.md``.
+"""
+
+from ..reservation._backups import BackupRecord, BackupReport, Snapshot
+from ..reservation._case import Case, Step, with_fields
+from ..reservation._enums import NextAction, ResultState
+from ..reservation._formats import format_gwid
+from ..reservation._reports import read_backup_report, report_of
+from . import _events as events
+
+_OVERDUE_PERIODS = 3
+_LATE_PERIODS = 2  # fewer, so that the history has each report that ends a task
+
+
+def has_new_period(case: Case, _event: object, _now: int) -> bool:
+    """Backups begin, end, or get another period."""
+    record = case.terms.backups
+    return _find_period(case) != (record.period if record else 0)
+
+
+def restart_periods(case: Case, _event: object, now: int) -> Step:
+    """Count the periods without a backup from now."""
+    record = case.terms.backups or BackupRecord()
+    failure = record.failure if case.backup_options else ""
+    restarted = with_fields(record, period=_find_period(case), counted_from=now, failure=failure)
+    return Step(case.agreed_on(backups=restarted))
+
+
+def _find_period(case: Case) -> int:
+    """Return the seconds between two backups of a deployed reservation; 0 if none are expected."""
+    options = case.backup_options
+    if options is None or options.backup is None or case.is_preloading:
+        return 0
+    for workload_id, _, node_id in case.placements:
+        has_ended = case.is_suspended(node_id) or case.owner_of(node_id) in case.terms.stopped
+        if workload_id == options.workload_id and has_ended:
+            return 0
+    return options.backup.every
+
+
+def compute_overdue_time(case: Case) -> int:
+    """Return from when the backup of a reservation is overdue, in Unix time; 0 if none is expected."""
+    record = case.terms.backups
+    if record is None or not record.period or case.state is not NextAction.deploy:
+        return 0
+    return record.counted_from + _OVERDUE_PERIODS * record.period
+
+
+def is_backup_overdue(case: Case, now: int) -> bool:
+    """Return whether a reservation has had no good snapshot for three periods."""
+    return 0 < compute_overdue_time(case) <= now
+
+
+def keep_report(case: Case, event: events.ResultReported, now: int) -> Case:
+    """Return a case with the `BackupReport` of a result, if that is about its own backups."""
+    options = case.backup_options
+    if options is None or options.backup is None or options.workload_id != event.workload_id:
+        return case
+    report = read_backup_report(event.result)
+    record = case.terms.backups or BackupRecord()
+    signed_urls = (options.backup.to, record.repository or options.backup.to)
+    if report is None or report.reservation_id != case.reservation.id or report.repository not in signed_urls:
+        return case
+    record = with_fields(record, failure=report.failure)
+    if record.restored < report.restored <= case.revision:
+        record = with_fields(record, restored=report.restored)
+    clock = event.epoch or now
+    snapshots = _list_snapshots(report, record, case.revision, clock)
+    if snapshots:  # a node that cannot reach the repository may list none
+        last = snapshots[-1].time
+        counted_from = max(record.counted_from, now - (clock - last))
+        record = with_fields(
+            record, repository=report.repository, snapshots=snapshots, last=last, counted_from=counted_from
+        )
+    return case.agreed_on(backups=with_fields(record, repository=record.repository or report.repository))
+
+
+def _list_snapshots(report: BackupReport, record: BackupRecord, revision: int, clock: int) -> tuple[Snapshot, ...]:
+    """Return the snapshots of a report, the oldest first. None is younger than its first report."""
+    known = {snapshot.id: snapshot.time for snapshot in record.snapshots}
+    snapshots = [
+        with_fields(snapshot, time=known.get(snapshot.id, min(snapshot.time, clock)))
+        for snapshot in report.snapshots
+        if snapshot.revision <= revision
+    ]
+    return tuple(sorted(snapshots, key=lambda snapshot: snapshot.time))
+
+
+def is_routine_report(before: Case, after: Case, event: events.Event, now: int) -> bool:
+    """Return whether an event only says that backups go on as before. The history leaves those out."""
+    old = before.terms.backups
+    new = after.terms.backups
+    if old is None or new is None or not isinstance(event, events.ResultReported):
+        return False
+    was_late = old.period > 0 and old.counted_from + _LATE_PERIODS * old.period <= now
+    if was_late and new.counted_from != old.counted_from:
+        return False
+    if (bool(old.last), bool(old.failure), old.restored) != (bool(new.last), bool(new.failure), new.restored):
+        return False
+    return _is_container_unchanged(before, event)
+
+
+def _is_container_unchanged(case: Case, event: events.ResultReported) -> bool:
+    """Return whether a result is about the backup container, and says of it what the one before did."""
+    options = case.backup_options
+    if options is None or options.workload_id != event.workload_id:
+        return False
+    earlier = case.results().get((format_gwid(case.reservation.id, event.workload_id), event.node_id))
+    if earlier is None or case.stamp_of(event.node_id, event.workload_id).is_pending:
+        return False
+    latest = with_fields(earlier, data_json=event.result.data_json)
+    return earlier.state == event.result.state == ResultState.ok and report_of(earlier) == report_of(latest)

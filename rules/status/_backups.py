@@ -1,0 +1,62 @@
+"""The status of the backups of a reservation (``docs/backups.md``)."""
+
+import msgspec
+
+from ...models.replies import StatusBackup
+from ...words import time_left
+from ..lifecycle._backing_up import is_backup_overdue
+from ..reservation._backups import BackupRecord, Snapshot
+from ..reservation._case import Case, with_fields
+
+_JUST_NOW = 120  # seconds
+
+
+class BackupStatus(msgspec.Struct, frozen=True):
+    """The field ``backup`` of a status, which ``models/_replies.toml`` describes."""
+
+    workload_id: str = ""
+    repository: str = ""
+    every: int = 0
+    last: int = 0
+    overdue: bool = False
+    failure: str = ""
+    restored: int = 0
+    preloading: bool = False
+    snapshots: tuple[Snapshot, ...] = ()
+
+
+def build_backup_status(case: Case, now: int) -> BackupStatus:
+    """Return the status of a reservation's backups. The snapshots stay listed when it has ended, or they are off."""
+    record = case.terms.backups or BackupRecord()
+    kept = BackupStatus(
+        repository=record.repository, last=record.last, restored=record.restored, snapshots=record.snapshots
+    )
+    options = case.backup_options
+    if options is None or options.backup is None:
+        return kept
+    return with_fields(
+        kept,
+        workload_id=case.backup_id,
+        repository=record.repository or options.backup.to,
+        every=options.backup.every,
+        overdue=is_backup_overdue(case, now),
+        failure=record.failure,
+        preloading=case.is_preloading,
+    )
+
+
+def describe_last_backup(backup: BackupStatus | StatusBackup, now: int) -> str:
+    """Return one line such as ``Last backup: 12 minutes ago`` or ``No backups``. It does not quote the failure."""
+    age = now - backup.last
+    when = "just now" if age < _JUST_NOW else f"{time_left(age)} ago"
+    if not backup.workload_id:
+        return f"Last backup: {when} (backups are off)" if backup.last else "No backups"
+    if backup.preloading:
+        return "No backups until its move has ended"
+    line = f"Last backup: {when}" if backup.last else "Last backup: none yet"
+    remarks = []
+    if backup.overdue:
+        remarks.append("overdue")
+    if backup.failure:
+        remarks.append("the latest attempt failed")
+    return f"{line} ({'; '.join(remarks)})" if remarks else line
