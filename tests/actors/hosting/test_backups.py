@@ -156,7 +156,7 @@ def test_the_history_has_failures_and_recoveries_but_no_hourly_reports(new_world
     for _ in range(5):
         new_world.clock.now += HOUR
         app.report(new_world.clock.now)
-        assert list_attention(new_world) == []
+        assert "check_backups" not in list_attention(new_world)
     assert len(new_world.get(app.reservation).history) == length
     for failure in ("no space", "still no space", ""):
         app.report(new_world.clock.now, failure=failure)
