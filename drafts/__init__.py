@@ -8,6 +8,7 @@ Begin with `inputs/_spec` and `_plan`. Readers only read; `plan` alone places, c
 
 Entry points
     _up          `up`: a Compose file or an order file to a new reservation, or to a revision
+    _carrying    what such a revision takes over from the one before
     _identity    which reservation a file means
     _register    `reservation register`: an order file, registered at most once
     _from_forms  `reservation new` and the dashboard: `Requirements` or a pasted Compose file to a draft
@@ -17,13 +18,39 @@ Steps; the ``__init__`` of each folder says where to begin
     placement/   adds nodes, a network and public names
     finishing/   checks images, and seals secrets
     revisions/   compares with the running reservation, and writes its next revision
+    backups/     adds backups, restores them, and copies an app to another node
 """
 
 from ..released import is_gone
 from ._from_forms import Draft, ProjectDraft, draft_of, make_draft
 from ._identity import find_deployed
+from ._identity import list_reservations as list_reservations
+from ._identity import rank_namesake as rank_namesake
 from ._register import Order
 from ._up import App, NewOrder, check_order_file
+from .backups._checks import list_loose_folders as list_loose_folders
+from .backups._checks import review_backups as review_backups
+from .backups._choice import Admission as Admission
+from .backups._choice import BackupChoice as BackupChoice
+from .backups._container import Backups as Backups
+from .backups._repository import Credentials as Credentials
+from .backups._repository import Destination as Destination
+from .backups._repository import Repository as Repository
+from .backups._repository import derive_credentials as derive_credentials
+from .backups._repository import is_url as is_url
+from .backups._repository import name_repository as name_repository
+from .backups._repository import read_destination as read_destination
+from .backups._revisions import add_review as add_review
+from .backups._revisions import renew_copies as renew_copies
+from .backups._revisions import restore_in_place as restore_in_place
+from .backups._revisions import set_backups as set_backups
+from .backups._store import Store as Store
+from .backups._store import admit as admit
+from .backups._store import evict as evict
+from .backups._store import find_store_of as find_store_of
+from .backups._store import list_stores as list_stores
+from .backups._store import make_store_spec as make_store_spec
+from .backups._store import resize_store as resize_store
 from .compose import (
     Choices,
     Deployed,
@@ -42,8 +69,11 @@ from .compose import (
     reservation_name,
 )
 from .finishing._images import Logins, check_images
+from .finishing._kept import append_copies as append_copies
+from .finishing._kept import make_copies as make_copies
 from .finishing._secret_digests import Entry
 from .finishing._sources import Sources
+from .inputs._backup_syntax import BackupSettings as BackupSettings
 from .inputs._defaults import DATA, DATA_MODEL, PAYING, complete, compute_payment_deadline
 from .inputs._lookup import farm_of, gwid_of, node_of, user_of
 from .inputs._options import files_in
@@ -59,6 +89,7 @@ from .placement._network import access_of, configuration_of, make_network
 from .placement._nodes import default_image, farms_with_capacity, is_online
 from .placement._sites import DnsRecord, Route, dns_records, route_of
 from .revisions._base import Customer, Present, data_in, read_present
+from .revisions._base import Version as Version
 from .revisions._data import check_hidden_data
 from .revisions._devices import Device, devices_in
 from .revisions._edits import Edit, Edits, add_device, edit, entrance, may_be_sealed, remove_device, seal_for

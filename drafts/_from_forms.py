@@ -9,6 +9,7 @@ from ..errors import InputError
 from ..models.manager import Manager
 from ._plan import Plan, plan
 from .compose import Project, read_project_spec
+from .finishing._kept import Kept, make_copies
 from .finishing._sources import Sources
 from .inputs._requirements import Requirements
 from .inputs._requirements_spec import read_requirements_spec
@@ -48,14 +49,28 @@ def draft_of(
 
 
 def make_draft(
-    manager: Manager, customer_tid: int, requirements: Requirements, terms: Fields, now: int, spec: Spec | None = None
+    manager: Manager,
+    customer_tid: int,
+    requirements: Requirements,
+    terms: Fields,
+    now: int,
+    spec: Spec | None = None,
+    *,
+    kept: Kept | None = None,
 ) -> Draft:
     """Return the complete draft of some requirements. ``terms`` has further fields, such as the expiry.
 
-    ``spec`` is what `read_requirements_spec` made of them, if the caller has added to that.
+    ``spec`` is what `read_requirements_spec` made of them, if the caller has added to that. ``kept`` gets the
+    customer's copies of the secrets, for `append_copies`.
     """
     spec = replace(spec or read_requirements_spec(requirements), terms=terms)
     made = _plan_requirements(manager, customer_tid, Sources(requirements=requirements), spec, now)
+    return _finish_draft(manager, customer_tid, made, kept)
+
+
+def _finish_draft(manager: Manager, customer_tid: int, made: Plan, kept: Kept | None) -> Draft:
+    if kept is not None and made.plaintexts:
+        kept.update(make_copies(manager.phonebook.get(customer_tid).pubkey, made.plaintexts))
     return Draft(made.data, made.access, made.remarks)
 
 
@@ -91,10 +106,10 @@ class ProjectDraft:
         """Add the line in the file to the validation errors that a ``with`` block raises."""
         return locating(lambda problem: self._spec.locate(self._plan.locate(problem) if self._plan else problem))
 
-    def make(self, customer_tid: int, requirements: Requirements, more: Fields) -> Draft:
-        """Return the complete, sealed draft. ``more`` has extra fields, such as the expiry."""
+    def make(self, customer_tid: int, requirements: Requirements, more: Fields, *, kept: Kept | None = None) -> Draft:
+        """Return the complete, sealed draft. ``more`` has further fields; ``kept`` is as for `make_draft`."""
         spec = replace(self._spec, terms=more, name=requirements.network)
         with self.locating():
             self._plan = plan(self._manager, spec, customer_tid, Sources(requirements=requirements), self._now)
             InputError.raise_if_any(self._plan.problems)
-        return Draft(self._plan.data, self._plan.access, self._plan.remarks)
+        return _finish_draft(self._manager, customer_tid, self._plan, kept)

@@ -34,13 +34,20 @@ class Listing(NamedTuple):
     has_names: bool  # false at a server that knows neither names nor revisions
 
     def find_named(self, name: str, networks: Collection[str] = ()) -> list[tuple[Reservation, Status]]:
-        """Return the reservations with a name, and then those without one that have one of some networks."""
+        """Return the reservations with a name, best first, and then those without one that have such a network."""
         named = [(reservation, status) for reservation, status in self.entries if status.name == name]
+        named.sort(key=lambda entry: rank_namesake(*entry), reverse=True)
         return named + [
             (reservation, status)
             for reservation, status in self.entries
             if not status.name and any(network.name in networks for network in reservation.data_reservation.networks)
         ]
+
+
+def rank_namesake(reservation: Reservation, status: Status) -> tuple[bool, bool, int]:
+    """Return a sort key. A name means its last reservation, unless that is over, or an app has yet to move there."""
+    is_incoming = status.backup.preloading or (status.replaces and str(reservation.next_action) == "create")
+    return reservation.next_action in LIVE, not is_incoming, reservation.id
 
 
 def list_reservations(manager: Manager, tid: int) -> Listing:
@@ -66,7 +73,7 @@ def find_deployed(manager: Manager, tid: int, name: str) -> Deployed:
         return Deployed()
     version = Version.read(manager, revision.json)
     volumes = frozenset(volume.options.get("name", "") for volume in version.of("volumes").values())
-    services = {container.options.get("name", ""): container for container in version.of("containers").values()}
+    services = {container.options.get("name", ""): container for container in version.services.values()}
     files = {
         name: [label.removeprefix("files.") for label in container.digests if label.startswith("files.")]
         for name, container in services.items()
@@ -115,6 +122,7 @@ def make_outline(containers: Iterable[tuple[str, Mapping[str, Any]]], volumes: I
 def outline_reservation(reservation: Reservation, status: Status) -> Outline:
     """Return the outline of a reservation."""
     names = {workload.workload_id: workload.name for workload in status.workloads}
+    names.pop(status.backup.workload_id, None)
     data = reservation.data_reservation
 
     def get_name(workload_id: int) -> str:

@@ -10,6 +10,7 @@ from typing import NamedTuple
 from ..errors import InputError, Problem, WorkloadManagerError
 from ..models.manager import Manager
 from ..rules import SITES_PATH, RegistryLogin
+from .backups._container import follow_app
 from .finishing._images import ImageSettings, check_images
 from .finishing._node_support import can_ask_for_grace, drop_unsupported_options
 from .finishing._sealing import Sealer
@@ -49,6 +50,7 @@ class Plan:
         placed: the same without defaults and options, as an order file has it.
         access: the WireGuard configuration of the customer's computer, if a network was made with it.
         logins: the registry logins that are sealed in it, by container index.
+        plaintexts: the content of each box in it that is sealed to a node.
         earlier: the containers of the running reservation that it continues, by the same index.
         images: what registries say of its images.
         problems: the errors that keep it from being ordered.
@@ -61,6 +63,7 @@ class Plan:
     placed: Fields
     access: str
     logins: Mapping[int, RegistryLogin] = field(repr=False)
+    plaintexts: dict[str, str] = field(repr=False)
     earlier: Mapping[int, Entry]
     images: ImageSettings
     problems: list[Problem]
@@ -124,6 +127,8 @@ def plan(
     warnings = drop_unsupported_options(manager, data["containers"], list(entries.values()))
     if entries or spec.listed_options:
         data["options"] = [*entries.values(), *deepcopy(spec.listed_options)]
+    if any("backup" in entry for entry in entries.values()):
+        follow_app(data)
     if running is None and can_ask_for_grace(manager, data):
         data["grace"] = True
     return Plan(
@@ -132,6 +137,7 @@ def plan(
         placed=placed.data,
         access=placed.access,
         logins=checked.logins,
+        plaintexts=sealer.plaintexts,
         earlier=earlier,
         images=images,
         problems=[*unknown_volumes, *checked.problems, *sealer.problems],

@@ -11,15 +11,19 @@ from ..errors import Conflict, InputError, NotFound, Problem, Unavailable
 from ..models.documents import Reservation
 from ..models.manager import Manager
 from ..models.replies import ReservationWithStatus, Status
-from ..rules import GRACE_FEATURE, LIVE, OPTION_FEATURES, check_name, image_form, sites_of
+from ..rules import GRACE_FEATURE, LIVE, OPTION_FEATURES, check_name, sites_of
 from ..schema import to_dict
 from ..signing import sign
 from ..words import DAY, date
+from ._carrying import carry_over_options, keep_secrets
 from ._identity import Listing, check_new_names, describe_mismatch, list_reservations, make_outline, outline_reservation
 from ._plan import Plan, Running, plan, refuse_old_server
+from .backups._container import Backups, add_to_spec
+from .backups._revisions import write_backups
+from .backups._store import find_store_of
 from .compose import Project, read_project_spec, reservation_name
-from .finishing._sealing import list_plaintexts
-from .finishing._secret_digests import Entry, Keeper, variables_set
+from .finishing._kept import KEPT, append_copies, make_copies
+from .finishing._secret_digests import Entry
 from .finishing._sources import Sources
 from .inputs._defaults import DATA, compute_payment_deadline
 from .inputs._order_file import OrderFile
@@ -32,9 +36,9 @@ from .revisions._data import add_data_plan
 from .revisions._matching import FIXED_KINDS
 from .revisions._propose import Change, ids_to_delete, json_of, propose
 from .revisions._sites import sites_after
-from .revisions._stopping import stays_stopped
 
 DURATION = 30 * DAY
+_AS_BEFORE = Backups()
 _OLD_SERVER = "this server is an earlier version, which cannot change what runs"
 
 
@@ -53,10 +57,11 @@ class NewOrder:
     dry_run: ReservationWithStatus | DryRunWithoutStatus
     remarks: list[str]  # notes and warnings for the customer
     metadata: str = ""
+    text: str = ""  # the JSON of the dry run, with the fields that only clients read
 
     def sign(self, manager: Manager, customer: Customer) -> int:
-        """Register exactly the JSON of the dry run, sign it as the customer, and return the id."""
-        text = self.dry_run.reservation.json
+        """Register exactly its JSON, sign it as the customer, and return the id."""
+        text = self.text or self.dry_run.reservation.json
         fields = {"customer_tid": customer.tid, "json": text} | ({"metadata": self.metadata} if self.metadata else {})
         number = manager.reservation_register(reservation=fields).id
         signature = sign(customer.key, "customer", json=text, reservation_id=number, tid=customer.tid)
@@ -73,7 +78,9 @@ def check_order_file(text: str, source: str, now: int, sources: Sources) -> Fiel
     return {} if file.is_signed else file.complete()[DATA]
 
 
-def _read_spec(manager: Manager, file: Project | str, source: str, now: int, sources: Sources) -> Spec:
+def _read_spec(manager: Manager, file: Spec | Project | str, source: str, now: int, sources: Sources) -> Spec:
+    if isinstance(file, Spec):
+        return file
     if isinstance(file, Project):
         return read_project_spec(file)
     order_file = OrderFile(manager, file, source, now)
@@ -83,7 +90,7 @@ def _read_spec(manager: Manager, file: Project | str, source: str, now: int, sou
 
 
 class App:
-    """A Compose project, or the content of the order file ``source``, on its way to a reservation.
+    """A `Spec`, a Compose project, or the content of the order file ``source``, on its way to a reservation.
 
     Call `find`, and then `first` or `revise`. The reservation's name is the first of these: ``name``, the name in
     the file, the name of the file's network, a name derived from ``folder``.
@@ -94,7 +101,14 @@ class App:
     """
 
     def __init__(
-        self, manager: Manager, file: Project | str, source: str, now: int, sources: Sources, name: str, folder: str
+        self,
+        manager: Manager,
+        file: Spec | Project | str,
+        source: str,
+        now: int,
+        sources: Sources,
+        name: str,
+        folder: str,
     ) -> None:
         self._manager = manager
         self._now = now
@@ -159,23 +173,27 @@ class App:
             )
             raise Conflict(f"{message}; give another name with --name, or to mean that one, give --name {self.name}")
 
-    def first(self, customer: Customer, duration: int = 0, *, take_over: Sequence[str] = ()) -> NewOrder:
+    def first(
+        self, customer: Customer, duration: int = 0, *, take_over: Sequence[str] = (), backup: Entry | None = None
+    ) -> NewOrder:
         """Build a new reservation, if `find` found none.
 
         ``duration``, in seconds, overrides the file's expiry. ``take_over`` lists the public names that it may take
-        from the customer's other reservations.
+        from the customer's other reservations. ``backup`` is the container that takes its backups.
         """
         manager = self._manager
-        spec = self._spec
+        spec = add_to_spec(self._spec, self._model, backup) if backup else self._spec
         if duration or not spec.terms.get("expiration_reservation"):
             spec = replace(spec, terms={**spec.terms, "expiration_reservation": self._now + (duration or DURATION)})
         if not self._listing.has_names:
             self._check_old_server(customer.tid)
         with spec.locating():
             InputError.raise_if_any([*spec.problems, *spec.list_missing()])
-            made = plan(manager, spec, customer.tid, self._add_preferences(customer), self._now)
+            made = plan(manager, spec, customer.tid, self._add_preferences(customer, backup), self._now)
             InputError.raise_if_any(made.problems)
             data = made.data
+            if spec.replaces:
+                data["replaces"] = spec.replaces
             remarks = [*made.remarks, *self._prepare_revisions(customer, made)]
             with made.locating():
                 dry_run = self._dry_run(customer.tid, data)
@@ -187,7 +205,8 @@ class App:
         if Version.read(manager, texts[0]).orders() != Version.read(manager, texts[1]).orders():
             raise Conflict("the server answers with a reservation that differs from the file; nothing is signed")
         remarks += check_new_names(self._listing, (site.name for site in sites_of(texts[0])), take_over)
-        return NewOrder(dry_run, remarks, spec.metadata)
+        text = append_copies(texts[0], make_copies(customer.key.public_key, made.plaintexts))
+        return NewOrder(dry_run, remarks, spec.metadata, text)
 
     def _prepare_revisions(self, customer: Customer, made: Plan) -> list[str]:
         """Give a new reservation its name and the digests of its secrets. Return warnings if it cannot change later."""
@@ -199,7 +218,7 @@ class App:
         made.data["name"] = self.name
         nodes = sorted({container["node_id"] for container in made.data["containers"]} - {""})
         is_old_node = not self._changes_later(nodes)
-        _keep_secrets(customer, made, None, only_with_options=is_old_node)
+        keep_secrets(customer, made, None, only_with_options=is_old_node)
         return ["Warning: its node cannot change what runs until its farmer upgrades it."] if is_old_node else []
 
     def _check_old_server(self, tid: int) -> None:
@@ -214,7 +233,7 @@ class App:
             return can_change(self._manager, node_ids)
         return True
 
-    def _add_preferences(self, customer: Customer) -> Sources:
+    def _add_preferences(self, customer: Customer, backup: Entry | None) -> Sources:
         """Return the sources for a new app. Its node should support revisions, and best its options and grace."""
         given = {name for workload in self._spec.workloads for name in workload.options.public}
         wanted = {feature for name, feature in OPTION_FEATURES.items() if name in given}
@@ -223,6 +242,8 @@ class App:
         requirements = replace(
             self._sources.requirements, network=self.name, seed=customer.seed, preferences=preferences
         )
+        if backup and (store := find_store_of(self._manager, customer.tid, backup.options["backup"]["to"])):
+            requirements = replace(requirements, avoided=requirements.avoided | store.node_ids)
         return replace(self._sources, requirements=requirements)
 
     def _dry_run(self, tid: int, data: Fields) -> ReservationWithStatus | DryRunWithoutStatus:
@@ -246,11 +267,12 @@ class App:
         unpublish: Sequence[str] = (),
         pull: bool = False,
         take_over: Sequence[str] = (),
+        backups: Backups | None = _AS_BEFORE,
     ) -> Change:
         """Build the revision that makes a reservation match the file. Fields that the file omits keep their values.
 
         ``delete_data`` lists volumes to delete, and ``unpublish`` names to remove. ``pull`` resolves tags again.
-        ``take_over`` is as for `first`.
+        ``take_over`` is as for `first`. None for ``backups`` turns them off.
         """
         manager = self._manager
         if not self._listing.has_names:
@@ -264,9 +286,12 @@ class App:
             InputError.raise_if_any(self._spec.problems)
             made = plan(manager, self._spec, customer.tid, self._sources, self._now, Running(present, unpublish))
             InputError.raise_if_any(made.problems)
-            kept = _keep_secrets(customer, made, present, pull=pull)
-            _carry_over_options(made, present, pull=pull)
+            has_backups = bool(backups and (backups.repository or present.current.backup))
+            kept = keep_secrets(customer, made, present, pull=pull, copies_reused=has_backups)
+            carry_over_options(made, present, pull=pull)
             data = made.data | {kind: present.current.data[kind] for kind in FIXED_KINDS}
+            data[KEPT] = make_copies(customer.key.public_key, made.plaintexts)
+            data = write_backups(manager, present, customer, data, backups, self._now)
             staying = {each["workload_id"] for kind in ("containers", "volumes") for each in data[kind]}
             with made.locating():
                 change = propose(manager, present, data, ids_to_delete(present, delete_data, staying), self._now)
@@ -286,61 +311,3 @@ class App:
         first = present.current.data["expiration_reservation"]
         if isinstance(end, int) and end not in (first, present.reply.status.ends):
             yield f"It runs until {date(present.reply.status.ends)}: only reservation extend moves its end."
-
-
-def _keep_secrets(
-    customer: Customer, made: Plan, present: Present | None, *, only_with_options: bool = False, pull: bool = False
-) -> list[str]:
-    """Add the digests of secrets, and reuse sealed values. Return the missing inputs whose values were kept."""
-    kept = list[str]()
-    problems = list[Problem]()
-    were_set = variables_set([old.options for old in present.latest("containers").values()] if present else ())
-    listed = {entry.get("workload_id"): entry for entry in made.data.get("options", ())}
-    for container in made.spec.select("containers"):
-        fields = container.get_fields(made.data)
-        number = fields["workload_id"]
-        if number in listed or not only_with_options:
-            new = Entry(fields, listed.setdefault(number, {"workload_id": number}))
-            keeper = Keeper(customer.key, new, present.versions_of(number) if present else [], container.path)
-            may_pull = pull or (present is not None and number in present.unsuccessful())
-            keeper.keep(list_plaintexts(container, made.logins), container.needs, were_set, may_pull=may_pull)
-            kept += keeper.kept
-            problems += keeper.problems
-    InputError.raise_if_any(problems)
-    made.data["options"] = [entry for entry in listed.values() if present or len(entry) > 1]
-    return list(dict.fromkeys(kept))
-
-
-def _carry_over_options(made: Plan, present: Present, *, pull: bool) -> None:
-    """Copy the options that no file can set. Retry a failed container that is otherwise unchanged."""
-    listed = {entry["workload_id"]: entry for entry in made.data["options"]}
-    current = present.current.of("containers")
-    for container in made.spec.select("containers"):
-        fields = container.get_fields(made.data)
-        number = fields["workload_id"]
-        options = listed[number]
-        if stays_stopped(present, number):
-            options["stopped"] = True
-        if (latest := made.earlier.get(container.index)) is None:
-            continue
-        old = current.get(number, latest)
-        kept = {"pull": latest.options.get("pull"), "attempt": old.options.get("attempt")}
-        if _ran_without_its_hostname(latest, options):
-            del options["hostname"]
-        if "cpu" not in container.stated:
-            options.pop("millicores", None)
-            kept["millicores"] = latest.options.get("millicores")
-        if pull and number in current and image_form(fields["flist"]) == "docker":
-            kept["pull"] = old.options.get("pull", 0) + 1
-        options |= {name: value for name, value in kept.items() if value}
-        if number in present.unsuccessful() and Entry(fields, options).orders() == old.orders():
-            options["attempt"] = options.get("attempt", 0) + 1
-
-
-def _ran_without_its_hostname(old: Entry, options: Fields) -> bool:
-    """Return whether a container had its ``hostname`` only as a name in the network, as on a node without that feature.
-
-    It then keeps the host name that it has: programs such as RabbitMQ look for their data in a folder of that name.
-    """
-    names = (old.options.get("name"), *old.options.get("aliases", ()))
-    return "hostname" in options and "hostname" not in old.options and options["hostname"] in names

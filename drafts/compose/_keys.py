@@ -37,7 +37,8 @@ TOP = _keys(
     "services volumes networks configs secrets name version",
     refused={_FLATTEN: "include", "nodes serve no models; run one as a service": "models"},
 )
-X_WORKLOADMANAGER = _keys("name for farm node gateway publish images cpu memory volume_size")
+BACKUP = _keys("to every max_pause image")
+X_WORKLOADMANAGER = _keys("backup name for farm node gateway publish images cpu memory volume_size")
 SERVICE = _keys(
     """image build command entrypoint environment env_file ports expose volumes configs secrets depends_on restart
     healthcheck container_name hostname links networks user working_dir tmpfs shm_size init deploy cpus mem_limit

@@ -203,6 +203,11 @@ def _read_extension(reader: Reader) -> None:
     reader.table(own, keys.X_WORKLOADMANAGER)
     settings = {key: reader.text(own.get(key)) for key in ("for", "farm", "node", "gateway")}
     reader.project.defaults = {key: text for key, text in settings.items() if text}
+    backup = own.get("backup")
+    parts = {"to": backup} if isinstance(backup.content, str) else reader.table(backup, keys.BACKUP)
+    for key, part in parts.items():
+        with reader.at(part):
+            reader.project.backup = reader.project.backup.with_setting(key, reader.text(part))
 
 
 def _choose_profiles(reader: Reader, given: Sequence[str]) -> set[str]:

@@ -10,6 +10,7 @@ from typing import Any, Literal
 from ...errors import Problem
 from ...released import with_released
 from ...rules import File
+from ..inputs._backup_syntax import BackupSettings
 from ..inputs._options import WrittenOptions
 from ..inputs._site_syntax import Publication
 from ._tree import Part
@@ -144,6 +145,7 @@ class Project:
     shell_variables: list[str] = field(default_factory=list)  # the names of those that it used
     files: list[str] = field(default_factory=list)  # the local files that it read, beside the Compose file
     readings: list[Reading] = field(default_factory=list)
+    backup: BackupSettings = field(default_factory=BackupSettings)  # of ``x-workloadmanager``
 
     def notes_without_ports(self, services: Collection[str]) -> list[Problem]:
         """Return the notes, except those that say that the ports of these services are not public."""

@@ -18,12 +18,14 @@ class Sealer:
 
     Attributes:
         problems: an error for each secret whose node has no known key.
+        plaintexts: the content of each box that it has made.
     """
 
     def __init__(self, manager: Manager, spec: Spec) -> None:
         self._manager = manager
         self._spec = spec
         self.problems = list[Problem]()
+        self.plaintexts = dict[str, str]()
 
     def seal_fields(self, data: Fields) -> None:
         """Write the secret fields of the models. A secret that is missing, or cannot be sealed, stays empty."""
@@ -55,7 +57,7 @@ class Sealer:
         if text is None or not node_id:
             return ""
         try:
-            return seal(node_key(node_id) or self._manager.directory.get_node(node_id).public_key_hex, text)
+            box = seal(node_key(node_id) or self._manager.directory.get_node(node_id).public_key_hex, text)
         except NotFound:  # the registration reports it
             return ""
         except InputError as error:
@@ -64,6 +66,8 @@ class Sealer:
             if not self._spec.omits_unsealable:
                 self.problems.append(Problem("cannot be sealed, as no key of its node is known; use another", path))
             return ""
+        self.plaintexts[box] = text
+        return box
 
 
 def list_plaintexts(container: WorkloadSpec, logins: Mapping[int, RegistryLogin]) -> dict[str, object]:

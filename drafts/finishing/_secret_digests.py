@@ -21,6 +21,7 @@ from ..inputs._spec import Need
 _DIGITS = 32  # of a digest
 _ENVIRONMENT = "environment."
 _LOGIN = "registry_login"
+_ORIGIN = "origin."
 _VARIABLE = "variable."
 _WITHOUT = "without."
 
@@ -49,6 +50,17 @@ def variables_set(options: Collection[Mapping[str, Any]]) -> set[str]:
     return {label.removeprefix(_VARIABLE) for label in labels if label.startswith(_VARIABLE)}
 
 
+def move_digests(old: Entry) -> dict[str, str]:
+    """Return the digests of a container for its copy on another node. A label names the node that they depend on."""
+    if not old.digests or _find_origin(old.digests):
+        return dict(old.digests)
+    return {**old.digests, f"{_ORIGIN}{old.fields['node_id']}": "".zfill(_DIGITS)}
+
+
+def _find_origin(digests: Mapping[str, str]) -> str:
+    return next((label.removeprefix(_ORIGIN) for label in digests if label.startswith(_ORIGIN)), "")
+
+
 class Keeper:
     """Adds digests to a newly sealed container, and restores the earlier ciphertext of each unchanged value.
 
@@ -57,6 +69,7 @@ class Keeper:
     Attributes:
         kept: the variables and files that this computer lacks, and whose sealed values were kept.
         problems: an error for each missing one that is needed.
+        reused: for each earlier box that it has put back, the new one with the same content.
     """
 
     def __init__(self, key: Key, new: Entry, earlier: Sequence[Entry], path: str) -> None:
@@ -67,6 +80,8 @@ class Keeper:
         self._old = earlier[0] if earlier else Entry({"environment": {}, "secret_environment": {}}, {})
         self._digests = dict[str, str]()
         self._in_box = list[Need]()
+        self._origin = _find_origin(self._old.digests)
+        self.reused = dict[str, str]()
         self.kept = list[str]()
         self.problems = list[Problem]()
 
@@ -92,21 +107,24 @@ class Keeper:
             self._keep_login()
         self._reuse_box()
         if self._digests:
+            self._copy_digests([f"{_ORIGIN}{self._origin}"])
             self._new.options["secrets"] = self._digests
 
     def _digest(self, label: str, value: object) -> str:
         """Return a keyed digest. The same value has different digests in different containers."""
-        parts = (self._new.fields["node_id"], self._new.options.get("name", ""), label, value)
+        parts = (self._origin or self._new.fields["node_id"], self._new.options.get("name", ""), label, value)
         text = msgspec.json.encode(parts, order="sorted")
         return hashlib.blake2b(text, digest_size=_DIGITS // 2, key=self._seed, person=b"secrets").hexdigest()
 
     def _reuse_variables(self) -> None:
         hidden = self._new.fields["secret_environment"]
+        new = dict(hidden)
         for old in reversed(self._earlier):
             for name in hidden.keys() & old.fields["secret_environment"].keys():
                 digest = self._digests.get(f"{_ENVIRONMENT}{name}")
                 if digest and old.digests.get(f"{_ENVIRONMENT}{name}", "")[:_DIGITS] == digest[:_DIGITS]:
                     hidden[name] = old.fields["secret_environment"][name]
+                    self.reused[hidden[name]] = new[name]
 
     def _keep(self, need: Need, were_set: Collection[str]) -> None:
         """Keep a sealed value that this computer cannot rebuild, if its definition in the file is unchanged."""
@@ -177,6 +195,8 @@ class Keeper:
         wanted = _of_box(self._digests)
         for old in self._earlier[:1] if self._in_box else self._earlier:
             if (wanted or self._in_box) and "sealed" in old.options and _of_box(old.digests) == wanted:
+                if not self._in_box:
+                    self.reused[old.options["sealed"]] = self._new.options["sealed"]
                 self._new.options["sealed"] = old.options["sealed"]
                 return
         if lacking := ", ".join(dict.fromkeys(name for need in self._in_box for name in need.unset)):

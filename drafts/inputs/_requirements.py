@@ -64,6 +64,7 @@ class Requirements:
     seed: bytes = field(default=b"", repr=False)  # a secret from which that new key is derived; by default it is random
     features: frozenset[str] = frozenset()  # extra features that the nodes have to offer
     preferences: Sequence[frozenset[str]] = ()  # sets of further features; the first that some nodes offer counts
+    avoided: frozenset[str] = frozenset()  # the ids of nodes that are chosen only if they are named
 
     @property
     def has_network(self) -> bool:

@@ -73,6 +73,7 @@ class Spec:
         terms: the other fields of ``data_reservation``, such as the expiry and the co-signers.
         name: that of the reservation; empty if she gave none.
         customer_tid: the customer that it names; 0 if it names none.
+        replaces: the id of the reservation whose name it shares, after a move or a restore.
         listed_options: the list ``options``, if she wrote one in the API's form.
         omits_unsealable: whether secrets for a node without a known key are left out, and not refused.
         problems: the errors that its reader found. The invalid fields are left out.
@@ -85,6 +86,7 @@ class Spec:
     name: str = ""
     customer_tid: int = 0
     metadata: str = ""
+    replaces: int = 0
     listed_options: Sequence[object] = ()
     omits_unsealable: bool = False
     problems: Sequence[Problem] = ()

@@ -4,7 +4,7 @@ from collections.abc import Sequence
 from dataclasses import replace
 
 from ...models.documents import Container, Data, Kubernetes, Volume, Zdb
-from ...rules import Resources, container_resources, image_form
+from ...rules import BACKUP_FEATURE, Resources, container_resources, image_form
 from ...schema import NOT_SET, Registry, to_dict
 from ..inputs._requirements import MACHINE, Part, Requirements
 from ..inputs._requirements_spec import read_requirements_spec
@@ -34,6 +34,8 @@ def sum_needs(workloads: Sequence[WorkloadSpec], model: Data) -> Part:
         needs.add(KINDS[workload.kind])
         if not workload.options.is_empty:
             needs.add("options")
+        if "backup" in workload.options.public:
+            needs.add(BACKUP_FEATURE)
         if workload.kind == "containers":
             container = model.containers[workload.index]
             millicores = workload.options.public.get("millicores", 0)

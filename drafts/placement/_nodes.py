@@ -34,6 +34,7 @@ OFFERS = {
     "stop": "stopping containers as they ask",
     "mounts": "read-only mounts",
     "hostname": "host names",
+    "backup": "backups",
 }
 """What a node can offer: kinds of workloads, forms of images and features, each with its name in messages."""
 
@@ -173,7 +174,7 @@ def _candidates(manager: Manager, requirements: Requirements, parts: Sequence[Pa
         node
         for node in fitting.values()
         if _is_schedulable(node) and whole.needs <= _offer_of(node) and is_online(node)
-        if min(_place(node, whole, _free(node))[1]) >= 0
+        if node.node_id not in requirements.avoided and min(_place(node, whole, _free(node))[1]) >= 0
     ]
     if not any(node.known for node in found):  # several nodes together may have the capacity
         everywhere = manager.nodes_find(country=requirements.country, farm_id=requirements.farm_id).nodes
@@ -186,6 +187,7 @@ def _candidates(manager: Manager, requirements: Requirements, parts: Sequence[Pa
                     why = "takes new reservations: farmers paused them, as for a repair; try again later"
                 raise Unavailable(f"no node{where} {why}")
             raise NotFound(f"there is no node{where} yet", next_step="node run --farm NAME")
+        found = [node for node in found if node.node_id not in requirements.avoided] or found
     # of the nodes with an unknown capacity, the one that was seen last is the likeliest to run
     first = _gateways_among(manager, found, requirements) if "network" in whole.needs else set()
     return sorted(found, key=lambda node: (*_risks(node), node.node_id not in first, 0 if node.known else -node.seen))

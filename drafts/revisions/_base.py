@@ -11,7 +11,17 @@ import msgspec
 from ...models.documents import Data
 from ...models.manager import Manager
 from ...models.replies import ReservationWithStatus, Revision
-from ...rules import OPEN, Site, digest_of, iter_network_members, parse_extras, parse_gwid
+from ...rules import (
+    OPEN,
+    Restore,
+    Site,
+    digest_of,
+    iter_network_members,
+    options_in,
+    parse_extras,
+    parse_gwid,
+    read_kept,
+)
 from ...schema import to_dict
 from ...signing import Key, verify
 from ..finishing._secret_digests import Entry
@@ -67,6 +77,31 @@ class Version:
         """Return the workloads of a list, each with its options, by id."""
         workloads = {each["workload_id"]: each for each in self.data[kind]}
         return {number: Entry(each, self.options.get(number, {})) for number, each in workloads.items()}
+
+    @property
+    def services(self) -> dict[int, Entry]:
+        """Its containers by id, without the one that takes its backups."""
+        return {number: entry for number, entry in self.of("containers").items() if "backup" not in entry.options}
+
+    @property
+    def backup(self) -> Entry | None:
+        """The container that takes its backups, if it has one."""
+        return next((entry for entry in self.of("containers").values() if "backup" in entry.options), None)
+
+    @property
+    def restore(self) -> Restore | None:
+        """The last restore that was asked for, if it still names one."""
+        return options_in({"options": self.backup.options}).restore if self.backup else None
+
+    @property
+    def stopped(self) -> set[int]:
+        """The ids of its containers that are stopped."""
+        return {number for number, options in self.options.items() if options.get("stopped")}
+
+    @cached_property
+    def kept(self) -> dict[str, str]:
+        """The customer's copies of its sealed values."""
+        return read_kept(self.text)
 
     def orders(self) -> dict[int, object]:
         """Return a form to compare with another version: the workloads by id, and all other fields under 0."""

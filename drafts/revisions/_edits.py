@@ -12,6 +12,7 @@ from math import ceil
 from ...errors import Conflict, InputError, NotFound
 from ...models.manager import Manager
 from ...rules import MAX_DEVICE_NAME, Site, registry_of
+from ..finishing._kept import KEPT, Kept
 from ..finishing._secret_digests import Entry
 from ..inputs._site_syntax import Publication
 from ..inputs._types import Fields
@@ -23,7 +24,7 @@ from ._base import Present
 from ._devices import Device, remove_peer
 from ._propose import Change, propose, with_devices
 
-_REWRITTEN = {"options", "publish", "devices", "prices", "revision", "base", "issued", "delete_data"}
+_REWRITTEN = {"options", "publish", "devices", KEPT, "prices", "revision", "base", "issued", "delete_data"}
 """The fields outside the model that each revision writes again."""
 _FIXED_NETWORK = "the network of this app, which cannot get another machine"
 
@@ -49,6 +50,7 @@ class Edits:
 
     containers: dict[int, Edit] = field(default_factory=dict)
     sizes: dict[int, int] = field(default_factory=dict)  # of volumes, in GiB
+    kept: Kept = field(default_factory=dict)  # from `make_copies`, for the secrets that are new
 
 
 def edit(manager: Manager, present: Present, edits: Edits, now: int) -> Change:
@@ -67,6 +69,7 @@ def edit(manager: Manager, present: Present, edits: Edits, now: int) -> Change:
     for volume in data["volumes"]:
         volume["size"] = edits.sizes.get(volume["workload_id"], volume["size"])
     data["options"] = [*options.values()]
+    data[KEPT] = edits.kept
     return propose(manager, present, data | _listed(_sites(manager, present, edits)), (), now)
 
 
@@ -81,6 +84,11 @@ def may_be_sealed(container: Entry, option: str) -> bool:
     """Return whether an option may be among a container's sealed ones. Without digests, only the node knows."""
     is_unknown = all(label.startswith("environment.") for label in container.digests)
     return "sealed" in container.options and (option in container.digests or is_unknown)
+
+
+def copy_current(present: Present) -> Fields:
+    """Return the data of a revision that changes nothing."""
+    return _unchanged(present) | _listed(present.current.sites)
 
 
 def _unchanged(present: Present) -> Fields:
@@ -192,11 +200,11 @@ def add_device(manager: Manager, present: Present, name: str, public_key: str, n
     if any(each.public_key == public_key for each in (*known, *present.current.devices)):
         raise InputError("this device is added already", path="public_key")
     number = entrance(manager, present)[0]
-    data = with_devices(present, _unchanged(present))
+    data = with_devices(present, copy_current(present))
     network = next(each for each in data["networks"] if each["workload_id"] == number)
     add_peer(network, public_key, manager.directory.get_node)
     data["devices"].append(Device(public_key, "", (), name, now).as_dict())
-    return propose(manager, present, data | _listed(present.current.sites), (), now)
+    return propose(manager, present, data, (), now)
 
 
 def remove_device(manager: Manager, present: Present, public_key: str, now: int) -> Change:
@@ -204,7 +212,7 @@ def remove_device(manager: Manager, present: Present, public_key: str, now: int)
     devices = (*present.current.devices, *(present.waiting.devices if present.waiting else ()))
     if (device := next((each for each in devices if each.public_key == public_key), None)) is None:
         raise NotFound("this app has no such device")
-    data = with_devices(present, _unchanged(present))
+    data = with_devices(present, copy_current(present))
     remove_peer(data["networks"], device)
     data["devices"] = [each for each in data["devices"] if each["public_key"] != public_key]
-    return propose(manager, present, data | _listed(present.current.sites), (), now)
+    return propose(manager, present, data, (), now)

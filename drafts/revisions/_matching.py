@@ -68,7 +68,7 @@ class Matching:
 
     def _match(self, kind: str) -> None:
         written = self.data[kind]
-        left = self._present.latest(kind)
+        left = {number: old for number, old in self._present.latest(kind).items() if "backup" not in old.options}
         names = [[name.lower() for name in workload.names] for workload in self._spec.select(kind)]
 
         def is_anonymous(at: int) -> bool:

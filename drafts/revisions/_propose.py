@@ -13,6 +13,8 @@ from ...models.replies import Revision
 from ...rules import DataChange, SiteStatus, format_gwid
 from ...schema import near_miss
 from ...signing import sign
+from ..backups._container import follow_app
+from ..finishing._kept import KEPT, select_copies
 from ..finishing._secret_digests import Entry
 from ..inputs._types import Fields
 from ._base import Customer, Present, Version
@@ -106,7 +108,9 @@ def propose(manager: Manager, present: Present, data: Fields, deleted: Collectio
         later = sorted(lacking.keys() & deleted)
         if not later or any(problem.path != DELETE_DATA for problem in error.problems):
             raise
-    change = _dry_run(manager, present, _text(present, data, lacking, {*deleted} - {*later}, now), remarks)
+    text = _text(present, data, lacking, {*deleted} - {*later}, now)
+    follow_app(text, leaving=later)
+    change = _dry_run(manager, present, text, remarks)
     return replace(change, postponed=[label_of(present, number) for number in later])
 
 
@@ -141,14 +145,20 @@ def _text(present: Present, data: Fields, lacking: dict[int, Entry], deleted: Co
     options = [each for each in (*data.get("options", ()), *(each.options for each in kept)) if len(each) > 1]
     more = {"options": options, "name": present.current.name, "devices": data["devices"]}
     more["delete_data"] = sorted({*deleted} - there)
-    return {
-        **{name: value for name, value in data.items() if name not in ("options", "devices")},
+    text = {
+        **{name: value for name, value in data.items() if name not in ("options", "devices", KEPT)},
         "volumes": [*data["volumes"], *(each.fields for each in kept)],
         **{name: value for name, value in more.items() if value},
         "revision": present.next,
         "base": present.base,
         "issued": now,
     }
+    text = deepcopy(text)
+    follow_app(text)
+    waiting = present.waiting.kept if present.waiting else {}
+    if copies := select_copies(text, present.current.kept | waiting | data.get(KEPT, {})):
+        text[KEPT] = copies
+    return text
 
 
 def json_of(text: Fields) -> str:
@@ -162,7 +172,8 @@ def _version(manager: Manager, text: Fields) -> Version:
 
 def _dry_run(manager: Manager, present: Present, text: Fields, remarks: list[str]) -> Change:
     """Try a revision unsigned. With a signature, the server could apply it before the customer agrees."""
-    if _version(manager, text).orders() == (present.waiting or present.current).orders():
+    latest = present.waiting or present.current
+    if _version(manager, text).orders() == latest.orders() and text.get(KEPT, {}).keys() <= latest.kept.keys():
         return Change(present, remarks=remarks)
     if not present.runs:
         message = f"reservation {present.id} differs from the file, and can only change once it runs"

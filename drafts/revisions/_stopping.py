@@ -5,7 +5,7 @@ from collections.abc import Collection, Iterable
 from ...errors import Conflict, NotFound, printable
 from ...models.manager import Manager
 from ...rules import format_gwid, parse_gwid
-from ._base import Present, Version
+from ._base import Present
 from ._edits import Edit, Edits, edit
 from ._propose import Change, label_of
 
@@ -16,7 +16,7 @@ def find_containers(present: Present, names: Iterable[str], *, with_dependencies
     Raises:
         NotFound: the reservation has no such container.
     """
-    containers = present.current.of("containers")
+    containers = present.current.services
     if not containers:
         raise NotFound(f"reservation {present.id} has no containers")
     by_label = {entry.options.get("name", str(number)).lower(): number for number, entry in containers.items()}
@@ -63,20 +63,16 @@ def start_containers(manager: Manager, present: Present, numbers: Collection[int
 def stays_stopped(present: Present, number: int) -> bool:
     """Return whether a container is stopped after any other revision. A new one is, if all that exist are."""
     latest = present.waiting or present.current
-    stopped = _list_stopped(latest)
-    containers = latest.of("containers")
+    stopped = latest.stopped
+    containers = latest.services
     if number in containers:
         return number in stopped
     return bool(stopped) and stopped == containers.keys()
 
 
-def _list_stopped(version: Version) -> set[int]:
-    return {number for number, options in version.options.items() if options.get("stopped")}
-
-
 def _list_differing(present: Present, numbers: Iterable[int], *, stopped: bool) -> list[int]:
     """Return the containers that the current or the waiting revision has the other way."""
-    versions = [_list_stopped(version) for version in (present.current, present.waiting) if version]
+    versions = [version.stopped for version in (present.current, present.waiting) if version]
     return [number for number in numbers if any((number in version) != stopped for version in versions)]
 
 

@@ -1,0 +1,81 @@
+"""What a plan of `up` takes over from the running reservation: sealed values, and options that no file can set."""
+
+from ..errors import InputError, Problem
+from ..rules import image_form
+from ._plan import Plan
+from .finishing._sealing import list_plaintexts
+from .finishing._secret_digests import Entry, Keeper, variables_set
+from .inputs._types import Fields
+from .revisions._base import Customer, Present
+from .revisions._stopping import stays_stopped
+
+
+def keep_secrets(
+    customer: Customer,
+    made: Plan,
+    present: Present | None,
+    *,
+    only_with_options: bool = False,
+    pull: bool = False,
+    copies_reused: bool = False,
+) -> list[str]:
+    """Add the digests of secrets, and reuse sealed values. Return the missing inputs whose values were kept.
+
+    With ``copies_reused``, the plan also gets the plaintexts of reused boxes, of which an older app has no copies.
+    """
+    kept = list[str]()
+    problems = list[Problem]()
+    were_set = variables_set([old.options for old in present.latest("containers").values()] if present else ())
+    listed = {entry.get("workload_id"): entry for entry in made.data.get("options", ())}
+    for container in made.spec.select("containers"):
+        fields = container.get_fields(made.data)
+        number = fields["workload_id"]
+        if "secrets" in container.options.public:  # the copy of an app has those of its original
+            continue
+        if number in listed or not only_with_options:
+            new = Entry(fields, listed.setdefault(number, {"workload_id": number}))
+            keeper = Keeper(customer.key, new, present.versions_of(number) if present else [], container.path)
+            may_pull = pull or (present is not None and number in present.unsuccessful())
+            keeper.keep(list_plaintexts(container, made.logins), container.needs, were_set, may_pull=may_pull)
+            kept += keeper.kept
+            if copies_reused:
+                made.plaintexts.update({old: made.plaintexts[new] for old, new in keeper.reused.items() if new})
+            problems += keeper.problems
+    InputError.raise_if_any(problems)
+    made.data["options"] = [entry for entry in listed.values() if present or len(entry) > 1]
+    return list(dict.fromkeys(kept))
+
+
+def carry_over_options(made: Plan, present: Present, *, pull: bool) -> None:
+    """Copy the options that no file can set. Retry a failed container that is otherwise unchanged."""
+    listed = {entry["workload_id"]: entry for entry in made.data["options"]}
+    current = present.current.of("containers")
+    for container in made.spec.select("containers"):
+        fields = container.get_fields(made.data)
+        number = fields["workload_id"]
+        options = listed[number]
+        if stays_stopped(present, number):
+            options["stopped"] = True
+        if (latest := made.earlier.get(container.index)) is None:
+            continue
+        old = current.get(number, latest)
+        kept = {"pull": latest.options.get("pull"), "attempt": old.options.get("attempt")}
+        if _ran_without_its_hostname(latest, options):
+            del options["hostname"]
+        if "cpu" not in container.stated:
+            options.pop("millicores", None)
+            kept["millicores"] = latest.options.get("millicores")
+        if pull and number in current and image_form(fields["flist"]) == "docker":
+            kept["pull"] = old.options.get("pull", 0) + 1
+        options |= {name: value for name, value in kept.items() if value}
+        if number in present.unsuccessful() and Entry(fields, options).orders() == old.orders():
+            options["attempt"] = options.get("attempt", 0) + 1
+
+
+def _ran_without_its_hostname(old: Entry, options: Fields) -> bool:
+    """Return whether a container had its ``hostname`` only as a name in the network, as on a node without that feature.
+
+    It then keeps the host name that it has: programs such as RabbitMQ look for their data in a folder of that name.
+    """
+    names = (old.options.get("name"), *old.options.get("aliases", ()))
+    return "hostname" in options and "hostname" not in old.options and options["hostname"] in names

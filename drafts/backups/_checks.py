@@ -1,0 +1,87 @@
+"""What backups refuse, what they leave out, and what could take them down with their app."""
+
+from collections.abc import Iterator
+
+from ...errors import Conflict, printable
+from ...models.documents import Reservation
+from ...models.manager import Manager
+from ...rules import VOLUMES_FOLDER, options_in, parse_gwid, report_of
+from ...words import DAY, date, duration
+from ..finishing._kept import has_copy, iter_boxes
+from ..revisions._base import Version
+from ._store import Store, find_store_of
+
+NO_BACKUPS = "No backups: its data has one copy, on its node. --backup STORE adds them."
+
+
+def review_backups(manager: Manager, reservation: Reservation, version: Version, ends: int) -> list[str]:
+    """Return the lines of a plan about the backups of a version, or raise `Conflict` if they cannot work."""
+    container = version.backup
+    backup = options_in({"options": container.options}).backup if container else None
+    if container is None or backup is None:
+        return [NO_BACKUPS]
+    tid = reservation.customer_tid
+    folders = [mount["mountpoint"].removeprefix(f"{VOLUMES_FOLDER}/") for mount in container.fields["volumes"]]
+    lines = [
+        f"Backups of {', '.join(folders) or 'its settings'} go to {backup.to}, every {duration(backup.every)}.",
+        f"They leave out {', '.join(_list_left_out(reservation, version))}.",
+    ]
+    if lacking := list_unreadable(version, manager.phonebook.get(tid).pubkey):
+        lines.append(
+            f"Warning: only its node can read the secrets of {', '.join(lacking)}, so it cannot be restored elsewhere. "
+            "Give them once more."
+        )
+    if store := find_store_of(manager, tid, backup.to):
+        check_apart(store, container.fields["node_id"])
+        lines += _warn_of_store(manager, store, container.fields["node_id"], ends)
+    return lines
+
+
+def check_apart(store: Store, node_id: str) -> None:
+    """Refuse an app on the node or the gateway of its store."""
+    if node_id in store.node_ids:
+        role = "runs" if node_id == store.node_id else "has its gateway"
+        message = f"the store {store.name} {role} on the node of this app, so both would be lost together"
+        raise Conflict(f"{message}; use another node or another store", next_step="node list")
+
+
+def list_unreadable(version: Version, public_key: str) -> list[str]:
+    """Return the names of the containers with a secret of which the holder of a key has no copy."""
+    return [
+        options.get("name", str(number))
+        for number, (fields, options) in version.of("containers").items()
+        if not all(
+            has_copy(version.kept, box, public_key)
+            for box in iter_boxes({"containers": [fields], "options": [options]})
+        )
+    ]
+
+
+def list_loose_folders(reservation: Reservation, version: Version) -> dict[str, str]:
+    """Return the ``VOLUME`` folders that have no volume, as its node has reported them, by service."""
+    found = {}
+    for result in reservation.results:
+        number = parse_gwid(result.workload_id).workload_id
+        if service := version.services.get(number):
+            mounted = {mount["mountpoint"] for mount in service.fields["volumes"]}
+            if folders := [folder for folder in report_of(result).image_volumes if folder not in mounted]:
+                found[service.options.get("name", result.workload_id)] = printable(" and ".join(folders))
+    return found
+
+
+def _list_left_out(reservation: Reservation, version: Version) -> Iterator[str]:
+    yield "all files outside its volumes"
+    for service, folders in list_loose_folders(reservation, version).items():
+        yield f"the data of {service} in {folders}"
+    if version.data["zdbs"]:
+        yield "its 0-db"
+
+
+def _warn_of_store(manager: Manager, store: Store, node_id: str, ends: int) -> Iterator[str]:
+    def find_farmer(node_id: str) -> int:
+        return manager.directory.get_farm(manager.directory.get_node(node_id).farm_id).threebot_id
+
+    if find_farmer(node_id) == find_farmer(store.node_id):
+        yield f"Warning: one farmer has both this app and its store {store.name}."
+    if store.status.ends < ends - DAY:
+        yield f"Warning: the store {store.name} ends first, on {date(store.status.ends)}, with all its backups."

@@ -1,0 +1,86 @@
+"""Turns what ``up --backup`` or ``x-workloadmanager`` asks for into the settings of the backup container."""
+
+from collections.abc import Mapping
+from dataclasses import dataclass, field, replace
+from typing import NamedTuple
+
+from ...errors import InputError
+from ...models.manager import Manager
+from ..inputs._backup_syntax import BackupSettings
+from ..revisions._base import Customer, Version
+from ._container import Backups, read_repository
+from ._repository import (
+    PASSWORD,
+    Destination,
+    Repository,
+    derive_credentials,
+    is_url,
+    name_repository,
+    read_destination,
+)
+from ._store import Store, find_store
+
+
+class Admission(NamedTuple):
+    """A repository whose login its store has to get, before the app's order or revision is signed."""
+
+    store: Store
+    repository: Repository
+
+
+@dataclass(frozen=True)
+class BackupChoice:
+    """What a customer asks for, with what her computer adds."""
+
+    settings: BackupSettings = field(default_factory=BackupSettings)
+    variables: Mapping[str, str] = field(default_factory=dict, repr=False)  # they can have a login
+    certificate: bytes = b""
+
+    def resolve(
+        self, manager: Manager, customer: Customer, app: str, version: Version | None
+    ) -> tuple[Backups | None, Admission | None]:
+        """Return the backups of an app, or None to turn them off. ``version`` is what it has so far."""
+        settings = self.settings
+        if settings.is_off:
+            return None, None
+        container = version.backup if version else None
+        backups = Backups(None, settings.every, settings.max_pause, settings.image)
+        if not settings.to:
+            if container is None and backups != Backups():
+                raise InputError("is needed for the other settings of backups: name a store or a URL", path="--backup")
+            return backups, None
+        destination, store = self.find_destination(manager, customer)
+        old = read_repository(container, version.kept, [customer.key]) if container and version else None
+        if old and destination.has(old.url):
+            renewed = _renew_login(old, destination)
+            return replace(backups, repository=None if renewed == old else renewed), None
+        repository, admission = open_repository(customer, app, destination, store)
+        return replace(backups, repository=repository), admission
+
+    def find_destination(self, manager: Manager, customer: Customer) -> tuple[Destination, Store | None]:
+        """Return the place that the settings name, with its reservation if it is a store."""
+        if not is_url(self.settings.to):
+            store = find_store(manager, customer.tid, self.settings.to)
+            return replace(store.destination, certificate=self.certificate), store
+        try:
+            return read_destination(self.settings.to, self.variables, self.certificate), None
+        except InputError as error:
+            raise InputError(error.message, path="--backup") from error
+
+
+def open_repository(
+    customer: Customer, app: str, destination: Destination, store: Store | None
+) -> tuple[Repository, Admission | None]:
+    """Return a new repository for an app. Its node creates it."""
+    name = name_repository(app)
+    repository = destination.make_repository(name, derive_credentials(customer.key, name))
+    if store is None:
+        return repository, None
+    store.check_running()
+    return repository, Admission(store, repository)
+
+
+def _renew_login(old: Repository, destination: Destination) -> Repository:
+    """Return a repository with the login and the certificate that this computer has. What it lacks stays."""
+    variables = {**destination.login, PASSWORD: old.variables[PASSWORD]} if destination.login else old.variables
+    return Repository(old.url, variables, destination.certificate or old.certificate)

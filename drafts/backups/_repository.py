@@ -1,0 +1,119 @@
+"""Where snapshots go: the URL, the login and the password of a restic repository."""
+
+import hmac
+import re
+import secrets
+from collections.abc import Mapping
+from dataclasses import dataclass, field
+from typing import NamedTuple
+from urllib.parse import unquote
+
+from ...errors import InputError
+from ...signing import Key
+from ..inputs._site_syntax import label_from
+
+PASSWORD = "RESTIC_PASSWORD"  # noqa: S105 - the name of a variable, as are the next three
+REST_USER = "RESTIC_REST_USERNAME"
+REST_PASSWORD = "RESTIC_REST_PASSWORD"  # noqa: S105
+CERTIFICATE = "RESTIC_CACERT"
+S3_KEYS = ("AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY")
+
+_LOGINS = {"rest": (REST_USER, REST_PASSWORD), "s3": S3_KEYS}
+_REGION = "AWS_DEFAULT_REGION"
+_URL = re.compile(
+    r"(?P<kind>rest|s3):(?P<scheme>https?://)?(?:(?P<user>[^:/]*):(?P<password>.*)@)?"
+    r"(?P<host>(?:[a-z0-9.-]+|\[[0-9a-f:]+\])(?::[0-9]{1,5})?)(?P<path>(?:/[\w.~+=-]+)*)/*",
+    re.IGNORECASE | re.ASCII,
+)
+_EXAMPLES = "rest:https://HOST/PATH or s3:https://HOST/BUCKET"
+_MAX_URL = 500
+_MAX_STEM = 40
+
+
+class Credentials(NamedTuple):
+    """The two secrets of a repository. The farmer of a store learns only the second."""
+
+    password: str  # which encrypts it
+    login: str  # its password at a store
+
+
+@dataclass(frozen=True)
+class Repository:
+    """The repository of one reservation."""
+
+    url: str
+    variables: Mapping[str, str] = field(repr=False)  # restic's, with its password and its login
+    certificate: bytes = b""  # of the authority of its server, if that is a private one
+
+    @property
+    def name(self) -> str:
+        """The last part of its URL."""
+        return self.url.rpartition("/")[2]
+
+    @property
+    def destination(self) -> "Destination":
+        """Where it is."""
+        is_store = self.variables.get(REST_USER) == self.name
+        login = {} if is_store else {name: text for name, text in self.variables.items() if name != PASSWORD}
+        return Destination(self.url.rpartition("/")[0], login, self.certificate, is_store)
+
+
+@dataclass(frozen=True)
+class Destination:
+    """A store, a REST server or an S3 bucket. It has a repository for each reservation."""
+
+    url: str
+    login: Mapping[str, str] = field(default_factory=dict, repr=False)  # restic's variables
+    certificate: bytes = b""
+    is_store: bool = False  # then each repository has a login of its own
+
+    def has(self, url: str) -> bool:
+        """Return whether the repository with some URL is here."""
+        return url.rpartition("/")[0] == self.url
+
+    def make_repository(self, name: str, credentials: Credentials) -> Repository:
+        """Return the repository with a name. Raise `InputError` if the login for a bucket is missing."""
+        if self.url.startswith("s3:") and not self.login:
+            raise InputError(f"{self.url} needs a login: set the variables {' and '.join(S3_KEYS)}")
+        login = {REST_USER: name, REST_PASSWORD: credentials.login} if self.is_store else self.login
+        return Repository(f"{self.url}/{name}", {**login, PASSWORD: credentials.password}, self.certificate)
+
+
+def is_url(text: str) -> bool:
+    """Return whether a text is meant as a URL, and not as the name of an app or a store."""
+    return ":" in text or "/" in text
+
+
+def read_destination(text: str, variables: Mapping[str, str], certificate: bytes = b"") -> Destination:
+    """Read a URL. Its login is in the URL, or in restic's ``variables``. Errors never quote it."""
+    found = _URL.fullmatch(text.strip()) if len(text) <= _MAX_URL else None
+    if found is None:
+        raise InputError(f"is no URL of a place for backups; write {_EXAMPLES}")
+    kind = found["kind"].lower()
+    if kind == "s3" and not found["path"]:
+        raise InputError("lacks the bucket, as in s3:https://HOST/BUCKET")
+    user, password = _LOGINS[kind]
+    login = {name: variables[name].strip() for name in (user, password) if variables.get(name, "").strip()}
+    if found["user"] and found["password"]:
+        login = {user: unquote(found["user"]), password: unquote(found["password"])}
+    if len(login) == 1:
+        raise InputError(f"needs both {user} and {password}, but only {min(login)} is set")
+    if kind == "s3" and login and variables.get(_REGION):
+        login[_REGION] = variables[_REGION].strip()
+    origin = f"{found['scheme'] or 'https://'}{found['host']}".lower()
+    return Destination(f"{kind}:{origin}{found['path']}", login, certificate)
+
+
+def name_repository(app: str) -> str:
+    """Return a name that no other repository has, as ``choir-5f0c2a9e``."""
+    return f"{label_from(app)[:_MAX_STEM] or 'app'}-{secrets.token_hex(4)}"
+
+
+def derive_credentials(key: Key, name: str) -> Credentials:
+    """Return the secrets of the repository with a name. The dashboard's script derives the same."""
+    seed = bytes.fromhex(key.seed_hex())
+
+    def derive(purpose: str) -> str:
+        return hmac.digest(seed, f"workloadmanager/1 backup {purpose} {name}".encode(), "sha256").hex()
+
+    return Credentials(derive("password"), derive("login"))

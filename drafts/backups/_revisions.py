@@ -1,0 +1,128 @@
+"""The revisions that turn backups on or off, that restore a snapshot, and that follow a change of key."""
+
+from copy import deepcopy
+from dataclasses import replace
+
+import msgspec
+
+from ...errors import Conflict
+from ...models.manager import Manager
+from ...models.replies import StatusSnapshot
+from ...rules import SOURCE_PREFIX, Restore
+from ...signing import Key
+from ..finishing._kept import KEPT, iter_boxes, make_copies, open_copy
+from ..inputs._types import Fields
+from ..revisions._base import Customer, Present, Version
+from ..revisions._data import add_data_plan
+from ..revisions._edits import copy_current, seal_for
+from ..revisions._propose import Change, propose
+from ..revisions._rollback import has_changed_since, roll_back_data
+from ._checks import review_backups
+from ._container import Backups, add_to_revision, carry_over, write_login
+from ._repository import Repository
+
+
+class _Sealer:
+    """Seals secrets to the node of an app, and keeps the customer's copies."""
+
+    def __init__(self, manager: Manager, present: Present, customer: Customer | None) -> None:
+        self._manager = manager
+        self._present = present
+        self._customer = customer
+        self._plaintexts = dict[str, str]()
+
+    def seal(self, text: str) -> str:
+        services = list(self._present.current.services.values())
+        if not services:
+            raise Conflict(f"reservation {self._present.id} has no containers, so it cannot have backups")
+        box = seal_for(self._manager, services[0], text)
+        self._plaintexts[box] = text
+        return box
+
+    def add_copies(self, data: Fields) -> Fields:
+        if self._customer:  # a server that names another key must not learn the secrets
+            public_key = self._customer.key.public_key
+        else:
+            public_key = self._manager.phonebook.get(self._present.reply.reservation.customer_tid).pubkey
+        return data | {KEPT: data.get(KEPT, {}) | make_copies(public_key, self._plaintexts)}
+
+
+def write_backups(
+    manager: Manager, present: Present, customer: Customer | None, data: Fields, backups: Backups | None, now: int
+) -> Fields:
+    """Return the data of a revision with its backups. None turns them off."""
+    sealer = _Sealer(manager, present, customer)
+    container = carry_over(present) if backups else None
+    if backups and (container or backups.repository):
+        container = backups.apply(container, sealer.seal)
+    return sealer.add_copies(add_to_revision(manager, present, data, container, now))
+
+
+def write_restore(
+    manager: Manager,
+    present: Present,
+    customer: Customer | None,
+    data: Fields,
+    restore: Restore,
+    source: Repository | None,
+) -> Fields:
+    """Return the data of a revision with a restore. ``source`` opens its repository, if that is another one."""
+    container = deepcopy(present.current.backup)
+    if container is None:
+        raise Conflict(f"reservation {present.id} has no backups now; turn them on first, or restore it as a new app")
+    sealer = _Sealer(manager, present, customer)
+    container.options["restore"] = msgspec.to_builtins(restore)
+    if source:
+        write_login(container, source, sealer.seal, SOURCE_PREFIX)
+    return sealer.add_copies(add_to_revision(manager, present, data, container, now=0))
+
+
+def add_review(manager: Manager, change: Change) -> Change:
+    """Return a change with the remarks about its backups, or raise `Conflict` if they cannot work."""
+    if not change.text:
+        return change
+    reply = change.present.reply
+    lines = review_backups(manager, reply.reservation, Version.read(manager, change.text), reply.status.ends)
+    return replace(change, remarks=[*change.remarks, *lines])
+
+
+def set_backups(manager: Manager, present: Present, backups: Backups | None, now: int) -> Change:
+    """Build the revision that turns backups on or changes them, on the server. None turns them off."""
+    data = write_backups(manager, present, None, copy_current(present), backups, now)
+    change = propose(manager, present, data, (), now)
+    return add_review(manager, change) if backups else change
+
+
+def restore_in_place(
+    manager: Manager,
+    present: Present,
+    customer: Customer | None,
+    snapshot: StatusSnapshot,
+    now: int,
+    *,
+    source: Repository | None = None,
+    data_only: bool = False,
+) -> Change:
+    """Build the revision that restores a snapshot, with the images, sizes and secrets that the containers had then.
+
+    The containers stay as they are with ``data_only``, and with the ``source`` of another reservation's snapshot.
+    """
+    waiting = present.waiting.restore if present.waiting else None
+    if waiting and waiting != present.current.restore and waiting.snapshot == snapshot.snapshot_id:
+        return Change(present)
+    data = copy_current(present)
+    remarks = list[str]()
+    if not (data_only or source) and has_changed_since(manager, present, snapshot.revision):
+        data, remarks = roll_back_data(manager, present, customer, snapshot.revision, now)
+    restore = Restore(snapshot.snapshot_id, present.next, source.url if source else "")
+    change = propose(manager, present, write_restore(manager, present, customer, data, restore, source), (), now)
+    change = add_data_plan(manager, change, lambda _container: None, is_from_file=False)
+    return replace(change, remarks=[*change.remarks, *remarks])
+
+
+def renew_copies(manager: Manager, present: Present, old: Key, public_key: str, now: int) -> Change:
+    """Build the revision that lets a new key read the secrets that the ``old`` one can. It changes no workload."""
+    data = copy_current(present)
+    opened = {box: open_copy(present.current.kept, box, [old]) for box in iter_boxes(data)}
+    copies = make_copies(public_key, {box: text for box, text in opened.items() if text is not None})
+    return propose(manager, present, data | {KEPT: copies}, (), now)

@@ -1,0 +1,153 @@
+"""A store: an ordinary app with restic's REST server, a volume and a public name. ``store.sh`` is its program."""
+
+import base64
+import hashlib
+from importlib.resources import files
+from typing import NamedTuple
+
+from ...errors import Conflict, NotFound, printable
+from ...models.documents import Reservation
+from ...models.manager import Manager
+from ...models.replies import Status
+from ...rules import LIVE, File
+from ...schema import near_miss
+from .._identity import list_reservations
+from ..inputs._options import WrittenOptions
+from ..inputs._requirements import image_address
+from ..inputs._site_syntax import Publication
+from ..inputs._spec import Spec, WorkloadSpec
+from ..revisions._base import Present
+from ..revisions._edits import Edit, Edits, edit
+from ..revisions._propose import Change
+from ._repository import REST_PASSWORD, Destination, Repository, name_repository
+
+STORE_IMAGE = "restic/rest-server:0.13.0"
+
+_LOGINS = "BACKUP_REPOSITORIES"
+_DELETED = "BACKUP_DELETED"
+_MAX_DELETED = 100  # names that are remembered, for a node that misses some revisions
+_PROGRAM = "/usr/local/bin/store"
+_PORT = 8000
+
+
+class Store(NamedTuple):
+    """A customer's live reservation that is a store."""
+
+    reservation: Reservation  # with the data of its current revision
+    status: Status
+
+    @property
+    def name(self) -> str:
+        """The name of its reservation."""
+        return self.status.name
+
+    @property
+    def destination(self) -> Destination:
+        """Its public address."""
+        return Destination(f"rest:{self.status.sites[0].url}", is_store=True)
+
+    @property
+    def node_id(self) -> str:
+        """The node that has its data."""
+        return self.reservation.data_reservation.containers[0].node_id
+
+    @property
+    def node_ids(self) -> frozenset[str]:
+        """Its node and its gateway. An app on one of them would die with its backups, and cannot reach them."""
+        return frozenset({self.node_id, self.status.sites[0].node_id})
+
+    @property
+    def repositories(self) -> list[str]:
+        """The URLs of its repositories."""
+        logins = self.reservation.data_reservation.containers[0].environment[_LOGINS].split()
+        return [f"{self.destination.url}/{login.partition(':')[0]}" for login in logins]
+
+    def check_running(self) -> None:
+        """Raise `Conflict` unless it can take backups now."""
+        workloads = self.status.workloads
+        is_absent = any(each.stopped or each.offline or each.status in ("waiting", "lost") for each in workloads)
+        if is_absent:
+            message = f"the store {self.name} does not run: {self.status.summary}"
+            raise Conflict(message, next_step=f"reservation get {self.reservation.id}")
+
+
+def list_stores(manager: Manager, tid: int) -> list[Store]:
+    """Return a customer's stores."""
+    stores = []
+    for reservation, status in list_reservations(manager, tid).entries:
+        containers = reservation.data_reservation.containers
+        is_signed = reservation.next_action in LIVE and reservation.customer_signature
+        if is_signed and status.sites and containers and _LOGINS in containers[0].environment:
+            stores.append(Store(reservation, status))
+    return stores
+
+
+def find_store(manager: Manager, tid: int, name: str) -> Store:
+    """Return a customer's store by its name, or raise `NotFound`."""
+    stores = {store.name: store for store in list_stores(manager, tid)}
+    if store := stores.get(name.strip().lower()):
+        return store
+    advice = near_miss(name, stores) or "; order one, or give a URL that begins with rest: or s3:"
+    raise NotFound(f'you have no store "{printable(name)}"{advice}', next_step="backup store NAME --size 50GiB")
+
+
+def find_store_of(manager: Manager, tid: int, url: str) -> Store | None:
+    """Return the customer's store that has the repository with some URL, if any."""
+    return next((store for store in list_stores(manager, tid) if store.destination.has(url)), None)
+
+
+def make_store_spec(name: str, size: int, image: str = "") -> Spec:
+    """Return the order of a store with ``size`` GiB. Its public name is one that no other customer has."""
+    fields = {
+        "flist": image_address(image or STORE_IMAGE, path="--image"),
+        "interactive": False,
+        "capacity": {"cpu": 1, "memory": 256},
+        "environment": {_LOGINS: ""},
+        "volumes": [{"volume_id": "data", "mountpoint": "/data"}],
+        "publish": [Publication(name_repository(name), _PORT)],
+    }
+    script = File(files(__package__).joinpath("store.sh").read_bytes(), 0o755)
+    options = {"name": "server", "entrypoint": [_PROGRAM], "command": ["serve"], "files": {_PROGRAM: script}}
+    server = WorkloadSpec("containers", 0, fields, options=WrittenOptions({**options, "init": True, "millicores": 250}))
+    volume = WorkloadSpec("volumes", 0, {"size": size}, options=WrittenOptions({"name": "data"}))
+    return Spec(workloads=[server, volume], name=name)
+
+
+def resize_store(manager: Manager, store: Present, size: int, image: str, now: int) -> Change:
+    """Build the revision that gives a store ``size`` GiB and another image. What is 0 or empty stays."""
+    server = Edit(image=image_address(image, path="--image") if image else None)
+    sizes = dict.fromkeys(store.current.of("volumes"), size) if size else {}
+    return edit(manager, store, Edits({min(store.current.of("containers")): server}, sizes), now)
+
+
+def admit(manager: Manager, store: Present, repository: Repository, now: int) -> Change:
+    """Build the revision of a store that adds the login of a repository."""
+    # rest-server takes SHA-1 or bcrypt. The login has 256 random bits, so a slow hash would add nothing.
+    digest = hashlib.sha1(repository.variables[REST_PASSWORD].encode()).digest()  # noqa: S324
+    login = f"{repository.name}:{{SHA}}{base64.b64encode(digest).decode()}"
+    logins = dict.fromkeys([*_read_list(store, _LOGINS), login])
+    return _write_lists(manager, store, {_LOGINS: list(logins)}, now)
+
+
+def evict(manager: Manager, store: Present, name: str, now: int) -> Change:
+    """Build the revision of a store that deletes the repository with a name, and its trash."""
+    logins = _read_list(store, _LOGINS)
+    others = [login for login in logins if login.partition(":")[0] != name]
+    if others == logins:
+        raise NotFound(f"the store {store.current.name} has no repository {printable(name)}")
+    deleted = [*_read_list(store, _DELETED), name]
+    return _write_lists(manager, store, {_LOGINS: others, _DELETED: deleted[-_MAX_DELETED:]}, now)
+
+
+def _read_list(store: Present, variable: str) -> list[str]:
+    text: str = store.current.data["containers"][0]["environment"].get(variable, "")
+    return text.split()
+
+
+def _write_lists(manager: Manager, store: Present, lists: dict[str, list[str]], now: int) -> Change:
+    if store.waiting:
+        message = f"revision {store.waiting.number} of the store {store.current.name} waits; try again once it runs"
+        raise Conflict(message, next_step=f"reservation get {store.id}")
+    server = store.current.data["containers"][0]
+    environment = server["environment"] | {variable: " ".join(words) for variable, words in lists.items()}
+    return edit(manager, store, Edits({server["workload_id"]: Edit(environment=environment)}), now)
