@@ -40,6 +40,7 @@ CLOSED_PIPE = 141  # the exit status after the reader of a pipe has closed it: 1
 
 MODULES = {
     "attention": "operator._top",
+    "backup": "backups._backup",
     "bcdb": "operator._bcdb",
     "clock": "operator._top",
     "completion": "operator._top",
@@ -54,11 +55,13 @@ MODULES = {
     "logout": "_login",
     "logs": "customer._logs",
     "metrics": "operator._top",
+    "move": "backups._move",
     "node": "farmer._node",
     "package": "_package",
     "ps": "customer._ps",
     "reservation": "customer._reservation",
     "restart": "customer._restart",
+    "restore": "backups._restore",
     "run": "customer._run",
     "serve": "operator._serve",
     "setup": "operator._setup",

@@ -34,6 +34,7 @@ NOUNS = {
     "node": "Machines: join a farm, run, approve, pause, find.",
     "reservation": "Reservations: list, get, sign, extend, roll back.",
     "workload": "Containers and volumes: copies of data, usage, ports.",
+    "backup": "Backups: order a store, list, take, open, delete.",
     "package": "Your own packages, with models and calls.",
     "clock": "The clock, which deadlines follow.",
     "bcdb": "The store: check, back up, restore, copy, upgrade.",
@@ -49,11 +50,16 @@ SUMMARIES = {
     "stop": "Stop an app, or some of its services.",
     "start": "Start an app again, or some of its services.",
     "restart": "Restart an app, or some of its services.",
+    "restore": "Bring a backup back: in place, as a copy, or elsewhere.",
+    "move": "Move an app to another node, with all its data.",
     "setup": "Make this machine the server of a grid, with TLS, mail and backups.",
 }
 """The first line of the help of commands that are slow to load. Their docstrings have the rest."""
 ROLES = {
-    "For customers": ("up", "down", "ps", "logs", "exec", "run", "stop", "start", "restart", "reservation", "workload"),
+    "For customers": (
+        *("up", "down", "ps", "logs", "exec", "run", "stop", "start", "restart"),
+        *("backup", "restore", "move", "reservation", "workload"),
+    ),
     "For farmers": ("node", "farm"),
     "For operators": ("setup", "serve", "doctor", "bcdb", "metrics", "clock"),
     "For everybody": ("demo", "user", "login", "whoami", "logout", "attention", "key", "explain", "completion"),

@@ -79,6 +79,7 @@ from .hosting._signed_text import parse_extras as parse_extras
 from .hosting._signed_text import read_device_labels as read_device_labels
 from .hosting._signed_text import read_extras as read_extras
 from .hosting._signed_text import read_kept as read_kept
+from .hosting._signed_text import read_resumed as read_resumed
 from .hosting._signed_text import split_extras as split_extras
 from .hosting._sites import MAX_SITES, RESERVED_PREFIX, Route, is_below, is_host_name, proof_of, read_sites, routes_in
 from .hosting._sites import SITES_PATH as SITES_PATH

@@ -15,6 +15,7 @@ from .._entries import refuse_nothing
 from .._lazy import address, drafts, signing
 from .._session import Session
 from .._text import USER_COLUMNS
+from ..reservations._backups import hand_over_secrets
 
 if TYPE_CHECKING:
     from ...models.documents import UserEntry
@@ -130,7 +131,10 @@ def edit_user(
     text = json.dumps(fields, ensure_ascii=False)
     tid = drafts.user_of(session.manager, user)
     proof = _proof(session, tid, text, "edit", sign_with)
+    old_public_key = session.manager.phonebook.get(tid).pubkey if key else ""
     session.result(session.manager.users_edit(tid=tid, json=text, **proof))
+    if key and old_public_key != public_key:
+        hand_over_secrets(session, tid, sign_with or session.keyring().name_of(old_public_key) or "", key)
 
 
 @command("user notify", "alice", "alice --service mail --address alice@example.org", "alice --stop")

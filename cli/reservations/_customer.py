@@ -59,8 +59,8 @@ def list_reservation_ids(session: Session, tid: int) -> dict[str, int]:
     """Return the ids of a customer's reservations that are not over, by their names."""
     reply = session.manager.reservation_list(customer_tid=tid, state=list(rules.OPEN), status=True)
     pairs = zip(reply.reservations, reply.statuses, strict=True)
-    live_last = sorted(pairs, key=lambda pair: pair[0].next_action in rules.LIVE)
-    return {status.name.lower(): reservation.id for reservation, status in live_last if status.name}
+    best_last = sorted(pairs, key=lambda pair: drafts.rank_namesake(*pair))
+    return {status.name.lower(): reservation.id for reservation, status in best_last if status.name}
 
 
 def open_reservation(session: Session, key: str, reservation_id: int) -> tuple[drafts.Customer, drafts.Present]:

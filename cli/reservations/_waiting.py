@@ -16,6 +16,7 @@ from .._lazy import rules
 from .._session import Session
 from .._text import NOT_SET, Style, is_in, status_of
 from ._access import say_how_to_reach
+from ._backups import say_last_backup
 from ._expiry import say_end
 from ._overview import choose_verb
 from ._sites import record_lines
@@ -114,6 +115,7 @@ def say_that_it_runs(session: Session, reply: ReservationWithStatus) -> None:
         start = session.command_line(f"start {reply.reservation.id}")
         session.note(f"Stopped: {', '.join(stopped)}. To run again: {start}", "")
     say_end(session, reply)
+    say_last_backup(session, reply)
     say_warnings(session, reply)
     say_how_to_reach(session, reply)
 
@@ -123,6 +125,16 @@ def _poll_status(session: Session, reservation_id: int) -> Iterator[ReservationW
     calls = with_current_revision(session.manager)
     while True:
         yield calls.reservation_get(reservation_id=reservation_id, history=False, status=True)
+
+
+def poll_until(session: Session, reservation_id: int, timeout: float, what: str) -> Iterator[ReservationWithStatus]:
+    """Yield a reservation with its status in each interval, until the ``timeout`` for ``what``; 0 is none."""
+    deadline = monotonic() + timeout
+    for reply in _poll_status(session, reservation_id):
+        yield reply
+        if timeout and monotonic() > deadline:
+            raise Unavailable(f"after {timeout:g} s, reservation {reservation_id} still waits for {what}")
+        sleep(POLL_INTERVAL)
 
 
 def poll_history(session: Session, reservation_id: int, *, needs_status: bool) -> Iterator[ReservationWithHistory]:

@@ -8,8 +8,9 @@
     _revisions   `set_backups` and `restore_in_place`
     _snapshots   finds a snapshot, and the signed text that belongs to it
     _copy        the same app on another node
+    _moving      the revisions of a move
 
-Only `_choice`, `_snapshots` and `_copy` need the customer's private key. Secrets come back through the field ``kept``:
+Only `_choice` and the last three need the customer's private key. Secrets come back through the field ``kept``:
 a form gets the copies from `make_draft` or `ProjectDraft.make`, and adds them to its text with `append_copies`. An edit
 passes those of `make_copies` as `Edits.kept`.
 """

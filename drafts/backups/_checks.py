@@ -21,7 +21,7 @@ def review_backups(manager: Manager, reservation: Reservation, version: Version,
     if container is None or backup is None:
         return [NO_BACKUPS]
     tid = reservation.customer_tid
-    folders = [mount["mountpoint"].removeprefix(f"{VOLUMES_FOLDER}/") for mount in container.fields["volumes"]]
+    folders = _list_folders(version)
     lines = [
         f"Backups of {', '.join(folders) or 'its settings'} go to {backup.to}, every {duration(backup.every)}.",
         f"They leave out {', '.join(_list_left_out(reservation, version))}.",
@@ -35,6 +35,21 @@ def review_backups(manager: Manager, reservation: Reservation, version: Version,
         check_apart(store, container.fields["node_id"])
         lines += _warn_of_store(manager, store, container.fields["node_id"], ends)
     return lines
+
+
+def compare_folders(target: Version, source: Version) -> list[str]:
+    """Return warnings about the volumes that only one of two apps has. Raise `Conflict` if they share none."""
+    own = _list_folders(target)
+    saved = _list_folders(source)
+    if target.backup and set(own).isdisjoint(saved):
+        raise Conflict(f"the snapshot has the volumes {', '.join(saved)}, and this app has none with such a name")
+    kept = [f"Warning: the snapshot has no volume {name}, so that stays as it is." for name in own if name not in saved]
+    return kept + [f"Warning: this app has no volume {name}, so that is left out." for name in saved if name not in own]
+
+
+def _list_folders(version: Version) -> list[str]:
+    mounts = version.backup.fields["volumes"] if version.backup else []
+    return [mount["mountpoint"].removeprefix(f"{VOLUMES_FOLDER}/") for mount in mounts]
 
 
 def check_apart(store: Store, node_id: str) -> None:

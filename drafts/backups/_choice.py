@@ -4,10 +4,10 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field, replace
 from typing import NamedTuple
 
-from ...errors import InputError
+from ...errors import InputError, NotFound
 from ...models.manager import Manager
 from ..inputs._backup_syntax import BackupSettings
-from ..revisions._base import Customer, Version
+from ..revisions._base import Customer, read_present
 from ._container import Backups, read_repository
 from ._repository import (
     PASSWORD,
@@ -18,7 +18,7 @@ from ._repository import (
     name_repository,
     read_destination,
 )
-from ._store import Store, find_store
+from ._store import Store, find_store, find_store_of
 
 
 class Admission(NamedTuple):
@@ -37,27 +37,48 @@ class BackupChoice:
     certificate: bytes = b""
 
     def resolve(
-        self, manager: Manager, customer: Customer, app: str, version: Version | None
+        self, manager: Manager, customer: Customer, app: str, reservation_id: int = 0
     ) -> tuple[Backups | None, Admission | None]:
-        """Return the backups of an app, or None to turn them off. ``version`` is what it has so far."""
+        """Return the backups of an app, or None to turn them off. A new app has no ``reservation_id``."""
         settings = self.settings
         if settings.is_off:
             return None, None
+        if settings == BackupSettings():
+            return Backups(), None
+        present = read_present(manager, reservation_id, customer) if reservation_id else None
+        version = (present.waiting or present.current) if present else None
         container = version.backup if version else None
         backups = Backups(None, settings.every, settings.max_pause, settings.image)
         if not settings.to:
-            if container is None and backups != Backups():
+            if container is None:
                 raise InputError("is needed for the other settings of backups: name a store or a URL", path="--backup")
             return backups, None
-        destination, store = self.find_destination(manager, customer)
+        destination, store = self._find_destination(manager, customer)
         old = read_repository(container, version.kept, [customer.key]) if container and version else None
         if old and destination.has(old.url):
             renewed = _renew_login(old, destination)
             return replace(backups, repository=None if renewed == old else renewed), None
-        repository, admission = open_repository(customer, app, destination, store)
+        repository, admission = _open_repository(customer, app, destination, store)
         return replace(backups, repository=repository), admission
 
-    def find_destination(self, manager: Manager, customer: Customer) -> tuple[Destination, Store | None]:
+    def resolve_for_copy(
+        self, manager: Manager, customer: Customer, app: str, source: Repository
+    ) -> tuple[Backups, Admission | None]:
+        """Return the backups of an app that is restored from a repository. By default, its own is beside that."""
+        if self.settings.is_off:
+            raise InputError("cannot be none, as the backup container restores; turn them off later", path="--backup")
+        destination = source.destination
+        store = find_store_of(manager, customer.tid, source.url)
+        if store and source.url not in store.repositories:
+            raise NotFound(f"{source.url} is deleted", next_step=f"backup list {store.name}")
+        if self.settings.to:
+            destination, store = self._find_destination(manager, customer)
+        elif destination.is_store and store is None:
+            raise InputError(f"is needed, as you have no store at {destination.url} on this grid", path="--backup")
+        repository, admission = _open_repository(customer, app, destination, store)
+        return Backups(repository), admission
+
+    def _find_destination(self, manager: Manager, customer: Customer) -> tuple[Destination, Store | None]:
         """Return the place that the settings name, with its reservation if it is a store."""
         if not is_url(self.settings.to):
             store = find_store(manager, customer.tid, self.settings.to)
@@ -68,7 +89,7 @@ class BackupChoice:
             raise InputError(error.message, path="--backup") from error
 
 
-def open_repository(
+def _open_repository(
     customer: Customer, app: str, destination: Destination, store: Store | None
 ) -> tuple[Repository, Admission | None]:
     """Return a new repository for an app. Its node creates it."""

@@ -104,6 +104,18 @@ def read_destination(text: str, variables: Mapping[str, str], certificate: bytes
     return Destination(f"{kind}:{origin}{found['path']}", login, certificate)
 
 
+def read_repository_url(text: str, key: Key, variables: Mapping[str, str], certificate: bytes) -> Repository:
+    """Read the URL of a repository. What ``variables`` do not have of its password and its login comes from the key."""
+    whole = read_destination(text, variables, certificate)
+    url, _, name = whole.url.rpartition("/")
+    if url.endswith("/"):
+        raise InputError(f"{whole.url} lacks the name of the repository")
+    credentials = derive_credentials(key, name)
+    if password := variables.get(PASSWORD):
+        credentials = credentials._replace(password=password)
+    return Destination(url, whole.login, certificate, is_store=not whole.login).make_repository(name, credentials)
+
+
 def name_repository(app: str) -> str:
     """Return a name that no other repository has, as ``choir-5f0c2a9e``."""
     return f"{label_from(app)[:_MAX_STEM] or 'app'}-{secrets.token_hex(4)}"

@@ -107,6 +107,10 @@ def restore_in_place(
 
     The containers stay as they are with ``data_only``, and with the ``source`` of another reservation's snapshot.
     """
+    if present.reply.status.backup.preloading:
+        raise Conflict(
+            f"reservation {present.id} waits for the end of a move", next_step=f"reservation get {present.id}"
+        )
     waiting = present.waiting.restore if present.waiting else None
     if waiting and waiting != present.current.restore and waiting.snapshot == snapshot.snapshot_id:
         return Change(present)
@@ -122,6 +126,10 @@ def restore_in_place(
 
 def renew_copies(manager: Manager, present: Present, old: Key, public_key: str, now: int) -> Change:
     """Build the revision that lets a new key read the secrets that the ``old`` one can. It changes no workload."""
+    if not present.current.kept:
+        return Change(present)
+    if present.waiting or not present.is_own:
+        raise Conflict("a revision waits" if present.waiting else "its text is not signed with that key")
     data = copy_current(present)
     opened = {box: open_copy(present.current.kept, box, [old]) for box in iter_boxes(data)}
     copies = make_copies(public_key, {box: text for box, text in opened.items() if text is not None})

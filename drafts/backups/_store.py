@@ -71,15 +71,16 @@ class Store(NamedTuple):
             raise Conflict(message, next_step=f"reservation get {self.reservation.id}")
 
 
+def is_store(reservation: Reservation, status: Status) -> bool:
+    """Return whether a reservation is a store that its customer has signed, and that lives."""
+    containers = reservation.data_reservation.containers
+    is_signed = reservation.next_action in LIVE and reservation.customer_signature
+    return bool(is_signed and status.sites and containers and _LOGINS in containers[0].environment)
+
+
 def list_stores(manager: Manager, tid: int) -> list[Store]:
     """Return a customer's stores."""
-    stores = []
-    for reservation, status in list_reservations(manager, tid).entries:
-        containers = reservation.data_reservation.containers
-        is_signed = reservation.next_action in LIVE and reservation.customer_signature
-        if is_signed and status.sites and containers and _LOGINS in containers[0].environment:
-            stores.append(Store(reservation, status))
-    return stores
+    return [Store(*entry) for entry in list_reservations(manager, tid).entries if is_store(*entry)]
 
 
 def find_store(manager: Manager, tid: int, name: str) -> Store:

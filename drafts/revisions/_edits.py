@@ -24,7 +24,8 @@ from ._base import Present
 from ._devices import Device, remove_peer
 from ._propose import Change, propose, with_devices
 
-_REWRITTEN = {"options", "publish", "devices", KEPT, "prices", "revision", "base", "issued", "delete_data"}
+RESUME = "resume"
+_REWRITTEN = {RESUME, "options", "publish", "devices", KEPT, "prices", "revision", "base", "issued", "delete_data"}
 """The fields outside the model that each revision writes again."""
 _FIXED_NETWORK = "the network of this app, which cannot get another machine"
 

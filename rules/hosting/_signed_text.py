@@ -135,6 +135,12 @@ def read_kept(json: str) -> dict[str, str]:
     return {label: copy for label, copy in listed.items() if isinstance(copy, str)}
 
 
+def read_resumed(json: str) -> set[int]:
+    """Return the containers that a revision has stopped only for a move: the ids in its field ``resume``."""
+    listed = parse_json_object(json or "{}", "json").get("resume")
+    return {number for number in listed if isinstance(number, int)} if isinstance(listed, list) else set()
+
+
 def digest_of(json: str) -> str:
     """Return the SHA-256 of a signed text in hex, which the next revision names as its ``base``."""
     return hashlib.sha256(json.encode()).hexdigest()

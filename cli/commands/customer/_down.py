@@ -15,6 +15,7 @@ from ..._entries import counted_signatures, sign_reservation, with_current_revis
 from ..._lazy import drafts, rules
 from ..._session import Session
 from ..._text import Style, is_in, paint
+from ...reservations._backups import say_repositories
 from ...reservations._changing import DryRun, Run, Yes, confirm
 from ...reservations._containers import current_text
 from ...reservations._customer import OwnKey, find_signer
@@ -85,6 +86,7 @@ def _show(run: Run, name: str, reply: ReservationWithStatus) -> None:
     say_sites(session, reply, with_records=False)
     if (disks := len(data.volumes) + len(data.zdbs)) and str(reply.reservation.next_action) == "deploy":
         run.remark([f"The data of {count(disks, 'volume')} is deleted for good."])
+    say_repositories(session, reply)
     say_warnings(session, reply)
     run.remark(after_deletion(session, reply, "signers"))
 

@@ -9,6 +9,7 @@ from ..._command import command
 from ..._lazy import rules
 from ..._session import Session
 from ..._text import Column, Style, status_of
+from ...reservations._backups import say_last_backup
 from ...reservations._customer import OwnKey
 from ...reservations._expiry import say_expired
 from ...reservations._overview import describe_state
@@ -50,6 +51,7 @@ def list_services(session: Session, services: Services = None, *, key: OwnKey = 
         if row["message"] and row["state"] not in ("running", "stopped", "expired", "done"):
             session.note(f"{row['name']}: {' | '.join(row['message'].splitlines())}", Style.WARNING)
     session.note(describe_state(reply.reservation, reply))
+    say_last_backup(session, reply)
     say_expired(session, reply)
 
 

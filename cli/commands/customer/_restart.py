@@ -68,6 +68,7 @@ def _list_in_order(session: Session, selection: Selection) -> list[Service]:
     refuse_expired(reply)
     start = f"start {selection.reservation_id}"
     if not selection.services:
+        services = [service for service in services if service.status.workload_id != reply.status.backup.workload_id]
         stopped = [service.name for service in services if status_of(service.status) == "stopped"]
         services = [service for service in services if not (service.status.stopped or service.status.done)]
         if not services:

@@ -1,0 +1,231 @@
+"""``workloadmanager restore``: brings a snapshot back in place, as a new app, or on another node."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from contextlib import suppress
+from dataclasses import dataclass
+from functools import cached_property
+from time import time
+from typing import TYPE_CHECKING, Annotated
+
+from typer import Option
+
+from ....errors import Conflict, InputError, NotFound
+from ....words import moment, time_left
+from ..._command import Timeout, command
+from ..._lazy import drafts, rules, signing
+from ..._session import Session
+from ...reservations._backups import OldKey, list_keys, read_choice
+from ...reservations._changing import DryRun, HideData, Run, Yes, confirm
+from ...reservations._customer import OwnKey
+from ...reservations._ordering import is_placed, list_hosts, read_duration, read_requirements
+from ...reservations._waiting import describe_absent_nodes
+from ..customer._up_files import Owner
+from . import _restic
+from ._backup import AppName, find_app, name_app
+from ._copying import (
+    CopyOrder,
+    NewBackup,
+    NewDuration,
+    NewFarm,
+    NewGateway,
+    NewHome,
+    NewNode,
+    finish,
+    list_own_workloads,
+)
+
+if TYPE_CHECKING:
+    from ....models.replies import ReservationWithStatus
+
+AT = 'A snapshot, or the last one up to a time in UTC, as "2026-12-24 18:00" or "3h ago"; by default the latest.'
+FROM = "Take the snapshot from another app, or from the URL of a repository; a URL needs restic on this computer."
+NAME = "Restore into a new app with this name. It has no public names, and is stopped."
+DATA_ONLY = "In place: keep the present images and settings."
+
+
+@command("restore", "", 'choir --at "3h ago"', "choir --name copy", "choir --node south")
+def restore(
+    session: Session,
+    app: AppName = "",
+    *,
+    at: Annotated[str, Option(metavar="TIME|ID", help=AT)] = "",
+    name: Annotated[str, Option(metavar="NAME", help=NAME)] = "",
+    node: NewNode = "",
+    farm: NewFarm = "",
+    source: Annotated[str, Option("--from", metavar="APP|URL", help=FROM)] = "",
+    data_only: Annotated[bool, Option("--data-only", help=DATA_ONLY)] = False,
+    hide_data: HideData = None,
+    duration: NewDuration = "",
+    gateway: NewGateway = "",
+    backup: NewBackup = "",
+    yes: Yes = False,
+    dry_run: DryRun = False,
+    key: OwnKey = "",
+    old_key: OldKey = "",
+    timeout: Timeout = 0,
+) -> None:
+    """In place, its node first takes a snapshot of the present. Images and secrets come back with the data.
+
+    With --node or --farm, a new reservation replaces an app whose node is dead. So it does for an app that is gone.
+    The exit statuses are those of up.
+    """
+    owner = Owner(session, key)
+    run = Run(session, owner.find_customer(), yes, dry_run, timeout)
+    requirements = read_requirements(session, {"farm": farm, "node": node, "gateway": gateway}, no_access=False)
+    home = NewHome(requirements, read_duration(duration), read_choice({"to": backup}))
+    app = name_app(owner, app)
+    chosen = _Source(owner, source or app, at, list_keys(session, run.customer, old_key))
+    target = None
+    with suppress(NotFound):  # then `chosen` says so, unless --from names another one
+        target = find_app(owner, app)
+    live = target if target and target.reservation.next_action in rules.LIVE else None
+    if live and not name and not home.is_named:
+        if duration or gateway or backup:
+            raise InputError("--for, --gateway and --backup are for a new reservation; add --name, --node or --farm")
+        _restore_in_place(run, live, chosen, hide_data or (), data_only=data_only)
+    elif data_only or hide_data:
+        raise InputError("--data-only and --hide-data are for a restore in place")
+    elif name:
+        _restore_as_copy(run, name.strip().lower(), chosen, home)
+    elif live and is_placed(session, live.reservation, requirements):
+        _resume(run, live, chosen)
+    else:
+        _replace(run, (target and target.status.name) or app, target, chosen, home)
+
+
+@dataclass
+class _Source:
+    """The snapshot that the flags mean. Each part is looked up at its first use."""
+
+    owner: Owner
+    typed: str  # an app, or a URL
+    at: str
+    keys: Sequence[signing.Key]
+
+    @cached_property
+    def point(self) -> drafts.Point:
+        session = self.owner.session
+        if drafts.is_url(self.typed):
+            points = _restic.list_points(session, self.repository)
+        else:
+            points = drafts.list_points(session.manager, find_app(self.owner, self.typed))
+        if not points:
+            raise NotFound("there is no snapshot to restore; --from takes one of another app")
+        return drafts.choose_point(points, self.at, int(time()))
+
+    @cached_property
+    def repository(self) -> drafts.Repository:
+        if drafts.is_url(self.typed):
+            return _restic.open_url(self.typed, self.keys)
+        return drafts.find_repository(self.owner.session.manager, self.keys, self.point.reservation_id)
+
+    @cached_property
+    def original(self) -> drafts.Original:
+        manager = self.owner.session.manager
+        snapshot, _, reservation_id = self.point
+        tid = self.owner.find_customer().tid
+        if reservation_id:
+            return drafts.read_original(manager, tid, self.keys, reservation_id, snapshot.revision)
+        return drafts.read_manifest(manager, self.keys, _restic.read_manifest(self.repository, snapshot.snapshot_id))
+
+    @property
+    def first_restore(self) -> rules.Restore:
+        return rules.Restore(self.point.snapshot.snapshot_id, 1, self.point.url)
+
+    def describe(self) -> str:
+        snapshot = self.point.snapshot
+        age = time_left(int(time()) - snapshot.time)
+        return f"It gets snapshot {snapshot.snapshot_id[:8]} of {moment(snapshot.time)}, which lacks the last {age}."
+
+
+def _restore_in_place(
+    run: Run, app: ReservationWithStatus, chosen: _Source, hide_data: Sequence[str], *, data_only: bool
+) -> None:
+    session = run.session
+    reservation_id = app.reservation.id
+    own = list_own_workloads(app)
+    if reasons := describe_absent_nodes(session, [each for each in app.status.workloads if each.workload_id in own]):
+        raise Conflict(f"{reasons}; restore it on another one", next_step=f"restore {reservation_id} --node NODE")
+    present = drafts.read_present(session.manager, reservation_id, run.customer)
+    pending = present.current.restore
+    if pending and not chosen.at and _is_restoring(app, pending):  # the latest snapshot is now that of the present
+        session.note(f"Snapshot {pending.snapshot[:8]} is being restored already.", "")
+        if not run.ends_here(reservation_id):
+            finish(run, run.wait(app, only=own))
+        return
+    point = chosen.point
+    source = None if point.reservation_id == reservation_id else chosen.repository
+    if source:
+        run.remark(drafts.compare_folders(present.current, chosen.original.version))
+    change = drafts.restore_in_place(
+        session.manager, present, run.customer, point.snapshot, int(time()), source=source, data_only=data_only
+    )
+    run.show(change)
+    run.remark([chosen.describe(), "The app stops meanwhile. Its node first takes a snapshot of the present."])
+    if run.ends_here(reservation_id):
+        return
+    drafts.check_hidden_data(change, hide_data)
+    confirm(session, "Restore it?", yes=run.yes)
+    reply = run.send(change)
+    finish(run, run.wait(reply, only=list_own_workloads(reply)))
+
+
+def _is_restoring(app: ReservationWithStatus, restore: rules.Restore) -> bool:
+    backup = app.status.backup
+    busy = {workload.workload_id for workload in app.status.workloads if workload.status in ("waiting", "pending")}
+    return backup.restored < restore.number and backup.workload_id in busy
+
+
+def _restore_as_copy(run: Run, name: str, chosen: _Source, home: NewHome) -> None:
+    copy = drafts.Copy(chosen.original, stopped=chosen.original.version.services.keys())
+    remarks = [chosen.describe(), "It has the secrets of the original, so it stays stopped until you start it."]
+    order = CopyOrder(name=name, copy=copy, restore=chosen.first_restore, source=chosen.repository, remarks=remarks)
+    if reply := order.place(run, home, "Order it?"):
+        finish(run, run.wait(reply, only=list_own_workloads(reply)))
+
+
+def _replace(run: Run, name: str, old: ReservationWithStatus | None, chosen: _Source, home: NewHome) -> None:
+    manager = run.session.manager
+    version = chosen.original.version
+    remarks = [chosen.describe()]
+    dead = list[str]()
+    if old and old.reservation.next_action in rules.LIVE:
+        dead = list_hosts(old.reservation.data_reservation)
+        if not describe_absent_nodes(run.session, old.status.workloads):
+            remarks.append("Warning: its node does not count as offline yet. If it still works, move loses nothing.")
+    sites, warnings = drafts.move_sites(manager, version.sites, home.requirements.gateway, dead)
+    stopped = () if version.stopped == version.services.keys() else version.stopped
+    order = CopyOrder(
+        name=name,
+        copy=drafts.Copy(chosen.original, stopped, sites),
+        restore=chosen.first_restore,
+        source=chosen.repository,
+        replaced=old,
+        remarks=[*warnings, *remarks],
+    )
+    if reply := order.place(run, home, "Restore it?"):
+        _take_over(run, reply)
+
+
+def _resume(run: Run, app: ReservationWithStatus, chosen: _Source) -> None:
+    """Go on with a restore that has ordered its reservation already."""
+    reservation_id = app.reservation.id
+    ordered = drafts.read_present(run.session.manager, reservation_id, run.customer).current.restore
+    is_same = ordered and (not chosen.at or ordered.snapshot == chosen.point.snapshot.snapshot_id)
+    if not (is_same and app.status.revision == 1) or app.status.backup.preloading:
+        message = f"reservation {reservation_id} is there already; to restore it in place, name no node and no farm"
+        raise Conflict(message, next_step=f"restore {reservation_id}")
+    run.session.note(f"Reservation {reservation_id} is its restore there, so nothing more is ordered.", "")
+    if not run.ends_here(reservation_id):
+        _take_over(run, run.sign_the_rest(reservation_id))
+
+
+def _take_over(run: Run, new: ReservationWithStatus) -> None:
+    """Stop the replaced app, which its node finds if it ever returns, and wait for the new one."""
+    manager = run.session.manager
+    old = drafts.read_present(manager, new.status.replaces, run.customer) if new.status.replaces else None
+    if old and old.runs and run.send(drafts.stop_replaced(manager, old, int(time()))).status.waiting:
+        run.remark([f"The stop of reservation {old.id} waits for its co-signers."])
+    finish(run, run.wait(new, only=list_own_workloads(new)))

@@ -1,0 +1,143 @@
+"""The revisions of a move. Each follows from the two reservations alone, so that a move can resume anywhere."""
+
+from collections.abc import Collection
+
+from ...errors import Conflict, InputError
+from ...models.documents import Reservation
+from ...models.manager import Manager
+from ...models.replies import ReservationWithStatus
+from ...rules import LIVE, Restore, read_resumed
+from .._identity import list_reservations
+from .._plan import Plan, Running, plan
+from ..finishing._kept import KEPT, make_copies, open_copy
+from ..finishing._sources import Sources
+from ..inputs._types import Fields
+from ..revisions._base import Customer, Present, read_present
+from ..revisions._data import HIDE_DATA
+from ..revisions._edits import RESUME, copy_current
+from ..revisions._matching import FIXED_KINDS
+from ..revisions._propose import Change, label_of, propose
+from ._checks import list_loose_folders
+from ._container import add_to_revision, carry_over
+from ._copy import Copy
+from ._repository import Repository
+from ._revisions import write_restore
+
+
+def find_successor(manager: Manager, reservation: Reservation) -> ReservationWithStatus | None:
+    """Return the live and signed reservation that replaces one."""
+    for other, status in list_reservations(manager, reservation.customer_tid).entries:
+        if status.replaces == reservation.id and other.next_action in LIVE and other.customer_signature:
+            return manager.reservation_get(reservation_id=other.id, status=True, current=True)
+    return None
+
+
+def check_movable(old: Present, agreed: Collection[str]) -> None:
+    """Refuse an app that would not arrive whole. ``agreed`` names the services whose loose data can stay behind."""
+    if any(old.current.data[kind] for kind in FIXED_KINDS):
+        raise Conflict(f"reservation {old.id} has a 0-db or a Kubernetes machine, whose data cannot move")
+    if old.waiting and not read_resumed(old.waiting.text):
+        message = f"revision {old.waiting.number} of reservation {old.id} waits; move once that runs, or take it back"
+        raise Conflict(message, next_step=f"reservation get {old.id}")
+    if failed := [label_of(old, number) for number in sorted(old.unsuccessful() & old.current.of("containers").keys())]:
+        message = f"{', '.join(failed)} does not run as it is signed; roll back, correct or stop that first"
+        raise Conflict(message, next_step=f"ps {old.id}")
+    names = {name.strip().lower() for name in agreed}
+    for service, folders in list_loose_folders(old.reply.reservation, old.current).items():
+        if service.lower() not in names:
+            advice = f"mount a volume there with up, or give {HIDE_DATA} {service}"
+            raise Conflict(f"the data of {service} in {folders} is on no volume, and would stay behind; {advice}")
+
+
+def check_sole_writer(manager: Manager, present: Present) -> None:
+    """Refuse to start an app whose twin runs, or may start: the writes of one of them would be lost."""
+    status = present.reply.status
+    if status.backup.preloading:
+        message = f"reservation {present.id} lacks the last writes of {status.replaces}; finish the move"
+        raise Conflict(message, next_step=f"move {status.replaces} --node NODE")
+    successor = find_successor(manager, present.reply.reservation) if status.backup.repository else None
+    if successor:
+        new = read_present(manager, successor.reservation.id, None)
+        if any(version.stopped != version.services.keys() for version in (new.current, new.waiting) if version):
+            raise Conflict(f"reservation {new.id} replaces {present.id}; stop that first", next_step=f"stop {new.id}")
+
+
+def list_active(old: Present) -> set[int]:
+    """Return the services of an app that run, or that only its move has stopped."""
+    services = old.current.services.keys()
+    return (services - old.current.stopped) | (services & read_resumed(old.current.text))
+
+
+def stop_replaced(manager: Manager, old: Present, now: int) -> Change:
+    """Build the revision that stops all services of an app, and records which of them ran."""
+    if old.current.stopped == old.current.services.keys() and not old.waiting:
+        return Change(old)
+    data = _run_only(old, ())
+    data[RESUME] = sorted(list_active(old))
+    return propose(manager, old, data, (), now)
+
+
+def align_copy(manager: Manager, new: Present, customer: Customer, copy: Copy, now: int) -> Change:
+    """Build the revision that gives a copy what its original has got since the move began."""
+    names = {site.name for site in copy.sites}
+    unpublished = [site.name for site in new.latest_sites() if site.name not in names]
+    made = plan(manager, copy.make_spec(), customer.tid, Sources(), now, Running(new, unpublished))
+    InputError.raise_if_any(made.problems)
+    _reuse_boxes(made, new, customer)
+    container = carry_over(new)
+    original = copy.original.version
+    if container and original.backup:
+        pairs = zip(original.data["volumes"], made.data["volumes"], strict=True)
+        ids = {f"-{old['workload_id']}": f"-{volume['workload_id']}" for old, volume in pairs}
+        mounts = original.backup.fields["volumes"]
+        container.fields["volumes"] = [mount | {"volume_id": ids[mount["volume_id"]]} for mount in mounts]
+    data = add_to_revision(manager, new, made.data, container, now)
+    data[KEPT] = make_copies(customer.key.public_key, made.plaintexts)
+    removed = new.current.services.keys() - {fields["workload_id"] for fields in data["containers"]}
+    return propose(manager, new, data, removed, now)
+
+
+def _reuse_boxes(made: Plan, new: Present, customer: Customer) -> None:
+    """Put back the boxes whose content is the same, so that their containers do not change."""
+    latest = new.waiting or new.current
+    options = {entry["workload_id"]: entry for entry in made.data["options"]}
+
+    def choose(box: str, earlier: str) -> str:
+        return earlier if open_copy(latest.kept, earlier, [customer.key]) == made.plaintexts[box] else box
+
+    for index, old in made.earlier.items():
+        fields = made.data["containers"][index]
+        for name, box in fields["secret_environment"].items():
+            fields["secret_environment"][name] = choose(box, old.fields["secret_environment"].get(name, ""))
+        own = options[fields["workload_id"]]
+        if "sealed" in own:
+            own["sealed"] = choose(own["sealed"], old.options.get("sealed", ""))
+
+
+def preload(manager: Manager, new: Present, customer: Customer, source: Repository, snapshot: str, now: int) -> Change:
+    """Build the revision that restores a snapshot into a copy, which stays stopped."""
+    restore = Restore(snapshot, new.next, source.url, preload=True)
+    return propose(manager, new, write_restore(manager, new, customer, _run_only(new, ()), restore, source), (), now)
+
+
+def cut_over(
+    manager: Manager, old: Present, new: Present, customer: Customer, source: Repository, snapshot: str, now: int
+) -> Change:
+    """Build the revision that restores the last snapshot into a copy, and starts what ran in the original."""
+    idle = old.current.services.keys() - list_active(old)
+    labels = {old.current.services[number].options.get("name", number) for number in idle}
+    starting = [
+        number for number, (_, options) in new.current.services.items() if options.get("name", number) not in labels
+    ]
+    restore = Restore(snapshot, new.next, source.url)
+    data = write_restore(manager, new, customer, _run_only(new, starting), restore, source)
+    return propose(manager, new, data, (), now)
+
+
+def _run_only(present: Present, running: Collection[int]) -> Fields:
+    """Return the current data, with all other services stopped."""
+    data = copy_current(present)
+    options = {entry["workload_id"]: entry for entry in data["options"]}
+    for number in present.current.services:
+        options.setdefault(number, {"workload_id": number})["stopped"] = number not in running
+    return data | {"options": list(options.values())}
