@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Annotated
 from typer import Option
 
 from ...amounts import duration_in
-from ...errors import InputError, printable
+from ...errors import InputError, NotFound, printable
 from ...words import date
 from .._entries import StatusReply, offline_warnings
 from .._lazy import drafts, rules
@@ -56,7 +56,11 @@ def read_requirements(session: Session, options: Mapping[str, str], *, no_access
 
 
 def _farm_of(session: Session, node_id: str) -> int:
-    return session.manager.directory.get_node(node_id).farm_id
+    """Return the farm of a node; 0 for a lost one, which the directory no longer has."""
+    try:
+        return session.manager.directory.get_node(node_id).farm_id
+    except NotFound:
+        return 0
 
 
 def list_hosts(data: Data) -> list[str]:

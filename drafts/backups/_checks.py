@@ -1,8 +1,9 @@
 """What backups refuse, what they leave out, and what could take them down with their app."""
 
 from collections.abc import Iterator
+from contextlib import suppress
 
-from ...errors import Conflict, printable
+from ...errors import Conflict, NotFound, printable
 from ...models.documents import Reservation
 from ...models.manager import Manager
 from ...rules import VOLUMES_FOLDER, options_in, parse_gwid, report_of
@@ -96,7 +97,8 @@ def _warn_of_store(manager: Manager, store: Store, node_id: str, ends: int) -> I
     def find_farmer(node_id: str) -> int:
         return manager.directory.get_farm(manager.directory.get_node(node_id).farm_id).threebot_id
 
-    if find_farmer(node_id) == find_farmer(store.node_id):
-        yield f"Warning: one farmer has both this app and its store {store.name}."
+    with suppress(NotFound):  # a lost node
+        if find_farmer(node_id) == find_farmer(store.node_id):
+            yield f"Warning: one farmer has both this app and its store {store.name}."
     if store.status.ends < ends - DAY:
         yield f"Warning: the store {store.name} ends first, on {date(store.status.ends)}, with all its backups."

@@ -4,7 +4,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field, replace
 from typing import NamedTuple
 
-from ...errors import InputError, NotFound
+from ...errors import InputError
 from ...models.manager import Manager
 from ..inputs._backup_syntax import BackupSettings
 from ..revisions._base import Customer, read_present
@@ -69,8 +69,6 @@ class BackupChoice:
             raise InputError("cannot be none, as the backup container restores; turn them off later", path="--backup")
         destination = source.destination
         store = find_store_of(manager, customer.tid, source.url)
-        if store and source.url not in store.repositories:
-            raise NotFound(f"{source.url} is deleted", next_step=f"backup list {store.name}")
         if self.settings.to:
             destination, store = self._find_destination(manager, customer)
         elif destination.is_store and store is None:

@@ -1,7 +1,7 @@
 """The container that takes the backups of an app. No file describes it, and each revision carries it along."""
 
 import base64
-from collections.abc import Callable, Collection, Iterable, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from copy import deepcopy
 from dataclasses import dataclass, replace
 from itertools import chain, count
@@ -148,8 +148,8 @@ def _place_beside(neighbour: Fields) -> Fields:
     return {"node_id": neighbour.get("node_id") or "", "network_connection": connections}
 
 
-def follow_app(data: Fields, leaving: Collection[int] = ()) -> None:
-    """Let the backup container in some data mount all volumes but those ``leaving``, and have a name of its own.
+def follow_app(data: Fields) -> None:
+    """Let the backup container in some data mount all volumes, and have a name of its own.
 
     A volume keeps its folder when it is renamed, so that earlier snapshots still fit.
     """
@@ -163,7 +163,7 @@ def follow_app(data: Fields, leaving: Collection[int] = ()) -> None:
         own["name"] = _find_free(own.get("name", "backup"), names)
         folders = {mount["volume_id"]: mount["mountpoint"] for mount in container["volumes"]}
         container["volumes"] = []
-        for number in sorted({volume["workload_id"] for volume in data["volumes"]}.difference(leaving)):
+        for number in sorted(volume["workload_id"] for volume in data["volumes"]):
             name = options.get(number, {}).get("name", number)
             folder = folders.setdefault(f"-{number}", _find_free(f"{VOLUMES_FOLDER}/{name}", folders.values()))
             container["volumes"].append({"volume_id": f"-{number}", "mountpoint": folder})

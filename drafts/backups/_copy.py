@@ -136,6 +136,8 @@ def move_sites(
             warnings.append(f"Warning: {site.name} stays with its gateway. The app gets {new.name}.")
         elif new != site:
             warnings.append(f"Warning: {site.name} gets another gateway, and its DNS record has to lead there.")
+        if site.node_id not in known:
+            warnings.append(f"If {site.name} is no domain of yours, it is lost with its gateway; publish another name.")
         moved.append(new)
     return moved, warnings
 

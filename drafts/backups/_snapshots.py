@@ -19,6 +19,7 @@ from ..revisions._base import Customer, Version, is_signed_by
 from ..revisions._rollback import read_digests
 from ._container import read_repository
 from ._repository import Repository
+from ._store import find_store_of
 
 _OLD_KEY = "if you have replaced your key since, add --old-key KEY"
 
@@ -71,6 +72,9 @@ def list_points(manager: Manager, app: ReservationWithStatus) -> list[Point]:
     """Return the snapshots of the reservations that an app replaces, and then its own. The last is the latest."""
     backup = app.status.backup
     own = [Point(snapshot, backup.repository, app.reservation.id) for snapshot in backup.snapshots]
+    store = find_store_of(manager, app.reservation.customer_tid, backup.repository) if own else None
+    if store and backup.repository not in store.repositories:  # she has deleted it
+        own = []
     if not 0 < app.status.replaces < app.reservation.id:
         return own
     try:

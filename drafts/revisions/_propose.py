@@ -108,9 +108,7 @@ def propose(manager: Manager, present: Present, data: Fields, deleted: Collectio
         later = sorted(lacking.keys() & deleted)
         if not later or any(problem.path != DELETE_DATA for problem in error.problems):
             raise
-    text = _text(present, data, lacking, {*deleted} - {*later}, now)
-    follow_app(text, leaving=later)
-    change = _dry_run(manager, present, text, remarks)
+    change = _dry_run(manager, present, _text(present, data, lacking, {*deleted} - {*later}, now), remarks)
     return replace(change, postponed=[label_of(present, number) for number in later])
 
 

@@ -7,7 +7,7 @@ The models keep their md5, so newer fields travel only in the JSON text that the
 - ``publish`` (``docs/publish.md``), whose entries `read_sites` reads
 - ``prices`` (``docs/money.md``)
 - ``grace`` (``docs/expiry.md``)
-- ``kept`` and ``replaces`` (``docs/backups.md``)
+- ``kept``, ``replaces`` and ``resume`` (``docs/backups.md``)
 """
 
 import hashlib

@@ -101,8 +101,10 @@ def list_snapshots(session: Session, app: AppOrUrl = "", *, key: OwnKey = "", ol
         session.rows({"repositories": urls}, urls, columns=[Column("repository", str)], empty="The store is empty.")
         return
     next_step = f"backup now {reply.reservation.id}" if reply.status.backup.workload_id else "up --backup STORE"
-    _say_points(session, drafts.list_points(session.manager, reply), next_step)
-    say_last_backup(session, reply)
+    points = drafts.list_points(session.manager, reply)
+    _say_points(session, points, next_step)
+    if points:
+        say_last_backup(session, reply)
     say_warnings(session, reply)
 
 

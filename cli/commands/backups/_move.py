@@ -244,12 +244,12 @@ class _Move:
             if not (new.runs and new.current.restore and new.current.restore.number == new.current.number):
                 raise
             run.send(drafts.stop_replaced(session.manager, new, int(time())))
-            start = session.command_line(f"start {self.old_id}")
             if new.reply.status.backup.restored < new.current.number:
-                error.add_note(f"Both reservations are stopped. Run the move again, or else: {start}")
+                error.add_note("Both reservations are stopped. To try once more, run the move again.")
             else:
                 error.add_note(f"Both reservations are stopped. {new.id} has the data, and may have taken new writes.")
-                error.add_note(f"To give those up: {session.command_line(f'down {new.id}')}, and then {start}")
+            back = [session.command_line(line) for line in (f"down {new.id}", f"start {self.old_id}")]
+            error.add_note(f"To go back: {', and then '.join(back)}")
             raise
 
     def _read_movable(self) -> drafts.Present:

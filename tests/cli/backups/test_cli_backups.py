@@ -1,0 +1,186 @@
+"""`up --backup` adds backups that follow the app, and `backup` shows, opens and deletes them."""
+
+import base64
+import hashlib
+import json
+import os
+
+import pytest
+
+from .conftest import FEATURES
+
+BUCKET = "s3:https://s3.example/bucket"
+
+
+def list_mounts(grid, name="backup"):
+    return [mount["mountpoint"] for mount in grid.north.apps[2][name]["volumes"]]
+
+
+def test_a_plan_without_backups_says_so_in_one_line(grid):
+    assert grid.ask("up --dry-run").count("No backups") == 1
+    assert "No backups" not in grid.ask("up --dry-run --backup vault")
+    assert grid.status(1).revision == 1
+
+
+def test_the_store_learns_the_login_of_a_repository_and_not_its_password(choir):
+    printed = json.loads(choir.ask("backup password --json"))
+    assert printed == {"RESTIC_REPOSITORY": choir.status(2).backup.repository, **choir.north.variables(2, "backup")}
+    digest = base64.b64encode(hashlib.sha1(printed["RESTIC_REST_PASSWORD"].encode()).digest()).decode()  # noqa: S324
+    login = f"{printed['RESTIC_REST_USERNAME']}:{{SHA}}{digest}"
+    assert choir.gate.variables(1, "server") == {"BACKUP_REPOSITORIES": login}
+    assert printed["RESTIC_PASSWORD"] != printed["RESTIC_REST_PASSWORD"]
+
+
+def test_the_key_and_the_url_give_the_password_without_a_server(choir, monkeypatch):
+    printed = choir.ask("backup password choir")
+    monkeypatch.setenv("WORKLOADMANAGER_CONNECT", f"unix://{choir.folder}/nobody")
+    assert choir.ask(f"backup password {choir.status(2).backup.repository}") == printed
+
+
+@pytest.mark.parametrize("options", ["", "--backup vault", "--backup ' Vault '", "--backup-every hourly"])
+def test_up_again_changes_nothing(choir, options):
+    assert "Nothing differs" in choir.sign(f"up {options}")
+    assert (choir.status(1).revision, choir.status(2).revision) == (2, 1)
+
+
+def test_backups_are_added_to_an_app_that_runs_without_touching_its_services(grid):
+    grid.sign("up --node north")
+    grid.sign("up --backup vault --backup-every 15m --max-pause '2 minutes'")
+    backup = grid.north.options(2, "backup").backup
+    assert (backup.every, backup.max_pause) == (900, 120)
+    assert [workload.name for workload in grid.status(2).workloads if workload.revision > 1] == ["backup"]
+    assert grid.await_snapshot(2).snapshot_id[:8] in grid.ask("backup list")
+    assert "Last backup: just now" in grid.ask("ps")
+
+
+@pytest.mark.parametrize(("written", "every"), [("vault", 3600), ("{to: vault, every: Daily, max_pause: 1m}", 86400)])
+def test_a_compose_file_asks_for_backups(grid, written, every):
+    grid.edit("services:", f"x-workloadmanager: {{node: north, backup: {written}}}\nservices:")
+    grid.sign("up")
+    assert grid.status(2).backup.every == every
+
+
+def test_backups_follow_the_volumes_through_changes_and_a_rollback(choir):
+    choir.edit("rows:/rows]", "rows:/rows, more:/more]")
+    choir.edit("rows: }", "rows: , more: }")
+    choir.sign("up")
+    assert list_mounts(choir) == ["/volumes/files", "/volumes/rows", "/volumes/more"]
+    choir.sign("reservation rollback 2 --hide-data db")
+    assert list_mounts(choir) == ["/volumes/files", "/volumes/rows", "/volumes/more"]
+    choir.edit(", more:/more", "")
+    choir.edit(", more: }", "}")
+    choir.sign("up --delete-data more")
+    assert list_mounts(choir) == ["/volumes/files", "/volumes/rows"]
+
+
+def test_a_service_can_be_called_backup(choir):
+    choir.edit("services:", "services:\n  backup: {image: 'busybox:1'}")
+    choir.sign("up")
+    assert list_mounts(choir, "backup-2") == ["/volumes/files", "/volumes/rows"]
+    assert "Nothing differs" in choir.sign("up")
+
+
+def test_a_stopped_app_is_still_backed_up(choir):
+    assert "Reservation 2 is stopped" in choir.sign("stop")
+    assert choir.north.list_running(2) == []
+    assert not choir.north.options(2, "backup").stopped
+
+
+def test_an_app_keeps_away_from_its_store(grid):
+    assert "on node gate" in grid.ask("up --dry-run")
+    assert "on node gate" not in grid.ask("up --dry-run --backup vault")
+    assert "would be lost together" in grid.sign("up --backup vault --node gate", status=1)
+
+
+def test_the_plan_warns_of_one_farmer_and_of_a_store_that_ends_first(grid):
+    printed = grid.ask("up --dry-run --backup vault --for 200d")
+    assert "one farmer has both" in printed
+    assert "the store vault ends first" in printed
+    grid.run("farm edit north-farm --farmer farmer")
+    assert "Warning" not in grid.ask("up --dry-run --backup vault --node north")
+
+
+def test_a_node_without_backups_is_refused_before_anything_is_signed(grid):
+    grid.north.offer([feature for feature in FEATURES if feature != "backup"])
+    assert "north does not offer backups" in grid.sign("up --backup vault --node north", status=1)
+    assert grid.status(1).revision == 1
+
+
+def test_bad_input_is_refused_with_its_cause_and_without_its_password(grid):
+    causes = {
+        "--backup valut": "did you mean 'vault'",
+        "--backup https://alice:hunter2@host.example/x": "write rest:https://",
+        "--backup sftp:host:/backups": "write rest:https://",
+        "--backup s3:https://s3.example/": "lacks the bucket",
+        f"--backup {BUCKET}": "AWS_ACCESS_KEY_ID",
+        "--backup vault --backup-every often": "--backup-every",
+        "--backup vault --backup-every 5s": "must be 60 seconds to 7 days",
+        "--backup-every 1h": "name a store or a URL",
+    }
+    for options, cause in causes.items():
+        printed = grid.sign(f"up {options}", status=1)
+        assert cause in printed
+        assert "hunter2" not in printed
+
+
+def test_a_login_in_a_url_is_sealed_and_can_be_corrected(grid):
+    printed = grid.sign("up --node north --backup 'REST:HTTPS://alice:p%40ss:w/rd@Host.example:8000/alice/'")
+    url = grid.status(2).backup.repository
+    assert url.startswith("rest:https://host.example:8000/alice/choir-")
+    assert grid.north.variables(2, "backup")["RESTIC_REST_PASSWORD"] == "p@ss:w/rd"  # noqa: S105
+    assert "w/rd" not in printed + grid.manager.reservation_get(reservation_id=2).json
+    grid.sign("up --backup rest:https://alice:right@host.example:8000/alice")
+    assert grid.north.variables(2, "backup")["RESTIC_REST_PASSWORD"] == "right"  # noqa: S105
+    assert grid.north.options(2, "backup").backup.to == url
+
+
+def test_a_computer_without_the_login_of_a_bucket_keeps_it(grid, monkeypatch):
+    with monkeypatch.context() as first:
+        first.setenv("AWS_ACCESS_KEY_ID", "id")
+        first.setenv("AWS_SECRET_ACCESS_KEY", "secret")
+        grid.sign(f"up --backup {BUCKET}")
+    assert "Nothing differs" in grid.sign(f"up --backup {BUCKET}")
+
+
+def test_the_largest_files_that_an_app_can_have_come_back(grid):
+    content = os.urandom(128 * 1024)
+    (grid.folder / "web.conf").write_bytes(content)
+    grid.sign("up --node north --backup vault")
+    grid.await_snapshot(2)
+    grid.sign("restore --node south")
+    assert grid.south.options(3, "web").files["/etc/web.conf"].content == content
+
+
+def test_a_repository_outlives_its_app_until_it_is_deleted(choir):
+    url = choir.status(2).backup.repository
+    assert "still takes its backups there" in choir.sign("backup delete choir", status=1)
+    assert "Its backups stay" in choir.sign("down")
+    assert url in choir.ask("backup list vault")
+    assert url in choir.ask("down --name vault --dry-run")
+    choir.sign("backup delete choir")
+    assert choir.gate.variables(1, "server") == {"BACKUP_REPOSITORIES": "", "BACKUP_DELETED": url.rpartition("/")[2]}
+    assert "There is no snapshot" in choir.ask("backup list choir")
+    assert "no snapshot" in choir.sign("restore choir", status=1)
+
+
+def test_backups_are_turned_off_and_their_password_is_still_known(choir):
+    printed = choir.ask("backup password")
+    assert "backups end" in choir.sign("up --backup none")
+    assert "takes no backups" in choir.ask("backup now", status=1)
+    assert choir.ask("backup password") == printed
+
+
+def test_a_store_grows_and_keeps_its_logins(choir):
+    logins = choir.gate.variables(1, "server")
+    assert "10 GiB → 20 GiB" in choir.sign("backup store vault --size 20GB")
+    assert choir.gate.variables(1, "server") == logins
+    assert "is no store" in choir.sign("backup store choir", status=1)
+
+
+def test_a_new_key_opens_the_backups_with_their_old_password(choir):
+    printed = choir.ask("backup password")
+    choir.run("key new fresh --no-passphrase")
+    assert "The new key opens the backups of choir" in choir.run("user edit alice --key fresh --sign-with alice")
+    assert choir.run("backup password --key fresh") == printed
+    choir.run("restore --node south --key fresh --yes --timeout 20")
+    assert choir.south.variables(3, "db") == {"PASSWORD": "open sesame"}

@@ -1,0 +1,179 @@
+"""`move` loses no row, wherever it is interrupted, and whoever has to sign in between."""
+
+import re
+
+import pytest
+from support.waiting import until
+
+from workloadmanager.signing import Key
+
+from ..conftest import ALICE
+
+MOVE = "move choir --node south"
+SIGNATURES = 6  # the store's login, the order as customer and farmer, the preload, the stop, the start
+WITH_BOB = """\
+data_reservation:
+  signing_request_provision: {signers: [bob]}
+  volumes: [{name: rows, size: 1}]
+  containers: [{name: db, flist: "docker://docker.io/library/postgres:15", volumes: [{mountpoint: /rows}]}]
+"""
+
+
+def interrupt(grid, monkeypatch, signatures):
+    """Begin the move, and press Ctrl-C after some of its signatures."""
+    sign_bytes = Key.sign_bytes
+    left = iter(range(signatures))
+
+    def sign_or_stop(key, message):
+        if key == ALICE and next(left, None) is None:
+            raise KeyboardInterrupt
+        return sign_bytes(key, message)
+
+    with monkeypatch.context() as patch:
+        patch.setattr(Key, "sign_bytes", sign_or_stop)
+        grid.sign(MOVE, status=130)
+
+
+def sell_south(grid):
+    grid.manager.farms_edit(farm_id=3, resource_prices=[{"currency": "EUR", "sru": 1}], wallet_addresses=["BE68"])
+    grid.run("farm edit south-farm --farmer farmer")
+
+
+def test_an_app_moves_with_its_name_its_public_name_and_all_rows(choir):
+    printed = choir.sign(MOVE)
+    assert "https://choir.gw.example" in printed
+    assert "down 2" in printed
+    assert (choir.north.list_running(2), choir.south.list_running(3)) == ([], ["db", "web"])
+    assert choir.find("choir") == 3
+    revision = choir.status(3).revision
+    choir.sign(MOVE)
+    assert choir.status(3).revision == revision
+    assert choir.has_all_rows(3)
+    choir.await_snapshot(3)
+    choir.sign("move --node north")
+    assert choir.has_all_rows(4)
+
+
+@pytest.mark.parametrize("signatures", range(SIGNATURES))
+def test_an_interrupted_move_resumes_and_starts_only_what_ran(choir, monkeypatch, signatures):
+    choir.sign("stop web")
+    interrupt(choir, monkeypatch, signatures)
+    assert choir.find("choir") == 2
+    choir.sign(MOVE)
+    assert choir.south.list_running(choir.find("choir")) == ["db"]
+    assert choir.has_all_rows(choir.find("choir"))
+
+
+def test_rows_that_are_written_after_an_interrupted_move_go_along(choir, monkeypatch):
+    interrupt(choir, monkeypatch, SIGNATURES - 1)
+    assert "finish the move" in choir.sign("start 3", status=1)
+    before = len(choir.acknowledged)
+    choir.sign("start")
+    until(lambda: len(choir.acknowledged) > before, "a row")
+    choir.sign(MOVE)
+    assert choir.has_all_rows(3)
+
+
+def test_the_app_serves_and_can_change_while_the_new_reservation_waits_for_its_payment(choir, monkeypatch):
+    sell_south(choir)
+    assert "EUR" in choir.sign(MOVE, status=3)
+    choir.sign(MOVE, status=3)
+    monkeypatch.setenv("PASSWORD", "changed")
+    choir.edit("services:", "services:\n  cache: {image: 'redis:7'}")
+    choir.sign("up --unpublish choir --publish web=singers")
+    choir.run("reservation sign farmer 3 --key farmer")
+    assert "as reservation 2 has changed" in choir.sign(MOVE, status=3)
+    assert choir.north.list_running(2) == ["cache", "db", "web"]
+    choir.run("reservation sign change-paid 3 --key farmer")
+    choir.sign(MOVE)
+    assert choir.south.list_running(3) == ["cache", "db", "web"]
+    assert choir.south.variables(3, "db") == {"PASSWORD": "changed"}
+    assert [site.name for site in choir.status(3).sites] == ["singers.gw.example"]
+    assert choir.has_all_rows(3)
+
+
+def test_the_plan_shows_the_new_price_and_what_is_forfeited(grid):
+    for farm_id in (2, 3):
+        grid.manager.farms_edit(
+            farm_id=farm_id, resource_prices=[{"currency": "EUR", "sru": farm_id}], wallet_addresses=["BE68"]
+        )
+    grid.sign("up --node north --backup vault")
+    grid.await_snapshot(2)
+    printed = grid.ask(f"{MOVE} --dry-run")
+    assert re.search(r"costs 30\.0[01] EUR", printed)  # the clock of the command runs on
+    assert re.search(r"20\.0[01] EUR are paid for time that will not run", printed)
+
+
+def test_a_co_signer_signs_the_order_the_stop_and_the_start(grid):
+    (grid.folder / "choir.yaml").write_text(WITH_BOB)
+    grid.sign("up choir.yaml --node north --backup vault", status=3)
+    grid.run("reservation sign provision 2 --key bob")
+    grid.sign("up choir.yaml")
+    grid.await_snapshot(2)
+    for what in ("provision 3", "change 2", "change 3"):
+        grid.sign(MOVE, status=3)
+        grid.sign(MOVE, status=3)
+        grid.run(f"reservation sign {what} --key bob")
+    grid.sign(MOVE)
+    assert grid.south.list_running(3) == ["db"]
+    assert grid.has_all_rows(3)
+
+
+def test_the_app_runs_again_if_its_last_snapshot_fails(choir):
+    choir.north.failure = "the repository is full"
+    assert "the repository is full" in choir.sign(MOVE, status=1)
+    until(lambda: choir.north.list_running(2) == ["db", "web"], "the start")
+    assert choir.find("choir") == 2
+
+
+def test_a_move_whose_last_restore_fails_can_run_again(choir):
+    choir.south.failure = "the repository does not answer"
+    assert "run the move again" in choir.sign(MOVE, status=1)
+    until(lambda: not choir.south.list_running(3), "the stop")
+    choir.south.failure = ""
+    choir.sign(MOVE)
+    assert choir.south.list_running(3) == ["db", "web"]
+    assert choir.has_all_rows(3)
+
+
+def test_the_old_app_is_only_offered_if_the_new_one_fails_after_it_has_written(choir):
+    choir.south.crashing.add("web")
+    assert "start 2" in choir.sign(MOVE, status=1)
+    until(lambda: not choir.south.list_running(3), "the stop")
+    assert choir.north.list_running(2) == []
+    choir.south.crashing.clear()
+    choir.sign(MOVE)
+    choir.sign("start")
+    assert choir.has_all_rows(3)
+
+
+def test_an_app_moves_in_its_grace_period(grid):
+    grid.sign("up --node north --backup vault --for 2h")
+    grid.await_snapshot(2)
+    grid.clock.now = grid.status(2).ends
+    until(lambda: grid.status(2).expired and grid.status(2).backup.snapshots[-1].stopped, "the last snapshot")
+    until(lambda: all(node.online for node in grid.manager.nodes_find().nodes), "the polls")
+    grid.sign(MOVE)
+    assert grid.south.list_running(3) == ["db", "web"]
+    assert grid.has_all_rows(3)
+
+
+def test_data_outside_volumes_stays_behind_only_on_her_word(grid):
+    grid.north.loose["web"] = ["/cache"]
+    grid.sign("up --node north --backup vault")
+    grid.await_snapshot(2)
+    assert "the data of web in /cache is on no volume" in grid.sign(MOVE, status=1)
+    grid.sign(f"{MOVE} --hide-data web")
+
+
+def test_what_cannot_move_is_refused_with_the_way_on(grid):
+    grid.sign("up --node north")
+    assert "up --backup STORE" in grid.sign(MOVE, status=1)
+    grid.sign("up --backup vault")
+    grid.await_snapshot(2)
+    assert "--node or --farm" in grid.sign("move", status=1)
+    assert "is there already" in grid.sign("move --node north", status=1)
+    assert "would be lost together" in grid.sign("move --node gate", status=1)
+    grid.switch_off(grid.north)
+    grid.run("node remove north --lost")
+    assert "restore 2 --node NODE" in grid.sign(MOVE, status=1)

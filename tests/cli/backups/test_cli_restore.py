@@ -1,0 +1,142 @@
+"""`restore` brings an app back with her key alone: in place, as a copy, or on another node."""
+
+from datetime import UTC, datetime, timedelta, timezone
+
+from support.waiting import until
+
+from .conftest import DIGEST, FEATURES
+
+
+def test_an_app_comes_back_on_another_node_with_its_images_sizes_secrets_and_names(choir, monkeypatch):
+    choir.switch_off(choir.north)
+    monkeypatch.delenv("PASSWORD")
+    monkeypatch.chdir(choir.folder.parent)
+    printed = choir.sign("restore Choir --node south")
+    assert "which lacks the last" in printed
+    assert "https://choir.gw.example" in printed
+    assert choir.find("choir") == 3
+    assert choir.south.variables(3, "db") == {"PASSWORD": "open sesame"}
+    assert choir.south.options(3, "web").files["/etc/web.conf"].content == b"listen 80"
+    db = choir.south.apps[3]["db"]
+    assert (db["flist"].endswith(DIGEST), db["capacity"]["memory"]) == (True, 2048)
+    assert [volume.size for volume in choir.manager.reservation_get(reservation_id=3).data_reservation.volumes] == [
+        5,
+        7,
+    ]
+    assert len({choir.passwords[choir.status(number).backup.repository] for number in (2, 3)}) == 2
+
+
+def test_the_old_app_stops_if_its_node_returns_and_cannot_start_beside_the_new_one(choir):
+    choir.switch_off(choir.north)
+    choir.sign("restore --node south")
+    choir.north.is_on = True
+    until(lambda: not choir.north.list_running(2), "the stop")
+    assert "reservation 3 replaces 2" in choir.sign("start 2", status=1)
+
+
+def test_the_same_restore_again_orders_nothing(choir):
+    choir.sign("restore --node south")
+    assert "nothing more is ordered" in choir.sign("restore --node south")
+    assert (choir.find("choir"), choir.status(3).revision) == (3, 1)
+
+
+def test_up_after_a_restore_keeps_a_password_that_this_computer_lacks(choir, monkeypatch):
+    choir.sign("restore --node south")
+    monkeypatch.delenv("PASSWORD")
+    assert "This computer lacks PASSWORD" in choir.sign("up")
+    assert "Nothing differs" in choir.sign("up")
+    choir.await_snapshot(3)
+    choir.sign("restore --node north")
+    assert choir.north.variables(4, "db") == {"PASSWORD": "open sesame"}
+
+
+def test_an_app_on_a_lost_node_is_not_restored_in_place(choir):
+    choir.switch_off(choir.north)
+    choir.run("node remove north --lost")
+    assert "restore 2 --node NODE" in choir.sign("restore", status=1)
+    choir.sign("restore --farm south-farm")
+    assert choir.south.list_running(3) == ["db", "web"]
+
+
+def test_a_subdomain_is_lost_with_its_gateway_and_an_own_domain_gets_another(grid):
+    grid.north.offer(FEATURES, gateway="north.example")
+    grid.sign("up --node north --backup vault --publish web=choir --publish web=www.choir.example")
+    grid.await_snapshot(2)
+    grid.switch_off(grid.north)
+    printed = grid.sign("restore --node south")
+    assert "choir.north.example stays with its gateway" in printed
+    assert "www.choir.example gets another gateway" in printed
+    assert [site.name for site in grid.status(3).sites] == ["choir.gw.example", "www.choir.example"]
+
+
+def test_an_app_that_was_stopped_and_deleted_comes_back_with_all_rows(choir):
+    choir.sign("stop")
+    until(lambda: choir.status(2).backup.snapshots[-1].stopped, "the last snapshot")
+    choir.sign("down")
+    choir.sign("restore choir")
+    assert choir.south.list_running(3) == ["db", "web"]
+    assert choir.has_all_rows(3)
+
+
+def test_a_copy_is_stopped_and_has_no_public_name(choir):
+    assert "Reservation 3 is stopped" in choir.sign("restore --name Copy --node south")
+    assert (choir.status(3).name, choir.status(3).sites) == ("copy", [])
+    assert choir.north.list_running(2) == ["db", "web"]
+    choir.sign("start copy")
+    assert choir.south.list_running(3) == ["db", "web"]
+
+
+def test_in_place_the_secrets_of_that_time_come_back_unless_she_wants_the_data_only(choir, monkeypatch):
+    first = choir.await_snapshot(2).snapshot_id
+    monkeypatch.setenv("PASSWORD", "changed")
+    choir.sign("up")
+    assert "REPLACES THE DATA" in choir.sign(f"restore --at {first[:8]} --data-only")
+    assert choir.north.variables(2, "db") == {"PASSWORD": "changed"}
+    choir.sign(f"restore --at {first.upper()}")
+    assert choir.north.variables(2, "db") == {"PASSWORD": "open sesame"}
+    assert choir.status(2).backup.restored == 4
+
+
+def test_no_later_revision_asks_for_a_restore_again(choir):
+    choir.sign("restore")
+    for line in ("up --image web=nginx:1.28", "reservation rollback 2 --to 2", "stop", "start", "up --backup-every 2h"):
+        assert "REPLACES" not in choir.sign(line)
+    assert choir.status(2).backup.restored == 2
+
+
+def test_up_does_not_retry_a_restore_that_has_failed(choir):
+    choir.north.failure = "the repository is damaged"
+    assert "the repository is damaged" in choir.sign("restore", status=1)
+    choir.north.failure = ""
+    choir.sign("up")
+    assert choir.has_all_rows(2)
+
+
+def test_a_new_app_gets_the_data_of_an_earlier_one(choir):
+    choir.sign("down")
+    choir.sign("up --node south --backup vault")
+    choir.sign("restore --from 2")
+    assert choir.south.options(3, "backup").restore.source == choir.status(2).backup.repository
+    assert choir.status(3).backup.restored == 2
+
+
+def test_a_time_means_the_last_snapshot_up_to_it_however_it_is_typed(choir):
+    first = choir.await_snapshot(2)
+    choir.clock.now += 2 * 86400
+    choir.sign("up --image web=nginx:1.28")
+    choir.await_snapshot(2)
+    taken = datetime.fromtimestamp(first.time, UTC)
+    times = [taken.strftime(form) for form in ("%Y-%m-%d", "%d.%m.%Y %H:%M", "%d %B %Y", "%Y-%m-%d %H:%M:%S UTC")]
+    for typed in (*times, taken.astimezone(timezone(timedelta(hours=-5))).isoformat()):
+        assert f"gets snapshot {first.snapshot_id[:8]}" in choir.ask(f"restore --dry-run --at '{typed}'")
+    for typed, cause in {"3h ago": "is as old as", "teatime": "examples:", "abcdef12": "no snapshot abcdef12"}.items():
+        assert cause in choir.ask(f"restore --dry-run --at '{typed}'", status=1)
+
+
+def test_a_text_without_the_signature_of_her_keys_is_not_restored(choir):
+    choir.run("key new fresh --no-passphrase")
+    public_key = choir.cli("key", "show", "fresh", "--json").document["public_key"]
+    choir.run(f"user edit alice --public-key {public_key}")
+    assert "lacks your signature" in choir.run("restore --node south --key fresh --yes", status=1)
+    choir.run("restore --node south --key fresh --old-key alice --yes --timeout 20")
+    assert choir.south.variables(3, "db") == {"PASSWORD": "open sesame"}

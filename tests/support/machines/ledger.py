@@ -1,0 +1,125 @@
+"""An app with PostgreSQL and files under constant writes, two farms to run it at, and a store on their gateway."""
+
+import json
+import shlex
+import subprocess
+import threading
+import time
+from contextlib import closing, contextmanager, suppress
+from http.client import HTTPException
+
+from ..waiting import until
+from .applications import FILES
+from .hosts import FAR
+from .node_grids import application, public_around
+from .nodes import PodmanHost
+
+NAME = "choir.gw.example"
+PATIENCE = 600  # seconds for a command, with pulls, on a busy machine
+COMPOSE = """\
+name: choir
+services:
+  web:
+    image: example/ledger:1
+    environment: {DATABASE_URL: "postgres://postgres:${PASSWORD:?}@db/postgres"}
+    volumes: [files:/data]
+    depends_on: {db: {condition: service_healthy}}
+    mem_limit: 256m
+  db:
+    image: postgres:15
+    command: -c max_wal_size=128MB
+    environment: {POSTGRES_PASSWORD: "${PASSWORD:?}"}
+    healthcheck: {test: pg_isready -h 127.0.0.1, start_period: 10m, start_interval: 500ms}
+    volumes: [rows:/var/lib/postgresql/data]
+    mem_limit: 512m
+volumes: {files: , rows: }
+x-workloadmanager:
+  publish: [web:8000=choir]
+  volume_size: {files: 1GiB, rows: 1GiB}
+"""
+
+
+class Ledger:
+    """Alice runs ``files/ledger`` on the node `north`, with backups. The ``options`` are those of the nodes.
+
+    Attributes:
+        acknowledged: when a visitor got each token, by `time.monotonic`.
+    """
+
+    def __init__(self, grid, *options):
+        self.grid = grid
+        self.public = public_around(grid)
+        self.acknowledged = {}
+        manager = grid.world.manager
+        alice = grid.world.alice
+        manager.farms_edit(farm_id=manager.directory.find_farm(grid.farm).id, farmer_tid=alice.tid)
+        manager.directory.add_farm(name="hills", farmer_tid=alice.tid)
+        self.gateway = self.public.add_gateway("--name", "gate", *options).start_agent()
+        self.north = grid.add_node("--name", "north", *options, network=FAR).start_agent()
+        self.south = grid.add_node("--name", "south", "--farm", "hills", *options, network=FAR).start_agent()
+        program = {"/app/ledger": (FILES / "ledger").read_text()}
+        grid.registry.push("example/ledger:1", application("guestbook").but(program, Entrypoint=["/app/ledger"]))
+        grid.registry.push("library/postgres:15", application("postgres"))
+        grid.registry.push("restic/restic:0.18.0", application("restic"))
+        grid.registry.push("restic/rest-server:0.13.0", application("rest_server"))
+        grid.wait_for_offers()
+        grid.give_laptop_to_alice()
+        grid.laptop.environment |= {"PASSWORD": "correct-horse", "RESTIC_CACERT": str(self.public.authority.root)}
+        (grid.laptop.home / "compose.yaml").write_text(COMPOSE)
+        self.sign("backup store vault --node gate --size 1GiB")
+        self.sign("up --node north --backup vault")
+
+    def change_computer(self):
+        """Let Alice go on at a computer that has only her key."""
+        self.grid.laptop = PodmanHost(self.grid.internet, 201)
+        self.grid.give_laptop_to_alice()
+
+    def start(self, line):
+        """Start a command of Alice."""
+        own, dashes, inside = line.partition(" -- ")
+        words = shlex.split(f"{own} --key ./alice.seed{dashes}{inside}")
+        return self.grid.laptop.start("workloadmanager", *words, stdout=subprocess.PIPE, stderr=subprocess.STDOUT)
+
+    def type(self, line, status=0):
+        """What a command of Alice prints."""
+        process = self.start(line)
+        printed = process.communicate(timeout=2 * PATIENCE)[0].decode()
+        assert process.returncode == status, f"{line}\n{printed}"
+        return printed
+
+    def sign(self, line, status=0):
+        return self.type(f"{line} --yes --timeout {PATIENCE}", status)
+
+    def visit(self, path):
+        """What a visitor of the public name gets."""
+        return json.loads(until(lambda: self.public.visitor.fetch(f"https://{NAME}{path}", "--fail"), "an answer"))
+
+    def check_database(self):
+        self.type("exec choir/db --user postgres -- pg_amcheck --install-missing --heapallindexed postgres")
+
+    def await_writes(self):
+        before = len(self.acknowledged)
+        until(lambda: len(self.acknowledged) > before + 20, "more writes")
+
+    @contextmanager
+    def writing(self):
+        """Let a visitor write all the time."""
+        stop = threading.Event()
+        thread = threading.Thread(target=self._write, args=(stop,))
+        thread.start()
+        try:
+            self.await_writes()
+            yield
+        finally:
+            stop.set()
+            thread.join()
+
+    def _write(self, stop):
+        while not stop.wait(0.1):
+            with suppress(OSError, HTTPException), closing(self.public.visitor.connect(NAME)) as connection:
+                while not stop.wait(0.02):
+                    connection.request("GET", "/write")
+                    response = connection.getresponse()
+                    body = response.read()
+                    if response.status == 200:
+                        self.acknowledged[json.loads(body)] = time.monotonic()
