@@ -161,7 +161,7 @@ class Registry:
 
     def get(self, url: str) -> Schema:
         """Return the newest schema of a url, ignoring case. Raises `InputError` for an unknown one."""
-        found = self._by_url.get(url.strip().lower())
+        found = self._by_url.get(url) or self._by_url.get(url.strip().lower())
         if found is None:
             raise InputError(_unknown(url.strip().lower(), self._by_url))
         return found

@@ -254,7 +254,7 @@ class ObjectKind(Kind):
     """``O``: an object of another schema."""
 
     def __init__(self, lookup: Callable[[str], Schema], url: str) -> None:
-        super().__init__("O", object, None, shows=lambda value: self.schema.show_object(value))
+        super().__init__("O", object, None, shows=lambda value: lookup(url).show_object(value))
         self.url = url
         self._lookup = lookup
 

@@ -61,7 +61,7 @@ def caller_of(request: Request, state: ServerState) -> Caller:
         return access.by_token(secret) or access.by_secret(secret.encode(), host=host_of(request))
     if is_foreign(request) and request.headers.get("sec-fetch-mode") != "navigate":  # links from other sites work
         return Caller(Role.stranger)  # another site must not use the rights of this browser or machine
-    if caller := access.by_token(request.cookies.get(_cookie_name(request), "")):
+    if "cookie" in request.headers and (caller := access.by_token(request.cookies.get(_cookie_name(request), ""))):
         return caller
     if "x-forwarded-for" in request.headers:
         return Caller(Role.stranger)  # a proxy on this machine forwards it from anywhere

@@ -7,6 +7,7 @@ from collections.abc import Awaitable, Callable, Collection, Iterable, Mapping, 
 from typing import Any, TypeAlias
 
 import msgspec
+from starlette.datastructures import QueryParams
 from starlette.exceptions import HTTPException
 from starlette.requests import Request
 from starlette.responses import Response
@@ -146,11 +147,11 @@ _QUOTED = re.compile(r'"(.+)"')  # the draft standard for idempotency keys quote
 _ID = re.compile(r"[0-9]{1,9}")
 _SECONDS = re.compile(r"[0-9]{1,9}(\.[0-9]{1,17})?")
 _BOOLEANS = {"true": True, "false": False}
+_NO_QUERY = QueryParams()
 
 
 def read_query(request: Request, endpoint: Endpoint, state: ServerState) -> tuple[dict[str, Any], list[Problem]]:
     """Return the valid arguments in path, headers and query, and the validation errors."""
-    query = request.query_params
     problems = list[Problem]()
     arguments = {endpoint.renamed.get(name, name): value for name, value in request.path_params.items()}
     if _ID.fullmatch(arguments.get("reservation_id", "")):  # calls accept digits too, but read numbers faster
@@ -162,6 +163,7 @@ def read_query(request: Request, endpoint: Endpoint, state: ServerState) -> tupl
                 problems.append(Problem("is empty", name))
     if endpoint.entries:
         arguments["limit"] = min(DEFAULT_PAGE_SIZE, state.limits.maximum_page)
+    query = request.query_params if request.scope["query_string"] else _NO_QUERY
     for name, text in query.items():
         try:
             if name not in endpoint.query:
