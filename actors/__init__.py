@@ -69,6 +69,7 @@ from .transactions._reading import Page, check_numbers, reserved_by_node, reserv
 from .transactions._reading import catch_up as catch_up  # for the server alone
 from .transactions._reading import current_tasks as current_tasks
 from .transactions._reading import reading as reading  # for the directory alone
+from .transactions._revisions import revisions_of as revisions_of  # for the dashboard
 from .transactions._status import payments_for
 from .transactions._status import warnings_for as warnings_for  # for the dashboard
 from .transactions._upgrade import upgrade_reservations as upgrade_reservations  # for the host alone

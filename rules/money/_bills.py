@@ -8,6 +8,8 @@ from decimal import Decimal
 from enum import StrEnum
 from typing import NamedTuple
 
+import msgspec
+
 from ..reservation._case import Case
 from ..reservation._enums import Purpose
 from ..reservation._quorum import quorum
@@ -31,7 +33,7 @@ class PaymentState(StrEnum):
     free = "free"  # there is nothing to pay
 
 
-class Period(NamedTuple):
+class Period(msgspec.Struct, frozen=True):
     """The time that a reservation, an extension or a revision buys from one farmer."""
 
     farmer: int
@@ -166,6 +168,6 @@ def _decide_state(*, is_paid: bool, is_accepted: bool, is_due: bool) -> PaymentS
 def _make_unpriced_bill(period: Period, nodes: Iterable[str], *, is_free: bool) -> Bill:
     """Return the bill of a period that is free, or whose price was agreed elsewhere. All nodes weigh the same."""
     if is_free:
-        period = period._replace(state=PaymentState.free)
+        period = msgspec.structs.replace(period, state=PaymentState.free)
     price = Price(farm_id=0, farmer_tid=period.farmer, amount=_WHOLE, currency="", account="", monthly="")
     return Bill(period, price, dict.fromkeys(nodes, Decimal(1)))

@@ -7,7 +7,7 @@ from ...actors import Role, sees_secrets
 from ...rules import SIGNING, Case, NextAction, Purpose
 from ...words import DAY, as_sentence, count, date
 from ..change._devices import devices_of
-from ..page._history import lines_of, merged_lines
+from ..page._history import lines_of, merged_lines, read_history
 from ..page._labels import title_of
 from ..page._money import costs_nothing, once_accepted, without_proposal
 from ..page._parts import Item, items_of, part_data
@@ -26,8 +26,8 @@ def app_page(page: PageRequest) -> PageData:
     """Return the data of the page."""
     case = page.case
     reservation_id = page.case.reservation.id
-    reply = page.calls.reservation_get(reservation_id=reservation_id, history=True)
-    ended_from = {entry.from_state for entry in reply.history if entry.to_state in ("invalid", "deleted")}
+    history = read_history(page, reservation_id)
+    ended_from = {entry.from_state for entry in history if entry.to_state in ("invalid", "deleted")}
     data = case.reservation.data_reservation
     ahead = case if rules.awaited_farmers(case) else once_accepted(page, case)
     items = items_of(page, case)
@@ -59,9 +59,9 @@ def app_page(page: PageRequest) -> PageData:
         **payment_data(page, case, ahead, most),
         **revision_data(page, case, ahead, items),
         **log_data(page, case, items),
-        "signings": signings_of(page, case, ahead, reply.history),
+        "signings": signings_of(page, case, ahead, history),
         "deletion": describe_deletion(page, case),
-        "lines": merged_lines(lines_of(page, case, reply.history))[::-1],
+        "lines": merged_lines(lines_of(page, case, history))[::-1],
         "most": most,
     }
 

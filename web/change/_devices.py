@@ -7,7 +7,7 @@ from typing import NamedTuple
 from urllib.parse import quote
 
 from ... import drafts
-from ...actors import sees_secrets
+from ...actors import revisions_of, sees_secrets
 from ...errors import Conflict, NotFound, PermissionDenied, WorkloadManagerError
 from ...models.documents import Data
 from ...rules import MAX_DEVICE_NAME, Case, NextAction
@@ -16,7 +16,7 @@ from ..page._draft_manager import calls_of
 from ..page._site import PageData, PageRequest
 from ._diff import device_names
 from ._page import about, changeable, may_change
-from ._review import own_review, text_of
+from ._review import own_review
 
 _MAX_INTERFACE_LENGTH = 15  # wg-quick names the interface after the file
 
@@ -37,8 +37,11 @@ def devices_of(page: PageRequest, case: Case) -> list[ListedDevice]:
     if not sees_secrets(page.caller, case):
         return []
     found = dict[str, ListedDevice]()
-    for number, data in _versions(case):
-        devices = drafts.devices_in(data, text_of(page, case, number))
+    versions = dict(_versions(case))
+    with page.site.context.store.read() as reader:  # a call would decode the reservation again
+        texts = {revision.number: revision.json for revision in revisions_of(reader, case, list(versions))}
+    for number, text in texts.items():
+        devices = drafts.devices_in(versions[number], text)
         for each, name in zip(devices, device_names(devices), strict=True):
             fields = name, each.added or case.reservation.epoch, each.address, each.public_key
             found.setdefault(

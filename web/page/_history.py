@@ -2,10 +2,12 @@
 
 from collections import Counter, defaultdict
 from collections.abc import Iterator, Sequence
+from functools import cache, partial
 from itertools import groupby
-from typing import NamedTuple
 
-from ...actors import ASSUMED, HOLD_RELEASED, SUSPENDED
+import msgspec
+
+from ...actors import ASSUMED, HOLD_RELEASED, SUSPENDED, reading
 from ...models.replies import HistoryEntry
 from ...rules import ACCEPTED, Case, Purpose, Result, ResultState, WorkloadKind, is_free, parse_gwid, quorum
 from ...words import count
@@ -49,7 +51,7 @@ _TOGETHER = {"ok": ("runs", "part"), "deleted": ("removed", "part"), "report": (
 """The verb and the noun of a merged line. Several reports can be about the same part."""
 
 
-class Line(NamedTuple):
+class Line(msgspec.Struct, frozen=True):
     """An entry of the history, in words."""
 
     at: int  # Unix time
@@ -60,11 +62,19 @@ class Line(NamedTuple):
     alike: str = ""  # consecutive entries with the same key of `_TOGETHER` are merged; empty for never
 
 
+def read_history(page: PageRequest, reservation_id: int) -> list[HistoryEntry]:
+    """Return the history of a reservation, oldest first. `reservation_get` would decode the reservation, too."""
+    context = page.site.context
+    with reading(context) as reader:
+        return [context.documents.history.decode(entry) for entry in reader.history(reservation_id)]
+
+
 def lines_of(page: PageRequest, case: Case, entries: Sequence[HistoryEntry]) -> list[Line]:
     """Return the history of a reservation as sentences, oldest first."""
     results = _results(case, entries)
     signed = Counter[str]()
     free = {(growth.revision, str(tid)) for growth in case.growths for tid in growth.free}
+    who = cache(partial(_who, page))
     lines = []
     for entry, revision in zip(entries, revisions_in(case, entries), strict=True):
         signed[entry.call] += 1
@@ -76,7 +86,7 @@ def lines_of(page: PageRequest, case: Case, entries: Sequence[HistoryEntry]) -> 
         else:
             what, is_bad, alike = _describe(case, entry, signed[entry.call], reported)
         moved = state_word(case, entry.to_state) if entry.to_state != entry.from_state else ""
-        lines.append(Line(entry.epoch, _who(page, entry), what, moved, is_bad, alike))
+        lines.append(Line(entry.epoch, who(entry.call, entry.who), what, moved, is_bad, alike))
     return lines
 
 
@@ -185,12 +195,12 @@ def _workload(case: Case, result: Result) -> str:
     return f"{noun_of(kinds[number])} {part_label(case, number)}"
 
 
-def _who(page: PageRequest, entry: HistoryEntry) -> str:
-    if entry.call in ("deadline", HOLD_RELEASED, SUSPENDED):
+def _who(page: PageRequest, call: str, who: str) -> str:
+    if call in ("deadline", HOLD_RELEASED, SUSPENDED):
         return "A deadline"
-    if entry.call in (_REPORT, "workload_deleted", "workloads_list", ASSUMED):
-        return f"machine {page.node(entry.who)}"
-    return page.person(int(entry.who)) if entry.who.isdecimal() else f"the {entry.who or 'operator'}"
+    if call in (_REPORT, "workload_deleted", "workloads_list", ASSUMED):
+        return f"machine {page.node(who)}"
+    return page.person(int(who)) if who.isdecimal() else f"the {who or 'operator'}"
 
 
 def merged_lines(lines: Sequence[Line]) -> list[Line]:
