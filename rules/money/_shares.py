@@ -75,10 +75,11 @@ def add_shares(shares: Mapping[str, Share], added: Mapping[str, Share]) -> dict[
 
 def sum_share_rates(shares: Mapping[str, Share], farm_id: int) -> dict[str, Decimal]:
     """Return the price for 30 days of each node of a farm on which a share costs something."""
-    rates = {
-        node_id: sum(_parse_prices(share), Decimal(0)) for node_id, share in shares.items() if share.farm_id == farm_id
-    }
-    return {node_id: rate for node_id, rate in rates.items() if rate}
+    rates = {}
+    for node_id, share in shares.items():
+        if share.farm_id == farm_id and (rate := sum(map(Decimal, share.monthly))):
+            rates[node_id] = rate
+    return rates
 
 
 def list_farm_prices(case: Case) -> list[Price]:

@@ -207,11 +207,12 @@ def merged_lines(lines: Sequence[Line]) -> list[Line]:
     """Merge each node's consecutive lines of the same kind, as in ``runs 4 parts``."""
     merged = list[Line]()
     for alike, group in groupby(lines, lambda line: line.alike):
-        if not alike:
-            merged += group
+        run = list(group)
+        if not alike or len(run) == 1:
+            merged += run
             continue
         by_node = defaultdict[str, list[Line]](list)
-        for line in group:
+        for line in run:
             by_node[line.who].append(line)
         merged += sorted(map(_one_line, by_node.values()), key=lambda line: (line.at, bool(line.to)))
     return merged
