@@ -16,7 +16,7 @@ from tempfile import TemporaryDirectory
 
 from platformdirs import user_cache_path
 
-from .hosts import Missing
+from .hosts import Missing, run
 from .images import Image, Layer, entry
 
 CACHE = user_cache_path("workloadmanager-tests") / "layers"
@@ -40,6 +40,18 @@ for file in etc/hosts etc/resolv.conf; do touch root/$file; mount --bind /$file 
 printf '#!/bin/sh\nexit 101\n' | install /dev/stdin root/usr/sbin/policy-rc.d
 DEBIAN_FRONTEND=noninteractive TMPDIR=/tmp chroot root sh -ec "$2"
 find layer -type c -delete
+"""
+# Debian 12's restic is too old. busybox stands in for Alpine.
+_RESTIC = """
+mmdebstrap --quiet --variant=extract --include=restic,restic-rest-server,busybox-static trixie layer
+cd layer
+rm -rf dev/* usr/share/doc usr/share/man var/cache var/lib/apt
+for each in $(usr/bin/busybox --list); do [ -e usr/bin/$each ] || ln -s busybox usr/bin/$each; done
+for each in bin lib lib64; do [ -e $each ] || ln -s usr/$each $each; done
+ln -s restic-rest-server usr/bin/rest-server
+install -d -m 1777 tmp
+echo root:x:0:0::/root:/bin/sh > etc/passwd
+cd ..
 """
 _PACK = "tar -C layer --numeric-owner --xattrs --xattrs-include security.capability -cf layer.tar ."
 
@@ -133,6 +145,31 @@ def debian():
     """Debian alone, with ``id-as-root``: a copy of ``id`` that is setuid root, and has the second name ``id-too``."""
     layer = _installed(after="cd /usr/local/bin; install -m 4755 /usr/bin/id id-as-root; ln id-as-root id-too")
     return Image((_base(), layer), {"Env": [PATH], "Cmd": ["bash"], "StopSignal": "SIGKILL"})
+
+
+def restic():
+    """Stands in for ``restic/restic:0.18.0``."""
+    return Image((_read(_built(_RESTIC)),), {"Env": [PATH], "Entrypoint": ["/usr/bin/restic"]})
+
+
+def rest_server():
+    """Stands in for ``restic/rest-server:0.13.0``."""
+    image = Image(restic().layers, {"Env": [PATH], "Cmd": ["rest-server", "--path", "/data"]})
+    return image.but(Volumes={"/data": {}}, ExposedPorts={"8000/tcp": {}})
+
+
+def restic_programs():
+    """Return a folder with ``restic`` and ``rest-server`` of those images, to be run outside of containers."""
+    archive = _built(_RESTIC)
+    folder = archive.with_suffix(".programs")
+    with archive.with_suffix(".lock").open("w") as lock:
+        fcntl.flock(lock, fcntl.LOCK_EX)
+        if not folder.exists():
+            with TemporaryDirectory(dir=CACHE) as work:
+                names = [f"./usr/bin/{name}" for name in ("restic", "rest-server", "restic-rest-server")]
+                run("tar", "-C", work, "-xzf", archive, *names)
+                Path(work, "usr/bin").rename(folder)
+    return folder
 
 
 def _application(name, layer, command, port):
