@@ -1,4 +1,4 @@
-"""The results of benchmarks, as rows of five tables. Each row has the median and the range of its rounds."""
+"""The results of benchmarks, as rows of six tables. Each row has the median and the range of its rounds."""
 
 from __future__ import annotations
 
@@ -14,6 +14,7 @@ COLUMNS = {
     "peer": ("workload manager", "peer", "ratio", "range", "bar"),
     "nomad": ("workload manager", "Nomad", "ratio", "range", "bar"),
     "podman": ("workload manager", "podman", "ratio", "difference", "range", "bar"),
+    "restic": ("workload manager", "restic", "ratio", "range", "bar"),
     "growth": ("measured", "baseline", "ratio", "range", "bar"),
     "budget": ("measured", "range", "budget"),
 }

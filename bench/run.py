@@ -24,6 +24,7 @@ from tempfile import TemporaryDirectory
 REPOSITORY = Path(__file__).resolve().parent.parent
 sys.path[:0] = [str(REPOSITORY / "bench"), str(REPOSITORY / "tests")]
 
+from backups import measure_backups
 from calls import measure_calls
 from gateway import measure_gateway
 from growth import measure_growth
@@ -53,6 +54,7 @@ BENCHMARKS = {
     "node": (measure_node, 7),
     "up": (measure_up, 7),
     "gateway": (measure_gateway, 7),
+    "backups": (measure_backups, 5),
 }
 """The function of each benchmark, and its rounds. They are fixed, so that nobody adds rounds until a row holds."""
 

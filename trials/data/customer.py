@@ -1,22 +1,36 @@
 """A customer who does ordinary things to an app that writes, and a witness of what the app has acknowledged."""
 
+import json
 import re
 import subprocess
+import sys
+import time
 from collections import Counter
 from dataclasses import dataclass, replace
 from pathlib import Path
 
 import yaml
 from support.machines.images import busybox
+from support.machines.repositories import LOGIN, RestServer, push_restic_images
 from support.waiting import until
 
 ROWS = "/data/rows"
 """The ``VOLUME`` of the writer's image."""
-MOUNTPOINTS = ("/data", ROWS, f"{ROWS}/part")
+WHOLE = ("/data", ROWS)
+"""Where a volume has all records."""
+MOUNTPOINTS = (*WHOLE, f"{ROWS}/part")
 FILES = (f"{ROWS}/records", f"{ROWS}/part/copies")
 """Both get each record. Their names differ, so that a volume at another path cannot pass one off as the other."""
 PATIENCE = 300  # seconds for a step, on a busy machine
 SIGNED = ("--key", "./alice.seed", "--yes")
+_WITH_CLOCK = """
+import sys, time
+real = time.time
+time.time = lambda: real() + {ahead}
+from workloadmanager.cli import main
+sys.exit(main())
+"""
+"""The command line, on a computer whose clock has gone on with that of the server."""
 _FLAG = re.compile(r"(--hide-data|--delete-data) ([a-z0-9-]+)")
 _LOSS = re.compile(r"The data of \S+ in (\S+) .*(?:out of sight:|deleted for good)")
 
@@ -56,10 +70,12 @@ class Project:
 
 
 class Customer:
-    """Alice, with a node of her own. Each method that begins with ``step_`` is one thing that she does."""
+    """Alice, with nodes of her own. Each method that begins with ``step_`` is one thing that she does."""
 
     def __init__(self, grid, random):
         self.grid = grid
+        self.node = grid.nodes[0]  # where her app is
+        self.repositories = RestServer(grid.add_host(9))
         self.random = random
         self.witness = Witness(grid)
         self.counts = Counter()
@@ -72,8 +88,10 @@ class Customer:
         grid.wait_for_offers()
         manager.farms_edit(farm_id=manager.directory.find_farm(grid.farm).id, farmer_tid=grid.world.alice.tid)
         grid.give_laptop_to_alice()
+        grid.laptop.environment |= LOGIN
 
     def _push_images(self):
+        push_restic_images(self.grid.registry)
         script = Path(__file__).with_name("writer.sh").read_text()
         writer = busybox({"/writer": script}, Cmd=["/writer"], StopSignal="SIGTERM", Volumes={ROWS: {}})
         for tag in ("1", "2"):
@@ -112,7 +130,7 @@ class Customer:
         self.change(size=2, mountpoint=self.project.mountpoint or ROWS)
 
     def step_rename_service(self):
-        is_on_volume = self.project.mountpoint in ("/data", ROWS)
+        is_on_volume = self.project.mountpoint in WHOLE
         self.change(service=f"writer-{self.random.randrange(1000)}", may_lose=not is_on_volume)
 
     def step_rollback(self):
@@ -135,13 +153,17 @@ class Customer:
         """Be a day late with the extension. The agent may be killed as soon as it has heard of the expiry."""
         world = self.grid.world
         reservation = self._reservation()
-        (node,) = self.grid.nodes
+        node = self.node
         heard = node.log.read_text().count("is suspended")
         world.clock.now = world.status(reservation).ends + 86_400
         if self.random.random() < 0.5:
             until(lambda: node.log.read_text().count("is suspended") > heard, "the poll", PATIENCE)
             node.restart_agent()
-        until(lambda: any(part.suspended for part in world.status(reservation).workloads), "the suspension", PATIENCE)
+
+        def list_suspended():
+            return [part.name for part in world.status(reservation).workloads if part.suspended]
+
+        until(lambda: self.project.service in list_suspended(), "the suspension", PATIENCE)
         self._check_lives(running=0)
         extend = ("reservation", "extend", reservation.id, "--key", "./alice.seed")
         self.type(*extend, "--for", "30d")
@@ -149,7 +171,7 @@ class Customer:
 
     def step_kill_agent(self):
         """Kill the agent in the middle of a revision that moves data."""
-        (node,) = self.grid.nodes
+        node = self.node
         mountpoint = "" if self.project.mountpoint else self.random.choice(MOUNTPOINTS)
         records = self.random.randrange(2, 12)
 
@@ -161,10 +183,60 @@ class Customer:
         self.change(mountpoint=mountpoint, meanwhile=kill)
 
     def step_reboot(self):
-        (node,) = self.grid.nodes
+        node = self.node
         node.reboot()
         self._cut_off.update(self.witness.heard("began"))
         node.start_agent()
+
+    def step_turn_backups_on_or_off(self):
+        has_backups = self._get_backups().workload_id
+        assert self.up(self.project, "--backup", "none" if has_backups else self.repositories.url("alice"))
+
+    def step_back_up_and_restore(self):
+        """Only what was written after the backup has begun can go."""
+        if not self._back_up_all():
+            return
+        saved = set(self.witness.heard("wrote"))
+        snapshot = json.loads(self.type("backup", "now", "--key", "./alice.seed", "--json"))["snapshot_id"]
+        self.wait_for_writer()
+        later = self.witness.heard("wrote")[-1]
+        self.type("restore", "--at", snapshot, *SIGNED, "--timeout", PATIENCE)
+        self.wait_for_writer()
+        for file in FILES:
+            gone = self._list_lost_records(file) - saved
+            assert later in gone, "the restore has changed nothing"
+            self._excused[file] |= gone
+
+    def step_move(self):
+        if not self._back_up_all():
+            return
+        old = self._reservation()
+        self._go_to_other_node("move")
+        self.type("down", old.id, *SIGNED)
+
+    def step_delete_and_restore_elsewhere(self):
+        if not self._back_up_all():
+            return
+        self.type("stop", *SIGNED, "--timeout", PATIENCE)
+        self.type("backup", "now", "--key", "./alice.seed")
+        self.end()
+        self._go_to_other_node("restore")
+
+    def _back_up_all(self):
+        """Turn backups on, and return whether all records are on the volume. A conflict can keep them off it."""
+        if self.project.mountpoint not in WHOLE:
+            self.change(mountpoint=self.random.choice(WHOLE), may_lose=bool(self.project.mountpoint))
+        assert self.up(self.project, "--backup", self.repositories.url("alice"))
+        return self.project.mountpoint in WHOLE
+
+    def _go_to_other_node(self, verb):
+        (self.node,) = (node for node in self.grid.nodes if node is not self.node)
+        self.type(verb, "--node", self.node.node_id, *SIGNED, "--timeout", PATIENCE)
+        self._revisions = {self.grid.world.status(self._reservation()).revision: self.project}
+        self.counts[f"{verb}s to another node"] += 1
+
+    def _get_backups(self):
+        return self.grid.world.status(self._reservation()).backup
 
     # What has to hold after each step
 
@@ -188,7 +260,7 @@ class Customer:
 
     def _list_lost_records(self, file):
         acknowledged = set(self.witness.heard("wrote")) - self._excused[file]
-        (node,) = self.grid.nodes
+        node = self.node
         writer = node.run("pgrep", "--oldest", "--exact", "writer")
         return acknowledged - set(node.run("cat", f"/proc/{writer}/root{file}").split())
 
@@ -198,10 +270,11 @@ class Customer:
         if not self.up(replace(self.project, **fields), may_lose=may_lose, meanwhile=meanwhile):
             assert self.up(self.project)
 
-    def up(self, project, **how):
+    def up(self, project, *options, **how):
         self.project = replace(self.project, size=project.size)  # a volume grows whatever its container does
         (self.grid.laptop.home / "compose.yaml").write_text(project.as_compose(self.witness))
-        return self._revise(project, ("up", *SIGNED, "--no-access", "--timeout", PATIENCE), **how)
+        command = ("up", *SIGNED, "--no-access", "--node", self.node.node_id, "--timeout", PATIENCE, *options)
+        return self._revise(project, command, **how)
 
     def _revise(self, project, command, *, may_lose=False, meanwhile=None):
         """Run a command, again with the flags that it asks for, and return whether the app is now as it should be.
@@ -232,13 +305,15 @@ class Customer:
         return True
 
     def type(self, *command):
-        """Run a command that has to succeed."""
+        """Run a command that has to succeed, and return what it prints."""
         status, printed = self._run(command)
         assert not status, printed
+        return printed
 
     def _run(self, command, meanwhile=None):
         pipes = {"stdout": subprocess.PIPE, "stderr": subprocess.STDOUT}
-        with self.grid.laptop.start("workloadmanager", *command, **pipes) as process:
+        program = _WITH_CLOCK.format(ahead=max(self.grid.world.clock.now - time.time(), 0))
+        with self.grid.laptop.start(sys.executable, "-c", program, *command, **pipes) as process:
             if meanwhile:
                 meanwhile()
             printed = process.communicate(timeout=2 * PATIENCE)[0].decode()

@@ -11,7 +11,7 @@ __all__ = ["grid", "podman"]
 NODE = ("--trial-time", "2")
 STEPS = sorted(name for name in vars(Customer) if name.startswith("step_"))
 STEPS_OF_AN_APP = 25
-"""More steps take more apps, each on its own node: a volume neither shrinks nor becomes new again."""
+"""More steps take more apps, each on its own two nodes: a volume neither shrinks nor becomes new again."""
 
 
 def pytest_generate_tests(metafunc):
@@ -21,7 +21,7 @@ def pytest_generate_tests(metafunc):
 
 def test_every_acknowledged_record_stays_in_view_through_random_steps(grid, amount, seed, first_step):
     random = chance(seed, "data", first_step)
-    alice = Customer(grid(1, *NODE), random)
+    alice = Customer(grid(2, *NODE), random)
     alice.begin()
     deck = []
     for number in range(first_step, min(first_step + STEPS_OF_AN_APP, amount["data_steps"])):

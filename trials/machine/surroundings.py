@@ -79,7 +79,9 @@ class Surroundings:
         """Serve images by their names. They are made small and not compressed, as the machine unpacks slowly."""
         registry = Registry(Host(self.internet, 5, FAR))
         for name, image in images.items():
-            registry.push(f"library/{name}", replace(image, layers=tuple(map(_slim, image.layers))))
+            registry.push(
+                name if "/" in name else f"library/{name}", replace(image, layers=tuple(map(_slim, image.layers)))
+            )
 
 
 def _slim(layer):

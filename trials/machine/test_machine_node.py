@@ -1,5 +1,6 @@
 """A farmer makes a whole machine a gateway, as ``docs/nodes.md`` says, and a customer runs an app on it."""
 
+import json
 import re
 import subprocess
 import tarfile
@@ -13,6 +14,7 @@ from support.machines.hosts import FAR, Host
 from support.machines.images import busybox
 from support.machines.nodes import COMMAND
 from support.machines.public import DOMAIN
+from support.machines.repositories import LOGIN, RestServer
 
 pytestmark = [pytest.mark.node, pytest.mark.long]
 
@@ -59,7 +61,7 @@ def test_one_command_makes_it_a_gateway_of_a_farm(around, machine):
 
 def test_up_runs_an_app_at_its_public_name_under_apparmor(around, alice):
     images = {"nginx:stable": applications.nginx(), "postgres:15": applications.postgres(), "busybox:1": busybox()}
-    around.start_registry(images)
+    around.start_registry(images | {"restic/restic:0.18.0": applications.restic()})
     alice.type("up", SHOP, *SIGNED, "--publish", "web", "--access", "shop.conf")
     assert "nginx" in around.visit(URL)
     alice.type("up", SHOP, *SIGNED, "--profile", "rows", "--volume-size", "rows=1GiB", "--no-access")
@@ -146,6 +148,18 @@ def test_a_power_cut_loses_no_commit_and_no_import(around, machine, alice):
     assert read_last_end_of_postgresql(alice) == "interrupted"
     assert int(query(alice, "select count(*) from commits")) >= acknowledged >= 300
     assert "worker_processes" in around.visit(f"{URL}/late/nginx.conf")
+
+
+def test_a_backup_brings_deleted_rows_back(around, alice):
+    alice.environment |= LOGIN
+    backups = ("--backup", RestServer(Host(around.internet, 9, FAR)).url("alice"), "--max-pause", "5min")
+    alice.type("up", SHOP, *SIGNED, "--profile", "rows", "--no-access", *backups)
+    rows = query(alice, "select count(*) from commits")
+    snapshot = json.loads(alice.type("backup", "now", "shop", "--json"))["snapshot_id"]
+    query(alice, "delete from commits")
+    alice.type("restore", "shop", "--at", snapshot, *SIGNED)
+    wait_for_shop(around)
+    assert query(alice, "select count(*) from commits") == rows != "0"
 
 
 def test_a_program_that_runs_out_of_memory_is_said_to(alice):

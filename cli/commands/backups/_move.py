@@ -7,7 +7,7 @@ It keeps no state. Each run reads from the two reservations which step comes nex
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from time import monotonic, time
 from typing import TYPE_CHECKING, Annotated
@@ -39,7 +39,7 @@ from ._copying import (
 )
 
 if TYPE_CHECKING:
-    from ....models.replies import ReservationWithStatus
+    from ....models.replies import ReservationWithStatus, StatusSnapshot
 
 LEAVE = "Move although this service has data outside its volumes, which stays behind; can be repeated."
 MAX_PRELOADS = 3
@@ -117,9 +117,9 @@ class _Move:
     def order_copy(self, home: NewHome) -> ReservationWithStatus | None:
         """Order a stopped copy that restores the latest snapshot. Return None for a dry run."""
         old = self._read_movable()
-        snapshots = old.reply.status.backup.snapshots
-        if not snapshots:
-            raise Conflict(f"reservation {old.id} has no snapshot yet", next_step=f"backup now {old.id}")
+        if not old.reply.status.backup.snapshots:
+            self.run.session.note(f"Waiting for the first backup of reservation {old.id}.")
+        snapshot = self._await_snapshot(lambda _: True, "its first snapshot")
         copy, remarks = self._make_copy(old)
         if any(old.current.data[request]["signers"] for request in drafts.SIGNERS):
             remarks.append("Warning: the app is down while its co-signers sign the start of the new reservation.")
@@ -127,7 +127,7 @@ class _Move:
         order = CopyOrder(
             name=old.current.name or f"app-{old.id}",
             copy=copy,
-            restore=rules.Restore(snapshots[-1].snapshot_id, 1, source.url, preload=True),
+            restore=rules.Restore(snapshot, 1, source.url, preload=True),
             source=source,
             replaced=old.reply,
             remarks=remarks,
@@ -220,18 +220,26 @@ class _Move:
 
     def _await_last_snapshot(self, old: drafts.Present, *, was_down: bool) -> str:
         """Return a snapshot of the stopped app. Its node takes one at the stop, but tools can write later."""
-        session = self.run.session
         status = old.reply.status
         if was_down and (fresh := self._take_snapshot(old)) and fresh.stopped:
             return fresh.id
         stop = max(each.revision for each in status.workloads if each.workload_id in list_own_workloads(old.reply))
-        polls = poll_until(session, old.id, self.run.timeout, "its last snapshot")
+
+        def is_last(snapshot: StatusSnapshot) -> bool:
+            is_after_expiry = snapshot.time >= status.ends or not status.expired
+            return snapshot.stopped and snapshot.revision >= stop and is_after_expiry
+
+        return self._await_snapshot(is_last, "its last snapshot")
+
+    def _await_snapshot(self, fits: Callable[[StatusSnapshot], bool], what: str) -> str:
+        """Return the id of the app's latest snapshot, as soon as that fits."""
+        polls = poll_until(self.run.session, self.old_id, self.run.timeout, what)
         while True:
             reply = next(polls)
-            for last in reply.status.backup.snapshots[-1:]:
-                if last.stopped and last.revision >= stop and (last.time >= status.ends or not status.expired):
-                    return last.snapshot_id
-            _refuse_failing(session, reply)
+            snapshots = reply.status.backup.snapshots
+            if snapshots and fits(snapshots[-1]):
+                return snapshots[-1].snapshot_id
+            _refuse_failing(self.run.session, reply)
 
     def _await_start(self, reply: ReservationWithStatus) -> ReservationWithStatus:
         """Wait for the copy, and stop it if it fails. The old app stays stopped, as the copy may have taken writes."""

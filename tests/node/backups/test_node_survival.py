@@ -14,7 +14,10 @@ MOVE = "move choir --node south"
 @pytest.fixture
 def choir(grid):
     """The store is reservation 1, and the app is reservation 2."""
-    return Ledger(grid(0), "--trial-time", "1")
+    ledger = Ledger(grid(0), "--trial-time", "1")
+    ledger.sign("backup store vault --node gate --size 1GiB")
+    ledger.sign("up --node north --backup vault")
+    return ledger
 
 
 def assert_one_moment(choir):
@@ -22,10 +25,6 @@ def assert_one_moment(choir):
     assert 0 < found["file"] <= found["sqlite"] <= found["postgres"] <= found["file"] + 1
     assert found["integrity"] == "ok"
     choir.check_database()
-
-
-def get_status(choir, number):
-    return choir.grid.world.call("reservation_get", reservation_id=number, status=True).status
 
 
 def test_an_app_moves_without_a_loss_and_comes_back_after_its_node_is_destroyed(choir):
@@ -51,13 +50,13 @@ def test_a_move_that_is_killed_after_each_step_loses_no_write(choir):
         return len(reservations) == 3
 
     steps = {
-        "the login at the store": lambda: get_status(choir, 1).revision == 3,
+        "the login at the store": lambda: choir.get_status(1).revision == 3,
         "the order": is_ordered,
-        "the first snapshot": lambda: get_status(choir, 3).backup.restored,
-        "the second snapshot": lambda: get_status(choir, 3).revision > 1,
-        "the stop": lambda: get_status(choir, 2).revision > 1,
-        "the last snapshot": lambda: get_status(choir, 2).backup.snapshots[-1].stopped,
-        "the start": lambda: not get_status(choir, 3).backup.preloading,
+        "the first snapshot": lambda: choir.get_status(3).backup.restored,
+        "the second snapshot": lambda: choir.get_status(3).revision > 1,
+        "the stop": lambda: choir.get_status(2).revision > 1,
+        "the last snapshot": lambda: choir.get_status(2).backup.snapshots[-1].stopped,
+        "the start": lambda: not choir.get_status(3).backup.preloading,
     }
     with choir.writing():
         for step, is_reached in steps.items():
@@ -81,7 +80,7 @@ def test_a_restore_in_place_can_be_undone_and_a_copy_proves_the_backup(choir):
     assert set(choir.visit("/tokens")) < set(choir.acknowledged)
     assert_one_moment(choir)
 
-    present = next(snapshot for snapshot in get_status(choir, 2).backup.snapshots if snapshot.stopped)
+    present = next(snapshot for snapshot in choir.get_status(2).backup.snapshots if snapshot.stopped)
     choir.sign(f"restore --at {present.snapshot_id[:8]}")
     assert set(choir.acknowledged) <= set(choir.visit("/tokens"))
 

@@ -1,4 +1,4 @@
-"""An app with PostgreSQL and files under constant writes, two farms to run it at, and a store on their gateway."""
+"""Two farms with a gateway, and an app for them with PostgreSQL and files under constant writes."""
 
 import json
 import shlex
@@ -13,6 +13,7 @@ from .applications import FILES
 from .hosts import FAR
 from .node_grids import application, public_around
 from .nodes import PodmanHost
+from .repositories import push_restic_images
 
 NAME = "choir.gw.example"
 PATIENCE = 600  # seconds for a command, with pulls, on a busy machine
@@ -39,17 +40,12 @@ x-workloadmanager:
 """
 
 
-class Ledger:
-    """Alice runs ``files/ledger`` on the node `north`, with backups. The ``options`` are those of the nodes.
-
-    Attributes:
-        acknowledged: when a visitor got each token, by `time.monotonic`.
-    """
+class Farms:
+    """Alice has the nodes `gate` and `north` in one farm, and `south` in the farm `hills`, with some ``options``."""
 
     def __init__(self, grid, *options):
         self.grid = grid
         self.public = public_around(grid)
-        self.acknowledged = {}
         manager = grid.world.manager
         alice = grid.world.alice
         manager.farms_edit(farm_id=manager.directory.find_farm(grid.farm).id, farmer_tid=alice.tid)
@@ -57,17 +53,17 @@ class Ledger:
         self.gateway = self.public.add_gateway("--name", "gate", *options).start_agent()
         self.north = grid.add_node("--name", "north", *options, network=FAR).start_agent()
         self.south = grid.add_node("--name", "south", "--farm", "hills", *options, network=FAR).start_agent()
-        program = {"/app/ledger": (FILES / "ledger").read_text()}
-        grid.registry.push("example/ledger:1", application("guestbook").but(program, Entrypoint=["/app/ledger"]))
-        grid.registry.push("library/postgres:15", application("postgres"))
-        grid.registry.push("restic/restic:0.18.0", application("restic"))
-        grid.registry.push("restic/rest-server:0.13.0", application("rest_server"))
+        push_restic_images(grid.registry)
         grid.wait_for_offers()
         grid.give_laptop_to_alice()
         grid.laptop.environment |= {"PASSWORD": "correct-horse", "RESTIC_CACERT": str(self.public.authority.root)}
-        (grid.laptop.home / "compose.yaml").write_text(COMPOSE)
-        self.sign("backup store vault --node gate --size 1GiB")
-        self.sign("up --node north --backup vault")
+
+    def write(self, text):
+        """Give her a Compose file."""
+        (self.grid.laptop.home / "compose.yaml").write_text(text)
+
+    def get_status(self, number):
+        return self.grid.world.call("reservation_get", reservation_id=number, status=True).status
 
     def change_computer(self):
         """Let Alice go on at a computer that has only her key."""
@@ -89,6 +85,22 @@ class Ledger:
 
     def sign(self, line, status=0):
         return self.type(f"{line} --yes --timeout {PATIENCE}", status)
+
+
+class Ledger(Farms):
+    """The same, with the Compose file of ``files/ledger``.
+
+    Attributes:
+        acknowledged: when a visitor got each token, by `time.monotonic`.
+    """
+
+    def __init__(self, grid, *options):
+        super().__init__(grid, *options)
+        self.acknowledged = {}
+        program = {"/app/ledger": (FILES / "ledger").read_text()}
+        grid.registry.push("example/ledger:1", application("guestbook").but(program, Entrypoint=["/app/ledger"]))
+        grid.registry.push("library/postgres:15", application("postgres"))
+        self.write(COMPOSE)
 
     def visit(self, path):
         """What a visitor of the public name gets."""

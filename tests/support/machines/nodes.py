@@ -180,6 +180,11 @@ class RealNode(PodmanHost):
         self.boot()
         return self
 
+    def destroy(self):
+        """Cut the power, and lose all that its disk has."""
+        self.reboot()
+        shutil.rmtree(self.folder)
+
     def close(self):
         """Switch it off. If the test has failed, pytest shows the log."""
         self.kill_agent()
