@@ -33,6 +33,7 @@ from .backups._checks import review_backups as review_backups
 from .backups._choice import Admission as Admission
 from .backups._choice import BackupChoice as BackupChoice
 from .backups._container import Backups as Backups
+from .backups._repository import LOGIN_VARIABLES as LOGIN_VARIABLES
 from .backups._repository import Credentials as Credentials
 from .backups._repository import Destination as Destination
 from .backups._repository import Repository as Repository

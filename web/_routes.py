@@ -31,6 +31,8 @@ from .app._actions import delete_page, retry_page, returned_page
 from .app._list import apps_page
 from .app._page import app_page
 from .app._sign import extend_page, remind_page, sign_page
+from .backups._page import backups_page
+from .backups._setup import setup_page
 from .change._devices import device_page
 from .change._page import change_page, rollback_page
 from .farm._accept import accept_page, unaccept_page
@@ -99,6 +101,8 @@ def dashboard_routes(site: Site) -> list[BaseRoute]:
         pages.route("/reservations/{id}/change", "change", change_page, post=True),
         pages.route("/reservations/{id}/rollback", "rollback", rollback_page, post=True),
         pages.route("/reservations/{id}/device", "device", device_page, post=True),
+        pages.route("/reservations/{id}/backups", "backups", backups_page, post=True),
+        pages.route("/reservations/{id}/backups/setup", "backups_setup", setup_page, post=True),
         pages.route("/reservations/{id}/delete", "action", delete_page, post=True),
         pages.route("/reservations/{id}/retry", "action", retry_page, post=True),
         pages.route("/reservations/{id}/returned", "action", returned_page, post=True),

@@ -18,7 +18,7 @@ REST_PASSWORD = "RESTIC_REST_PASSWORD"  # noqa: S105
 CERTIFICATE = "RESTIC_CACERT"
 S3_KEYS = ("AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY")
 
-_LOGINS = {"rest": (REST_USER, REST_PASSWORD), "s3": S3_KEYS}
+LOGIN_VARIABLES = {"rest": (REST_USER, REST_PASSWORD), "s3": S3_KEYS}
 _REGION = "AWS_DEFAULT_REGION"
 _URL = re.compile(
     r"(?P<kind>rest|s3):(?P<scheme>https?://)?(?:(?P<user>[^:/]*):(?P<password>.*)@)?"
@@ -92,7 +92,7 @@ def read_destination(text: str, variables: Mapping[str, str], certificate: bytes
     kind = found["kind"].lower()
     if kind == "s3" and not found["path"]:
         raise InputError("lacks the bucket, as in s3:https://HOST/BUCKET")
-    user, password = _LOGINS[kind]
+    user, password = LOGIN_VARIABLES[kind]
     login = {name: variables[name].strip() for name in (user, password) if variables.get(name, "").strip()}
     if found["user"] and found["password"]:
         login = {user: unquote(found["user"]), password: unquote(found["password"])}

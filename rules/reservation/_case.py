@@ -77,9 +77,14 @@ class WorkloadRef(msgspec.Struct, frozen=True):
         return cast("int", self.workload.workload_id)
 
     @property
+    def is_backup(self) -> bool:
+        """Whether it is the container that takes the backups of its app."""
+        return self.options is not None and self.options.backup is not None
+
+    @property
     def is_service(self) -> bool:
-        """Whether it is a container, and not the one that takes the backups."""
-        return self.kind is WorkloadKind.container and not (self.options and self.options.backup)
+        """Whether it is any other container."""
+        return self.kind is WorkloadKind.container and not self.is_backup
 
     @property
     def container(self) -> Container:

@@ -7,6 +7,7 @@ import itertools
 import json
 
 import pytest
+from support.backups import BackedUpApp
 from support.revisions import App
 
 from workloadmanager import drafts, rules
@@ -60,3 +61,11 @@ def test_the_plan_names_each_folder_that_a_node_would_hide_and_promises_no_move_
         if not hidden <= said or (said and not hidden):
             wrong.append((before, after, hidden, is_hidden))
     assert not wrong, f"{len(wrong)} plans are wrong, such as {min(wrong, key=lambda case: len(str(case)))}"
+
+
+def test_data_that_only_the_backup_container_sees_is_out_of_sight(new_world):
+    app = BackedUpApp(new_world)
+    texts = (json.dumps(app.draft()), json.dumps(app.without(3)))
+    versions = [rules.workloads_of(drafts.data_in(new_world.manager, text), rules.options_of(text)) for text in texts]
+    (folder,) = rules.plan_data(rules.Revising(app.reservation, *versions))
+    assert (folder.service, folder.fate) == ("db", "unmounted")

@@ -1,6 +1,7 @@
 """Nobody hears of a deletion by surprise, and a message about money has what one needs at the bank."""
 
 import pytest
+from support.backups import BackedUpApp
 from support.money import DAY, disks, set_prices
 from support.notifying import GRID, NotifiedWorld, check
 from support.receivers import serving_mail
@@ -211,3 +212,19 @@ def test_she_hears_once_that_her_app_has_expired_and_when_its_data_goes(grid, no
     assert "Extend it before 2027-02-21 08:00 UTC" in text
     assert "workload export 1/SERVICE" in text
     assert notify() == []
+
+
+def test_she_hears_once_that_her_backup_is_overdue_and_again_only_after_a_good_one(grid, notify):
+    grid.subscribe(grid.alice, about=["fails"])
+    app = BackedUpApp(grid)
+    for _ in range(2):
+        app.report(grid.clock.now)
+        texts = notify()
+        for hour in range(1, 6):
+            grid.clock.now += 3600
+            app.queued()  # its node is online
+            app.report(failure=f"no space at hour {hour}")
+            texts += notify()
+        (text,) = texts
+        assert "Order 1: Its backup is overdue\nLast backup: 2027-01-15" in text
+        assert "no space at hour 3" in text

@@ -23,11 +23,13 @@ def add_backups(app, **options):
 
 
 class BackedUpApp(App):
-    """An `App` whose revision 2 has turned on hourly backups. It has no snapshot yet."""
+    """An `App` whose revision 2 has turned on hourly backups. It has no snapshot yet. Only bob can be a co-signer."""
 
     def __init__(self, world, **changes):
         super().__init__(world, **changes)
         self.change(add_backups(self))
+        if "signing_request_delete" in changes:
+            self.answer("change", world.bob)
         if self.status().waiting:
             self.answer("change-paid", world.frank)
         self.work()

@@ -22,6 +22,8 @@ VISITS = {
     "action.html": ("operator", "/reservations/1/delete", None),
     "app.html": ("alice", "/reservations/1", None),
     "apps.html": ("alice", "/apps", None),
+    "backups.html": ("alice", "/reservations/1/backups", None),
+    "backups_setup.html": ("alice", "/reservations/1/backups/setup", None),
     "change.html": ("alice", "/reservations/1/change", None),
     "change_review.html": ("alice", "/reservations/1/rollback", {"do": "review", "to": "2"}),
     "confirm.html": ("guest", "/notifications/confirm?tid=1&token=0f", None),

@@ -7,6 +7,7 @@ from ...rules import SIGNING, Case, NextAction, ends_soon
 from ..page._labels import title_of
 from ..page._site import PageData, PageRequest, Redirect
 from ..page._state import CHANGING, RUNNING, app_state
+from ..page._twins import describe_twin
 from ..page._waiting import waiting_for
 
 _PAGE_SIZE = 50
@@ -30,10 +31,11 @@ def apps_page(page: PageRequest) -> PageData:
         raise Redirect("/login?next=/apps" if page.caller.role == "guest" else "/reservations")
     is_ended = "ended" in page.request.query_params
     ids = _ids(page, _ENDED if is_ended else _PRESENT, _PAGE_SIZE + 1, page.number("cursor"))
+    cases = page.cases(ids[:_PAGE_SIZE])
     return {
         "is_ended": is_ended,
         "waiting": None if is_ended else waiting_for(page, tid, of_farm=False),
-        "apps": [_row(page, case) for case in page.cases(ids[:_PAGE_SIZE])],
+        "apps": [_row(page, case) | {"twin": describe_twin(case, cases)} for case in cases],
         "older": ids[_PAGE_SIZE] if len(ids) > _PAGE_SIZE else 0,
         "has_ended": bool(_ids(page, _ENDED, 1)),
         "offers_mail": bool(page.site.context.services) and not page.calls.users_get_notifications(tid=tid).service,

@@ -14,6 +14,7 @@ from ..page._parts import Item, items_of, part_data
 from ..page._signatures import describe_deletion, signatures_wanted, signings_of
 from ..page._site import REVISING, PageData, PageRequest, sign_path, task_path
 from ..page._state import CHANGING, OFFLINE, STARTING, STOPPED, app_state, can_extend, can_retry
+from ..page._twins import describe_twin, find_namesakes
 from ..page._warnings import warnings_in
 from ._logs import log_data
 from ._payments import payment_data
@@ -55,6 +56,7 @@ def app_page(page: PageRequest) -> PageData:
         "devices": devices_of(page, case),
         **_addresses(page, case, items),
         **_may(page, case),
+        **_describe_backups(page, case),
         **part_data(page, case, items),
         **payment_data(page, case, ahead, most),
         **revision_data(page, case, ahead, items),
@@ -63,6 +65,20 @@ def app_page(page: PageRequest) -> PageData:
         "deletion": describe_deletion(page, case),
         "lines": merged_lines(lines_of(page, case, reply.history))[::-1],
         "most": most,
+    }
+
+
+def _describe_backups(page: PageRequest, case: Case) -> PageData:
+    """Return the line about the last backup, and which app this is if two share a name."""
+    backup = rules.build_backup_status(case, page.deadline_time)
+    data = case.reservation.data_reservation
+    has_line = backup.workload_id or backup.last or (data.containers and case.state is not NextAction.invalid)
+    may_have_twin = case.terms.backups or case.terms.replaces or case.is_preloading
+    return {
+        "backup": backup,
+        "last_backup": rules.describe_last_backup(backup, page.now) if has_line else "",
+        "sees_backups": sees_secrets(page.caller, case) and bool(backup.last or case.state is NextAction.deploy),
+        "twin": describe_twin(case, find_namesakes(page, case)) if may_have_twin else "",
     }
 
 
@@ -127,7 +143,8 @@ def _while_running(page: PageRequest, case: Case, items: Sequence[Item]) -> Iter
         notes = [f"{each.name}: {each.state.reason}." for each in starting if each.state.reason]
         headline = f"Version {case.revision} is starting" if is_change else "It is starting"
         yield _notice(headline, "\n".join(notes) or f"Waits for {_machines(nodes)} to report.")
-    if stopped := [item.name for item in items if item.state.word == STOPPED]:
+    stopped = [item.name for item in items if item.state.word == STOPPED]
+    if stopped and not case.is_preloading:
         note = f"Data and price stay. To run again: workloadmanager start {case.reservation.id}"
         yield _notice(f"Stopped: {', '.join(stopped)}", note)
     for tid, at in case.terms.stopped.items():

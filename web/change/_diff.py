@@ -10,7 +10,7 @@ from ...errors import printable
 from ...rules import Case, Difference, Peer, Proposal, Resources, WorkloadKind, WorkloadOptions, WorkloadRef
 from ...schema import to_dict
 from ...words import count, date
-from ..page._labels import as_typed, describe_site, isolated, noun_of, option_lines
+from ..page._labels import as_typed, describe_site, in_backup_words, isolated, noun_of, option_lines
 
 _MAX_STAYING = 6  # unchanged parts that are listed by name
 _ADDRESSES = "Web addresses"
@@ -32,6 +32,8 @@ _OPTIONS = (
     "stopped",
     "read_only",
     "hostname",
+    "backup",
+    "restore",
     "sealed",
 )
 _UNSHOWN = {
@@ -217,7 +219,8 @@ def in_short(kind: str, text: str, fields: Sequence[str] = ()) -> str:
     """Return a step of a revision's plan with the pages' noun for the kind of workload."""
     if fields and all(each.startswith("peers.") for each in fields):
         return "change the devices"
-    return text.replace(kind, noun_of(kind), 1).replace("docker.io/library/", "")
+    what, colon, details = text.replace(kind, noun_of(kind), 1).partition(":")
+    return what + colon + in_backup_words(details).replace("docker.io/library/", "")
 
 
 def plan_data(case: Case, proposal: Proposal) -> tuple[list[str], list[str]]:
@@ -289,6 +292,9 @@ def _differing(field: str, was: _Field | None, becomes: _Field | None, old: Work
     before = was.lines if was else ()
     after = becomes.lines if becomes else ()
     label = (becomes or was or _Field(field.replace("_", " "), ())).label
+    if field == "restore":
+        is_new = rules.find_new_restore(old.options, new.options)
+        return [Row(label, after=after[0] if is_new else "no new one: the data stays as it is")]
     if before != after:
         return _compared(label, before, after)
     if field == "sealed":

@@ -28,16 +28,17 @@ class ChangeForm:
     """The current revision as form fields, the submitted values, and their validation errors.
 
     Attributes:
-        services: the containers of the current revision, by workload id.
+        services: the containers of the current revision by workload id, without the one for backups.
         disks: the same for its volumes.
-        values: the fields by name, as ``image-4``. After `edits`, new passwords are sealed in ``sealed-4``.
+        values: the fields by name, as ``image-4``. After `edits`, new passwords are sealed in ``sealed-4``, and
+            the customer's own copies of them are in ``kept-4``.
         errors: the validation errors by field name; "all" for those without a field.
     """
 
     def __init__(self, manager: Manager, present: Present, given: QueryParams) -> None:
         self._manager = manager
         self._present = present
-        self.services = present.current.of("containers")
+        self.services = present.current.services
         self.disks = present.current.of("volumes")
         self._shown = {f"size-{number}": str(disk.fields["size"]) for number, disk in self.disks.items()}
         for number, service in self.services.items():
@@ -65,8 +66,11 @@ class ChangeForm:
 
     def typed_anew(self, number: int) -> dict[str, str]:
         """Return the new secrets of a service from an earlier submission of the form, sealed, by name."""
+        return self._read_object(f"sealed-{number}")
+
+    def _read_object(self, field: str) -> dict[str, str]:
         with suppress(ValueError, AttributeError, RecursionError):
-            return {name: str(text) for name, text in json.loads(self.values[f"sealed-{number}"]).items()}
+            return {name: str(text) for name, text in json.loads(self.values[field]).items()}
         return {}
 
     def is_touched(self, *names: str) -> bool:
@@ -93,6 +97,8 @@ class ChangeForm:
     def edits(self) -> Edits:
         """Return what the customer wants to change."""
         edits = Edits({number: self._edit(number) for number in self.services})
+        for number in self.services:
+            edits.kept.update(self._read_object(f"kept-{number}"))
         for number, disk in self.disks.items():
             with self._field(f"size-{number}") as text:
                 edits.sizes[number] = size_of(text, "GiB") if self.is_touched(f"size-{number}") else disk.fields["size"]
@@ -132,12 +138,20 @@ class ChangeForm:
         old = service.fields["secret_environment"]
         typed = drafts.variables_of(("", f"{line}=" if line in old | anew else line) for line in _lines(text))
         anew |= {name: drafts.seal_for(self._manager, service, value) for name, value in typed.items() if value}
+        self._keep_copies(number, {anew[name]: value for name, value in typed.items() if value})
         anew = {name: value for name, value in anew.items() if name in typed}
         self.values[f"secrets-{number}"] = "\n".join(f"{name}=" for name in typed)
         self.values[f"sealed-{number}"] = json.dumps(anew) if anew else ""
         if empty := [name for name in typed if name not in old | anew]:
             raise InputError(f"{empty[0]} is new, and has no value")
         return {name: value for name, value in (old | anew).items() if name in typed or not _fits(name)}
+
+    def _keep_copies(self, number: int, plaintexts: dict[str, str]) -> None:
+        """Add the customer's own copies of some sealed values to the form."""
+        if plaintexts:
+            customer = self._manager.phonebook.get(self._present.reply.reservation.customer_tid)
+            copies = self._read_object(f"kept-{number}") | drafts.make_copies(customer.pubkey, plaintexts)
+            self.values[f"kept-{number}"] = json.dumps(copies)
 
     def _publication(self, row: str) -> Iterator[Publication]:
         port = 0
@@ -162,6 +176,7 @@ def _fields_of(service: Entry) -> dict[str, str]:
         "variables": "\n".join(f"{name}={text}" for name, text in fields["environment"].items() if _fits(name, text)),
         "secrets": "\n".join(f"{name}=" for name in fields["secret_environment"] if _fits(name)),
         "sealed": "",
+        "kept": "",
     }
 
 

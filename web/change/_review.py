@@ -16,6 +16,7 @@ from ..page._labels import line_of, title_of
 from ..page._money import amount_of, extension_price, once_accepted, payments_in
 from ..page._sign_summary import signing
 from ..page._site import PageData, PageRequest, Redirect, sign_path
+from ._backups import describe_effects, describe_replacement
 from ._diff import Change, Row, changes_in, describe_resources, losses_of, name_of, plan_data, what_stays
 
 _QUESTIONS = {
@@ -35,6 +36,7 @@ def own_review(
     *,
     after: str = "",
     back_to: int = 0,
+    remarks: Sequence[str] = (),
 ) -> PageData:
     """Return the data of the page on which a customer signs a revision that is not stored yet.
 
@@ -51,16 +53,17 @@ def own_review(
     known = page.site.context.parties((), {placement.node_id for placement in case.placements})
     ahead = rules.apply(case, rules.Proposed(proposal, change.present.base, known.tariffs, known.free_nodes), now).case
     unpaid = " Do not pay for that one." if case.growth else ""
-    remarks = [f"It replaces version {case.proposal.number}, which waits.{unpaid}"] if case.proposal else []
+    replaces = [f"It replaces version {case.proposal.number}, which waits.{unpaid}"] if case.proposal else []
     like = f", with the services of version {back_to}" if back_to else ""
     review = _review(page, ahead, number, (Purpose.change, tid), text, proposal)
+    button = "Sign, and go on without that data" if review["hidden"] else "Sign the change"
     return {
         **review,
         "question": f"{verb} {line_of(case)}?",
         "lead": f"From version {case.revision} to version {number}{like}. Nothing changes before everybody has signed.",
-        "remarks": remarks,
+        "remarks": [*replaces, *remarks],
         "afterwards": list(_afterwards(case, proposal, is_rollback=bool(back_to))),
-        "button": "Sign, and go on without that data" if review["hidden"] else "Sign the change",
+        "button": "Sign, and replace the data" if review["replacement"] else button,
         "typed": typed,
         "after": (after or f"/reservations/{case.reservation.id}").removeprefix("/"),
     }
@@ -84,6 +87,8 @@ def revision_page(page: PageRequest, purpose: Purpose) -> PageData:
     question, button = _FREE_QUESTION if is_free else _QUESTIONS[purpose]
     shown = proposal if text and purpose is Purpose.change else None
     data = _review(page, case, number, (purpose, tid), text, shown)
+    if data["replacement"]:
+        button = "Agree, and replace the data"
     if not waits:
         closing = list(_too_late(page, growth, tid))
     elif purpose is Purpose.decline:
@@ -136,6 +141,7 @@ def _review(
     else:
         changes = list(_added_resources(page, growth, farmer)) if growth else []
     hidden, data_remarks = plan_data(case, shown) if shown else ([], [])
+    replacement = describe_replacement(case, shown) if shown else ""
     return {
         **signing(page, purpose, tid, signed),
         "template": "change_review",
@@ -143,7 +149,8 @@ def _review(
         "title": title_of(case),
         "revision": number,
         "changes": changes,
-        "stays": what_stays(case, shown, changes) if shown else "",
+        "stays": what_stays(case, shown, changes) if shown and not replacement else "",
+        "replacement": replacement,
         "losses": losses_of(case, shown) if shown else [],
         "hidden": hidden,
         "data_remarks": data_remarks,
@@ -225,11 +232,15 @@ def _afterwards(case: Case, proposal: Proposal, *, is_rollback: bool = False) ->
     idle = {failure.workload_id for failure in case.failed()}
     idle |= {options.workload_id for options in case.options if options.stopped}
     stopped = {options.workload_id for options in proposal.options if options.stopped}
-    touched = [step for step in plan if (step.kind, step.action) == ("container", "change")]
+    services = {ref.workload_id for ref in rules.workloads_of(proposal.data, proposal.options) if ref.is_service}
+    touched = [step for step in plan if step.action == "change" and step.workload_id in services]
     changed = [step for step in touched if step.workload_id not in stopped]
+    is_restore = bool(describe_replacement(case, proposal))
+    yield from describe_effects(case, proposal)
     if is_rollback:
         yield _NO_WAY_BACK + ": disks keep their size and all that was written since. Web addresses stay, too."
-    if running := [step for step in changed if step.workload_id not in idle]:
+    running = [step for step in changed if step.workload_id not in idle]
+    if running and not is_restore:
         has_new_image = any("flist" in step.fields for step in running)
         fetched = "The new image is fetched while the old one serves. " if has_new_image else ""
         names = [name_of(case, step.workload_id) for step in running]
@@ -247,7 +258,7 @@ def _afterwards(case: Case, proposal: Proposal, *, is_rollback: bool = False) ->
         yield "A new device reaches all services in the private network, with its WireGuard file."
     if keys[0] - keys[1]:
         yield "The file of a removed device stops working."
-    if not touched:
+    if not (touched or is_restore):
         yield "No service restarts." if plan else "Everything runs on as it is."
 
 

@@ -23,7 +23,9 @@ from ...rules import (
     format_gwid,
     options_of,
     parse_extras,
+    read_kept,
     sites_of,
+    with_fields,
     workloads_of,
 )
 from ...schema import to_dict
@@ -55,6 +57,7 @@ class Earlier:
     Attributes:
         id: its number.
         name: what its customer calls it.
+        own_copies: her own copies of its sealed values.
     """
 
     def __init__(self, page: PageRequest, reservation_id: int) -> None:
@@ -64,7 +67,11 @@ class Earlier:
         text = self._reservation.json
         if text:  # only parties get the text, and it is that of revision 1
             text = page.calls.reservation_revisions(reservation_id=reservation_id, current=True).revisions[0].json
-        workloads = workloads_of(self._data, options_of(text))
+        ordered = workloads_of(self._data, options_of(text))
+        workloads = [ref for ref in ordered if not ref.is_backup]
+        self._has_backups = len(workloads) < len(ordered)
+        self._data = with_fields(self._data, containers=[ref.container for ref in workloads if ref.is_service])
+        self.own_copies = read_kept(text)
         self._sites = sites_of(text)
         self.id = reservation_id
         self.name = self._data.description or parse_extras(text).name
@@ -179,6 +186,8 @@ class Earlier:
         """Yield a line for each thing that cannot be copied."""
         if not self._reservation.json:
             yield "its settings and options, which only those who take part in it can read"
+        if self._has_backups:
+            yield "its backups, which you can turn on once it runs"
         in_use = ", which the earlier app still has" if self._reservation.next_action in LIVE else ""
         copied = {site.name for site in self._free_sites().values()}
         yield from (f"the web address {site.name}{in_use}" for site in self._sites if site.name not in copied)

@@ -205,7 +205,7 @@ class ComposeForm(OrderForm):
         """Return the order with complete and sealed data."""
         if self._draft is None:
             raise InputError("correct the file first")
-        draft = self._draft.make(tid, self.requirements, more)
+        draft = self._draft.make(tid, self.requirements, more, kept=self.own_copies)
         name = self.requirements.network
         is_renamed = self.project and self.project.name != name
         finding = [f"To change it from your file later, write name: {name} at its top."] if is_renamed else []

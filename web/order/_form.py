@@ -62,6 +62,7 @@ class OrderForm(ABC):
         self.requirements = Requirements()
         self.needs = list[Part]()
         self.names = list[Publication]()
+        self.own_copies = dict[str, str]()  # of the sealed values, for the customer; `draft` makes them
         for kind, fields in self.PARTS.items():
             typed = {name: given.getlist(name) for name in fields}
             if (number := len(next(iter(typed.values())))) > _MAX_PARTS:

@@ -213,7 +213,9 @@ class ImageForm(OrderForm):
             for workload, stem in _list_default_names(spec):
                 taken = [other.options.public.get("name", "").lower() for other in spec.workloads]
                 workload.options.public.setdefault("name", free_name(stem, taken))
-        draft = make_draft(self._calls, tid, self.requirements, more, self._now, spec)
+        if self.earlier:
+            self.own_copies.update(self.earlier.own_copies)
+        draft = make_draft(self._calls, tid, self.requirements, more, self._now, spec, kept=self.own_copies)
         draft.remarks.extend(unlike)
         return draft
 

@@ -7,7 +7,7 @@ from secrets import token_urlsafe
 
 from starlette.datastructures import QueryParams
 
-from ...drafts import DATA, compute_payment_deadline, dns_records, label_from
+from ...drafts import DATA, append_copies, compute_payment_deadline, dns_records, label_from
 from ...models.manager import Manager
 from ...models.replies import ReservationWithStatus, StatusSite
 from ...rules import (
@@ -57,6 +57,7 @@ def review(page: PageRequest, calls: Manager, form: OrderForm, offer: Offer, sec
     with form.locating():
         checked = page.calls.reservation_register(reservation=order, dry_run=True, status=True)
     made = checked.reservation
+    made.json = append_copies(made.json, form.own_copies)
     case = _case_of(page, checked)
     after = with_signature(case, Purpose.customer, tid, now)
     text = signed_bytes("bound", json=made.json, purpose=Purpose.customer, reservation_id=0, tid=tid)
@@ -71,6 +72,7 @@ def review(page: PageRequest, calls: Manager, form: OrderForm, offer: Offer, sec
             *summary_of(page, case, is_whole=True),
             *_records(calls, checked.status.sites),
             *terms_of_order(page, case),
+            *_describe_backups(case),
             *keep_in_mind(warnings, [*_limits(form, offer), *_worded(page, offer, draft.remarks)]),
             ("Afterwards", afterwards(page, after, Purpose.customer, tid)),
         ],
@@ -112,6 +114,14 @@ def _records(calls: Manager, sites: Sequence[StatusSite]) -> Iterator[tuple[str,
     ]
     if lines:
         yield "DNS", ["Your domain answers once you have added this where you manage it:", *lines]
+
+
+def _describe_backups(case: Case) -> Iterator[tuple[str, list[str]]]:
+    """Yield that an order with disks has no backups."""
+    data = case.reservation.data_reservation
+    if data.volumes:
+        later = " Once it runs, its page can turn them on." if data.containers else ""
+        yield "Its data", [f"No backups: it has one copy, on its machine.{later}"]
 
 
 def _limits(form: OrderForm, offer: Offer) -> Iterator[str]:

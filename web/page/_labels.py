@@ -87,7 +87,8 @@ def present(case: Case) -> Case:
 
 def kinds_of(case: Case) -> str:
     """Count the workloads, as ``1 disk, 2 services``. Networks are named only if there is nothing else."""
-    counted = Counter(each.kind.name for each in workloads_of(present(case).reservation.data_reservation))
+    refs = workloads_of(present(case).reservation.data_reservation, case.options)
+    counted = Counter(ref.kind.name for ref in refs if not ref.is_backup)
     others = [count(number, noun_of(kind)) for kind, number in counted.items() if kind != "network"]
     return ", ".join(others) or count(counted["network"], "network")
 
@@ -118,7 +119,18 @@ def variables_of(ref: WorkloadRef) -> list[str]:
 def option_lines(options: WorkloadOptions | None, entrypoint: str) -> list[tuple[str, str]]:
     """Return the options of a container as ``(label, text)``. What the customer typed is shown unchanged."""
     lines = describe_options(options, entrypoint)
-    return [(label, in_page_words(text) if label == "sealed" else text) for label, text in lines]
+    return [(label, _reword_option(label, text)) for label, text in lines]
+
+
+def _reword_option(label: str, text: str) -> str:
+    if label in ("backups", "restore"):
+        return in_backup_words(text).replace("revision ", "version ")
+    return in_page_words(text) if label == "sealed" else text
+
+
+def in_backup_words(text: str) -> str:
+    """Return what the API says of a backup container with "disks" and "backup" for "volumes" and "snapshot"."""
+    return text.replace(" volumes", " disks").replace(" snapshot", " backup")
 
 
 def contents_of(ref: WorkloadRef, digest: str = "") -> list[tuple[str, str]]:

@@ -115,7 +115,7 @@ def part_data(page: PageRequest, case: Case, items: Sequence[Item]) -> PageData:
     containers = [each for each in items if each.kind == "container"]
     seen = containers if sees_secrets(page.caller, case) else []
     return {
-        "services": [each for each in items if each.kind not in ("network", "volume")],
+        "services": [each for each in items if each.kind not in ("network", "volume") and not each.ref.is_backup],
         "disks": [
             (each, _kind_of_disk(each), _mounts(case, each, containers)) for each in items if each.kind == "volume"
         ],
@@ -135,7 +135,7 @@ def _mounts(case: Case, disk: Item, containers: Iterable[Item]) -> list[tuple[st
         (mount.mountpoint, each.name)
         for each in containers
         for mount in each.ref.workload.volumes
-        if mount.volume_id in (f"-{disk.number}", disk.id) and each.number not in case.removed
+        if mount.volume_id in (f"-{disk.number}", disk.id) and each.ref.is_service and each.number not in case.removed
     ]
 
 

@@ -1,9 +1,10 @@
 """What all pages share: the interface to the server, and the request that a page answers."""
 
 from collections.abc import Callable, Iterable, Mapping, Sequence
+from copy import copy
 from dataclasses import dataclass
 from functools import cache, cached_property
-from typing import NamedTuple, TypeAlias
+from typing import NamedTuple, Self, TypeAlias
 from urllib.parse import quote, urlencode
 
 from starlette.datastructures import QueryParams
@@ -182,6 +183,12 @@ class PageRequest:
         for case in self.cases([self.path_id]):
             return case
         raise NotFound(f"there is no reservation {brief(self.request.path_params['id'])}")
+
+    def with_case(self, reservation_id: int) -> Self:
+        """Return the same request, with another reservation as its `case`."""
+        other = copy(self)
+        (other.case,) = self.cases([reservation_id])
+        return other
 
     @cached_property
     def deadline_time(self) -> int:

@@ -47,6 +47,7 @@ def app_state(page: PageRequest, case: Case) -> State:
     if case.has_expired:
         return State(EXPIRED, f"its data is erased in {page.left(rules.next_deadline(case))}")
     parts = [(each, service_state(page, case, each)) for each in rules.statuses_of(case)]
+    parts = [(status, state) for status, state in parts if not _is_failed_backup(case, status)]
     for word in _WORST_FIRST:
         for status, state in parts:
             if state.word == word:
@@ -56,6 +57,15 @@ def app_state(page: PageRequest, case: Case) -> State:
         return State(STOPPED)
     went_back = next((status for status, _ in parts if status.reverted), None)
     return State(RUNNING, f"{part_name(case, went_back)} went back to its earlier version" if went_back else "")
+
+
+def _is_failed_backup(case: Case, status: WorkloadStatus) -> bool:
+    """Return whether a workload is the backup container, and has failed while no service waits for its restore."""
+    if status.status != "error" or status.workload_id != case.backup_id:
+        return False
+    restore = case.backup_options.restore if case.backup_options else None
+    restored = case.terms.backups.restored if case.terms.backups else 0
+    return restore is None or restore.number <= restored
 
 
 def service_state(page: PageRequest, case: Case, status: WorkloadStatus) -> State:

@@ -101,9 +101,14 @@ def _apps(page: PageRequest, actor: AttentionActor, tid: int) -> Iterator[Task]:
     for case in page.cases(actor.reservations[:_MAX_TASKS]):
         number = case.reservation.id
         until = actor.until and rules.next_stop(case)
-        make = {"look": _failure, "free_space": _full_disk, "outage": _outage, "end": _end, "pay": _payment}.get(
-            actor.does
-        )
+        make = {
+            "look": _failure,
+            "free_space": _full_disk,
+            "check_backups": _overdue_backup,
+            "outage": _outage,
+            "end": _end,
+            "pay": _payment,
+        }.get(actor.does)
         task = make(page, case) if make else _answer(page, case, actor.does, tid)
         due = f"{'within' if case.state in SIGNING else 'ends in'} {page.left(until)}" if until else ""
         due = "" if actor.does == "end" else due
@@ -118,6 +123,8 @@ def _failure(page: PageRequest, case: Case) -> Task:
     note = app_state(page, case).reason
     if not case.failed():
         return Task("container", f"A change of {name} failed", note, "View…", path)
+    if case.backup_options and [failure.workload_id for failure in case.failed()] == [case.backup_options.workload_id]:
+        return Task("volume", f"A backup or restore of {name} failed", note, "View…", path)
     if any(each.kind == WorkloadKind.container for each in case.failed()):
         return Task("container", f"{name} does not run", note, "Change…", f"{path}/change")
     return Task("container", f"{name} does not run", note, "View…", path)
@@ -129,6 +136,12 @@ def _full_disk(_page: PageRequest, case: Case) -> Task:
     return Task(
         "volume", f"A disk of {line_of(case)} is nearly full", note, "View…", f"/reservations/{case.reservation.id}"
     )
+
+
+def _overdue_backup(page: PageRequest, case: Case) -> Task:
+    last = rules.describe_last_backup(rules.build_backup_status(case, page.deadline_time), page.now)
+    path = f"/reservations/{case.reservation.id}/backups"
+    return Task("volume", f"The backup of {line_of(case)} is overdue", as_sentence(last), "View…", path)
 
 
 def _outage(page: PageRequest, case: Case) -> Task:

@@ -316,3 +316,14 @@ def test_gateways_are_found_with_their_domain_and_their_price(world):
 def test_an_invalid_offer_is_refused(world, offer):
     about = {"node_id": world.south.node_id, "kinds": ["network"], "gateway": "gw.example"}
     assert [world.refused("nodes_offer", **about | offer).path] == list(offer)
+
+
+def test_an_app_and_its_replacement_hold_the_same_name_without_warnings(world):
+    old = Website(world, site(world))
+    new = world.register_signed(website(world, site(world), name="app", replaces=old.id))
+    world.sign(new, "farmer", world.frank, world.grace)
+    for status in (old.status(), world.status(new)):
+        assert ([held.name for held in status.sites], status.warnings) == (["choir.gw.example"], [])
+    world.sign(old.reservation, "delete", world.alice)
+    with pytest.raises(InputError, match="belongs to another customer"):
+        world.register_signed(website(world, site(world), number=1), world.bob)

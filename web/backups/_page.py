@@ -1,0 +1,115 @@
+"""The page that lists the backups of an app, restores one in place, and turns them off."""
+
+from collections.abc import Sequence
+
+from starlette.datastructures import QueryParams
+
+from ... import drafts, rules
+from ...actors import sees_secrets
+from ...errors import Conflict, InputError, PermissionDenied, WorkloadManagerError
+from ...rules import BackupStatus, Case, NextAction, Snapshot
+from ...words import size
+from ..change._page import about, changeable, may_change
+from ..change._review import own_review
+from ..page._labels import in_page_words, sentence_of
+from ..page._site import PageData, PageRequest
+from ..page._twins import find_namesakes
+
+
+def backups_page(page: PageRequest) -> PageData:
+    """Return the data of the page, or of the review that one of its buttons leads to."""
+    case = page.case
+    if not sees_secrets(page.caller, case):
+        raise PermissionDenied("only the parties of an app see its backups")
+    backup = rules.build_backup_status(case, page.deadline_time)
+    given = page.form or QueryParams()
+    problem = ""
+    try:
+        if given.get("do") == "review":
+            return _review_restore(page, backup, given)
+        if given.get("do") == "off":
+            return _review_turning_off(page)
+    except (Conflict, InputError) as error:
+        problem = describe_refusal(error)
+    obstacle = _explain_no_restore(page, case, backup)
+    is_own = may_change(page)
+    return {
+        **about(page),
+        "backup": backup,
+        "last_backup": rules.describe_last_backup(backup, page.now),
+        "settings": _get_settings(case) if case.state <= NextAction.deploy else None,
+        "snapshots": _list_snapshots(backup.snapshots),
+        "chosen": given.get("snapshot", ""),
+        "data_only": bool(given.get("data-only")),
+        "problem": problem,
+        "may_change": is_own and case.state is NextAction.deploy and not (case.has_expired or backup.preloading),
+        "may_restore": is_own and bool(backup.snapshots) and not obstacle,
+        "obstacle": obstacle,
+        "elsewhere": _build_command(page, case) if is_own and backup.snapshots and obstacle else None,
+    }
+
+
+def describe_refusal(error: WorkloadManagerError) -> str:
+    """Return all problems of an error as sentences."""
+    return " ".join(sentence_of(in_page_words(problem.message)) for problem in error.problems)
+
+
+def _get_settings(case: Case) -> rules.Backup | None:
+    return case.backup_options.backup if case.backup_options else None
+
+
+def _list_snapshots(snapshots: Sequence[Snapshot]) -> list[tuple[Snapshot, str]]:
+    """Return the snapshots, the newest first, each with its size in words."""
+    return [(snapshot, size(max(snapshot.size / 2**20, 0.1), "MiB")) for snapshot in reversed(snapshots)]
+
+
+def _explain_no_restore(page: PageRequest, case: Case, backup: BackupStatus) -> str:
+    """Return why the listed snapshots cannot be restored in place; empty if they can."""
+    hosts = {container.node_id for container in case.reservation.data_reservation.containers}
+    settings = _get_settings(case)
+    if case.state > NextAction.deploy:
+        return "This app has ended."
+    if hosts & case.lost_nodes():
+        return "Its machine was marked as lost."
+    if any(map(page.offline_for, hosts)):
+        return "Its machine does not answer."
+    if case.has_expired:
+        return "This app has expired. Extend it to restore it where it is."
+    if settings is None or settings.to != backup.repository:
+        return "Its machine no longer has the password of these backups."
+    return ""
+
+
+def _build_command(page: PageRequest, case: Case) -> PageData:
+    """Return the command that restores an app on another node. It has the id if the name can mean another app."""
+    reservation = case.reservation
+    name = "" if find_namesakes(page, case) else case.terms.name
+    return page.command(f"restore {name or reservation.id} --node NODE", reservation.customer_tid)
+
+
+def _review_restore(page: PageRequest, backup: BackupStatus, given: QueryParams) -> PageData:
+    manager, present = changeable(page)
+    if obstacle := _explain_no_restore(page, page.case, backup):
+        raise Conflict(obstacle.removesuffix("."))
+    typed = {name: given.get(name, "") for name in ("snapshot", "data-only")}
+    listed = {snapshot.snapshot_id: snapshot for snapshot in present.reply.status.backup.snapshots}
+    snapshot = listed.get(typed["snapshot"])
+    if snapshot is None:
+        raise InputError("choose one of these backups")
+    try:
+        change = drafts.restore_in_place(manager, present, None, snapshot, page.now, data_only=bool(typed["data-only"]))
+    except InputError as error:
+        if any(problem.path == drafts.DELETE_DATA for problem in error.problems):
+            message = f"version {snapshot.revision} lacks a service that keeps data now; restore only the data"
+            raise Conflict(message) from error
+        raise
+    if not change.text:
+        raise Conflict("the version that waits for signatures restores this backup already")
+    return own_review(page, change, "Restore", [*typed.items()])
+
+
+def _review_turning_off(page: PageRequest) -> PageData:
+    change = drafts.set_backups(*changeable(page), None, page.now)
+    if not change.text:
+        raise Conflict("its backups are off already, or will be with the version that waits for signatures")
+    return own_review(page, change, "Turn off the backups of", [])
