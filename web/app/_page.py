@@ -107,7 +107,8 @@ def _addresses(page: PageRequest, case: Case, items: Sequence[Item]) -> PageData
     data = case.reservation.data_reservation
     is_over = case.state > NextAction.deploy
     gateways = page.site.context.availability_of({site.node_id for site in case.terms.sites})
-    answers = [(item.name, rules.answers_at(data, [item.status])) for item in items if item.status.address]
+    reachable = [item for item in items if item.status.address and not item.ref.is_backup]
+    answers = [(item.name, rules.answers_at(data, [item.status])) for item in reachable]
     return {
         "sites": [] if is_over else rules.site_statuses(case, [item.status for item in items], gateways),
         "outside": [address for _, answer in answers for address in answer.outside],

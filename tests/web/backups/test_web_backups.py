@@ -42,7 +42,7 @@ def test_an_app_without_backups_says_so_and_leads_to_them(submit):
 
 @pytest.mark.usefixtures("app")
 def test_parties_see_time_size_and_pause_and_others_only_the_age(submit):
-    assert "2027-01-15 07:48 UTC 12 min ago · version 2 · paused for 1.5 s 5 GiB" in submit(BACKUPS)
+    assert "2027-01-15 07:48 UTC 12 min ago · 5 GiB · version 2 · paused for 1.5 s" in submit(BACKUPS)
     for who, is_party in (("alice", True), ("mallory", False)):
         page = submit(APP, who=who)
         assert "Last backup: 12 minutes ago" in page
