@@ -15,6 +15,7 @@ from support.machines.node_grids import grid as real_grid
 from support.machines.node_grids import podman
 from support.output import drop_slow_commits
 
+from workloadmanager import drafts
 from workloadmanager.cli.demo._grid import DemoGrid
 from workloadmanager.signing import Key, sign
 
@@ -101,6 +102,30 @@ def test_the_grid_of_the_dashboard_opens_on_prices_and_runs_what_a_visitor_order
     assert [each.status for each in manager.reservation_get(reservation_id=made.id, status=True).status.workloads] == [
         "ok"
     ]
+
+
+@pytest.mark.sweep
+def test_the_grid_of_the_dashboard_makes_up_snapshots_and_restores_them(grid):
+    manager = grid.manager
+    key = Key.generate()
+    now = int(time.time())
+    customer = drafts.Customer(manager.phonebook.add(name="careful", public_key=key.public_key).id, key)
+    project = drafts.read_compose("services: {web: {image: nginx}}", "compose.yaml", None, {})
+    app = drafts.App(manager, project, "compose.yaml", now, drafts.Sources(), "shop", "shop")
+    app.find(customer.tid)
+    number = app.first(customer, 86400).sign(manager, customer)
+
+    def settle():
+        grid.serve_visitors()
+        return drafts.read_present(manager, number, customer)
+
+    backups = drafts.Backups(drafts.Repository("rest:https://vault.example/shop", {"RESTIC_PASSWORD": "secret"}))
+    drafts.set_backups(manager, settle(), backups, now).sign(manager, customer)
+    drafts.stop_replaced(manager, settle(), now).sign(manager, customer)
+    snapshots = settle().reply.status.backup.snapshots
+    assert [(snapshot.revision, snapshot.stopped) for snapshot in snapshots] == [(2, False), (3, True)]
+    drafts.restore_in_place(manager, settle(), customer, snapshots[0], now).sign(manager, customer)
+    assert settle().reply.status.backup.restored == 4
 
 
 @pytest.mark.sweep

@@ -15,6 +15,8 @@ from ..page._labels import in_page_words, sentence_of
 from ..page._site import PageData, PageRequest
 from ..page._twins import find_namesakes
 
+_NO_PASSWORD = "Its machine no longer has the password of these backups."  # noqa: S105 - a sentence
+
 
 def backups_page(page: PageRequest) -> PageData:
     """Return the data of the page, or of the review that one of its buttons leads to."""
@@ -45,7 +47,7 @@ def backups_page(page: PageRequest) -> PageData:
         "may_change": is_own and case.state is NextAction.deploy and not (case.has_expired or backup.preloading),
         "may_restore": is_own and bool(backup.snapshots) and not obstacle,
         "obstacle": obstacle,
-        "elsewhere": _build_command(page, case) if is_own and backup.snapshots and obstacle else None,
+        "elsewhere": _build_command(page, case, obstacle) if is_own and backup.snapshots and obstacle else None,
     }
 
 
@@ -76,15 +78,16 @@ def _explain_no_restore(page: PageRequest, case: Case, backup: BackupStatus) -> 
     if case.has_expired:
         return "This app has expired. Extend it to restore it where it is."
     if settings is None or settings.to != backup.repository:
-        return "Its machine no longer has the password of these backups."
+        return _NO_PASSWORD
     return ""
 
 
-def _build_command(page: PageRequest, case: Case) -> PageData:
-    """Return the command that restores an app on another node. It has the id if the name can mean another app."""
+def _build_command(page: PageRequest, case: Case, obstacle: str) -> PageData:
+    """Return the command that restores an app as a new one. It has the id if the name can mean another app."""
     reservation = case.reservation
     name = "" if find_namesakes(page, case) else case.terms.name
-    return page.command(f"restore {name or reservation.id} --node NODE", reservation.customer_tid)
+    where = "--name copy" if obstacle == _NO_PASSWORD else "--node NODE"  # the second would stop an app that works
+    return page.command(f"restore {name or reservation.id} {where}", reservation.customer_tid)
 
 
 def _review_restore(page: PageRequest, backup: BackupStatus, given: QueryParams) -> PageData:

@@ -24,6 +24,8 @@ def describe_effects(case: Case, proposal: Proposal) -> Iterator[str]:
     before = case.backup_options
     after = _find_backup_options(proposal)
     if _find_restore(case, proposal):
+        if before and not case.is_preloading:
+            yield "Its machine first takes one more backup, of the present data."
         yield "Its services are stopped while the data is restored. That takes longer the more data there is."
     if before and not after:
         yield "No more backups are taken. Those that exist stay where they are."

@@ -120,6 +120,7 @@ def test_turning_them_off_hides_no_data_and_keeps_the_list(app, submit):
     sign_review(app, page)
     app.work()
     assert "12 minutes ago (backups are off)" in submit(BACKUPS)
+    assert "workloadmanager restore app --name copy" in submit(BACKUPS)
 
 
 @pytest.mark.parametrize(("data_only", "fields"), [("", ["flist", "restore"]), ("yes", ["restore"])])
