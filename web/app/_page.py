@@ -73,11 +73,12 @@ def _describe_backups(page: PageRequest, case: Case) -> PageData:
     backup = rules.build_backup_status(case, page.deadline_time)
     data = case.reservation.data_reservation
     has_line = backup.workload_id or backup.last or (data.containers and case.state is not NextAction.invalid)
+    is_own = page.caller.role is Role.guest or page.caller.tid == case.reservation.customer_tid
     may_have_twin = case.terms.backups or case.terms.replaces or case.is_preloading
     return {
         "backup": backup,
         "last_backup": rules.describe_last_backup(backup, page.now) if has_line else "",
-        "sees_backups": sees_secrets(page.caller, case) and bool(backup.last or case.state is NextAction.deploy),
+        "sees_backups": bool(backup.repository) or (is_own and case.state is NextAction.deploy),
         "twin": describe_twin(case, find_namesakes(page, case)) if may_have_twin else "",
     }
 

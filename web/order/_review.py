@@ -62,6 +62,7 @@ def review(page: PageRequest, calls: Manager, form: OrderForm, offer: Offer, sec
     after = with_signature(case, Purpose.customer, tid, now)
     text = signed_bytes("bound", json=made.json, purpose=Purpose.customer, reservation_id=0, tid=tid)
     warnings = warnings_in(page, case) if checked.status.warnings else []
+    remarks = [*_limits(form, offer), *_worded(page, offer, draft.remarks), *_describe_backups(case)]
     fields = QueryParams([pair for pair in form.given.multi_items() if pair[0] not in _OWN])
     return {
         "template": "review",
@@ -72,8 +73,7 @@ def review(page: PageRequest, calls: Manager, form: OrderForm, offer: Offer, sec
             *summary_of(page, case, is_whole=True),
             *_records(calls, checked.status.sites),
             *terms_of_order(page, case),
-            *_describe_backups(case),
-            *keep_in_mind(warnings, [*_limits(form, offer), *_worded(page, offer, draft.remarks)]),
+            *keep_in_mind(warnings, remarks),
             ("Afterwards", afterwards(page, after, Purpose.customer, tid)),
         ],
         "button": "Sign the order",
@@ -116,12 +116,12 @@ def _records(calls: Manager, sites: Sequence[StatusSite]) -> Iterator[tuple[str,
         yield "DNS", ["Your domain answers once you have added this where you manage it:", *lines]
 
 
-def _describe_backups(case: Case) -> Iterator[tuple[str, list[str]]]:
+def _describe_backups(case: Case) -> Iterator[str]:
     """Yield that an order with disks has no backups."""
     data = case.reservation.data_reservation
     if data.volumes:
         later = " Once it runs, its page can turn them on." if data.containers else ""
-        yield "Its data", [f"No backups: it has one copy, on its machine.{later}"]
+        yield f"No backups: its data has one copy, on its machine.{later}"
 
 
 def _limits(form: OrderForm, offer: Offer) -> Iterator[str]:

@@ -195,7 +195,7 @@ def test_a_new_order_says_that_it_has_no_backups_and_keeps_her_copies_of_its_sec
         "again": sent_by(submit("/order?again=1")),
     }
     page = submit("/order", forms[kind] | {"name": "band", "time": "30"})
-    assert "No backups: it has one copy" in page
+    assert "No backups: its data has one copy" in page
     assert "first" in read_own_copies(new_world, inputs(page)["json"])
 
 
