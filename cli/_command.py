@@ -231,7 +231,8 @@ class _Common:
         if ctx.parent is None:
             about = dict(boxes["Commands"])
             groups = ([(role, ""), *((name, about[name]) for name in names)] for role, names in ROLES.items())
-            boxes = {"Where to begin": FIRST_STEPS, **boxes, "Commands": [row for group in groups for row in group]}
+            boxes["Commands"] = [row for group in groups for row in group]
+            boxes["Where to begin"] = FIRST_STEPS
         paragraphs = (ctx.get_usage(), *command.help.split("\n\n"))
         page = [f"\n{indent(fill(each, width - 2), ' ')}" for each in paragraphs]
         page += ["", *(_box(title, rows, width) for title, rows in boxes.items() if rows)]

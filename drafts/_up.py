@@ -57,11 +57,10 @@ class NewOrder:
     dry_run: ReservationWithStatus | DryRunWithoutStatus
     remarks: list[str]  # notes and warnings for the customer
     metadata: str = ""
-    text: str = ""  # the JSON of the dry run, with the fields that only clients read
 
     def sign(self, manager: Manager, customer: Customer) -> int:
-        """Register exactly its JSON, sign it as the customer, and return the id."""
-        text = self.text or self.dry_run.reservation.json
+        """Register exactly the JSON of the dry run, sign it as the customer, and return the id."""
+        text = self.dry_run.reservation.json
         fields = {"customer_tid": customer.tid, "json": text} | ({"metadata": self.metadata} if self.metadata else {})
         number = manager.reservation_register(reservation=fields).id
         signature = sign(customer.key, "customer", json=text, reservation_id=number, tid=customer.tid)
@@ -205,8 +204,8 @@ class App:
         if Version.read(manager, texts[0]).orders() != Version.read(manager, texts[1]).orders():
             raise Conflict("the server answers with a reservation that differs from the file; nothing is signed")
         remarks += check_new_names(self._listing, (site.name for site in sites_of(texts[0])), take_over)
-        text = append_copies(texts[0], make_copies(customer.key.public_key, made.plaintexts))
-        return NewOrder(dry_run, remarks, spec.metadata, text)
+        dry_run.reservation.json = append_copies(texts[0], make_copies(customer.key.public_key, made.plaintexts))
+        return NewOrder(dry_run, remarks, spec.metadata)
 
     def _prepare_revisions(self, customer: Customer, made: Plan) -> list[str]:
         """Give a new reservation its name and the digests of its secrets. Return warnings if it cannot change later."""

@@ -48,7 +48,7 @@ def confirm(session: Session, question: str, *, yes: bool) -> None:
 
 @dataclass
 class Run:
-    """One run of ``up``, ``down``, ``stop``, ``start`` or ``reservation rollback``, with the customer who signs.
+    """One run of a command such as ``up``, ``down`` or ``move``, with the customer who signs.
 
     Attributes:
         document: what ``--json`` prints at the end, beside the status.
@@ -113,6 +113,13 @@ class Run:
         if change.text:
             change.sign(self.session.manager, self.customer)
         return self.sign_the_rest(change.present.id, change.awaited)
+
+    def send_beside(self, change: drafts.Change) -> ReservationWithStatus:
+        """Sign a revision of another reservation than that of the plan. Ask again if its base may be forged."""
+        if change.text and not change.present.is_own:
+            self.remark(change.remarks)
+            confirm(self.session, "Sign this, too?", yes=self.yes)
+        return self.send(change)
 
     def own_tasks(self, reply: ReservationWithStatus) -> list[str]:
         """Return the calls with which the customer can sign now, as a co-signer or a farmer."""

@@ -94,7 +94,7 @@ def add_backup_remarks(run: Run, order: drafts.NewOrder) -> drafts.NewOrder:
     manager = run.session.manager
     reservation = order.dry_run.reservation
     ends = reservation.data_reservation.expiration_reservation
-    lines = drafts.review_backups(manager, reservation, drafts.Version.read(manager, order.text), ends)
+    lines = drafts.review_backups(manager, reservation, drafts.Version.read(manager, reservation.json), ends)
     return replace(order, remarks=[*order.remarks, *lines])
 
 
@@ -135,7 +135,7 @@ def admit(run: Run, admission: drafts.Admission | None) -> None:
     store, repository = admission
     run.session.note(f"The store {store.name} gets a login for {repository.name}.")
     present = drafts.read_present(manager, store.reservation.id, run.customer)
-    run.wait(run.send(drafts.admit(manager, present, repository, int(time()))))
+    run.wait(run.send_beside(drafts.admit(manager, present, repository, int(time()))))
 
 
 def keep_access(run: Run, file: str, reservation: Reservation) -> None:

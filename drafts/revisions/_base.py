@@ -182,7 +182,9 @@ def read_present(manager: Manager, reservation_id: int, customer: Customer | Non
         revisions += manager.reservation_revisions(reservation_id=reservation_id, number=reply.status.waiting).revisions
     current, *waiting = (Version.read(manager, each.json, each.number) for each in revisions)
     addresses = partial(_addresses, manager, reply, current)
-    is_own = all(is_signed_by(customer, reservation_id, each) for each in revisions if customer and each.signature)
+    is_deployed = str(reply.reservation.next_action) == "deploy"
+    signed = [revision for revision in revisions if revision.signature or is_deployed]
+    is_own = customer is None or all(is_signed_by(customer, reservation_id, revision) for revision in signed)
     numbers = history.next, digest_of(revisions[0].json), history.last_id
     return Present(reply, current, next(iter(waiting), None), *numbers, addresses, is_own)
 

@@ -44,8 +44,9 @@ def test_the_help_says_where_to_begin_and_then_lists_the_commands_by_role(cli):
 
 def test_a_customer_sees_her_commands_on_the_first_screen(cli):
     screen = "\n".join(cli("--help").out.splitlines()[:24])
-    verbs = ["up", "down", "ps", "logs", "exec", "run", "stop", "start", "restart", "reservation", "workload"]
-    assert re.findall(r"(?m)^│ ([a-z]+) ", screen) == verbs
+    verbs = ["up", "down", "ps", "logs", "exec", "run", "stop", "start", "restart"]
+    verbs += ["backup", "restore", "move", "reservation", "workload"]
+    assert re.findall(r"(?m)^│ ([a-z]+) ", screen.partition("For farmers")[0]) == verbs
 
 
 @pytest.mark.usefixtures("deployed")

@@ -184,6 +184,8 @@ class ComposeForm(OrderForm):
             for key in self.project.defaults
             if key in _BESIDE
         ]
+        if self.project.backup.to and not self.project.backup.is_off:
+            beside.append("“backup” in the file is ignored: turn backups on at the page of the app, once it runs.")
         return [*map(at_line, self.project.notes), *beside]
 
     def summary(self) -> tuple[str, str]:

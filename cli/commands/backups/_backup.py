@@ -196,7 +196,7 @@ def order_store(
     session.next_step(f"up --backup {name}")
 
 
-@command("backup password", "choir", 'eval "$(workloadmanager backup password choir)" && restic snapshots --tag good')
+@command("backup password", "choir", 'eval "$(workloadmanager backup password choir)" && restic snapshots')
 def print_password(session: Session, app: AppOrUrl = "", *, key: OwnKey = "", old_key: OldKey = "") -> None:
     """Print the URL, the login and the password of an app's repository, as variables for plain restic.
 
@@ -236,7 +236,7 @@ def delete_repository(
         return
     confirm(session, "Delete them?", yes=yes)
     if eviction:
-        run.wait(run.send(eviction))
+        run.wait(run.send_beside(eviction))
     else:
         _restic.delete_snapshots(repository)
     session.say({"outcome": "deleted", "repository": repository.url}, "They are deleted.")

@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING, Annotated
 
 from typer import Option
 
-from ....errors import Conflict, InputError, Unavailable
+from ....errors import Conflict, InputError, PermissionDenied, Unavailable
 from ..._command import Timeout, command
 from ..._lazy import drafts, rules, signing
 from ..._session import Session
@@ -295,7 +295,13 @@ class _Move:
         return drafts.find_repository(self.run.session.manager, self.keys, self.old_id)
 
     def _read(self, reservation_id: int) -> drafts.Present:
-        return drafts.read_present(self.run.session.manager, reservation_id, self.run.customer)
+        """Return a reservation that she has signed. She sees none of the revisions that are built on it."""
+        for key in self.keys:
+            present = drafts.read_present(self.run.session.manager, reservation_id, self.run.customer._replace(key=key))
+            if present.is_own:
+                return present
+        advice = "if you have replaced your key since, add --old-key KEY"
+        raise PermissionDenied(f"reservation {reservation_id} lacks your signature; {advice}")
 
 
 def _is_down(app: drafts.Present) -> bool:

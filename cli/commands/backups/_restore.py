@@ -226,6 +226,6 @@ def _take_over(run: Run, new: ReservationWithStatus) -> None:
     """Stop the replaced app, which its node finds if it ever returns, and wait for the new one."""
     manager = run.session.manager
     old = drafts.read_present(manager, new.status.replaces, run.customer) if new.status.replaces else None
-    if old and old.runs and run.send(drafts.stop_replaced(manager, old, int(time()))).status.waiting:
+    if old and old.runs and run.send_beside(drafts.stop_replaced(manager, old, int(time()))).status.waiting:
         run.remark([f"The stop of reservation {old.id} waits for its co-signers."])
     finish(run, run.wait(new, only=list_own_workloads(new)))

@@ -101,29 +101,21 @@ def up(
 
     The exit status is 0 if it runs, 1 if it is refused, fails or is reverted, and 3 if others have to sign first.
     """
-    choices = drafts.Choices(
-        name=name,
-        profiles=profile or (),
-        images=by_name("--image", image, "web=nginx:1.27"),
-        cpus=by_name("--cpu", cpu, "web=0.5"),
-        memory=by_name("--memory", memory, "web=512MiB"),
-        volume_sizes=by_name("--volume-size", volume_size, "data=10GiB"),
-        publish=publish or (),
-    )
+    choices = _read_sizes(image, cpu, memory, volume_size)
+    choices = replace(choices, name=name, profiles=profile or (), publish=publish or ())
     opened = open_file(file)
-    typed = {"to": backup, "every": backup_every, "max_pause": max_pause, "image": backup_image}
     if check:
         check_file(session, opened, choices)
         return
     check_access_file(access, no_access=no_access)
     owner = Owner(session, key)
     project = opened.project(choices, owner)
-    given = {"for": duration, "farm": farm, "node": node, "gateway": gateway}
-    options = {**(project.defaults if project else {}), **{option: text for option, text in given.items() if text}}
+    options = _merge_defaults(project, {"for": duration, "farm": farm, "node": node, "gateway": gateway})
     seconds = read_duration(options.get("for", ""))
     requirements = read_requirements(session, options, no_access=no_access)
     app = opened.app(session, project, sources_for(opened.folder, registry_login or (), requirements), name)
     run = Run(session, owner.find_customer(app.customer_tid), yes, dry_run, timeout)
+    typed = {"to": backup, "every": backup_every, "max_pause": max_pause, "image": backup_image}
     backups = read_choice(typed, project.backup if project else None)
     flags = _Flags(
         delete_data or (), hide_data or (), unpublish or (), _web_names(take_over), pull, bool(duration), backups
@@ -131,6 +123,21 @@ def up(
     connect = None if no_access else partial(keep_access, run, access)
     with naming_node_options(), naming_option("unpublish", "--unpublish"):
         _order_or_change(run, app, seconds, requirements, flags, connect)
+
+
+def _read_sizes(images: Several, cpus: Several, memory: Several, volume_sizes: Several) -> drafts.Choices:
+    return drafts.Choices(
+        images=by_name("--image", images, "web=nginx:1.27"),
+        cpus=by_name("--cpu", cpus, "web=0.5"),
+        memory=by_name("--memory", memory, "web=512MiB"),
+        volume_sizes=by_name("--volume-size", volume_sizes, "data=10GiB"),
+    )
+
+
+def _merge_defaults(project: drafts.Project | None, typed: dict[str, str]) -> dict[str, str]:
+    """Return the options that are typed, and the others as ``x-workloadmanager`` has them."""
+    defaults = project.defaults if project else {}
+    return defaults | {option: text for option, text in typed.items() if text}
 
 
 class _Flags(NamedTuple):

@@ -177,10 +177,13 @@ def test_a_store_grows_and_keeps_its_logins(choir):
     assert "is no store" in choir.sign("backup store choir", status=1)
 
 
-def test_a_new_key_opens_the_backups_with_their_old_password(choir):
+def test_a_new_key_opens_the_backups_with_their_old_password(choir, monkeypatch):
     printed = choir.ask("backup password")
     choir.run("key new fresh --no-passphrase")
-    assert "The new key opens the backups of choir" in choir.run("user edit alice --key fresh --sign-with alice")
+    with monkeypatch.context() as as_alice:
+        as_alice.delenv("WORKLOADMANAGER_SECRET")
+        edited = choir.run("user edit alice --key fresh --sign-with alice --role user:alice --login alice")
+    assert "The new key opens the backups of choir" in edited
     assert choir.run("backup password --key fresh") == printed
     choir.run("restore --node south --key fresh --yes --timeout 20")
     assert choir.south.variables(3, "db") == {"PASSWORD": "open sesame"}

@@ -138,5 +138,7 @@ def test_a_text_without_the_signature_of_her_keys_is_not_restored(choir):
     public_key = choir.cli("key", "show", "fresh", "--json").document["public_key"]
     choir.run(f"user edit alice --public-key {public_key}")
     assert "lacks your signature" in choir.run("restore --node south --key fresh --yes", status=1)
-    choir.run("restore --node south --key fresh --old-key alice --yes --timeout 20")
+    assert "lacks your signature" in choir.run("move --node south --key fresh --yes", status=1)
+    printed = choir.run("restore --node south --key fresh --old-key alice --yes --timeout 20")
+    assert "is not signed with this key" in printed
     assert choir.south.variables(3, "db") == {"PASSWORD": "open sesame"}

@@ -1,4 +1,4 @@
-"""An app with PostgreSQL, SQLite and files outlives its machine, by the commands of the manual (``docs/backups.md``)."""
+"""An app with PostgreSQL, SQLite and files outlives its machine, by the commands of the manual."""
 
 import json
 
