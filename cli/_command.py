@@ -231,11 +231,12 @@ class _Common:
         if ctx.parent is None:
             about = dict(boxes["Commands"])
             groups = ([(role, ""), *((name, about[name]) for name in names)] for role, names in ROLES.items())
-            boxes["Commands"] = [row for group in groups for row in group]
-            boxes["Where to begin"] = FIRST_STEPS
+            boxes = {"Where to begin": FIRST_STEPS, **boxes, "Commands": [row for group in groups for row in group]}
         paragraphs = (ctx.get_usage(), *command.help.split("\n\n"))
-        page = [f"\n{indent(fill(each, width - 2), ' ')}" for each in paragraphs]
-        page += ["", *(_box(title, rows, width) for title, rows in boxes.items() if rows)]
+        page = [indent(fill(paragraph, width - 2), " ") for paragraph in paragraphs]
+        if ctx.parent is not None:  # the first page has no empty lines, so that a customer's commands fit one screen
+            page = ["", "\n\n".join(page), ""]
+        page += [_box(title, rows, width) for title, rows in boxes.items() if rows]
         if command.epilog:
             page += ["", f" {paint(Style.HEADING, 'Example')}", "", indent(command.epilog, " ")]
         return on_screen("\n".join(page))

@@ -46,7 +46,7 @@ def test_a_customer_sees_her_commands_on_the_first_screen(cli):
     screen = "\n".join(cli("--help").out.splitlines()[:24])
     verbs = ["up", "down", "ps", "logs", "exec", "run", "stop", "start", "restart"]
     verbs += ["backup", "restore", "move", "reservation", "workload"]
-    assert re.findall(r"(?m)^│ ([a-z]+) ", screen.partition("For farmers")[0]) == verbs
+    assert re.findall(r"(?m)^│ ([a-z]+) ", screen) == verbs
 
 
 @pytest.mark.usefixtures("deployed")
