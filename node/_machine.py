@@ -14,6 +14,10 @@ from ..client import InProgress, Workload
 from ._shutdown import stop_containers
 from ._volume_alarm import update_alarm
 from ._volume_lifecycle import VolumeLifecycle
+from .backups._apps import Apps
+from .backups._freeze import thaw
+from .backups._pausing import pause_users
+from .backups._service import run_backups
 from .containers._commands import Containers
 from .containers._dependencies import Dependencies
 from .containers._images import Images
@@ -39,6 +43,7 @@ from .system._tasks import State, Task, Tasks, Trial, seconds_until
 from .system._workload import LocalWorkload
 
 _RESTART_DELAY = 10.0  # seconds until a container that exited is restarted while its next image is pulled
+_SHORT_TRIAL = 1.0  # seconds, for a container that is only started after a restore, and that others wait for
 
 
 @dataclass(frozen=True, slots=True)
@@ -79,6 +84,8 @@ class Machine:
         self._tasks = Tasks(changed, self.news)
         self._side_tasks = Tasks(changed, self.news)  # prepare a container's next version, or remove its old ones
         self._needs_cleanup: set[str] = set()  # the containers that can have old versions to remove
+        thaw(self._folder.glob("*/disk"))  # the freezer of a backup can have been killed with the last agent
+        self.apps = Apps(self._folder, self._tasks, self.news)
         self.firewall = Firewall(
             options.nameserver,
             has_public_addresses=options.public_ip6 is not None,
@@ -107,9 +114,11 @@ class Machine:
             logs=self.logs,
             unseal=unseal,
             root_size=parse_size(options.root_size),
+            admit=self.apps.admit,
+            run_backups=partial(run_backups, self.apps),
         )
         self._volumes = VolumeLifecycle(self._tasks, self._lifecycle)
-        self.inside = Inside(self._tasks, self._lifecycle, self.news)
+        self.inside = Inside(self._tasks, self._lifecycle, self.news, self.apps)
         self.ssh_ports = Ports(options.ssh_port)
 
     @property
@@ -145,9 +154,8 @@ class Machine:
         task = self._tasks.get(local.name)
         if task is None or not _is_for(task, local):
             self._prepare(self._local(earlier), local, task)
-            before = self._local(earlier).load_record()
-            has_to_end = local.options.restart != "always" and bool(before and before.is_done)
-            self._tasks.start(local, self._lifecycle.run_container, trial=Trial(self._options.trial_time, has_to_end))
+            self.apps.hold_change(local)
+            self._tasks.start(local, self._lifecycle.run_container, trial=self._plan_trial(self._local(earlier), local))
             raise InProgress
         return self._outcome(task)
 
@@ -179,7 +187,7 @@ class Machine:
         task = self._tasks.get(self._name(workload))
         if task and task.workload.kind == "volume":
             return update_alarm(task)
-        return task.result_data if task else None
+        return self.apps.describe(task) if task else None
 
     def delete(self, workload: Workload) -> None:
         """Delete a workload with its data, and stop the containers that use it. Idempotent."""
@@ -192,6 +200,11 @@ class Machine:
             self.delete(workload)
         else:
             self._remove(workload, self._unmount)
+
+    def stop_for_restores(self) -> None:
+        """Stop the containers that a restore waits for. Call it after each round."""
+        for app in self.apps:
+            pause_users(app, self._tasks, self._lifecycle)
 
     def stop_for_shutdown(self) -> None:
         """Stop all containers if the machine is shutting down. Otherwise they go on running without the agent."""
@@ -232,7 +245,18 @@ class Machine:
         is_due = running is None or (has_ended and time.monotonic() - running.finished > _RESTART_DELAY)
         if state == "pending" and pulling and is_due:
             self._tasks.start(earlier, self._lifecycle.run_container)
-        self._outcome(side_task)
+        try:
+            self._outcome(side_task)
+        except RuntimeError as error:
+            self.apps.note_failure(workload, str(error))
+            raise
+
+    def _plan_trial(self, earlier: LocalWorkload, workload: LocalWorkload) -> Trial:
+        before = earlier.load_record()
+        has_to_end = workload.options.restart != "always" and bool(before and before.is_done)
+        if self.apps.is_awaited(workload) and earlier.fingerprint == workload.fingerprint:
+            return Trial(min(self._options.trial_time, _SHORT_TRIAL), has_to_end)
+        return Trial(self._options.trial_time, has_to_end)
 
     def _release_others(self, workload: LocalWorkload) -> None:
         """Remove the other versions of a container. The agent calls `check` only for the last good version."""
@@ -242,15 +266,14 @@ class Machine:
             if (side_task and not side_task.deletes) or workload.records().keys() - {workload.since}:
                 self._side_tasks.start(workload, self._versions.release_others, deletes=True)
 
-    @staticmethod
-    def _outcome(task: Task) -> Mapping[str, object]:
+    def _outcome(self, task: Task) -> Mapping[str, object]:
         state, message = task.status
         if state == "pending":
             raise InProgress(message)
         task.is_reported = True
         if state == "failed":
             raise RuntimeError(message)
-        return task.result_data or {}
+        return self.apps.describe(task) or {}
 
     def _drift(self, task: Task) -> str:
         """Return what has broken in a workload since its task set it up, or an empty string."""
@@ -261,7 +284,7 @@ class Machine:
             return self.networks.check(workload)
         if workload.kind == "volume":
             return "" if (workload.folder / "disk").is_mount() else "it is not mounted"
-        is_watched = workload.kind == "container" and not task.is_finished
+        is_watched = workload.kind == "container" and not (task.is_finished or task.is_outside or workload.is_suspended)
         problem = self.networks.check_attached(workload) if is_watched else ""
         # When a program exits, its veths vanish before its task knows the exit code.
         return "" if problem and task.pid and not Path(f"/proc/{task.pid}/ns/net").exists() else problem
@@ -278,6 +301,7 @@ class Machine:
         self._tasks.forget(task)
         self._needs_cleanup.discard(local.name)
         self.inside.forget(local)
+        self.apps.forget(local)
         if side_task := self._side_tasks.get(local.name):
             self._side_tasks.forget(side_task)
 

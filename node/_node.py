@@ -12,20 +12,23 @@ from functools import partial
 
 from .. import signing
 from ..client import NodeAgent, Round, Workload, ssh_protocol
-from ..errors import NotFound, in_words
+from ..errors import NotFound, PermissionDenied, in_words
 from ..models.manager import Manager
+from ..rules import BACKUP_FEATURE
 from ._machine import Machine, Options
+from .backups._app import App
 from .containers._images import ARCHITECTURE
 from .network._firewall import ChangeMonitor
 from .network._wireguard import used_udp_ports
 from .ssh import SshServer
 from .system._layout import claim_layout
 from .system._loop_disks import GIB, parse_size
+from .system._workload import revision_in
 from .trust._verify import Trust
 
 logger = logging.getLogger(__name__)
 
-FEATURES = ("options", "networks", "change", "stop", "mounts", "hostname", "grace")
+FEATURES = ("options", "networks", "change", "stop", "mounts", "hostname", "grace", BACKUP_FEATURE)
 """The features that this node supports (``docs/directory.md``)."""
 
 _REPORT_INTERVAL = 600.0  # seconds; a node that sends no report counts as offline
@@ -72,12 +75,15 @@ class Node(NodeAgent):
                 replace=machine.set_aside,
                 change=machine.change,
                 refresh=machine.refresh,
-                verify=self._trust.verify,
+                verify=self._verify,
                 news=machine.news,
             )
             undo.callback(super().close)
             entries = self._journal.workloads.values()
             self._trust.adopt(entry.workload for entry in entries if entry.is_verified and entry.state != "deleted")
+            for gwid, entry in self._journal.workloads.items():
+                self._note_text(gwid, entry.workload["user"], entry.workload["created"])
+            self._note_progress()
             _, hard_limit = resource.getrlimit(
                 resource.RLIMIT_NOFILE
             )  # for containers, log readers and gateway traffic
@@ -101,6 +107,8 @@ class Node(NodeAgent):
             try:
                 done = super().run_once()
             finally:
+                self._note_progress()
+                self._machine.stop_for_restores()
                 self._ssh.start()
         return done
 
@@ -146,6 +154,29 @@ class Node(NodeAgent):
             gateway=options.gateway.domain if options.gateway else "",
             name_price=options.gateway.name_price if options.gateway else "",
         )
+
+    def _verify(self, workload: Workload) -> Workload:
+        """Verify a workload, and pass the text of its reservation on. No app waits for a restore that is refused."""
+        try:
+            signed = self._trust.verify(workload)
+        except PermissionDenied as error:
+            app = self._note_text(workload.workload_id, workload.user, workload.created)
+            if app and app.revision.backup_id == workload.workload_id and not app.state.overwrite:
+                app.refuse(app.pending, str(error))
+            raise
+        self._note_text(workload.workload_id, workload.user, workload.created)
+        return signed
+
+    def _note_text(self, gwid: str, user: str, created: int) -> App | None:
+        found = self._trust.find_text(gwid, user, created)
+        return self._machine.apps.note_text(*found) if found else None
+
+    def _note_progress(self) -> None:
+        """Tell the backups how far the revisions have got."""
+        entries = self._journal.workloads.items()
+        settled = {gwid for gwid, entry in entries if not entry.step}
+        changing = {gwid: revision_in(entry.wanted["content"]) for gwid, entry in entries if entry.wanted}
+        self._machine.apps.note_progress(settled, changing)
 
     def _delete(self, workload: Workload) -> None:
         """Delete a workload. Its freed port is reported before the deletion, so it can be reserved again at once."""

@@ -47,6 +47,8 @@ def hold_back(
 
     ``leaving`` has the ids of the workloads that are being deleted. ``has_run`` says whether an earlier version runs.
     """
+    if _options(workload.content).get("backup"):  # the others may be waiting for its restore
+        return
     staying = [each for each in siblings if each.gwid not in leaving]
     if workload.content.get("suspended"):
         _wait_for_suspensions(workload, staying)
@@ -84,7 +86,7 @@ def _wait_for_earlier_users(workload: Workload, siblings: Iterable[TrackedWorklo
     volumes = _volumes(workload.content)
     for other in siblings:
         content = other.entry.workload["content"]
-        if other.entry.state == "deleted":
+        if other.entry.state == "deleted" or _options(content).get("backup"):
             continue
         released = _volumes(content) if other.gwid in leaving else _volumes_being_released(other.entry)
         if volumes & released:

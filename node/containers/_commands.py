@@ -149,7 +149,7 @@ class Containers:
         finally:
             self.end_preflight(workload)
 
-    def _secret(self, name: str, sealed: str) -> str:
+    def unseal_secret(self, name: str, sealed: str) -> str:
         try:
             value = self._unseal(sealed) if sealed else ""
         except Exception as error:
@@ -159,7 +159,7 @@ class Containers:
         return value
 
     def _secrets(self, workload: LocalWorkload) -> dict[str, str]:
-        return {name: self._secret(name, sealed) for name, sealed in workload.spec["secret_environment"].items()}
+        return {name: self.unseal_secret(name, box) for name, box in workload.spec["secret_environment"].items()}
 
     def _create_idle(self, name: str, workload: LocalWorkload, image: Image) -> None:
         """Create a container that is never started."""

@@ -15,7 +15,7 @@ from ..system._workload import Record
 from ._lifecycle import IDLE_MARKER, ContainerLifecycle
 from ._volume_homes import list_volumes_with_data
 
-_PAUSE = ("/run/podman-init", "-P")  # podman mounts catatonit there, so the image needs no program for this
+PAUSE = ("/run/podman-init", "-P")  # podman mounts catatonit there, so the image needs no program for this
 
 
 def start_idle(lifecycle: ContainerLifecycle, task: Task) -> int:
@@ -25,8 +25,10 @@ def start_idle(lifecycle: ContainerLifecycle, task: Task) -> int:
     record = workload.load_record() or Record()
     if record.image is None or not record.is_prepared or record.is_inherited:
         raise RuntimeError("it has to be started once first")
+    task.is_outside = True
+    lifecycle.admit(task, runs=True)
     own = unseal_options(workload.options, lifecycle.unseal, task.workload.spec)
-    options = msgspec.structs.replace(own, entrypoint=_PAUSE, command=(), init=True, stop_signal="SIGKILL")
+    options = msgspec.structs.replace(own, entrypoint=PAUSE, command=(), init=True, stop_signal="SIGKILL")
     namespaces = lifecycle.dependencies.networks(task)
     volumes = lifecycle.dependencies.volumes(task, list_volumes_with_data(workload))
     disk = mount_disk(workload.folder, lifecycle.root_size, workload.uid_base)

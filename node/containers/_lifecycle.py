@@ -10,6 +10,7 @@ from contextlib import contextmanager
 from dataclasses import dataclass, field
 from functools import partial
 from pathlib import Path
+from typing import Protocol
 
 from ...rules import WorkloadOptions, append_log_lines, unseal_options
 from ..network._networks import NetworkManager
@@ -39,6 +40,12 @@ _BOOT_ID = Path("/proc/sys/kernel/random/boot_id")
 _NO_PROGRAM = re.compile(r'exec: "(?P<runc>.*?)": |executable file `(?P<crun>.*?)`')
 
 
+class Gate(Protocol):
+    """Waits until no restore needs the volumes of a container. Only for one that ``runs`` nothing, it can give up."""
+
+    def __call__(self, task: Task, *, runs: bool) -> bool: ...
+
+
 @dataclass(slots=True)
 class ContainerLifecycle:
     """Runs and removes containers and 0-db."""
@@ -53,6 +60,8 @@ class ContainerLifecycle:
     logs: Logs
     unseal: Callable[[str], str]
     root_size: int  # bytes
+    admit: Gate
+    run_backups: "Callable[[ContainerLifecycle, Task], None]"  # the work of a container with the option ``backup``
     _starts: KeyedSemaphore = field(default_factory=partial(KeyedSemaphore, _STARTS_PER_CUSTOMER))
     _stops: KeyedSemaphore = field(default_factory=partial(KeyedSemaphore, _STOPS_PER_CUSTOMER))
     _checks: KeyedSemaphore = field(default_factory=partial(KeyedSemaphore, _CHECKS_PER_CUSTOMER))
@@ -63,7 +72,10 @@ class ContainerLifecycle:
         Any other version of the container is replaced. So this also applies a revision, and rolls one back.
         """
         workload = task.workload
+        if workload.options.backup:
+            return self.run_backups(self, task)
         record, found = self._look_up(task)
+        task.is_outside = not found.is_running
         state = found if found.since == workload.since else ContainerState()
         task.result_data = report_of(workload, record)
         if not state.is_running and self._is_finished_job(workload, record, state):
@@ -191,6 +203,7 @@ class ContainerLifecycle:
         is_new = not (old.status or record.is_prepared)
         had_image = record.image is not None
         image = self._provide_image(task, record, options)
+        self.admit(task, runs=True)
         if old.since <= workload.since:  # a rollback does not wait for dependencies
             self.dependencies.wait_for_containers(task, has_run=record.is_prepared, to_exist=is_new)
         log_file = self._replace(task, record, old, options, image, had_image=had_image)
@@ -220,7 +233,16 @@ class ContainerLifecycle:
             old = self._state_after_end(task.workload, record)
         had_image = record.image is not None
         image = self._provide_image(task, record, options)
-        self._replace(task, record, old, options, image, had_image=had_image)
+        self._end(task, record, old)
+        if old.is_running:
+            old = old._replace(status="exited")
+        task.is_outside = True
+        if not self.admit(task, runs=False):
+            return
+        try:
+            self._replace(task, record, old, options, image, had_image=had_image)
+        finally:
+            task.is_outside = True
         record.is_prepared = True
         task.workload.save_record(record)
 
@@ -256,14 +278,18 @@ class ContainerLifecycle:
                 self.versions.prepare_disk(task, record, disk)
             record.keeps_folders = record.keeps_folders or not record.is_prepared
             log_file = self.logs.create(namespaces[0].name if namespaces else "", workload.gwid)
-            with _program_errors():
+            with _program_errors(), _copying(task):
                 self.containers.prepare(workload, options, record, image, disk=disk, volumes=volumes, log_file=log_file)
         return log_file
 
     def _end(self, task: Task, record: Record, state: ContainerState) -> None:
         """End the program of any version of a container. A later version can give it a longer grace period."""
         workload = task.workload
-        end_program(self.podman_of(record), workload.name, state, workload.options.stop_grace_period)
+        task.is_ending = state.is_running
+        try:
+            end_program(self.podman_of(record), workload.name, state, workload.options.stop_grace_period)
+        finally:
+            task.is_ending = False
 
     def _remove(
         self, workload: LocalWorkload, record: Record, state: ContainerState, *, is_replaced: bool = False
@@ -310,6 +336,15 @@ class ContainerLifecycle:
 
     def podman_of(self, record: Record) -> Podman:
         return self.farmers_podman if record.is_inherited else self.containers.podman
+
+
+@contextmanager
+def _copying(task: Task) -> Iterator[None]:
+    task.is_copying = True
+    try:
+        yield
+    finally:
+        task.is_copying = False
 
 
 @contextmanager

@@ -63,7 +63,7 @@ def run_healthcheck(podman: Podman, task: Task, pid: int, check: Healthcheck) ->
                 size = size + len(piece)
         finally:
             if process.poll() is None:
-                _kill_marked(pid, marker)
+                kill_marked(pid, marker)
                 process.kill()
     return f"it did not end within {check.timeout:g} seconds"
 
@@ -73,13 +73,13 @@ def _failure_of(status: int, output: bytes) -> str:
     return f"it ended with code {status}{f': {text}' * bool(text)}" if status else ""
 
 
-def _kill_marked(pid: int, marker: str) -> None:
+def kill_marked(pid: int, marker: str, number: int = signal.SIGKILL) -> None:
     """Kill a container's processes with ``marker`` in their environment. Killing ``podman exec`` would not."""
     for process in Path("/proc").glob("[0-9]*"):
         with suppress(OSError):
             is_inside = (process / "ns/pid").samefile(f"/proc/{pid}/ns/pid")
             if is_inside and marker.encode() in (process / "environ").read_bytes():
-                os.kill(int(process.name), signal.SIGKILL)
+                os.kill(int(process.name), number)
 
 
 def listening_ports(pid: int) -> list[int]:

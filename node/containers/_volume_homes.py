@@ -53,6 +53,12 @@ def list_volumes_with_data(workload: LocalWorkload) -> set[str]:
     return {home for home in _load(workload).layout.values() if not Place(home, "/").is_kept}
 
 
+def is_half_moved(workload: LocalWorkload) -> bool:
+    """Return whether a volume has only a part of the data that a container moves there."""
+    place = _load(workload).unfinished
+    return place is not None and not place.is_kept
+
+
 class Homes:
     """The homes of a container whose program has ended. ``volumes`` has the mounted ones of both layouts, by id."""
 

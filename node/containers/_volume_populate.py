@@ -80,6 +80,10 @@ def is_empty(volume: Path) -> bool:
         return _copied_marker(volume).exists() or all(entry.name == STAGING for entry in entries)
 
 
+def is_half_populated(volume: Path) -> bool:
+    return _copied_marker(volume).exists()
+
+
 def populate_volume(volume: Path, root: Path, mountpoint: str, *, keeps_open_for: int | None) -> None:
     """Give an empty volume the files, the owner and the mode of a folder in the root file system of a container.
 

@@ -145,8 +145,16 @@ class Watcher:
         return until
 
     def _run(self, check: Healthcheck) -> str:
+        """Run the health check. If it fails while a backup has frozen the volumes, neither it nor its time counts."""
         with self._check_slots.take(self._task.workload.customer, self._task):
-            return run_healthcheck(self._podman, self._task, self._pid, check)
+            began = time.monotonic()
+            problem = run_healthcheck(self._podman, self._task, self._pid, check)
+        if not problem or self._task.thawed < began:
+            return problem
+        while self._task.thawed == math.inf:
+            self._task.sleep(_MIN_INTERVAL)
+        self._started += time.monotonic() - began
+        return self._run(check)
 
     def _record_check(self, check: Healthcheck | None, problem: str) -> float:
         """Set the task's state after a health check, and return the seconds until the next one.

@@ -12,6 +12,7 @@ import msgspec
 
 from ...errors import Conflict
 from ...rules import unseal_options
+from ..backups._apps import Apps
 from ..containers._arguments import build_argv, normal_path, read_only_mounts
 from ..containers._idle import start_idle
 from ..containers._lifecycle import ContainerLifecycle
@@ -44,6 +45,7 @@ class Inside:
     _tasks: Tasks
     _lifecycle: ContainerLifecycle
     _news: threading.Event
+    apps: Apps
     _restarts: dict[str, Restart] = field(default_factory=dict)  # by the name of the container
     _lock: threading.RLock = field(default_factory=threading.RLock)  # for `_restarts`
 
@@ -86,7 +88,7 @@ class Inside:
                 continue
             mounts = self.volumes_of(other)
             writable = mounts.keys() - read_only_mounts(other.options, mounts)
-            if runs(task) and any(mounts[mountpoint] in volumes for mountpoint in writable):
+            if runs(task) and not other.options.backup and any(mounts[mountpoint] in volumes for mountpoint in writable):
                 writers.append(other)
         return writers
 

@@ -3,6 +3,7 @@
 import os
 import socket
 from collections.abc import Iterator
+from concurrent.futures import Future
 from contextlib import closing, contextmanager, suppress
 from dataclasses import dataclass
 
@@ -10,7 +11,7 @@ import msgspec
 
 from ...client import ssh_protocol as protocol
 from ...errors import Conflict, InputError, NotFound, PermissionDenied, Unavailable
-from ...rules import node_address
+from ...rules import Snapshot, node_address
 from ..containers._arguments import normal_path
 from ..system._logs import FOLLOW_INTERVAL, follow
 from ..system._process import enter_netns
@@ -52,6 +53,7 @@ class Tools:
             raise InputError(f"{self.gwid} is a {task.workload.kind}, not a container")
         if work.terminal and not isinstance(request, protocol.Exec | protocol.Run):
             raise InputError("only commands can have a terminal")
+        self._protect_backups(task, request)
         work.report(Answer(self._serve(work, task, request)))
 
     def _serve(self, work: Work, task: Task, request: protocol.Request) -> int:
@@ -71,7 +73,39 @@ class Tools:
                 self._import(work, task, _folder_in(request.path), stops=request.stop)
             case protocol.Usage():
                 work.write(msgspec.json.encode(usage_of(task, self._inside.volumes_of(task.workload), work.wait)))
+            case protocol.Backup():
+                work.write(msgspec.json.encode(self._back_up(work, task)))
         return 0
+
+    def _protect_backups(self, task: Task, request: protocol.Request) -> None:
+        """Refuse the tools that could write behind the back of a snapshot, or use half-restored data."""
+        if isinstance(request, protocol.Logs | protocol.Usage | protocol.Backup):
+            return
+        if task.workload.options.backup and not isinstance(request, protocol.Restart):
+            raise Conflict(f"{self.gwid} only takes backups; name another container")
+        for app in self._inside.apps.list_used_by(task.workload):
+            if obstacle := app.obstacle:
+                raise Conflict(f"{self.gwid} cannot be used now: {obstacle}")
+
+    def _back_up(self, work: Work, task: Task) -> Snapshot:
+        app = self._inside.apps.find(task.workload)
+        if app is None or not task.workload.options.backup:
+            raise InputError(f"{self.gwid} is not a backup container")
+        self._refuse_failed()
+        request = Future[Snapshot]()
+        app.requests.append(request)
+        app.notify()
+        while not request.done():
+            self._refuse_failed()
+            work.wait(POLL_INTERVAL)
+        if error := request.exception():
+            raise Conflict(f"the backup has failed: {error}")
+        return request.result()
+
+    def _refuse_failed(self) -> None:
+        state, message = self._task().status
+        if state == "failed":
+            raise Conflict(f"{self.gwid} does not run: {message}")
 
     def connect(self, work: Work, host: str, port: int) -> None:
         """Open a TCP connection for the listener: to a container's port or, for a network, to another node's SSH."""

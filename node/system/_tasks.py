@@ -57,10 +57,14 @@ class Task:
         self.started = time.monotonic()
         self.finished = 0.0  # when its thread ended, by `time.monotonic`
         self.trial: Trial | None = None
-        self.paused_for: Task | None = None  # the growing volume for which its container is stopped and restarted
+        self.paused_for: Task | None = None  # the growth or restore for which its container is stopped and restarted
         self.has_stopped = False  # whether that container is stopped now
         self.waits_for_users = False  # for a volume: it can grow only after its containers have stopped
         self.knows_users = False  # for a volume: whether the containers that mount it have been told to stop
+        self.is_outside = False  # its container has no program, and has not been admitted to its volumes
+        self.is_copying = False  # whether the node is populating its volumes, or moving its data
+        self.is_ending = False  # whether the node is waiting for its program to end
+        self.thawed = 0.0  # when a backup last thawed its volumes, by `time.monotonic`; infinite during a freeze
         self._changed = changed
         self._news = news
         self._is_cancelled = False

@@ -87,6 +87,11 @@ class LocalWorkload:
         return since_in(self.spec)
 
     @property
+    def revision(self) -> int:
+        """The number of the revision that last changed it."""
+        return revision_in(self.spec)
+
+    @property
     def is_suspended(self) -> bool:
         """Whether it has expired, and only keeps its data."""
         return "suspended" in self.spec
@@ -137,6 +142,10 @@ RECORD_FILES = "container*.json"
 
 def since_in(content: dict[str, Any]) -> int:
     return int(content.get("revision", {}).get("since", 0))
+
+
+def revision_in(content: dict[str, Any]) -> int:
+    return int(content.get("revision", {}).get("number", 1))
 
 
 def read_record(path: Path) -> Record | None:

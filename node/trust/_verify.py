@@ -70,6 +70,14 @@ class Trust:
             self._store.keep_workload(signed.workload_id, origin)
         return signed
 
+    def find_text(self, gwid: str, user: str, created: int) -> tuple[Origin, Text] | None:
+        """Return the reservation of a workload with its latest verified text, if the node has one."""
+        with self._store.transaction(), suppress(PermissionDenied, InputError):
+            origin = _origin_of(gwid, user, created)
+            text = self._store.text(origin)
+            return (origin, text) if text and text.json else None
+        return None
+
     def forget(self, workload: Workload) -> None:
         """Record that a workload is deleted. The customer's pinned key and the replay protection stay."""
         with self._store.transaction():

@@ -1,0 +1,178 @@
+"""One reservation as backups see it: its signed text, its record, and the tasks that use its volumes.
+
+The text is on the disk before the agent takes any workload of it. So it tells of a restore, whichever comes first.
+"""
+
+import json
+import threading
+import time
+from collections.abc import Callable, Mapping
+from concurrent.futures import Future
+from contextlib import suppress
+from dataclasses import dataclass, field
+from pathlib import Path
+
+import msgspec
+from msgspec.structs import replace
+
+from ...errors import Unavailable
+from ...private_files import replace_private_file, sync
+from ...rules import BackupReport, Manifest, Restore, Snapshot, WorkloadOptions, format_gwid, options_of, parse_gwid
+from ..system._tasks import Task, Tasks
+from ..system._workload import LocalWorkload
+from ..trust._store import Origin, Text
+from ._state import History, State, thin_out
+
+
+@dataclass(frozen=True, slots=True)
+class Revision:
+    """The current revision of an app."""
+
+    text: Text
+    services: Mapping[str, WorkloadOptions]  # all containers but the backup container, by global id
+    backup_id: str  # the global id of that one, if there is one
+    restore: Restore | None
+    arrived: float = field(default_factory=time.monotonic)
+
+
+def read_revision(origin: Origin, text: Text) -> Revision:
+    """Return what a verified text says of its containers."""
+    options = {each.workload_id: each for each in options_of(text.json)}
+    numbers = [int(each.get("workload_id") or 0) for each in json.loads(text.json).get("containers") or ()]
+    services = {format_gwid(origin.reservation_id, each): options.get(each, WorkloadOptions()) for each in numbers}
+    backup_id = next((gwid for gwid, each in services.items() if each.backup), "")
+    backup = services.pop(backup_id, WorkloadOptions())
+    return Revision(text, services, backup_id, backup.restore)
+
+
+def origin_of(workload: LocalWorkload) -> Origin:
+    return Origin(workload.reservation_id, int(workload.customer), int(workload.folder.name.rpartition(".")[2]))
+
+
+class App:
+    """Thread-safe. ``notify`` wakes up the agent and all tasks."""
+
+    def __init__(
+        self, origin: Origin, revision: Revision, file: Path, tasks: Tasks, notify: Callable[[], None]
+    ) -> None:
+        self.origin = origin
+        self.revision = revision
+        self.file = file
+        self.state = State()
+        self.settled = 0  # the latest revision of which each container has an outcome
+        self.changing: Mapping[str, int] = {}  # the revision to which each container is changing
+        self.requests: list[Future[Snapshot]] = []  # from SSH
+        self.restorer: Task | None = None  # the task that waits for the other containers to stop
+        self.paused: set[Task] | None = None  # the tasks that stop them, once the agent has started those
+        self.notify = notify
+        self._tasks = tasks
+        self._lock = threading.RLock()
+        self._listed: tuple[tuple[Snapshot, ...], tuple[Snapshot, ...]] = (), ()  # all snapshots, and thinned out
+        try:
+            with suppress(FileNotFoundError):
+                self.state = msgspec.json.decode(file.read_bytes(), type=State)
+        except ValueError as error:
+            raise Unavailable(f"{file} is damaged, or from a newer version: {error}") from error
+
+    def record(self, **changes: object) -> None:
+        """Change fields of its `State`, durably."""
+        with self._lock:
+            state = replace(self.state, **changes)
+            if state == self.state:
+                return
+            if not self.file.parent.exists():
+                self.file.parent.mkdir(mode=0o700, exist_ok=True)
+                sync(self.file.parent.parent)
+            replace_private_file(self.file, msgspec.json.encode(state))
+            self.state = state
+        self.notify()
+
+    def get_history(self, url: str) -> History:
+        return self.state.histories.get(url, History())
+
+    def record_history(self, url: str, **changes: object) -> None:
+        """Change fields of the `History` of a repository. Only the backup container's task does."""
+        self.record(histories={**self.state.histories, url: replace(self.get_history(url), **changes)})
+
+    def refuse(self, restore: Restore | None, reason: str) -> None:
+        """Record that a restore has failed, unless it has an outcome."""
+        if restore and restore.number > max(self.state.restored, self.state.refused):
+            self.record(refused=restore.number, refusal=reason)
+
+    @property
+    def pending(self) -> Restore | None:
+        """The restore that is signed, and has no outcome yet."""
+        restore = self.revision.restore
+        state = self.state
+        return restore if restore and restore.number > max(state.restored, state.refused) else None
+
+    @property
+    def obstacle(self) -> str:
+        """Why nothing may use its volumes; empty if they are free."""
+        if self.pending:
+            return "waiting for its data to be restored"
+        state = self.state
+        if state.is_new and (state.overwrite or state.refused >= state.restored):
+            return f"waiting for its data, whose restore has failed: {state.refusal}"
+        if state.overwrite and not self.revision.backup_id:
+            return "a restore was cut short; turn backups on again, to get the earlier data back"
+        if state.overwrite:
+            return state.undo_failure or "waiting for its earlier data, as the restore has failed"
+        return ""
+
+    @property
+    def is_stuck(self) -> bool:
+        """Whether there is an `obstacle` whose end is not in sight."""
+        is_undoing = self.revision.backup_id and not (self.state.is_new or self.state.undo_failure)
+        return bool(self.obstacle) and not self.pending and not is_undoing
+
+    def is_used_by(self, workload: LocalWorkload) -> bool:
+        """Return whether a workload is one of its services, or another container that mounts one of its volumes."""
+        if workload.kind != "container" or workload.customer != str(self.origin.tid) or workload.options.backup:
+            return False
+        volumes = (mount["volume_id"] for mount in workload.spec["volumes"])
+        prefix = f"{self.origin.reservation_id}-"
+        return origin_of(workload) == self.origin or any(gwid.startswith(prefix) for gwid in volumes)
+
+    def list_users(self) -> list[Task]:
+        return [task for task in self._tasks if self.is_used_by(task.workload)]
+
+    def list_tasks(self) -> list[Task]:
+        """Return the tasks of its users and volumes. Each start, stop, hold, growth and deletion replaces one."""
+        volumes = [task for task in self._tasks if task.workload.kind == "volume"]
+        return [*self.list_users(), *(task for task in volumes if origin_of(task.workload) == self.origin)]
+
+    def is_at_rest(self) -> bool:
+        """Return whether all its users are stopped or done, and are meant to stay so."""
+        services = self.revision.services
+        users = self.list_users()
+        for task in users:
+            if not (task.is_finished and is_quiet(task)):
+                return False
+            workload = task.workload
+            is_stopped = workload.options.stopped and services.get(workload.gwid, workload.options).stopped
+            if not (is_stopped or workload.is_suspended or task.deletes or (task.result_data or {}).get("done")):
+                return False
+        return services.keys() <= {task.workload.gwid for task in users}
+
+    def build_manifest(self) -> Manifest:
+        images = {}
+        for task in self._tasks:
+            digest = (task.result_data or {}).get("image_digest")
+            if digest and not task.deletes and origin_of(task.workload) == self.origin:
+                images[parse_gwid(task.workload.gwid).workload_id] = str(digest)
+        text = self.revision.text
+        return Manifest(self.origin.reservation_id, self.origin.tid, text.number, text.json, text.signature, images)
+
+    def build_report(self, url: str) -> BackupReport:
+        """Return the report about a repository. Only the agent's thread calls this, in each round."""
+        history = self.get_history(url)
+        if self._listed[0] is not history.snapshots:
+            self._listed = history.snapshots, thin_out(history.snapshots)
+        failure = self.state.undo_failure or history.failure or history.damage
+        return BackupReport(self.origin.reservation_id, url, self._listed[1], failure, self.state.restored)
+
+
+def is_quiet(task: Task) -> bool:
+    """Return whether a container's task has no program, and would have to be admitted to touch a volume."""
+    return task.is_outside or (task.is_finished and task.state == "ok")

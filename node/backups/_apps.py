@@ -1,0 +1,145 @@
+"""The apps of a node, and the gate that keeps their containers off volumes that are being restored."""
+
+import threading
+from collections.abc import Collection, Iterator, Mapping
+from functools import partial
+from pathlib import Path
+
+import msgspec
+
+from ...client import InProgress
+from ..system._tasks import State, Task, Tasks
+from ..system._workload import LocalWorkload
+from ..trust._store import Origin, Text
+from ._app import App, origin_of, read_revision
+
+
+class Apps:
+    """Any thread can read and call `admit`. The other methods are for the agent's thread."""
+
+    def __init__(self, workloads: Path, tasks: Tasks, news: threading.Event) -> None:
+        self._workloads = workloads
+        self._tasks = tasks
+        self._news = news
+        self._apps: dict[Origin, App] = {}
+
+    def __iter__(self) -> Iterator[App]:
+        return iter(list(self._apps.values()))
+
+    def find(self, workload: LocalWorkload) -> App | None:
+        return self._apps.get(origin_of(workload))
+
+    def list_used_by(self, workload: LocalWorkload) -> list[App]:
+        return [app for app in self if app.is_used_by(workload)]
+
+    def note_text(self, origin: Origin, text: Text) -> App:
+        """Take the verified text of a reservation, before any of its workloads."""
+        app = self._apps.get(origin)
+        if app and app.revision.text == text:
+            return app
+        revision = read_revision(origin, text)
+        if app is None:
+            file = self._workloads.with_name("backups") / f"{origin.reservation_id}.{origin.tid}.{origin.created}.json"
+            app = App(origin, revision, file, self._tasks, self._notify)
+            if revision.restore and not self._has_folders(origin):
+                app.record(is_new=True)
+        elif revision.restore is None:
+            app.refuse(app.pending, "a later revision has taken it back")
+        elif revision.restore != app.revision.restore and not app.obstacle:
+            app.record(before=app.build_manifest())
+        app.revision = revision
+        self._apps[origin] = app
+        self._tasks.notify()
+        return app
+
+    def note_progress(self, settled: Collection[str], changing: Mapping[str, int]) -> None:
+        """Take the workloads whose latest version has an outcome, and the revisions to which others are changing."""
+        for app in self:
+            revision = app.revision
+            before = app.settled, app.changing
+            app.changing = {gwid: changing[gwid] for gwid in revision.services if gwid in changing}
+            if revision.backup_id not in changing and all(gwid in settled for gwid in revision.services):
+                app.settled = revision.text.number
+            if before != (app.settled, app.changing):
+                self._tasks.notify()
+
+    def forget(self, workload: LocalWorkload) -> None:
+        """Forget the app of a deleted workload, if that was its last one."""
+        app = self.find(workload)
+        if app is None or any(origin_of(task.workload) == app.origin for task in self._tasks):
+            return
+        if not self._has_folders(app.origin):
+            app.file.unlink(missing_ok=True)
+            del self._apps[app.origin]
+
+    def describe(self, task: Task) -> Mapping[str, object] | None:
+        """Return the result data of a task; for a backup container, with its report."""
+        backup = task.workload.options.backup if task.workload.kind == "container" else None
+        app = self.find(task.workload)
+        if not (backup and app):
+            return task.result_data
+        return {**(task.result_data or {}), "backup": msgspec.to_builtins(app.build_report(backup.to))}
+
+    def is_stopped(self, workload: LocalWorkload) -> bool:
+        """Return whether all services of a workload's reservation are stopped, on whichever node."""
+        app = self.find(workload)
+        return app is not None and {each.stopped for each in app.revision.services.values()} == {True}
+
+    def is_awaited(self, workload: LocalWorkload) -> bool:
+        """Return whether a version came with a restore, and other containers stay down until it has settled."""
+        app = self.find(workload)
+        if app is None or app.state.restored != workload.revision:
+            return False
+        return any(workload.options.name in each.depends_on for each in app.revision.services.values())
+
+    def note_failure(self, workload: LocalWorkload, reason: str) -> None:
+        """End the restore of a version that has failed, if it has one."""
+        if app := self.find(workload):
+            app.refuse(workload.options.restore, reason)
+
+    def hold_change(self, workload: LocalWorkload) -> None:
+        """Raise `InProgress` while a new version waits for a restore, and `RuntimeError` if they fail together."""
+        app = self.find(workload)
+        if app is None or workload.options.backup:
+            return
+        obstacle = app.obstacle
+        if app.state.refused == workload.revision:
+            raise RuntimeError(f"the restore has failed: {app.state.refusal}")
+        if obstacle and not (app.is_stuck and workload.options.stopped):
+            raise InProgress(obstacle)
+
+    def admit(self, task: Task, *, runs: bool) -> bool:
+        """Wait until a container may touch its volumes. Return False if it ``runs`` nothing, and should not wait."""
+        apps = self.list_used_by(task.workload)
+        task.wait_until(partial(self._try_entry, task, apps, runs=runs))
+        for app in apps:
+            if runs and not task.workload.is_suspended:
+                app.record(is_new=False, rest=None)
+        return not task.is_outside
+
+    def _try_entry(self, task: Task, apps: list[App], *, runs: bool) -> bool:
+        """Return whether the wait is over. The lock of the tasks is held, so no restore overlooks an entry."""
+        for app in apps:
+            if not (obstacle := app.obstacle or _describe_outdated(app, task.workload)):
+                continue
+            if not runs and (app.is_stuck or task.workload.is_suspended):
+                return True
+            state: State = "failed" if app.is_stuck and not app.state.is_new else "pending"
+            if task.status != (state, obstacle):
+                task.set(state, obstacle)
+            return False
+        task.is_outside = False
+        return True
+
+    def _has_folders(self, origin: Origin) -> bool:
+        return any(self._workloads.glob(f"{origin.reservation_id}-*.{origin.tid}.{origin.created}"))
+
+    def _notify(self) -> None:
+        self._tasks.notify()
+        self._news.set()
+
+
+def _describe_outdated(app: App, workload: LocalWorkload) -> str:
+    """Return an obstacle for a version that a restore replaces: it could migrate the restored data."""
+    is_outdated = workload.revision < app.changing.get(workload.gwid, 0) <= app.state.restored
+    return "waiting for its new version" if is_outdated else ""

@@ -1,0 +1,111 @@
+"""The backup container. It has no program and no variables: `_restic` runs each command in it."""
+
+import os
+from dataclasses import replace
+from pathlib import Path, PurePosixPath
+
+import msgspec
+
+from ...private_files import replace_private_file
+from ...rules import MANIFEST_PATH, Manifest, WorkloadOptions, unseal_options
+from ..containers._commands import end_program, remove_container
+from ..containers._idle import PAUSE
+from ..containers._images import image_name
+from ..containers._lifecycle import ContainerLifecycle
+from ..containers._watcher import report_of
+from ..system._loop_disks import mount_disk
+from ..system._tasks import Task
+from ..system._workload import Record
+
+CACHE = "/cache"
+_MANIFEST = PurePosixPath(MANIFEST_PATH)
+LATCH = _MANIFEST.with_name("latch")
+"""A named pipe. restic reads it as a list of exclusions: after it has opened the repository, and before any file."""
+
+
+class BackupContainer:
+    """Its methods run in the thread of its task."""
+
+    def __init__(self, lifecycle: ContainerLifecycle, task: Task) -> None:
+        self.lifecycle = lifecycle
+        self.task = task
+        self.disks: dict[str, Path] = {}  # the volumes by the names of their folders, once it has started
+        self._shared = task.workload.folder / "app"  # read-only in the container
+
+    def start(self) -> None:
+        """Create and start it anew, which ends whatever an earlier agent has left running in it."""
+        lifecycle = self.lifecycle
+        task = self.task
+        workload = task.workload
+        self.stop()
+        record = lifecycle.versions.record_of(workload)
+        own = unseal_options(workload.options, lifecycle.unseal, workload.spec)
+        image = lifecycle.images.provide(task, workload, record, image_name(workload), own.registry_login)
+        namespaces = lifecycle.dependencies.networks(task)
+        volumes = lifecycle.dependencies.volumes(task)
+        mounts = workload.spec["volumes"]
+        self.disks = {PurePosixPath(each["mountpoint"]).name: volumes[each["volume_id"]] for each in mounts}
+        disk = mount_disk(workload.folder, lifecycle.root_size, workload.uid_base)
+        folders = self._make_folders(disk)
+        mounts = [*mounts, *({"volume_id": path, "mountpoint": path} for path in folders)]
+        bare = {"entrypoint": "", "environment": {}, "secret_environment": {}, "volumes": mounts}
+        idle = replace(workload, spec=workload.spec | bare)
+        options = WorkloadOptions(
+            entrypoint=PAUSE,
+            init=True,
+            user="0:0",
+            stop_signal="SIGKILL",
+            files=own.files,
+            read_only=(str(_MANIFEST.parent),),
+        )
+        log_file = lifecycle.logs.create(namespaces[0].name if namespaces else "", workload.gwid)
+        containers = lifecycle.containers
+        no_data = Record(keeps_folders=False)  # so it neither populates volumes, nor moves data
+        containers.prepare(idle, options, no_data, image, disk=disk, volumes=volumes | folders, log_file=log_file)
+        state = containers.initialize(idle, options, disk)
+        addresses = lifecycle.networks.attach(workload, namespaces, state.pid)
+        record.is_prepared = True
+        record.keeps_folders = True
+        workload.save_record(record)
+        containers.start(workload)
+        task.pid = state.pid
+        task.stop_signal = state.stop_signal
+        task.result_data = {**report_of(workload, record), **addresses}
+
+    def stop(self) -> None:
+        """End it with all its processes."""
+        workload = self.task.workload
+        podman = self.lifecycle.containers.podman
+        self.lifecycle.images.hold_storage(workload)
+        state = podman.state(workload.name)
+        end_program(podman, workload.name, state)
+        remove_container(podman, workload.name, state, is_replaced=True)
+        self.task.result_data = report_of(workload, workload.load_record() or Record())
+
+    def write_manifest(self, manifest: Manifest) -> None:
+        file = self._shared / _MANIFEST.name
+        replace_private_file(file, msgspec.json.encode(manifest))
+        self._hand_over(file)
+
+    def open_latch(self) -> int | None:
+        """Return a descriptor of `LATCH` if restic waits there. It goes on when that is closed."""
+        try:
+            return os.open(self._shared / LATCH.name, os.O_WRONLY | os.O_NONBLOCK | os.O_NOFOLLOW)
+        except OSError:
+            return None
+
+    def _make_folders(self, disk: Path) -> dict[str, Path]:
+        """Create the folders that all its versions share, and return them by mount point."""
+        folders = {CACHE: disk / "cache", str(_MANIFEST.parent): self._shared}
+        for folder in folders.values():
+            folder.mkdir(exist_ok=True)
+            self._hand_over(folder)
+        latch = self._shared / LATCH.name
+        latch.unlink(missing_ok=True)
+        os.mkfifo(latch, 0o600)
+        self._hand_over(latch)
+        return folders
+
+    def _hand_over(self, path: Path) -> None:
+        owner = self.task.workload.uid_base
+        os.chown(path, owner, owner, follow_symlinks=False)

@@ -1,0 +1,78 @@
+"""Words the failures of restic for the customer, without her passwords."""
+
+import json
+import re
+from collections.abc import Mapping
+from contextlib import suppress
+
+from ...errors import InputError, in_words
+from ...schema import brief
+
+# Exit statuses of restic.
+INCOMPLETE = 3
+NO_REPOSITORY = 10
+LOCKED = 11
+
+_MEANINGS = {
+    INCOMPLETE: "some files cannot be read",
+    NO_REPOSITORY: "there is no repository at this URL",
+    LOCKED: "another program has locked the repository",
+    12: "the password does not open the repository",
+    127: "its image has no restic",
+    137: "restic was killed, probably because it ran out of memory",
+}
+_CAUSES = {
+    r"\(40[13]\)|Access Denied|Access Key|signature we calculated": "the repository's server refuses the login",
+    r"x509:|tls:": "the certificate of the repository's server is not accepted",
+    r"\((507|413)\)|Insufficient Storage|[Qq]uota|minimum free": "the repository is full",
+    r"dial tcp|connection reset|i/o timeout|\(50[234]\)": "the repository cannot be reached",
+    r"no space left on device": "there is not enough space",
+    r"verification failed|invalid data|contains errors|not found in|<data/.*not exist": "the repository is damaged",
+}
+_SECRET = re.compile("PASSWORD|SECRET|TOKEN|KEY")
+_NOISE = re.compile(r"Fatal: | returned error, retrying after [^:]*|(?<=://)[^/@\s]*@")
+_MAX_QUOTED = 300  # characters
+
+
+class Interrupted(Exception):
+    """Ends a backup or a prune that something else has overtaken. That is no failure."""
+
+
+class ResticError(RuntimeError):
+    """restic has failed. ``status`` is None if the node has given up on it."""
+
+    def __init__(self, status: int | None, output: bytes, errors: bytes, variables: Mapping[str, str]) -> None:
+        text = "\n".join(map(_unwrap, errors.decode(errors="replace").splitlines()))
+        for name, value in variables.items():
+            if value and _SECRET.search(name):
+                text = text.replace(value, "***")
+        super().__init__(_explain(status, text))
+        self.status = status
+        self.output = output
+        self.errors = text
+
+
+def describe_error(error: Exception) -> str:
+    return str(error) if isinstance(error, RuntimeError | InputError) else in_words(error)
+
+
+def _unwrap(line: str) -> str:
+    """Return the text of an error that restic has printed as JSON."""
+    with suppress(ValueError, RecursionError, LookupError, TypeError, AttributeError):
+        message = json.loads(line)
+        return str(message.get("error", message)["message"])
+    return line
+
+
+def _explain(status: int | None, errors: str) -> str:
+    lines = [line for line in errors.splitlines() if line.strip()]
+    if status in _MEANINGS:
+        return _quote(_MEANINGS[status], lines[:1])
+    for pattern, cause in _CAUSES.items():
+        if found := [line for line in lines if re.search(pattern, line)]:
+            return _quote(cause, found)
+    return _quote("restic has failed", [line for line in lines if line.startswith("Fatal")] or lines)
+
+
+def _quote(cause: str, lines: list[str]) -> str:
+    return f"{cause} ({brief(_NOISE.sub('', lines[-1]).strip(), _MAX_QUOTED)})" if lines else cause

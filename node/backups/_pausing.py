@@ -1,0 +1,60 @@
+"""Stops the containers of an app for a restore, each after those that depend on it."""
+
+from functools import partial
+
+from ..containers._lifecycle import ContainerLifecycle
+from ..system._tasks import Task, Tasks
+from ._app import App, is_quiet
+
+
+def stop_users(app: App, restorer: Task, lifecycle: ContainerLifecycle) -> None:
+    """Return when nothing else runs on the volumes. The containers start again when the app has no obstacle."""
+
+    def have_stopped() -> bool:
+        paused = app.paused
+        if paused is None:
+            return False
+        busy = [task for task in app.list_users() if not is_quiet(task)]
+        for task in busy:
+            if task in paused and task.is_finished and task.state == "failed":
+                raise RuntimeError(f"{task.workload.gwid} cannot be stopped: {task.status[1]}")
+        return not busy
+
+    app.paused = None
+    app.restorer = restorer
+    app.notify()
+    try:
+        restorer.wait_until(have_stopped)
+    finally:
+        app.restorer = None
+    podman = lifecycle.containers.podman
+    for gwid in app.revision.services.keys() - {task.workload.gwid for task in app.list_users()}:
+        for found in podman("ps", "--quiet", "--filter", f"name=^wm-{gwid}-").split():  # an earlier agent started it
+            podman.run_unthrottled("rm", "--force", found)
+
+
+def pause_users(app: App, tasks: Tasks, lifecycle: ContainerLifecycle) -> None:
+    """Start the tasks that `stop_users` waits for. Only the agent's thread calls this, after a round."""
+    restorer = app.restorer
+    if restorer is None:
+        return
+    paused = set(app.paused or ())
+    left = [task for task in app.list_users() if not (task in paused or task.deletes or is_quiet(task))]
+    while left:
+        needed = {name for task in left for name in task.workload.options.depends_on}
+        last = [task for task in left if task.workload.options.name not in needed] or left
+        work = partial(_pause, lifecycle, list(paused))
+        for task in last:
+            trial = None if task.is_reported else task.trial
+            paused.add(tasks.start(task.workload, work, trial=trial, paused_for=restorer))
+        left = [task for task in left if task not in last]
+    app.paused = paused
+    tasks.notify()
+
+
+def _pause(lifecycle: ContainerLifecycle, earlier: list[Task], task: Task) -> None:
+    task.wait_until(lambda: all(each.is_outside or each.is_finished or each.has_started for each in earlier))
+    lifecycle.stop(task)
+    task.is_outside = True
+    task.set("pending")
+    lifecycle.run_container(task)

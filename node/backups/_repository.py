@@ -1,0 +1,74 @@
+"""Opens, prunes and checks the repository of an app."""
+
+import time
+from typing import Annotated
+
+import msgspec
+
+from ...rules import GOOD_TAG
+from ._app import App
+from ._failures import NO_REPOSITORY, ResticError
+from ._restic import Restic, Watch, read_message
+
+Id = Annotated[str, msgspec.Meta(pattern=r"\A[0-9a-f]{64}\Z")]
+
+DRAFT_TAG = "draft"
+"""The tag of warm passes, and of final ones that are not yet known to be good."""
+
+_OPEN_TIMEOUT = 20.0  # seconds
+_INIT_TIMEOUT = 60.0
+_KEEP = ("--keep-within", "2d", "--keep-daily", 7, "--keep-weekly", 4)
+_CHECKED_PARTS = 20
+
+
+class _Identified(msgspec.Struct):
+    id: Id
+
+
+def limit_time(seconds: float) -> Watch:
+    """Return a watch that gives a repository some seconds to answer."""
+    deadline = time.monotonic() + seconds
+
+    def watch() -> None:
+        if time.monotonic() > deadline:
+            raise RuntimeError(f"the repository cannot be reached (no answer in {seconds:g} seconds)")
+
+    return watch
+
+
+def open_repository(app: App, restic: Restic) -> None:
+    """Open the repository, or fail within seconds. One that the app has never used is initialised if it is missing."""
+    url = restic.access.url
+    known = app.get_history(url).config_id
+    try:
+        output = restic.run("cat", "config", "--no-lock", "--quiet", watch=limit_time(_OPEN_TIMEOUT), patience=2)
+    except ResticError as error:
+        if error.status != NO_REPOSITORY:
+            raise
+        if known:
+            raise RuntimeError("the repository is gone; bring it back, or name another one") from error
+        output = restic.run("init", "--json", watch=limit_time(_INIT_TIMEOUT), patience=2)
+    found = read_message(output.replace(b"\n", b""), _Identified).id
+    if found != known:
+        app.record_history(url, config_id=found, snapshots=(), settled=0, damage="", maintained=time.time())
+        app.record(rest=None)
+
+
+def update_list(app: App, restic: Restic, watch: Watch) -> None:
+    """Take the snapshots off the list that the repository no longer has."""
+    output = restic.run("snapshots", "--json", "--no-lock", "--tag", GOOD_TAG, watch=watch)
+    present = {each.id for each in read_message(output, list[_Identified])}
+    listed = app.get_history(restic.access.url).snapshots
+    app.record_history(restic.access.url, snapshots=tuple(each for each in listed if each.id in present))
+
+
+def maintain(app: App, restic: Restic, watch: Watch) -> None:
+    """Remove drafts and old snapshots, and read a part of the data: the same one again, until it passes."""
+    url = restic.access.url
+    restic.run("forget", "--quiet", "--tag", DRAFT_TAG, "--unsafe-allow-remove-all", watch=watch)
+    restic.run("forget", "--quiet", "--tag", GOOD_TAG, "--group-by", "host", *_KEEP, watch=watch)
+    update_list(app, restic, watch)
+    restic.run("prune", "--quiet", watch=watch)
+    checks = app.get_history(url).checks
+    restic.run("check", "--quiet", f"--read-data-subset={checks % _CHECKED_PARTS + 1}/{_CHECKED_PARTS}", watch=watch)
+    app.record_history(url, damage="", maintained=time.time(), checks=checks + 1)

@@ -1,0 +1,144 @@
+"""Runs restic in a backup container. The image is the customer's, so its output is bounded, and not trusted."""
+
+import os
+import re
+import select
+import signal
+import subprocess
+from collections.abc import Callable, Mapping
+from contextlib import suppress
+from dataclasses import dataclass
+from typing import TypeVar
+
+import msgspec
+
+from ...rules import container_resources
+from ..containers._probes import kill_marked
+from ..system._process import spawn
+from ._container import CACHE, BackupContainer
+from ._failures import LOCKED, ResticError
+from ._state import Access
+
+T = TypeVar("T")
+Watch = Callable[[], None]
+"""Is called all the time while restic runs. If it raises, restic is ended."""
+
+_MARKER = "WORKLOADMANAGER_BACKUP=1"
+_WATCH_INTERVAL = 0.05  # seconds
+_EXIT_TIME = 1.0  # seconds for restic to remove its lock
+_MAX_OUTPUT = 2**24  # bytes
+_MAX_ERRORS = 2**14
+_MAX_VARIABLES = 60_000  # bytes; they fit into a pipe
+_RETRY = re.compile(rb"retrying after ([0-9]{1,3})(?:\.[0-9]+)?s: .*\n")
+
+
+@dataclass(frozen=True, slots=True)
+class Restic:
+    """restic for one repository."""
+
+    container: BackupContainer
+    access: Access
+
+    def run(self, *argv: object, watch: Watch = lambda: None, patience: int = 10) -> bytes:
+        """Run a command, and return its output or raise `ResticError`. Stale locks are removed.
+
+        restic retries for a quarter of an hour. This gives up when it would wait ``patience`` seconds for one retry.
+        """
+        try:
+            return self._run(argv, watch, patience)
+        except ResticError as error:
+            if error.status != LOCKED:
+                raise
+            # A repository has one writer. But its customer may be repairing it, so such a lock has to be stale.
+            unlock = ("unlock",) if "locked exclusively" in error.errors else ("unlock", "--remove-all")
+        self._run(unlock, watch, patience)
+        return self._run(argv, watch, patience)
+
+    def _run(self, argv: tuple[object, ...], watch: Watch, patience: int) -> bytes:
+        task = self.container.task
+        variables = self._unseal()
+        lines = self._format(variables)
+        command = ("podman", "exec", "--env-file", "/dev/stdin", "--", task.workload.name, "restic", *argv)
+        with spawn(command, env=self.container.lifecycle.containers.podman.env) as process:
+            assert process.stdin  # noqa: S101 - for the type checker
+            try:
+                with suppress(BrokenPipeError), process.stdin:
+                    process.stdin.write(lines)
+                output, errors = self._read(process, watch, patience)
+                status = process.poll()
+            finally:
+                self._end(process)
+        if status != 0:
+            raise ResticError(status, output, errors, variables)
+        return output
+
+    def _read(self, process: subprocess.Popen[bytes], watch: Watch, patience: int) -> tuple[bytes, bytes]:
+        """Return the output and the errors of a command when it has ended, or has retried for too long."""
+        streams = {each.fileno(): bytearray() for each in (process.stdout, process.stderr) if each}
+        output, errors = streams.values()
+        poll = select.poll()
+        for descriptor in streams:
+            poll.register(descriptor, select.POLLIN)
+        while streams or not _has_ended(process, _WATCH_INTERVAL):
+            self.container.task.raise_if_cancelled()
+            watch()
+            for descriptor, _ in poll.poll(_WATCH_INTERVAL * 1000):
+                if piece := os.read(descriptor, 65_536):
+                    streams[descriptor] += piece
+                else:
+                    poll.unregister(descriptor)
+                    del streams[descriptor]
+            del errors[:-_MAX_ERRORS]
+            if len(output) > _MAX_OUTPUT:
+                raise RuntimeError("restic prints more than the node can read")
+            if any(int(seconds) >= patience for seconds in _RETRY.findall(errors)):
+                break
+        return bytes(output), bytes(errors)
+
+    def _end(self, process: subprocess.Popen[bytes]) -> None:
+        """End a command. Killing ``podman exec`` would leave it running, and it may not have started yet."""
+        for number in (signal.SIGINT, signal.SIGKILL, signal.SIGKILL, signal.SIGKILL):
+            if process.poll() is not None:
+                return
+            kill_marked(self.container.task.pid, _MARKER, number)
+            _has_ended(process, _EXIT_TIME)
+        if process.poll() is None:
+            process.kill()
+            self.container.stop()
+
+    def _unseal(self) -> dict[str, str]:
+        unseal = self.container.lifecycle.containers.unseal_secret
+        return {**self.access.variables, **{name: unseal(name, box) for name, box in self.access.sealed.items()}}
+
+    def _format(self, variables: Mapping[str, str]) -> bytes:
+        """Return the env file of a command."""
+        resources = container_resources(self.container.task.workload.spec["capacity"])
+        limits = {"GOMAXPROCS": resources.cpu + 1, "GOMEMLIMIT": f"{resources.memory * 3 // 4}MiB"}
+        places = {"RESTIC_REPOSITORY": self.access.url, "RESTIC_CACHE_DIR": CACHE}
+        lines = [f"{name}={value}" for name, value in {**limits, **variables, **places}.items()]
+        content = "\n".join([*lines, _MARKER, ""]).encode()
+        if len(content) > _MAX_VARIABLES or any("\n" in line or "\r" in line for line in lines):
+            raise RuntimeError("the variables of a backup container have to be short, and one line each")
+        return content
+
+
+def _has_ended(process: subprocess.Popen[bytes], seconds: float) -> bool:
+    with suppress(subprocess.TimeoutExpired):
+        process.wait(seconds)
+    return process.returncode is not None
+
+
+def read_messages(output: bytes, kind: type[T]) -> list[T]:
+    """Return the lines of restic's output that are JSON of some type."""
+    found = []
+    for line in output.splitlines():
+        with suppress(ValueError, RecursionError):
+            found.append(msgspec.json.decode(line, type=kind))
+    return found
+
+
+def read_message(output: bytes, kind: type[T]) -> T:
+    """Return the last such line, or raise."""
+    if found := read_messages(output, kind):
+        return found[-1]
+    raise RuntimeError("the node does not understand the answer of restic; it needs version 0.18 or later")

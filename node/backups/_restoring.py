@@ -1,0 +1,137 @@
+"""Restores a snapshot into the volumes, or brings back what they had. Both can begin again after a crash."""
+
+import re
+from collections.abc import Collection
+from contextlib import suppress
+from dataclasses import dataclass
+
+import msgspec
+
+from ...rules import GOOD_TAG, SOURCE_PREFIX, VOLUMES_FOLDER, Restore
+from ..containers._volume_copy import empty_folder
+from ..containers._volume_populate import open_folder
+from ._app import App
+from ._failures import Interrupted, ResticError, describe_error
+from ._freeze import sync_disks
+from ._pausing import stop_users
+from ._repository import limit_time
+from ._restic import Restic, read_messages
+from ._snapshots import Snapshots
+from ._state import Overwrite, read_access
+
+_LIST_TIMEOUT = 120.0  # seconds; restic loads the whole index
+
+
+class _Listed(msgspec.Struct):
+    """A line of ``restic ls``: the snapshot, or one of its entries."""
+
+    tags: tuple[str, ...] = ()
+    path: str = ""
+    type: str = ""
+
+
+@dataclass(frozen=True, slots=True)
+class Restoring:
+    """Runs in the task of the backup container. ``_own`` is for the app's own repository."""
+
+    _app: App
+    _own: Restic
+
+    def carry_out(self, restore: Restore) -> None:
+        """Restore a snapshot, and record that. After an error, the volumes may need `undo`."""
+        app = self._app
+        container = self._own.container
+        task = container.task
+        source = self._own
+        if restore.source:
+            source = Restic(container, read_access(task.workload, restore.source, SOURCE_PREFIX))
+        progress = f"restoring snapshot {restore.snapshot[:8]}"
+        task.set("pending", progress)
+        folders = _list_folders(source, restore.snapshot)
+        task.set("pending", f"{progress}: stopping the app")
+        stop_users(app, task, container.lifecycle)
+        task.set("pending", f"{progress}: saving the present data")
+        earlier = app.state.overwrite or Overwrite((), self._save_present(), self._own.access)
+        app.record(overwrite=msgspec.structs.replace(earlier, folders=tuple(sorted({*earlier.folders, *folders}))))
+        task.set("pending", f"{progress}: writing the volumes")
+        _write(source, restore.snapshot, folders)
+        self._write_back(earlier, set(earlier.folders) - folders)
+        is_new = app.state.is_new and restore.preload
+        app.record(restored=restore.number, is_new=is_new, overwrite=None, undo_failure="", before=None, rest=None)
+
+    @property
+    def needs_undo(self) -> bool:
+        """Whether a restore has written to the volumes of an app that has run, and will not go on."""
+        overwrite = self._app.state.overwrite
+        return bool(overwrite and overwrite.way_back) and not self._app.pending
+
+    def undo(self) -> None:
+        """Give the volumes back what they had, or record why that has failed."""
+        if not (overwrite := self._app.state.overwrite):
+            return
+        try:
+            self._write_back(overwrite, overwrite.folders)
+        except (RuntimeError, OSError) as error:
+            what = f"a restore has failed, and the earlier data in snapshot {overwrite.way_back[:8]} is not back yet"
+            self._app.record(undo_failure=f"{what}: {describe_error(error)}; the node keeps trying")
+        else:
+            self._app.record(overwrite=None, undo_failure="", before=None)
+
+    def _save_present(self) -> str:
+        """Return the id of a snapshot of the stopped app; none for a new one."""
+        app = self._app
+        while not app.state.is_new:
+            with suppress(Interrupted):
+                return Snapshots(app, self._own).take_stopped(app.state.before or app.build_manifest(), lambda: None).id
+        return ""
+
+    def _write_back(self, overwrite: Overwrite, folders: Collection[str]) -> None:
+        container = self._own.container
+        mounted = container.disks.keys() & folders
+        if overwrite.way_back:
+            is_own = overwrite.access.url == self._own.access.url  # whose login can be newer
+            _write(self._own if is_own else Restic(container, overwrite.access), overwrite.way_back, mounted)
+        else:
+            _empty(self._own, mounted)
+
+
+def _list_folders(restic: Restic, snapshot: str) -> set[str]:
+    """Return the mounted folders that a snapshot has. Raise unless it is good."""
+    argv = ("ls", "--json", "--no-lock", snapshot, VOLUMES_FOLDER)
+    try:
+        listed = read_messages(restic.run(*argv, watch=limit_time(_LIST_TIMEOUT), patience=2), _Listed)
+    except ResticError as error:
+        if re.search("failed to load snapshot.*not exist", error.errors):
+            raise RuntimeError(f"the repository has no snapshot {snapshot[:8]}") from error
+        raise
+    if not any(GOOD_TAG in each.tags for each in listed):
+        raise RuntimeError(f"snapshot {snapshot[:8]} lacks the tag {GOOD_TAG}, so it may not be from one moment")
+    paths = {each.path for each in listed if each.type == "dir"} - {VOLUMES_FOLDER}
+    folders = {name for name in restic.container.disks if f"{VOLUMES_FOLDER}/{name}" in paths}
+    if paths and not folders:
+        raise RuntimeError(f"snapshot {snapshot[:8]} has none of the volumes of this app")
+    return folders
+
+
+def _write(restic: Restic, snapshot: str, folders: Collection[str]) -> None:
+    """Make some volumes equal to their folders in a snapshot, durably."""
+    if not folders:
+        return
+    argv = ["restore", "--quiet", "--no-lock", "--delete", "--overwrite", "always"]
+    argv += ["--target", VOLUMES_FOLDER, f"{snapshot}:{VOLUMES_FOLDER}"]
+    for name in folders:
+        argv += ["--include", re.sub(r"([\\*?\[])", r"\\\1", f"/{name}")]
+    try:
+        restic.run(*argv)
+    except ResticError as error:
+        if not re.search("no space left on device|directory not empty|permission denied", error.errors):
+            raise
+        _empty(restic, folders)  # restic deletes only after it has written
+        restic.run(*argv, "--sparse")
+    sync_disks([restic.container.disks[name] for name in folders])
+
+
+def _empty(restic: Restic, folders: Collection[str]) -> None:
+    for name in folders:
+        with open_folder(restic.container.disks[name], "/") as folder:
+            empty_folder(folder)

@@ -1,0 +1,106 @@
+"""Says when a backup container has to take a snapshot, and when it prunes."""
+
+import math
+import time
+from dataclasses import dataclass
+
+from ...rules import Backup
+from ...words import DAY
+from ..system._tasks import Task
+from ..system._workload import LocalWorkload
+from ._app import App
+
+_SETTLE_TIMEOUT = 120.0  # seconds after which a revision that has not settled no longer delays snapshots
+
+# Seconds between attempts, doubled by each failure.
+_FIRST_BACKOFF = 5.0
+_MAX_BACKOFF = 900.0
+
+
+@dataclass(slots=True)
+class Backoff:
+    """The wait after failures."""
+
+    _delay: float = 0
+    _until: float = -math.inf
+
+    @property
+    def is_over(self) -> bool:
+        return time.monotonic() >= self._until
+
+    def extend(self) -> None:
+        self._delay = min(max(2 * self._delay, _FIRST_BACKOFF), _MAX_BACKOFF)
+        self._until = time.monotonic() + self._delay
+
+
+class Schedule:
+    """Its questions are quick, as they are asked whenever any task changes."""
+
+    def __init__(self, app: App, workload: LocalWorkload, backup: Backup) -> None:
+        self._app = app
+        self._workload = workload
+        self._backup = backup
+        self._failed_rest: tuple[int, bool] | None = None
+        self._backoff = Backoff()
+        self.maintenance_backoff = Backoff()
+
+    @property
+    def obstacle(self) -> str:
+        """Why it takes no snapshots at all."""
+        restore = self._workload.options.restore
+        if restore and restore.preload:
+            return "it is not backed up until its move has ended"
+        return self._app.obstacle
+
+    def find_rest(self) -> tuple[int, bool] | None:
+        """Return the revision and the suspension of an app that is at rest."""
+        number = self._app.revision.text.number
+        return (number, self._workload.is_suspended) if self._app.is_at_rest() else None
+
+    def is_urgent(self) -> bool:
+        """Return whether the app has just come to rest. A move waits for that snapshot while the app is down."""
+        return self.find_rest() not in (None, self._app.state.rest, self._failed_rest)
+
+    def is_snapshot_due(self) -> bool:
+        app = self._app
+        if self.obstacle or any(_is_writing(task) for task in app.list_tasks()):
+            return False
+        if self._workload.is_suspended and not all(task.is_finished for task in app.list_users()):
+            return bool(app.requests)
+        if app.requests or self.is_urgent():
+            return True
+        if not self._backoff.is_over:
+            return False
+        if self._workload.is_suspended:
+            return self.find_rest() not in (None, app.state.rest)
+        return self._is_routine_due()
+
+    def is_maintenance_due(self) -> bool:
+        if self.obstacle or self._workload.is_suspended or not self.maintenance_backoff.is_over:
+            return False
+        return not 0 <= time.time() - self._app.get_history(self._backup.to).maintained < DAY
+
+    def note_success(self) -> None:
+        self._failed_rest = None
+        self._backoff = Backoff()
+
+    def note_failure(self, rest: tuple[int, bool] | None) -> None:
+        self._failed_rest = rest
+        self._backoff.extend()
+
+    def _is_routine_due(self) -> bool:
+        app = self._app
+        history = app.get_history(self._backup.to)
+        is_starting = any(task.state == "pending" for task in app.list_users())
+        is_settled = app.settled == app.revision.text.number and not is_starting
+        if not is_settled and time.monotonic() - app.revision.arrived < _SETTLE_TIMEOUT:
+            return False
+        if history.failure or not history.snapshots or (is_settled and history.settled != app.settled):
+            return True
+        return not 0 <= time.time() - history.snapshots[-1].time < self._backup.every
+
+
+def _is_writing(task: Task) -> bool:
+    """Return whether the node itself is changing a volume, or a program is using its grace period."""
+    is_busy_volume = task.workload.kind == "volume" and not task.is_finished
+    return is_busy_volume or task.is_copying or task.is_ending

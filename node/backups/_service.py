@@ -1,0 +1,200 @@
+"""The life of a backup container: it opens its repository, does its restore, and then takes snapshots."""
+
+import time
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager, suppress
+from pathlib import Path
+
+from ...errors import InputError
+from ...rules import Backup, Snapshot
+from ..containers._lifecycle import ContainerLifecycle
+from ..system._podman import PodmanHangs
+from ..system._tasks import Task
+from ._app import App
+from ._apps import Apps
+from ._container import BackupContainer
+from ._failures import Interrupted, describe_error
+from ._repository import maintain, open_repository
+from ._restic import Restic
+from ._restoring import Restoring
+from ._schedule import Backoff, Schedule
+from ._snapshots import Snapshots, check_unchanged
+from ._state import read_access
+
+_CLOCK_INTERVAL = 1.0  # seconds between two looks at the clock
+_MAX_UNPAID = 3600.0  # seconds for which the container can run during one suspension
+_MAX_ACCEPTED = 8  # versions
+_FAILURES = (RuntimeError, OSError, InputError)
+
+
+def run_backups(apps: Apps, lifecycle: ContainerLifecycle, task: Task) -> None:
+    """Do the work of a backup container, until its task is cancelled or it fails."""
+    app = apps.find(task.workload)
+    backup = task.workload.options.backup
+    if app is None or backup is None:
+        raise RuntimeError("the node has no signed text of it, which each snapshot needs")
+    _Service(app, BackupContainer(lifecycle, task), backup).run()
+
+
+class _Service:
+    """One version of a backup container."""
+
+    def __init__(self, app: App, container: BackupContainer, backup: Backup) -> None:
+        self._app = app
+        self._container = container
+        self._backup = backup
+        self._task = container.task
+        self._workload = container.task.workload
+        self._restic = Restic(container, read_access(self._workload, backup.to))
+        self._restoring = Restoring(app, self._restic)
+        self._schedule = Schedule(app, self._workload, backup)
+        self._undo_backoff = Backoff()
+        self._unpaid_since: float | None = None
+
+    def run(self) -> None:
+        if self._workload.is_suspended:
+            self._container.stop()
+        else:
+            self._begin()
+        while True:
+            self._task.set("ok")
+            while not self._task.wait_until(self._find_work, _CLOCK_INTERVAL):
+                self._check_container()
+            self._check_container()
+            if work := self._find_work():
+                with suppress(Interrupted):
+                    work()
+
+    def _begin(self) -> None:
+        """Start the container. A version that has never been ok has to prove itself."""
+        app = self._app
+        app.record(unpaid=0)
+        version = self._workload.gwid, self._workload.since
+        if version in app.state.accepted:
+            self._container.start()
+            return
+        try:
+            self._prove()
+        except PodmanHangs:
+            raise
+        except _FAILURES as error:
+            self._task.raise_if_cancelled()
+            app.refuse(self._workload.options.restore, describe_error(error))
+            if self._restoring.needs_undo and self._task.pid:
+                self._task.set("pending", "restoring the earlier data, as the restore has failed")
+                self._restoring.undo()
+            self._container.stop()
+            raise
+        app.record(accepted=(*app.state.accepted, version)[-_MAX_ACCEPTED:])
+
+    def _prove(self) -> None:
+        app = self._app
+        restore = self._workload.options.restore
+        if restore and restore == app.revision.restore and app.state.is_new:
+            app.record(refused=0, refusal="")  # it has no data that another attempt could overwrite
+        if restore and restore.number == app.state.refused == self._workload.revision:
+            if self._restoring.needs_undo:
+                self._container.start()
+            raise RuntimeError(app.state.refusal)
+        self._container.start()
+        if restore and restore.number == app.state.restored == self._workload.revision:
+            return  # the agent has ended just after the restore
+        self._task.set("pending", "opening its repository")
+        open_repository(app, self._restic)
+        if restore and restore == app.pending:
+            self._restoring.carry_out(restore)
+
+    def _check_container(self) -> None:
+        if not (self._workload.is_suspended or Path(f"/proc/{self._task.pid}/ns/net").exists()):
+            raise RuntimeError("its container has ended")
+
+    def _find_work(self) -> Callable[[], None] | None:
+        if self._app.requests and self._schedule.obstacle:
+            return self._refuse_request
+        if self._restoring.needs_undo and self._undo_backoff.is_over:
+            return self._undo
+        if self._schedule.is_snapshot_due():
+            return self._back_up
+        return self._maintain if self._schedule.is_maintenance_due() else None
+
+    def _refuse_request(self) -> None:
+        self._app.requests.pop(0).set_exception(RuntimeError(self._schedule.obstacle))
+
+    def _undo(self) -> None:
+        if not self._workload.is_suspended:
+            self._restoring.undo()
+        self._undo_backoff.extend()
+
+    def _back_up(self) -> None:
+        """Take a snapshot, and answer the requests that came before it."""
+        app = self._app
+        requests = list(app.requests)
+        tasks = app.list_tasks()
+        rest = self._schedule.find_rest()
+        settled = rest[0] if rest else app.settled
+        try:
+            with self._running():
+                snapshot = self._take_at_rest(tasks) if rest else self._take_running()
+        except _FAILURES as error:
+            self._task.raise_if_cancelled()
+            self._schedule.note_failure(rest)
+            app.record_history(self._backup.to, failure=describe_error(error))
+            for request in requests:
+                request.set_exception(RuntimeError(describe_error(error)))
+        else:
+            self._schedule.note_success()
+            app.record_history(self._backup.to, settled=settled)
+            app.record(rest=rest if tasks == app.list_tasks() else None)
+            for request in requests:
+                request.set_result(snapshot)
+        del app.requests[: len(requests)]
+
+    def _take_at_rest(self, tasks: list[Task]) -> Snapshot:
+        def watch() -> None:
+            self._watch()
+            check_unchanged(self._app, tasks)
+
+        return Snapshots(self._app, self._restic).take_stopped(self._app.build_manifest(), watch)
+
+    def _take_running(self) -> Snapshot:
+        def watch() -> None:
+            self._watch()
+            if self._app.is_at_rest() or any(task.is_ending for task in self._app.list_users()):
+                raise Interrupted
+
+        return Snapshots(self._app, self._restic).take_running(self._backup.max_pause, watch)
+
+    def _maintain(self) -> None:
+        def watch() -> None:
+            self._watch()
+            if self._app.requests or self._schedule.is_urgent():
+                raise Interrupted
+
+        try:
+            maintain(self._app, self._restic, watch)
+        except _FAILURES as error:
+            self._task.raise_if_cancelled()
+            self._schedule.maintenance_backoff.extend()
+            self._app.record_history(self._backup.to, damage=f"the daily check has failed: {describe_error(error)}")
+
+    def _watch(self) -> None:
+        self._task.raise_if_cancelled()
+        if self._app.obstacle:
+            raise Interrupted
+        if self._unpaid_since is not None and time.monotonic() - self._unpaid_since > _MAX_UNPAID:
+            raise RuntimeError("it has expired, and has used up its time for backups; extend it")
+
+    @contextmanager
+    def _running(self) -> Iterator[None]:
+        """Let the container of a suspended app run during a ``with`` block, and count that time."""
+        if not self._workload.is_suspended:
+            yield
+            return
+        self._unpaid_since = time.monotonic() - self._app.state.unpaid
+        self._watch()
+        try:
+            self._container.start()
+            yield
+        finally:
+            self._container.stop()
+            self._app.record(unpaid=time.monotonic() - self._unpaid_since)

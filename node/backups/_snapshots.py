@@ -1,0 +1,149 @@
+"""Takes one snapshot. It is saved as a draft, and gets its tag only when it is known to be from one moment.
+
+restic skips the files whose times are as in a parent snapshot. A write through ``mmap`` to a page that is dirty already
+changes no time. So a parent is always named: a good snapshot, or a warm pass whose busy files have got new times.
+"""
+
+import os
+import time
+from contextlib import closing
+from dataclasses import dataclass
+
+import msgspec
+
+from ...rules import GOOD_TAG, MANIFEST_PATH, VOLUMES_FOLDER, Manifest, Snapshot
+from ..containers._volume_homes import is_half_moved
+from ..containers._volume_populate import COPY_TIMEOUT, STAGING, is_half_populated
+from ..system._process import run
+from ..system._tasks import Task
+from ._app import App
+from ._container import LATCH
+from ._failures import INCOMPLETE, Interrupted, ResticError
+from ._freeze import Freeze, sync_disks
+from ._repository import DRAFT_TAG, Id, update_list
+from ._restic import Restic, Watch, read_message
+
+_CLOCK_MARGIN = 0.1  # seconds by which the times of files can lag
+_MAX_RECORDED = 4096  # more than the snapshots of two days
+
+
+class _Summary(msgspec.Struct):
+    snapshot_id: Id
+    total_bytes_processed: int = 0
+
+
+class _Tagged(msgspec.Struct):
+    new_snapshot_id: Id
+
+
+@dataclass(frozen=True, slots=True)
+class Snapshots:
+    """The ways to take a snapshot. Each records it, and raises `Interrupted` if it has to begin again."""
+
+    _app: App
+    _restic: Restic
+
+    def take_stopped(self, manifest: Manifest, watch: Watch) -> Snapshot:
+        """Take one in a single pass. ``watch`` has to raise if anything can have written."""
+        self._check_whole()
+        self._restic.container.write_manifest(manifest)
+        moment = int(time.time())
+        summary = self._save(self._find_parent(), watch)
+        watch()
+        return self._approve(summary, Snapshot("", moment, manifest.revision, stopped=True), watch)
+
+    def take_running(self, max_pause: float, watch: Watch) -> Snapshot:
+        """Upload most data while the app runs, and the rest while its volumes are frozen."""
+        app = self._app
+        container = self._restic.container
+        container.write_manifest(app.build_manifest())
+        parent = self._warm_up(watch)
+        tasks = app.list_tasks()
+        manifest = app.build_manifest()
+        container.write_manifest(manifest)
+        freeze = Freeze(list(container.disks.values()), tasks, max_pause)
+        moment = 0
+
+        def watch_final() -> None:
+            nonlocal moment
+            try:
+                watch()
+                check_unchanged(app, tasks)
+                freeze.check()
+                if not moment and (latch := container.open_latch()) is not None:
+                    with os.fdopen(latch, "wb"):
+                        freeze.begin()
+                        moment = int(time.time())
+                        self._check_whole()
+            except Exception:
+                freeze.close()  # restic takes a moment to end
+                raise
+
+        with closing(freeze):
+            summary = self._save(parent, watch_final, "--exclude-file", LATCH)
+            pause = freeze.end()
+        return self._approve(summary, Snapshot("", moment, manifest.revision, pause=pause), watch)
+
+    def _warm_up(self, watch: Watch) -> str:
+        """Make the warm pass, and return the parent for the final one."""
+        disks = list(self._restic.container.disks.values())
+        if not disks:
+            return self._find_parent()
+        began = time.time() - _CLOCK_MARGIN
+        sync_disks(disks)  # from now on, the first write to a mapped page changes the times of its file
+        try:
+            summary = self._save(self._find_parent(), watch)
+        except ResticError as error:
+            if error.status != INCOMPLETE:  # files come and go
+                raise
+            summary = read_message(error.output, _Summary)
+        changed = ("-ignore_readdir_race", "-xdev", "-type", "f", "-newerct", f"@{began:.3f}")
+        renew = ("-execdir", "touch", "--no-dereference", "--no-create", "-a", "{}", "+")  # follows no symlink
+        try:
+            run("find", *disks, *changed, *renew, env={"PATH": os.defpath}, timeout=COPY_TIMEOUT, watch=watch)
+        except RuntimeError:
+            return self._find_parent()
+        return summary.snapshot_id
+
+    def _find_parent(self) -> str:
+        snapshots = self._app.get_history(self._restic.access.url).snapshots
+        return snapshots[-1].id if snapshots else ""
+
+    def _save(self, parent: str, watch: Watch, *more: object) -> _Summary:
+        argv = ["backup", "--json", "--quiet", "--no-scan", "--host", "app", "--tag", DRAFT_TAG, *more]
+        argv += ["--parent", parent] if parent else ["--force"]
+        argv += ["--exclude", STAGING, MANIFEST_PATH]
+        if self._restic.container.disks:
+            argv.append(VOLUMES_FOLDER)
+        try:
+            return read_message(self._restic.run(*argv, watch=watch), _Summary)
+        except ResticError as error:
+            if parent == self._find_parent() and "failed to load snapshot" in error.errors:
+                update_list(self._app, self._restic, watch)
+                if parent != self._find_parent():  # its customer has deleted it
+                    raise Interrupted from error
+            raise
+
+    def _approve(self, summary: _Summary, facts: Snapshot, watch: Watch) -> Snapshot:
+        output = self._restic.run("tag", "--json", "--set", GOOD_TAG, summary.snapshot_id, watch=watch)
+        tagged = read_message(output, _Tagged)
+        snapshot = msgspec.structs.replace(facts, id=tagged.new_snapshot_id, size=summary.total_bytes_processed)
+        url = self._restic.access.url
+        snapshots = (*self._app.get_history(url).snapshots, snapshot)
+        self._app.record_history(url, snapshots=snapshots[-_MAX_RECORDED:], failure="")
+        return snapshot
+
+    def _check_whole(self) -> None:
+        """Raise if the node is copying data into a volume, or was interrupted at that."""
+        users = self._app.list_users()
+        if any(task.is_copying for task in users):
+            raise Interrupted
+        disks = self._restic.container.disks.values()
+        if any(is_half_moved(task.workload) for task in users) or any(map(is_half_populated, disks)):
+            raise RuntimeError("a container has not finished moving its data into a volume")
+
+
+def check_unchanged(app: App, tasks: list[Task]) -> None:
+    """Raise `Interrupted` unless an app still has these tasks."""
+    if tasks != app.list_tasks():
+        raise Interrupted

@@ -1,0 +1,76 @@
+"""What a node records of the backups and restores of an app. It is stored as JSON: do not rename its fields."""
+
+from collections.abc import Mapping, Sequence
+
+import msgspec
+
+from ...rules import MAX_LISTED_SNAPSHOTS, SOURCE_PREFIX, Manifest, Snapshot
+from ..system._workload import LocalWorkload
+
+_ALWAYS_LISTED = 16  # the latest snapshots
+
+
+class Access(msgspec.Struct, frozen=True):
+    """What opens a repository."""
+
+    url: str
+    variables: Mapping[str, str]
+    sealed: Mapping[str, str]
+
+
+class History(msgspec.Struct, frozen=True, omit_defaults=True):
+    """A repository that the node has opened."""
+
+    config_id: str = ""  # restic's id of the repository
+    snapshots: tuple[Snapshot, ...] = ()
+    failure: str = ""  # of the latest backup
+    damage: str = ""  # why the latest prune or check has failed
+    maintained: float = 0  # when they last passed, in Unix time
+    checks: int = 0  # how many have passed
+    settled: int = 0  # the latest revision that had settled at a snapshot
+
+
+class Overwrite(msgspec.Struct, frozen=True):
+    """A restore has begun to write, so the volumes are neither what they were nor what they should be."""
+
+    folders: tuple[str, ...]
+    way_back: str  # the snapshot of what they had; empty for a new app
+    access: Access  # to the repository of that snapshot
+
+
+class State(msgspec.Struct, frozen=True, omit_defaults=True):
+    """The record of one app. It stays until its last workload is deleted."""
+
+    histories: Mapping[str, History] = {}  # by URL
+    accepted: tuple[tuple[str, int], ...] = ()  # the versions of backup containers that have been ok
+    rest: tuple[int, bool] | None = None  # revision and suspension, if the last snapshot has the last write
+    unpaid: float = 0  # seconds for which the backup container has run in this suspension
+    is_new: bool = False  # whether it came with a restore, and has no data of its own yet
+    restored: int = 0  # the highest number of a restore that has succeeded
+    refused: int = 0  # the highest that has failed
+    refusal: str = ""  # why
+    before: Manifest | None = None  # the app as it ran when a restore arrived
+    overwrite: Overwrite | None = None
+    undo_failure: str = ""  # why the volumes have not got back what they had
+
+
+def read_access(workload: LocalWorkload, url: str, prefix: str = "") -> Access:
+    """Return the variables of a backup container for its own repository, or with `SOURCE_PREFIX`, for the other."""
+
+    def select(variables: Mapping[str, str]) -> dict[str, str]:
+        names = [name for name in variables if name.startswith(SOURCE_PREFIX) == bool(prefix)]
+        return {name.removeprefix(prefix): variables[name] for name in names}
+
+    return Access(url, select(workload.spec["environment"]), select(workload.spec["secret_environment"]))
+
+
+def thin_out(snapshots: Sequence[Snapshot]) -> tuple[Snapshot, ...]:
+    """Return as many snapshots as a report can list. Those go that leave the smallest gap for their age."""
+    kept = list(snapshots)
+
+    def measure_gap(index: int) -> float:
+        return (kept[index + 1].time - kept[index - 1].time) / max(kept[-1].time - kept[index].time, 1)
+
+    while len(kept) > MAX_LISTED_SNAPSHOTS:
+        del kept[min(range(1, len(kept) - _ALWAYS_LISTED), key=measure_gap)]
+    return tuple(kept)
