@@ -46,6 +46,7 @@ from .backups._moving import find_successor as find_successor
 from .backups._moving import list_active as list_active
 from .backups._moving import preload as preload
 from .backups._moving import stop_replaced as stop_replaced
+from .backups._repository import LOGIN_VARIABLES as LOGIN_VARIABLES
 from .backups._repository import Credentials as Credentials
 from .backups._repository import Destination as Destination
 from .backups._repository import Repository as Repository
