@@ -140,8 +140,8 @@ class RealGrid:
             **changes,
         }
 
-    def order(self, customer=None, **workloads):
-        """Order and pay workloads for alice or another customer, and return the reservation."""
+    def order(self, customer=None, text=None, **workloads):
+        """Order and pay workloads, by default for alice, and return the reservation. ``text`` is signed, too."""
         ids, data, options = itertools.count(1), {}, []
         for kind in ("networks", "volumes", "zdbs", "containers"):
             data[kind] = [{**each, "workload_id": next(ids)} for each in workloads.get(kind, ())]
@@ -150,7 +150,7 @@ class RealGrid:
             ]
         self.wait_for_offers()
         alone = {"signers": [], "quorum_min": 0}
-        whole = self.world.order(**data, signing_request_provision=alone, signing_request_delete=alone)
+        whole = self.world.order(**data, signing_request_provision=alone, signing_request_delete=alone) | (text or {})
         reservation = self.world.register_signed(whole | ({"options": options} if options else {}), customer)
         self.world.sign(reservation, "farmer", self.world.frank)
         return reservation

@@ -1,0 +1,108 @@
+"""Restores on a real node: in place, into a new app, and as the steps of a move."""
+
+import pytest
+from support.machines.backed_up import BACKUP, FILES, ROWS, WRITER, Writer, prepare_grid
+from support.waiting import until
+
+pytestmark = pytest.mark.node
+
+MISSING = {"id": "5" * 64}
+
+
+@pytest.fixture(scope="module")
+def here(shared_grid):
+    """One node and a store. Afterwards, nothing may be left."""
+    grid = prepare_grid(shared_grid)
+    yield grid
+    assert grid.traces() == []
+
+
+@pytest.fixture
+def app(here):
+    """An app whose first snapshot has the note ``new``, and whose volume has the note ``later``."""
+    with Writer(here) as app:
+        app.first = app.wait()
+        app.inside("echo later > /rows/note")
+        yield app
+
+
+def test_a_restore_in_place_saves_the_present_starts_only_the_new_version_and_is_never_repeated(app):
+    app.inside("touch /rows/extra; chown 7:7 /rows; chmod 700 /rows")
+    app.run({WRITER: {"environment": {"VERSION": "2"}}}, app.restoring(app.first))
+    assert (app.message(BACKUP), app.report()["restored"]) == ("", 2)
+    assert app.starts() == ["1:new", "2:new"]
+    assert app.inside("stat -c %u:%g:%a /rows; ls /rows").split() == ["1000:50:750", "count", "note"]
+    present = app.snapshots()[1]
+    assert (present["revision"], present["stopped"]) == (1, True)
+    assert "/volumes/rows/extra" in app.list_files(present)
+
+    app.inside("echo newest > /rows/note")
+    app.run(options={BACKUP: {"attempt": 1}})
+    until(lambda: app.snapshots()[-1]["revision"] == 3, "a snapshot of that revision")
+    app.node.reboot().start_agent()
+    until(lambda: (app.disk(FILES) / "starts").exists() and len(app.starts()) == 3, "the start of the app")
+    assert app.starts() == ["1:new", "2:new", "2:newest"]
+
+
+def test_a_snapshot_that_is_missing_or_not_good_leaves_the_app_running_in_its_version(app):
+    draft = app.grid.store.snapshots(app.name, "--tag", "draft")[0]
+    for snapshot, reason in ((MISSING, "the repository has no snapshot 55555555"), (draft, "lacks the tag good")):
+        app.run({WRITER: {"environment": {"VERSION": snapshot["id"]}}}, app.restoring(snapshot))
+        assert reason in app.message(BACKUP)
+        assert reason in app.message(WRITER)
+    app.wait_for_writes()
+    assert app.starts() == ["1:new"]
+
+
+def test_a_copy_is_preloaded_without_snapshots_and_starts_with_the_last_one(app):
+    preload = {"snapshot": app.first["id"], "number": 1, "source": app.url, "preload": True}
+    with Writer(app.grid, {"stopped": True}, restore=preload) as copy:
+        app.grid.wait(copy.reservation)
+        assert copy.starts() == ["1:new"]
+        app.sign(options={WRITER: {"stopped": True}})
+        until(lambda: app.snapshots()[-1].get("stopped"), "the last snapshot")
+        assert app.grid.store.snapshots(copy.name) == []
+        copy.run(options=copy.restoring(app.snapshots()[-1], source=app.url) | {WRITER: {"stopped": False}})
+        assert copy.starts() == ["1:new", "1:later"]
+        assert copy.wait()["revision"] == 2
+
+
+@pytest.mark.long
+def test_a_new_app_does_not_touch_its_volumes_until_a_restore_has_succeeded(app):
+    with Writer(app.grid, restore={"snapshot": MISSING["id"], "number": 1, "source": app.url}) as copy:
+        until(lambda: copy.state_of(BACKUP)[0] == "error", "the failure")
+        until(lambda: "has no snapshot" in copy.state_of(WRITER)[1], "the reason")
+        assert list(copy.disk(ROWS).iterdir()) == []
+        copy.run(options=copy.restoring(app.back_up(), source=app.url))
+        assert copy.starts() == ["1:new", "1:later"]
+
+
+@pytest.mark.long
+def test_a_restore_fits_into_a_full_volume_and_leaves_a_volume_alone_that_its_snapshot_lacks(app):
+    app.inside("yes | head -c 20000000 > /rows/wanted")
+    snapshot = app.back_up()
+    app.inside("rm /rows/wanted; touch /files/kept; sync")
+    app.inside("fallocate -l $(df -m /rows | awk 'END {print $4 - 5}')M /rows/filler")
+    mounts = app.draft()["containers"][1]["volumes"]
+    mounts[1]["mountpoint"] = "/volumes/other"
+    app.run({BACKUP: {"volumes": mounts}}, app.restoring(snapshot))
+    assert (app.message(BACKUP), app.report()["restored"]) == ("", 2)
+    assert (app.disk(ROWS) / "wanted").stat().st_size == 20_000_000
+    assert not (app.disk(ROWS) / "filler").exists()
+    assert (app.disk(FILES) / "kept").exists()
+    app.wait_for_writes()
+
+
+@pytest.mark.long
+def test_a_restore_stops_a_container_before_the_one_that_it_depends_on(app):
+    script = "trap 'sleep 1; wc -c < /rows/count > /rows/end; sleep 1; exit' TERM; sleep 1000 & wait"
+    options = {"name": "web", "depends_on": {"writer": "service_started"}, "stop_signal": "SIGTERM", "millicores": 100}
+    draft = app.draft()
+    draft["containers"].append(app.describe_container(6, "", workload_id=6))
+    draft["options"].append({"workload_id": 6, "entrypoint": ["sh", "-c", script], **options})
+    app.run(draft=draft)
+    app.run(options=app.restoring(app.first))
+    (present,) = (each for each in app.snapshots() if each.get("stopped"))
+    end = int(app.restic("dump", "--no-lock", present["id"], "/volumes/rows/end"))
+    assert end < app.list_files(present)["/volumes/rows/count"]["size"]
+    until(lambda: f"wm-{app.id}-6-" in app.node.podman("ps"), "the start of the dependent")

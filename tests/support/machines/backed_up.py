@@ -1,0 +1,155 @@
+"""An app with a backup container on a real node, with orders and revisions that are written by hand."""
+
+import itertools
+import json
+from concurrent.futures import ThreadPoolExecutor
+
+from workloadmanager.client import SshConnection, ssh_protocol
+from workloadmanager.signing import seal
+
+from ..waiting import until
+from .images import busybox, entry, folder
+from .real_node import Revisions, shell
+from .repositories import LOGIN, PASSWORD, RESTIC_IMAGE, RestServer, push_restic_images
+
+ROWS, FILES, WRITER, BACKUP = 2, 3, 4, 5
+"""The ids of its workloads, after its network."""
+
+_IMAGE = "docker://docker.io/library/writer:1"
+_SCRIPT = """echo "$VERSION:$(cat /rows/note)" >> /files/starts
+while sleep 0.02; do echo >> /rows/count; echo >> /files/count; done"""
+_numbers = itertools.count(1)
+
+
+def prepare_grid(make_grid):
+    """Make a grid of one node, with the images of such apps, and a `RestServer` as its ``store``."""
+    grid = make_grid(1, "--cpu", "2", "--trial-time", "1")
+    push_restic_images(grid.registry)
+    files = {"/rows": folder(uid=1000, gid=50, mode=0o750), "/rows/note": entry("new\n", uid=1000)}
+    grid.registry.push("library/writer:1", busybox(files))
+    grid.store = RestServer(grid.add_host(9))
+    return grid
+
+
+def seal_login(node, prefix="", **changes):
+    """The secrets with which a backup container opens a repository."""
+    variables = {**LOGIN, "RESTIC_PASSWORD": PASSWORD, **changes}
+    return {f"{prefix}{name}": seal(node.node_id, value) for name, value in variables.items()}
+
+
+class Writer(Revisions):
+    """Its program adds a byte to ``count`` in both volumes by turns, and notes in ``starts`` what each start found.
+
+    ``service`` has options of that container, and ``options`` those of the backup container.
+    """
+
+    def __init__(self, grid, service=None, *, grace=False, **options):
+        number = next(_numbers)
+        self.grid = grid
+        self.node = node = grid.nodes[0]
+        self.name = f"app{number}"
+        self.url = grid.store.url(self.name)
+        writer = self.describe_container(WRITER, "", flist=_IMAGE, entrypoint=shell(_SCRIPT))
+        writer["environment"] = {"VERSION": "1"}
+        writer["options"] = {"name": "writer", "millicores": 100, **(service or {})}
+        backup = self.describe_container(BACKUP, "/volumes", flist=RESTIC_IMAGE, capacity={"cpu": 1, "memory": 512})
+        backup["secret_environment"] = seal_login(node) | seal_login(node, "FROM_")
+        backup["options"] = {"name": "backup", "millicores": 250, "backup": {"to": self.url}, **options}
+        reservation = grid.order(
+            networks=[grid.network(node, name=self.name, ports=10 * number)],
+            volumes=[{"node_id": node.node_id, "size": 1} for _ in (ROWS, FILES)],
+            containers=[writer, backup],
+            text={"grace": True} if grace else {},
+        )
+        super().__init__(grid, reservation)
+
+    def __enter__(self):
+        return self
+
+    def __exit__(self, *_):
+        self.grid.delete(self.reservation)
+
+    def describe_container(self, number, parent, **fields):
+        """A container that has both volumes in a folder."""
+        names = {ROWS: "rows", FILES: "files"}
+        mounts = [{"volume_id": f"-{volume}", "mountpoint": f"{parent}/{name}"} for volume, name in names.items()]
+        connections = [{"network_id": self.name, "ipaddress": f"10.10.1.{number}"}]
+        return self.grid.container(self.node, volumes=mounts, network_connection=connections, **fields)
+
+    def wait(self):
+        """Wait until it runs, and return its first snapshot."""
+        self.grid.wait(self.reservation)
+        return until(self.snapshots, "its first snapshot")[0]
+
+    def report(self):
+        """What the node last said of its backups."""
+        return self.grid.report(self.reservation, BACKUP)["backup"]
+
+    def snapshots(self):
+        """Those of that report."""
+        return self.report().get("snapshots", [])
+
+    def state_of(self, number):
+        """The status and the message of a workload."""
+        (found,) = (each for each in self.status().workloads if each.workload_id == f"{self.id}-{number}")
+        return str(found.status), found.message
+
+    def disk(self, number):
+        """Where this process finds the files of a volume."""
+        (found,) = self.node.folder.glob(f"workloads/{self.id}-{number}.*")
+        return self.node.path(found / "disk")
+
+    def starts(self):
+        """The version of each start, with the note that it found."""
+        return (self.disk(FILES) / "starts").read_text().split()
+
+    def count(self):
+        """How often its program has written."""
+        return (self.disk(ROWS) / "count").stat().st_size
+
+    def wait_for_writes(self):
+        """Wait until its program writes."""
+        before = self.count()
+        until(lambda: self.count() > before + 1, "a write of the app")
+
+    def inside(self, script):
+        """What a script prints that runs beside its program."""
+        return self.grid.inside(self.reservation, WRITER, script)
+
+    def ask(self, number, request):
+        """What a tool of the node writes."""
+        with self.grid.laptop.network():
+            hop = ssh_protocol.Hop(self.node.address, 2222, self.node.node_id, f"{self.id}-{number}")
+            connection = SshConnection(self.world.alice.key, [[hop]])
+        output = bytearray()
+        with connection:
+            assert connection.run(request, output.extend, output.extend) == 0, output
+        return bytes(output)
+
+    def back_up(self):
+        """Ask for a snapshot, and return it."""
+        return json.loads(self.ask(BACKUP, ssh_protocol.Backup()))
+
+    def back_up_meanwhile(self):
+        """Ask for a snapshot in another thread, and return its future."""
+        threads = ThreadPoolExecutor(1)
+        asked = threads.submit(self.back_up)
+        threads.shutdown(wait=False)
+        return asked
+
+    def restic(self, *argv):
+        """Run plain restic on its repository."""
+        return self.grid.store.restic(self.name, *argv)
+
+    def list_files(self, snapshot):
+        """The entries of a snapshot by their paths."""
+        lines = self.restic("ls", "--json", "--no-lock", snapshot["id"]).splitlines()[1:]
+        return {each["path"]: each for each in map(json.loads, lines)}
+
+    def list_good(self):
+        """The ids of the snapshots that plain restic finds with the tag."""
+        return {each["id"] for each in self.grid.store.snapshots(self.name, "--tag", "good")}
+
+    def restoring(self, snapshot, **more):
+        """The options of a next revision that restores a snapshot."""
+        return {BACKUP: {"restore": {"snapshot": snapshot["id"], "number": self.history().next, **more}}}
