@@ -326,7 +326,7 @@ class Machine:
         self.ssh_ports.listen(netns)
         self.gateway.sync()
         peers = Peers(workload, resource, netns, self._hosts_of)
-        publisher = Publisher(self.gateway, workload, self._tasks.notify)
+        publisher = Publisher(self.gateway, workload, self._tasks.notify, partial(self.apps.is_stopped, workload))
         task.is_created = True
         task.set("pending")  # wakes up the containers that wait
         while True:

@@ -139,8 +139,10 @@ class App:
 
     def list_tasks(self) -> list[Task]:
         """Return the tasks of its users and volumes. Each start, stop, hold, growth and deletion replaces one."""
+        prefix = f"{self.origin.reservation_id}-"
         volumes = [task for task in self._tasks if task.workload.kind == "volume"]
-        return [*self.list_users(), *(task for task in volumes if origin_of(task.workload) == self.origin)]
+        volumes = [task for task in volumes if task.workload.gwid.startswith(prefix)]
+        return [*self.list_users(), *volumes]
 
     def is_at_rest(self) -> bool:
         """Return whether all its users are stopped or done, and are meant to stay so."""
@@ -150,6 +152,8 @@ class App:
             if not (task.is_finished and is_quiet(task)):
                 return False
             workload = task.workload
+            if workload.gwid in self.changing and not workload.is_suspended:
+                return False
             is_stopped = workload.options.stopped and services.get(workload.gwid, workload.options).stopped
             if not (is_stopped or workload.is_suspended or task.deletes or (task.result_data or {}).get("done")):
                 return False

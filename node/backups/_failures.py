@@ -38,6 +38,10 @@ class Interrupted(Exception):
     """Ends a backup or a prune that something else has overtaken. That is no failure."""
 
 
+class PauseTooLong(RuntimeError):
+    """The volumes have thawed before the final pass had ended."""
+
+
 class ResticError(RuntimeError):
     """restic has failed. ``status`` is None if the node has given up on it."""
 

@@ -13,6 +13,7 @@ from ..containers._volume_populate import COPY_TIMEOUT, open_folder
 from ..system._process import run
 from ..system._tasks import Task
 from . import _freezer
+from ._failures import PauseTooLong
 
 
 class Freeze:
@@ -49,7 +50,7 @@ class Freeze:
         if process is None or process.returncode:
             raise RuntimeError("the volumes did not stay frozen during the backup")
         if not printed:
-            raise RuntimeError(f"the backup needs a pause of more than {self._limit:g} s; raise its max_pause")
+            raise PauseTooLong(f"the backup needs a pause of more than {self._limit:g} s; raise its max_pause")
         return float(printed)
 
     def close(self) -> tuple[bytes, bytes]:

@@ -9,7 +9,12 @@ from ...words import DAY
 from ..system._tasks import Task
 from ..system._workload import LocalWorkload
 from ._app import App
+from ._failures import PauseTooLong
 
+MAX_UNPAID = 3600.0
+"""The seconds for which a backup container can run during one suspension. Retries leave half of them to requests."""
+
+_CALM_PER_PAUSE = 60  # after a pause in vain, the app runs undisturbed for this multiple of it
 _SETTLE_TIMEOUT = 120.0  # seconds after which a revision that has not settled no longer delays snapshots
 
 # Seconds between attempts, doubled by each failure.
@@ -28,9 +33,9 @@ class Backoff:
     def is_over(self) -> bool:
         return time.monotonic() >= self._until
 
-    def extend(self) -> None:
+    def extend(self, minimum: float = 0) -> None:
         self._delay = min(max(2 * self._delay, _FIRST_BACKOFF), _MAX_BACKOFF)
-        self._until = time.monotonic() + self._delay
+        self._until = time.monotonic() + max(self._delay, minimum)
 
 
 class Schedule:
@@ -72,7 +77,7 @@ class Schedule:
         if not self._backoff.is_over:
             return False
         if self._workload.is_suspended:
-            return self.find_rest() not in (None, app.state.rest)
+            return self.find_rest() not in (None, app.state.rest) and app.state.unpaid < MAX_UNPAID / 2
         return self._is_routine_due()
 
     def is_maintenance_due(self) -> bool:
@@ -84,9 +89,10 @@ class Schedule:
         self._failed_rest = None
         self._backoff = Backoff()
 
-    def note_failure(self, rest: tuple[int, bool] | None) -> None:
+    def note_failure(self, rest: tuple[int, bool] | None, error: Exception) -> None:
         self._failed_rest = rest
-        self._backoff.extend()
+        calm = min(_CALM_PER_PAUSE * self._backup.max_pause, self._backup.every)
+        self._backoff.extend(calm if isinstance(error, PauseTooLong) else 0)
 
     def _is_routine_due(self) -> bool:
         app = self._app
@@ -94,6 +100,8 @@ class Schedule:
         is_starting = any(task.state == "pending" for task in app.list_users())
         is_settled = app.settled == app.revision.text.number and not is_starting
         if not is_settled and time.monotonic() - app.revision.arrived < _SETTLE_TIMEOUT:
+            return False
+        if not (is_settled or history.snapshots or any(task.has_started for task in app.list_users())):
             return False
         if history.failure or not history.snapshots or (is_settled and history.settled != app.settled):
             return True

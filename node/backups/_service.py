@@ -17,12 +17,11 @@ from ._failures import Interrupted, describe_error
 from ._repository import maintain, open_repository
 from ._restic import Restic
 from ._restoring import Restoring
-from ._schedule import Backoff, Schedule
+from ._schedule import MAX_UNPAID, Backoff, Schedule
 from ._snapshots import Snapshots, check_unchanged
 from ._state import read_access
 
-_CLOCK_INTERVAL = 1.0  # seconds between two looks at the clock
-_MAX_UNPAID = 3600.0  # seconds for which the container can run during one suspension
+_CLOCK_INTERVAL = 2.0  # seconds between two looks at the clock
 _MAX_ACCEPTED = 8  # versions
 _FAILURES = (RuntimeError, OSError, InputError)
 
@@ -137,7 +136,7 @@ class _Service:
                 snapshot = self._take_at_rest(tasks) if rest else self._take_running()
         except _FAILURES as error:
             self._task.raise_if_cancelled()
-            self._schedule.note_failure(rest)
+            self._schedule.note_failure(rest, error)
             app.record_history(self._backup.to, failure=describe_error(error))
             for request in requests:
                 request.set_exception(RuntimeError(describe_error(error)))
@@ -153,6 +152,8 @@ class _Service:
         def watch() -> None:
             self._watch()
             check_unchanged(self._app, tasks)
+            if not self._app.is_at_rest():
+                raise Interrupted
 
         return Snapshots(self._app, self._restic).take_stopped(self._app.build_manifest(), watch)
 
@@ -181,7 +182,7 @@ class _Service:
         self._task.raise_if_cancelled()
         if self._app.obstacle:
             raise Interrupted
-        if self._unpaid_since is not None and time.monotonic() - self._unpaid_since > _MAX_UNPAID:
+        if self._unpaid_since is not None and time.monotonic() - self._unpaid_since > MAX_UNPAID:
             raise RuntimeError("it has expired, and has used up its time for backups; extend it")
 
     @contextmanager

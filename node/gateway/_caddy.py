@@ -207,9 +207,9 @@ def is_own_address(address: str) -> bool:
     return False
 
 
-def accepts(address: str, port: int) -> bool:
+def accepts(address: str, port: int, timeout: float = 2) -> bool:
     """Return whether a TCP port accepts connections."""
-    with suppress(OSError), socket.create_connection((address, port), 2):
+    with suppress(OSError), socket.create_connection((address, port), timeout):
         return True
     return False
 

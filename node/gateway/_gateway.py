@@ -34,6 +34,7 @@ from ._routes import Routes
 logger = logging.getLogger(__name__)
 
 _POLL_INTERVAL = 2.0  # seconds between reads of the file ``blocked``, and between restarts of a failing Caddy
+_PROBE_TIMEOUT = 0.7  # seconds; nothing answers for a stopped container, and a new probe is quicker than TCP's retry
 _CERTIFICATE_TIMEOUT = 60.0  # seconds
 _REFUSAL_PAUSE = 1800.0  # seconds without a request for a name that the authority has refused
 _CADDY_TIMEOUT = 10.0  # seconds for Caddy to come back after it exited
@@ -128,6 +129,13 @@ class Gateway:
         if self._is_down:
             return "the gateway's web server does not run; its farmer has to repair it", is_lost
         return "", is_lost
+
+    def is_unanswered(self, key: Key) -> bool:
+        """Return whether a claim still waits for its port, to take a name over. Unlike `serve`, this asks no DNS."""
+        claim = self._claims.get(key)
+        if claim is None or not self._claims.would_replace(key) or not (address := self._routes.address_of(claim)):
+            return False
+        return not accepts(address, claim.port, _PROBE_TIMEOUT)
 
     def serve(self, key: Key) -> None:
         """Publish a claim, and return when its name has a certificate. This can take a minute.

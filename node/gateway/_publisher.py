@@ -30,17 +30,24 @@ class _Name:
     blocker: tuple[str, bool] = "", False  # the last result of `Gateway.blocker_of`
     due: float = -math.inf  # its next attempt, by `time.monotonic`
     backoff: float = 0.0
+    probes_until: float = -math.inf  # until then, an attempt goes on only if the port of its container answers
     is_busy: bool = False  # an attempt is running; meanwhile only its thread writes these fields
 
 
 class Publisher:
-    """The names of one network. Use it only from its task. ``notify`` is called when `has_news` turns true."""
+    """The names of one network. Use it only from its task. ``notify`` is called when `has_news` turns true.
 
-    def __init__(self, gateway: Gateway, workload: LocalWorkload, notify: Callable[[], None]) -> None:
+    While ``is_stopped`` says so of its app, a name can wait for its container without a limit.
+    """
+
+    def __init__(
+        self, gateway: Gateway, workload: LocalWorkload, notify: Callable[[], None], is_stopped: Callable[[], bool]
+    ) -> None:
         routes, self._problems = gateway.read(workload)
         self._names = [_Name((workload.name, each.name), ("pending", f"publishing {each.name}")) for each in routes]
         self._gateway = gateway
         self._notify = notify
+        self._is_stopped = is_stopped
         self._started = time.monotonic()
         self._generation = gateway.generation
         self._has_outcome = False
@@ -57,6 +64,8 @@ class Publisher:
         for name in (each for each in self._names if not each.is_busy):
             blocker = self._gateway.blocker_of(name.key)
             if name.due <= time.monotonic() or blocker != name.blocker:
+                if blocker != name.blocker:
+                    name.probes_until = -math.inf
                 name.blocker = blocker
                 name.is_busy = True
                 threading.Thread(target=self._attempt, args=(name,), name=name.key[1], daemon=True).start()
@@ -72,12 +81,25 @@ class Publisher:
         return [*refused, *statuses.values()], {"urls": urls} if statuses else {}
 
     def _attempt(self, name: _Name) -> None:
+        if self._is_stopped():
+            self._started = time.monotonic()
+        is_waiting = time.monotonic() < name.probes_until and self._gateway.is_unanswered(name.key)
+        delay = _MOVE_INTERVAL if is_waiting else self._serve(name)
+        name.due = time.monotonic() + delay
+        name.is_busy = False
+        self._has_outcome = True
+        self._notify()
+
+    def _serve(self, name: _Name) -> float:
+        """Try to publish a name, and return the seconds until its next attempt."""
+        name.probes_until = -math.inf
         try:
             self._gateway.serve(name.key)
         except InProgress as progress:
             is_early = time.monotonic() - self._started < _MOVE_TIMEOUT
             name.status = "pending" if is_early and name.status[0] == "pending" else "failed", str(progress)
-            delay = _MOVE_INTERVAL if is_early else _MAX_BACKOFF
+            name.probes_until = time.monotonic() + _MAX_BACKOFF
+            delay = _MOVE_INTERVAL
         except Exception as error:  # noqa: BLE001 - it concerns only this name, whose customer reads it
             name.status = "failed", str(error) if isinstance(error, RuntimeError) else in_words(error)
             delay = name.backoff = min(max(1.5 * name.backoff, _FIRST_BACKOFF), _MAX_BACKOFF)
@@ -85,7 +107,4 @@ class Publisher:
             name.status = ("ok", "")
             name.backoff = 0.0
             delay = _CHECK_INTERVAL
-        name.due = time.monotonic() + delay
-        name.is_busy = False
-        self._has_outcome = True
-        self._notify()
+        return delay

@@ -88,7 +88,7 @@ class Inside:
                 continue
             mounts = self.volumes_of(other)
             writable = mounts.keys() - read_only_mounts(other.options, mounts)
-            if runs(task) and not other.options.backup and any(mounts[mountpoint] in volumes for mountpoint in writable):
+            if runs(task) and not other.options.backup and any(mounts[path] in volumes for path in writable):
                 writers.append(other)
         return writers
 

@@ -4,6 +4,9 @@ import pytest
 from support.machines.backed_up import BACKUP, FILES, ROWS, WRITER, Writer, prepare_grid
 from support.waiting import until
 
+from workloadmanager.client import ssh_protocol
+from workloadmanager.errors import Conflict
+
 pytestmark = pytest.mark.node
 
 MISSING = {"id": "5" * 64}
@@ -106,3 +109,65 @@ def test_a_restore_stops_a_container_before_the_one_that_it_depends_on(app):
     end = int(app.restic("dump", "--no-lock", present["id"], "/volumes/rows/end"))
     assert end < app.list_files(present)["/volumes/rows/count"]["size"]
     until(lambda: f"wm-{app.id}-6-" in app.node.podman("ps"), "the start of the dependent")
+
+
+@pytest.mark.long
+@pytest.mark.parametrize(("step", "fault"), [("ls", "kill_agent"), ("restore", "kill_agent"), ("restore", "reboot")])
+def test_a_restore_resumes_after_a_crash_and_nothing_starts_before_its_end(app, step, fault):
+    with app.holding(step) as wait:
+        app.sign({WRITER: {"environment": {"VERSION": "2"}}}, app.restoring(app.first))
+        wait()
+        until(lambda: app.state_of(BACKUP)[1].startswith("restoring snapshot"), "its progress")
+        with pytest.raises(Conflict, match="waiting for its data to be restored"):
+            app.ask(WRITER, ssh_protocol.Run((b"true",)))
+        (app.disk(ROWS) / "note").write_text("half\n")
+        getattr(app.node, fault)()
+        app.node.start_agent()
+    until(lambda: app.report().get("restored"), "the restore")
+    app.wait()
+    assert app.starts() == ["1:new", "2:new"]
+    assert sum("stopped" in each for each in app.snapshots()) == 1
+
+
+def take_damaged_snapshot(app):
+    """Return a snapshot of which the repository has lost one file. The app then has the note ``present``."""
+    app.inside("head -c 1000000 /dev/urandom > /rows/lost")
+    snapshot = app.back_up()
+    app.list_packs()[-1].unlink()
+    app.inside("rm /rows/lost; echo present > /rows/note")
+    return snapshot
+
+
+def test_after_a_restore_has_failed_halfway_the_app_runs_on_its_present_data_and_it_is_not_tried_again(app):
+    app.run({WRITER: {"environment": {"VERSION": "2"}}}, app.restoring(take_damaged_snapshot(app)))
+    assert app.message(BACKUP).startswith("the repository is damaged")
+    assert app.starts() == ["1:new", "1:present"]
+    assert not (app.disk(ROWS) / "lost").exists()
+    app.run(options={BACKUP: {"attempt": 1}})
+    assert (app.message(BACKUP), app.report().get("restored")) == ("", None)
+    assert sum("stopped" in each for each in app.snapshots()) == 1
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("way_out", ["repair", "restore"])
+def test_an_app_whose_present_data_cannot_come_back_stays_down_and_says_why(app, way_out):
+    damaged = take_damaged_snapshot(app)
+    good = app.list_good()
+    with app.holding("tag") as wait:
+        app.sign(options=app.restoring(damaged))
+        wait()
+        (present,) = app.list_good() - good
+        file = app.grid.store.folder / app.name / "snapshots" / present
+        hidden = file.rename(app.grid.store.folder / present)
+        for cached in app.disk(BACKUP).glob(f"cache/*/snapshots/*/{present}"):
+            cached.unlink()
+    app.wait_for_failure("the node keeps trying")
+    until(lambda: "is not back yet" in app.state_of(WRITER)[1], "the reason")
+    assert app.state_of(WRITER)[0] == "error"
+    assert app.starts() == ["1:new"]
+    if way_out == "repair":
+        hidden.rename(file)
+    else:
+        app.run(options=app.restoring(app.first))
+    app.wait()
+    assert app.starts() == ["1:new", "1:present" if way_out == "repair" else "1:new"]

@@ -3,14 +3,16 @@
 import itertools
 import json
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import contextmanager
 
 from workloadmanager.client import SshConnection, ssh_protocol
 from workloadmanager.signing import seal
 
 from ..waiting import until
 from .images import busybox, entry, folder
+from .node_grids import application
 from .real_node import Revisions, shell
-from .repositories import LOGIN, PASSWORD, RESTIC_IMAGE, RestServer, push_restic_images
+from .repositories import LOGIN, PASSWORD, RESTIC_IMAGE, RestServer
 
 ROWS, FILES, WRITER, BACKUP = 2, 3, 4, 5
 """The ids of its workloads, after its network."""
@@ -18,13 +20,19 @@ ROWS, FILES, WRITER, BACKUP = 2, 3, 4, 5
 _IMAGE = "docker://docker.io/library/writer:1"
 _SCRIPT = """echo "$VERSION:$(cat /rows/note)" >> /files/starts
 while sleep 0.02; do echo >> /rows/count; echo >> /files/count; done"""
+_RESTIC = """#!/bin/sh
+/usr/bin/restic "$@" || exit
+case "$*" in *--exclude-file*) step=final;; *) step=$1;; esac
+while [ -e /cache/hold-$step ]; do touch /cache/held-$step; sleep 0.05; done
+"""
+"""Runs restic, and does not end while a test holds its step."""
 _numbers = itertools.count(1)
 
 
 def prepare_grid(make_grid):
     """Make a grid of one node, with the images of such apps, and a `RestServer` as its ``store``."""
     grid = make_grid(1, "--cpu", "2", "--trial-time", "1")
-    push_restic_images(grid.registry)
+    grid.registry.push("restic/restic:0.18.0", application("restic").but({"/usr/local/bin/restic": _RESTIC}))
     files = {"/rows": folder(uid=1000, gid=50, mode=0o750), "/rows/note": entry("new\n", uid=1000)}
     grid.registry.push("library/writer:1", busybox(files))
     grid.store = RestServer(grid.add_host(9))
@@ -136,6 +144,35 @@ class Writer(Revisions):
         asked = threads.submit(self.back_up)
         threads.shutdown(wait=False)
         return asked
+
+    @contextmanager
+    def holding(self, step):
+        """Keep a command of restic, or the ``final`` pass, from ending. Yield a function that waits until it would."""
+        (self.disk(BACKUP) / f"cache/held-{step}").unlink(missing_ok=True)
+        (self.disk(BACKUP) / f"cache/hold-{step}").touch()
+        try:
+            yield lambda: until((self.disk(BACKUP) / f"cache/held-{step}").exists, f"the step {step}")
+        finally:
+            until((self.disk(BACKUP) / "cache").exists, "the mount of its disk")
+            (self.disk(BACKUP) / f"cache/hold-{step}").unlink()
+
+    def wait_for_failure(self, words):
+        """Wait until its report has a failure with some words."""
+        until(lambda: words in self.report().get("failure", ""), f"a failure with '{words}'")
+
+    def list_packs(self):
+        """The files with the data of its repository, the largest last."""
+        return sorted((self.grid.store.folder / self.name).glob("data/*/*"), key=lambda path: path.stat().st_size)
+
+    @contextmanager
+    def editing_record(self):
+        """Yield what the node has recorded of it, to be changed while the agent is away."""
+        self.node.kill_agent()
+        (file,) = self.node.folder.glob(f"backups/{self.id}.*.json")
+        record = json.loads(file.read_text())
+        yield record
+        file.write_text(json.dumps(record))
+        self.node.start_agent()
 
     def restic(self, *argv):
         """Run plain restic on its repository."""

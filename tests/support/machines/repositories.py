@@ -10,7 +10,7 @@ from .node_grids import application
 
 PORT = 8000
 LOGIN = {"RESTIC_REST_USERNAME": "alice", "RESTIC_REST_PASSWORD": "login-of-alice"}
-PASSWORD = "password-of-the-repository"
+PASSWORD = "password-of-the-repository"  # noqa: S105 - only for tests
 RESTIC_IMAGE = "docker://docker.io/restic/restic:0.18.0"
 
 

@@ -1,0 +1,204 @@
+"""Backups under faults: the app goes on running, its volumes thaw, and only whole snapshots are good."""
+
+from base64 import b64encode
+
+import pytest
+from support.machines.backed_up import BACKUP, ROWS, WRITER, Writer, prepare_grid
+from support.machines.hosts import run
+from support.waiting import until
+
+from workloadmanager.client import ssh_protocol
+from workloadmanager.errors import Conflict
+
+pytestmark = pytest.mark.node
+
+
+@pytest.fixture(scope="module")
+def here(shared_grid):
+    """One node and a store. Afterwards, nothing may be left."""
+    grid = prepare_grid(shared_grid)
+    yield grid
+    assert grid.traces() == []
+
+
+@pytest.fixture
+def app(here):
+    with Writer(here, grace=True) as app:
+        app.first = app.wait()
+        yield app
+
+
+def set_backup(app, **settings):
+    """Sign other settings, and wait for the snapshot of that revision."""
+    number = app.history().next
+    app.run(options={BACKUP: {"backup": {"to": app.url, **settings}}})
+    until(lambda: app.snapshots()[-1]["revision"] == number, "a snapshot of that revision")
+
+
+def test_volumes_thaw_when_the_agent_is_killed_and_that_snapshot_is_not_good(app):
+    with app.holding("final") as wait:
+        app.back_up_meanwhile()
+        wait()
+        app.node.kill_agent()
+        app.wait_for_writes()
+    app.node.start_agent()
+    assert app.list_good() == {app.first["id"]}
+
+
+@pytest.mark.long
+def test_the_next_agent_thaws_volumes_whose_freezer_was_killed_too(app):
+    app.node.kill_agent()
+    disk = app.disk(ROWS)
+    run("fsfreeze", "--freeze", disk)
+    try:
+        app.node.start_agent()
+        app.wait_for_writes()
+    finally:
+        run("fsfreeze", "--unfreeze", disk, check=False)
+
+
+@pytest.mark.long
+def test_a_pass_that_takes_longer_than_max_pause_thaws_and_does_not_count(app):
+    set_backup(app, max_pause=3)
+    good = app.list_good()
+    with app.holding("final"), pytest.raises(Conflict, match="needs a pause of more than 3 s"):
+        app.back_up()
+    app.wait_for_writes()
+    app.wait_for_failure("raise its max_pause")
+    assert app.list_good() == good
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("step", ["backup", "final"])
+def test_a_stop_cuts_a_pass_short(app, step):
+    set_backup(app, max_pause=600)
+    with app.holding(step) as wait:
+        asked = app.back_up_meanwhile()
+        wait()
+        app.run(options={WRITER: {"stopped": True}})
+    assert asked.result()["stopped"]
+
+
+@pytest.mark.long
+def test_a_snapshot_during_which_a_tool_writes_is_taken_again(app):
+    app.run(options={WRITER: {"stopped": True}})
+    app.back_up()
+    with app.holding("backup") as wait:
+        asked = app.back_up_meanwhile()
+        wait()
+        app.ask(WRITER, ssh_protocol.Run((b"/rows/by-tool",), entrypoint=b"touch"))
+    assert "/volumes/rows/by-tool" in app.list_files(asked.result())
+
+
+@pytest.mark.long
+def test_a_health_check_that_a_freeze_blocks_does_not_fail_the_app(here):
+    check = {"test": ["CMD-SHELL", "echo >> /rows/checks"], "timeout": 1, "retries": 1}
+    with Writer(here, {"healthcheck": check}) as app:
+        app.wait()
+        set_backup(app, max_pause=40)
+        with app.holding("final"), pytest.raises(Conflict, match="needs a pause"):
+            app.back_up()
+        app.back_up()
+        assert f"workload {app.id}-{WRITER} does not run" not in app.node.log.read_text()
+
+
+@pytest.mark.long
+def test_an_app_stays_ok_through_a_reboot_while_its_repository_is_away_and_backups_resume(app):
+    store = app.grid.store
+    store.stop()
+    try:
+        with app.editing_record() as record:
+            record["histories"][app.url]["snapshots"][0]["time"] -= 3600
+            app.node.reboot()
+        app.wait_for_failure("the repository cannot be reached")
+        assert set(app.grid.status(app.reservation).values()) == {"ok"}
+        app.wait_for_writes()
+    finally:
+        store.start()
+    until(lambda: "failure" not in app.report(), "the next backup")
+    assert [each["id"] == app.first["id"] for each in app.snapshots()] == [True, False]
+
+
+@pytest.mark.long
+def test_a_full_repository_is_reported_and_keeps_its_snapshots(app):
+    store = app.grid.store
+    app.inside("head -c 20000000 /dev/urandom > /rows/large")
+    store.stop()
+    store.start("--max-size", "10000000")
+    try:
+        with pytest.raises(Conflict, match="the repository is full"):
+            app.back_up()
+        assert app.list_good() == {app.first["id"]}
+    finally:
+        store.stop()
+        store.start()
+    app.back_up()
+
+
+@pytest.mark.long
+def test_a_repository_that_is_gone_is_not_initialised_again(app):
+    app.grid.store.remove(app.name)
+    with pytest.raises(Conflict, match="there is no repository"):
+        app.back_up()
+    app.run(options={BACKUP: {"attempt": 1}})
+    assert "the repository is gone" in app.message(BACKUP)
+    assert not (app.grid.store.folder / app.name).exists()
+
+
+@pytest.mark.long
+def test_backups_go_on_after_a_stale_lock_and_after_the_last_snapshot_was_deleted(app):
+    app.restic("forget", app.first["id"])
+    dying = ("backup", "--stdin-from-command", "--", "sh", "-c", "kill -9 $PPID")
+    app.grid.store.restic(app.name, *dying, check=False)
+    assert app.restic("list", "locks", "--no-lock")
+    snapshot = app.back_up()
+    until(lambda: app.snapshots() == [snapshot], "the new list")
+
+
+@pytest.mark.long
+def test_the_daily_work_removes_drafts_and_finds_damage(app):
+    def let_a_day_pass():
+        with app.editing_record() as record:
+            record["histories"][app.url]["maintained"] -= 86_400
+
+    assert app.grid.store.snapshots(app.name, "--tag", "draft")
+    with app.holding("check") as wait:
+        let_a_day_pass()
+        wait()
+    assert [each["id"] for each in app.grid.store.snapshots(app.name)] == [app.first["id"]]
+    app.list_packs()[-1].unlink()
+    let_a_day_pass()
+    app.wait_for_failure("the daily check has failed: the repository is damaged")
+    app.wait_for_writes()
+
+
+@pytest.mark.long
+def test_a_certificate_is_accepted_only_if_the_container_names_its_authority(app):
+    host = app.grid.store.host
+    names = ("-subj", "/CN=store", "-addext", f"subjectAltName=IP:{host.address}")
+    host.run("openssl", "req", "-x509", "-nodes", "-newkey", "rsa:2048", "-keyout", "key", "-out", "pem", *names)
+    tls = ("--tls", "--tls-key", "key", "--tls-cert", "pem")
+    host.start("rest-server", "--path", app.grid.store.folder, "--listen", ":8443", *tls)
+    until(lambda: host.fetch(f"https://{host.address}:8443/", "--insecure"), "the start of the server")
+    url = f"rest:https://{host.address}:8443/private"
+    app.run(options={BACKUP: {"backup": {"to": url}}})
+    assert app.message(BACKUP).startswith("the certificate of the repository's server is not accepted")
+    files = {"/etc/authority.pem": {"content": b64encode((host.home / "pem").read_bytes()).decode()}}
+    app.run({BACKUP: {"environment": {"RESTIC_CACERT": "/etc/authority.pem"}}}, {BACKUP: {"files": files}})
+    assert app.report()["repository"] == url
+    assert app.wait() != app.first
+
+
+def test_a_suspended_app_gets_a_last_snapshot_and_its_backup_container_runs_only_for_snapshots(app):
+    app.world.clock.now = app.status().ends
+    until(lambda: app.snapshots()[-1].get("stopped"), "the last snapshot")
+    assert app.list_files(app.snapshots()[-1])["/volumes/rows/count"]["size"] == app.count()
+    assert app.back_up()["stopped"]
+    assert app.node.podman("ps", "--quiet") == ""
+    assert app.grid.report(app.reservation, BACKUP)["suspended"]
+
+    with app.holding("backup"):
+        with app.editing_record() as record:
+            record.update(unpaid=3597, rest=None)
+        app.wait_for_failure("has used up its time for backups")
+        assert app.node.podman("ps", "--quiet") == ""
