@@ -50,11 +50,13 @@ class Farms:
         alice = grid.world.alice
         manager.farms_edit(farm_id=manager.directory.find_farm(grid.farm).id, farmer_tid=alice.tid)
         manager.directory.add_farm(name="hills", farmer_tid=alice.tid)
-        self.gateway = self.public.add_gateway("--name", "gate", *options).start_agent()
-        self.north = grid.add_node("--name", "north", *options, network=FAR).start_agent()
-        self.south = grid.add_node("--name", "south", "--farm", "hills", *options, network=FAR).start_agent()
+        self.gateway = self.public.add_gateway(*options, network=FAR).start_agent()  # containers reach no LAN
+        self.north = grid.add_node(*options).start_agent()
+        self.south = grid.add_node("--farm", "hills", *options).start_agent()
         push_restic_images(grid.registry)
         grid.wait_for_offers()
+        for name, node in {"gate": self.gateway, "north": self.north, "south": self.south}.items():
+            manager.nodes_edit(node_id=node.node_id, name=name)
         grid.give_laptop_to_alice()
         grid.laptop.environment |= {"PASSWORD": "correct-horse", "RESTIC_CACERT": str(self.public.authority.root)}
 

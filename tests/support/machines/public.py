@@ -20,7 +20,7 @@ from ipaddress import ip_address
 from playwright.sync_api import sync_playwright
 
 from ..waiting import TIMEOUT, until
-from .hosts import FAR, HOME, NAMESERVER, Host, Internet, run
+from .hosts import FAR, HOME, NAMESERVER, NEAR, Host, Internet, run
 from .nodes import RealNode
 
 PROGRAMS = ("caddy", "pebble", "openssl", "certutil")
@@ -224,9 +224,10 @@ class Public:
         self.authority = Authority(grid.internet, lifetime)
         self.visitor = Visitor(grid.internet, 80, self.authority)
 
-    def add_gateway(self, *options, domain=DOMAIN):
+    def add_gateway(self, *options, domain=DOMAIN, network=NEAR):
         """Add a gateway whose agent does not run yet, and point the names below its domain at it."""
-        node = self.grid.add_node("--gateway-domain", domain, "--acme", self.authority.url, *options, kind=Gateway)
+        options = ("--gateway-domain", domain, "--acme", self.authority.url, *options)
+        node = self.grid.add_node(*options, kind=Gateway, network=network)
         node.agent_environment["SSL_CERT_FILE"] = str(self.authority.bundle)
         self.dns[f"*.{domain}"] = node.address
         return node
