@@ -29,6 +29,8 @@ class BackupContainer:
     def __init__(self, lifecycle: ContainerLifecycle, task: Task) -> None:
         self.lifecycle = lifecycle
         self.task = task
+        mounts = task.workload.spec["volumes"]
+        self.volume_ids: dict[str, str] = {PurePosixPath(each["mountpoint"]).name: each["volume_id"] for each in mounts}
         self.disks: dict[str, Path] = {}  # the volumes by the names of their folders, once it has started
         self._shared = task.workload.folder / "app"  # read-only in the container
 
@@ -44,7 +46,7 @@ class BackupContainer:
         namespaces = lifecycle.dependencies.networks(task)
         volumes = lifecycle.dependencies.volumes(task)
         mounts = workload.spec["volumes"]
-        self.disks = {PurePosixPath(each["mountpoint"]).name: volumes[each["volume_id"]] for each in mounts}
+        self.disks = {name: volumes[gwid] for name, gwid in self.volume_ids.items()}
         disk = mount_disk(workload.folder, lifecycle.root_size, workload.uid_base)
         folders = self._make_folders(disk)
         mounts = [*mounts, *({"volume_id": path, "mountpoint": path} for path in folders)]

@@ -28,6 +28,7 @@ _CAUSES = {
     r"dial tcp|connection reset|i/o timeout|\(50[234]\)": "the repository cannot be reached",
     r"no space left on device": "there is not enough space",
     r"verification failed|invalid data|contains errors|not found in|<data/.*not exist": "the repository is damaged",
+    r"missing in repo|index is not complete": "the repository is damaged",
 }
 _SECRET = re.compile("PASSWORD|SECRET|TOKEN|KEY")
 _NOISE = re.compile(r"Fatal: | returned error, retrying after [^:]*|(?<=://)[^/@\s]*@")

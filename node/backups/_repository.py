@@ -50,7 +50,7 @@ def open_repository(app: App, restic: Restic) -> None:
         output = restic.run("init", "--json", watch=limit_time(_INIT_TIMEOUT), patience=2)
     found = read_message(output.replace(b"\n", b""), _Identified).id
     if found != known:
-        app.record_history(url, config_id=found, snapshots=(), settled=0, damage="", maintained=time.time())
+        app.record_history(url, config_id=found, snapshots=(), last=0, settled=0, damage="", maintained=time.time())
         app.record(rest=None)
 
 

@@ -51,11 +51,12 @@ class Restoring:
         task.set("pending", f"{progress}: stopping the app")
         stop_users(app, task, container.lifecycle)
         task.set("pending", f"{progress}: saving the present data")
-        earlier = app.state.overwrite or Overwrite((), self._save_present(), self._own.access)
-        app.record(overwrite=msgspec.structs.replace(earlier, folders=tuple(sorted({*earlier.folders, *folders}))))
+        earlier = app.state.overwrite or Overwrite({}, self._save_present(), self._own.access)
+        written = {name: container.volume_ids[name] for name in folders}
+        app.record(overwrite=msgspec.structs.replace(earlier, volumes={**written, **earlier.volumes}))
         task.set("pending", f"{progress}: writing the volumes")
         _write(source, restore.snapshot, folders)
-        self._write_back(earlier, set(earlier.folders) - folders)
+        self._write_back(earlier, [name for name, gwid in earlier.volumes.items() if gwid not in written.values()])
         is_new = app.state.is_new and restore.preload
         app.record(restored=restore.number, is_new=is_new, overwrite=None, undo_failure="", before=None, rest=None)
 
@@ -70,7 +71,7 @@ class Restoring:
         if not (overwrite := self._app.state.overwrite):
             return
         try:
-            self._write_back(overwrite, overwrite.folders)
+            self._write_back(overwrite, overwrite.volumes)
         except (RuntimeError, OSError) as error:
             what = f"a restore has failed, and the earlier data in snapshot {overwrite.way_back[:8]} is not back yet"
             self._app.record(undo_failure=f"{what}: {describe_error(error)}; the node keeps trying")
@@ -87,7 +88,10 @@ class Restoring:
 
     def _write_back(self, overwrite: Overwrite, folders: Collection[str]) -> None:
         container = self._own.container
-        mounted = container.disks.keys() & folders
+        mounted = [name for name in folders if overwrite.volumes[name] in container.volume_ids.values()]
+        for name in mounted:
+            if container.volume_ids.get(name) != overwrite.volumes[name]:
+                raise RuntimeError(f"volume {overwrite.volumes[name]} has to be mounted at {VOLUMES_FOLDER}/{name}")
         if overwrite.way_back:
             is_own = overwrite.access.url == self._own.access.url  # whose login can be newer
             _write(self._own if is_own else Restic(container, overwrite.access), overwrite.way_back, mounted)

@@ -101,11 +101,11 @@ class Schedule:
         is_settled = app.settled == app.revision.text.number and not is_starting
         if not is_settled and time.monotonic() - app.revision.arrived < _SETTLE_TIMEOUT:
             return False
-        if not (is_settled or history.snapshots or any(task.has_started for task in app.list_users())):
+        if not (is_settled or history.last or any(task.has_started for task in app.list_users())):
             return False
-        if history.failure or not history.snapshots or (is_settled and history.settled != app.settled):
+        if history.failure or (is_settled and history.settled != app.settled):
             return True
-        return not 0 <= time.time() - history.snapshots[-1].time < self._backup.every
+        return not 0 <= time.time() - history.last < self._backup.every
 
 
 def _is_writing(task: Task) -> bool:

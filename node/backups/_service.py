@@ -14,7 +14,7 @@ from ._app import App
 from ._apps import Apps
 from ._container import BackupContainer
 from ._failures import Interrupted, describe_error
-from ._repository import maintain, open_repository
+from ._repository import maintain, open_repository, update_list
 from ._restic import Restic
 from ._restoring import Restoring
 from ._schedule import MAX_UNPAID, Backoff, Schedule
@@ -49,6 +49,7 @@ class _Service:
         self._schedule = Schedule(app, self._workload, backup)
         self._undo_backoff = Backoff()
         self._unpaid_since: float | None = None
+        self._is_list_stale = False
 
     def run(self) -> None:
         if self._workload.is_suspended:
@@ -84,7 +85,7 @@ class _Service:
                 self._restoring.undo()
             self._container.stop()
             raise
-        app.record(accepted=(*app.state.accepted, version)[-_MAX_ACCEPTED:])
+        app.record(accepted=(*app.state.accepted, version)[-_MAX_ACCEPTED:], rest=None)
 
     def _prove(self) -> None:
         app = self._app
@@ -114,6 +115,8 @@ class _Service:
             return self._undo
         if self._schedule.is_snapshot_due():
             return self._back_up
+        if self._is_list_stale:
+            return self._update_list
         return self._maintain if self._schedule.is_maintenance_due() else None
 
     def _refuse_request(self) -> None:
@@ -142,6 +145,7 @@ class _Service:
                 request.set_exception(RuntimeError(describe_error(error)))
         else:
             self._schedule.note_success()
+            self._is_list_stale = not (rest or self._workload.is_suspended)
             app.record_history(self._backup.to, settled=settled)
             app.record(rest=rest if tasks == app.list_tasks() else None)
             for request in requests:
@@ -166,17 +170,24 @@ class _Service:
         return Snapshots(self._app, self._restic).take_running(self._backup.max_pause, watch)
 
     def _maintain(self) -> None:
-        def watch() -> None:
-            self._watch()
-            if self._app.requests or self._schedule.is_urgent():
-                raise Interrupted
-
         try:
-            maintain(self._app, self._restic, watch)
+            maintain(self._app, self._restic, self._give_way)
         except _FAILURES as error:
             self._task.raise_if_cancelled()
             self._schedule.maintenance_backoff.extend()
             self._app.record_history(self._backup.to, damage=f"the daily check has failed: {describe_error(error)}")
+
+    def _update_list(self) -> None:
+        """Notice the snapshots that others have deleted. The next backup reports a repository that is away."""
+        self._is_list_stale = False
+        with suppress(*_FAILURES):
+            update_list(self._app, self._restic, self._give_way)
+
+    def _give_way(self) -> None:
+        """Interrupt the upkeep for a snapshot that somebody waits for."""
+        self._watch()
+        if self._app.requests or self._schedule.is_urgent():
+            raise Interrupted
 
     def _watch(self) -> None:
         self._task.raise_if_cancelled()

@@ -130,7 +130,7 @@ class Snapshots:
         snapshot = msgspec.structs.replace(facts, id=tagged.new_snapshot_id, size=summary.total_bytes_processed)
         url = self._restic.access.url
         snapshots = (*self._app.get_history(url).snapshots, snapshot)
-        self._app.record_history(url, snapshots=snapshots[-_MAX_RECORDED:], failure="")
+        self._app.record_history(url, snapshots=snapshots[-_MAX_RECORDED:], last=snapshot.time, failure="")
         return snapshot
 
     def _check_whole(self) -> None:

@@ -23,6 +23,7 @@ class History(msgspec.Struct, frozen=True, omit_defaults=True):
 
     config_id: str = ""  # restic's id of the repository
     snapshots: tuple[Snapshot, ...] = ()
+    last: int = 0  # the time of the latest snapshot, even if the repository has lost it
     failure: str = ""  # of the latest backup
     damage: str = ""  # why the latest prune or check has failed
     maintained: float = 0  # when they last passed, in Unix time
@@ -33,7 +34,7 @@ class History(msgspec.Struct, frozen=True, omit_defaults=True):
 class Overwrite(msgspec.Struct, frozen=True):
     """A restore has begun to write, so the volumes are neither what they were nor what they should be."""
 
-    folders: tuple[str, ...]
+    volumes: Mapping[str, str]  # the global ids of those volumes, by their folders in a snapshot
     way_back: str  # the snapshot of what they had; empty for a new app
     access: Access  # to the repository of that snapshot
 

@@ -102,11 +102,11 @@ def test_volumes_with_backups_grow_and_are_deleted(app):
     with Writer(app.grid) as other:
         other.wait()
         other.run({ROWS: {"size": 2}})
-        other.wait()
+        other.wait_for_writes()
         assert int(other.inside("df -m /rows | tail -n 1").split()[1]) > 1500
+        other.run({WRITER: {"volumes": other.draft()["containers"][0]["volumes"][:1]}})
         draft = other.without(FILES, delete_data=[FILES])
-        for container in draft["containers"]:
-            del container["volumes"][1]
+        del draft["containers"][1]["volumes"][1]
         other.run(draft=draft)
         assert not list(other.node.folder.glob(f"workloads/{other.id}-{FILES}.*"))
         assert {"/volumes/rows", "/volumes/files"} & other.list_files(other.back_up()).keys() == {"/volumes/rows"}

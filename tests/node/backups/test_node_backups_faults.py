@@ -108,7 +108,7 @@ def test_an_app_stays_ok_through_a_reboot_while_its_repository_is_away_and_backu
     store.stop()
     try:
         with app.editing_record() as record:
-            record["histories"][app.url]["snapshots"][0]["time"] -= 3600
+            record["histories"][app.url]["last"] -= 3600
             app.node.reboot()
         app.wait_for_failure("the repository cannot be reached")
         assert set(app.grid.status(app.reservation).values()) == {"ok"}
@@ -189,6 +189,7 @@ def test_a_certificate_is_accepted_only_if_the_container_names_its_authority(app
     assert app.wait() != app.first
 
 
+@pytest.mark.long
 def test_a_suspended_app_gets_a_last_snapshot_and_its_backup_container_runs_only_for_snapshots(app):
     app.world.clock.now = app.status().ends
     until(lambda: app.snapshots()[-1].get("stopped"), "the last snapshot")
