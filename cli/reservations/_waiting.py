@@ -45,6 +45,7 @@ class Failure(NamedTuple):
     message: str  # of its node
     is_reverted: bool = False
     has_logs: bool = False
+    is_backup: bool = False
 
 
 def has_status(reply: ReservationWithStatus | ReservationWithHistory) -> TypeGuard[ReservationWithStatus]:
@@ -239,7 +240,13 @@ def _find_failures(
     if with_reverted:
         failed += [workload for workload in status.workloads if workload.reverted]
     return [
-        Failure(label_of(workload), workload.message, workload.reverted, bool(workload.image_digest))
+        Failure(
+            label_of(workload),
+            workload.message,
+            workload.reverted,
+            has_logs=bool(workload.image_digest),
+            is_backup=workload.workload_id == status.backup.workload_id,
+        )
         for workload in failed
         if not _is_network_at(workload, unserved, reservation.data_reservation)
     ]
@@ -268,6 +275,9 @@ def _unserved(session: Session, reservation_id: int, sites: Sequence[StatusSite]
 
 def _failure(reservation_id: int, failed: Sequence[Failure], *, in_one_line: bool) -> Conflict:
     """Return the error for failed workloads, with the messages of their nodes."""
+    if [failure.is_backup for failure in failed] == [True]:  # its services may well run
+        message = f"a backup or restore of reservation {reservation_id} has failed: {failed[0].message}"
+        return Conflict(message, next_step=f"ps {reservation_id}")
     stopped = [failure for failure in failed if not failure.is_reverted]
     reasons = [
         f"{failure.label} {WENT_BACK if failure.is_reverted else 'failed'}: {failure.message or 'no reason given'}"

@@ -234,10 +234,18 @@ def _change(run: Run, app: drafts.App, reservation_id: int, flags: _Flags, conne
     reply = run.wait(reply)
     if change.postponed:
         second = revise()
-        plan = second.dry_run.plan if second.text and second.dry_run else []
-        if second.postponed or any(step.action != "remove" for step in plan):
+        if not _only_deletes(second):
             message = f"reservation {second.present.id} was changed meanwhile, so no data is deleted; run up again"
             raise Conflict(message, next_step=f"reservation history {second.present.id}")
         run.show(replace(second, remarks=[]))
         reply = run.wait(run.send(second))
     run.finish(reply)
+
+
+def _only_deletes(change: drafts.Change) -> bool:
+    """Return whether a revision does no more than to delete volumes, and to take them out of the backups."""
+    plan = change.dry_run.plan if change.text and change.dry_run else []
+    services = change.present.current.services
+    others = [step for step in plan if step.action != "remove"]
+    is_for_backups = all(step.fields == ["volumes"] and step.workload_id not in services for step in others)
+    return is_for_backups and not change.postponed

@@ -73,6 +73,13 @@ def test_backups_follow_the_volumes_through_changes_and_a_rollback(choir):
     assert list_mounts(choir) == ["/volumes/files", "/volumes/rows"]
 
 
+def test_a_mounted_volume_is_deleted_in_one_command(choir):
+    choir.edit("files:/files, ", "")
+    choir.edit("files: , ", "")
+    choir.sign("up --delete-data files")
+    assert list_mounts(choir) == ["/volumes/rows"]
+
+
 def test_a_service_can_be_called_backup(choir):
     choir.edit("services:", "services:\n  backup: {image: 'busybox:1'}")
     choir.sign("up")

@@ -142,12 +142,14 @@ def test_mariadb_under_commits_comes_back_whole(alice, url):
 def test_a_bucket_takes_backups_and_a_wrong_key_is_found_by_up(alice):
     host = alice.grid.add_host(9)
     host.environment |= {"MINIO_ROOT_USER": "alice", "MINIO_ROOT_PASSWORD": "open-sesame", "MINIO_UPDATE": "off"}
+    (host.home / "buckets/backups").mkdir(parents=True)
     host.start("minio", "server", "--quiet", "buckets")
     until(lambda: "AccessDenied" in host.fetch(f"http://{host.address}:9000"), "the start of minio")
     up = f"up --node north --backup s3:http://{host.address}:9000/backups"
     alice.grid.laptop.environment |= {"AWS_ACCESS_KEY_ID": "alice", "AWS_SECRET_ACCESS_KEY": "wrong"}
     assert "signature" in alice.sign(up, status=1)
     alice.grid.laptop.environment |= {"AWS_SECRET_ACCESS_KEY": "open-sesame"}
+    assert "bucket does not exist" in alice.sign(f"{up}-typo", status=1)
     alice.sign(up)
     assert run_restic(alice, save_note(alice), "dump latest --tag good /volumes/files/note") == "kept"
     alice.north.destroy()
