@@ -23,6 +23,7 @@ from .backups._revisions import write_backups
 from .backups._store import find_store_of
 from .compose import Project, read_project_spec, reservation_name
 from .finishing._kept import KEPT, append_copies, make_copies
+from .finishing._node_support import advise_of_old_server
 from .finishing._secret_digests import Entry
 from .finishing._sources import Sources
 from .inputs._defaults import DATA, compute_payment_deadline
@@ -254,6 +255,7 @@ class App:
             return self._manager.reservation_register(reservation=fields, dry_run=True, status=True)
         except InputError as error:
             if all(problem.path != "status" for problem in error.problems):  # older servers do not know this argument
+                advise_of_old_server(error)
                 raise
         return DryRunWithoutStatus(self._manager.reservation_register(reservation=fields, dry_run=True))
 

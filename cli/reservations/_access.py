@@ -130,7 +130,8 @@ def say_how_to_reach(session: Session, reply: ReservationWithStatus) -> None:
         return
     data = reply.reservation.data_reservation
     where = "at"
-    workloads = reply.status.workloads
+    backup_id = reply.status.backup.workload_id
+    workloads = [workload for workload in reply.status.workloads if workload.workload_id != backup_id]
     inner, outer = rules.answers_at(data, workloads)
     named = [workload for workload in workloads if workload.name]
     names = {address: workload.name for workload in named for address in chain(*rules.answers_at(data, [workload]))}

@@ -4,6 +4,7 @@ import json
 from collections.abc import Collection, Mapping, Sequence
 from copy import deepcopy
 from dataclasses import dataclass
+from functools import cached_property
 
 import msgspec
 
@@ -15,8 +16,10 @@ from ..finishing._secret_digests import Entry, move_digests
 from ..inputs._options import WrittenOptions
 from ..inputs._site_syntax import Publication
 from ..inputs._spec import Spec, WorkloadSpec
+from ..inputs._types import Fields
 from ..placement._gateways import Gateways
 from ..placement._nodes import is_online
+from ..revisions._base import Version
 from ..revisions._matching import FIXED_KINDS
 from ..revisions._rollback import pin_image
 from ._container import Backups, write_login
@@ -31,7 +34,7 @@ _OF_THE_REVISION = ("workload_id", "sealed", "secrets", "attempt", "pull", "stop
 
 @dataclass(frozen=True)
 class Copy:
-    """A copy of an app. Its containers and volumes keep their ids."""
+    """A copy of an app. Its ``stopped`` and ``sites`` have the ids of the original."""
 
     original: Original
     stopped: Collection[int]  # the containers that do not start
@@ -44,6 +47,8 @@ class Copy:
         volumes = version.of("volumes").values()
         containers = [self._copy_container(index, service) for index, service in enumerate(services)]
         disks = [_copy_workload("volumes", index, volume, {}, {}) for index, volume in enumerate(volumes)]
+        for workload in (*containers, *disks):
+            workload.fields["workload_id"] = self._ids[workload.fields["workload_id"]]
         remarks = []
         if any(version.data[kind] for kind in FIXED_KINDS):
             remarks.append("Warning: its 0-db and its Kubernetes machines are not copied.")
@@ -64,25 +69,34 @@ class Copy:
         if old := self.original.version.backup:
             digest = self.original.images.get(old.fields["workload_id"], "")
             container.fields["flist"] = backups.image or pin_image(old.fields["flist"], digest)
-            container.fields["volumes"] = deepcopy(old.fields["volumes"])
+            container.fields["volumes"] = self._copy_mounts(old)
             container.options["backup"] = old.options["backup"] | container.options["backup"]
         container.options["restore"] = msgspec.to_builtins(restore)
         write_login(container, source, str, SOURCE_PREFIX)
         return container
 
+    @cached_property
+    def _ids(self) -> dict[int, int]:
+        return renumber(self.original.version)
+
+    def _copy_mounts(self, container: Entry) -> list[Fields]:
+        volumes = {f"-{old}": f"-{new}" for old, new in self._ids.items()}
+        mounts = container.fields["volumes"]
+        if foreign := [mount["volume_id"] for mount in mounts if mount["volume_id"] not in volumes]:
+            raise Conflict(f"the app mounts volume {foreign[0]} of another reservation, which is not copied")
+        return [mount | {"volume_id": volumes[mount["volume_id"]]} for mount in mounts]
+
     def _copy_container(self, index: int, service: Entry) -> WorkloadSpec:
         original = self.original
         number = service.fields["workload_id"]
         name = service.options.get("name", f"container {number}")
-        for mount in service.fields["volumes"]:
-            if not mount["volume_id"].startswith("-"):
-                raise Conflict(f"{name} mounts volume {mount['volume_id']} of another reservation, which is not copied")
         boxes = service.fields["secret_environment"]
         secrets = {variable: original.unseal(box, name) for variable, box in boxes.items()}
         hidden = json.loads(original.unseal(service.options["sealed"], name)) if "sealed" in service.options else {}
         if "registry_login" in hidden:
             hidden["registry_login"] = RegistryLogin(**hidden["registry_login"])
         copy = _copy_workload("containers", index, service, secrets, hidden)
+        copy.fields["volumes"] = self._copy_mounts(service)
         copy.fields["flist"] = pin_image(service.fields["flist"], original.images.get(number, ""))
         if any(connection["public_ip6"] for connection in service.fields["network_connection"]):
             copy.fields["network_connection"] = [{"public_ip6": True}]
@@ -94,6 +108,12 @@ class Copy:
         if number in self.stopped:
             copy.options.public["stopped"] = True
         return copy
+
+
+def renumber(version: Version) -> dict[int, int]:
+    """Return the id that each volume and service has in a copy. Revisions leave gaps, which an order cannot have."""
+    numbers = [*sorted(version.of("volumes")), *sorted(version.services)]
+    return {old: new for new, old in enumerate(numbers, 1)}
 
 
 def _copy_workload(

@@ -19,7 +19,7 @@ from ..revisions._matching import FIXED_KINDS
 from ..revisions._propose import Change, label_of, propose
 from ._checks import list_loose_folders
 from ._container import add_to_revision, carry_over
-from ._copy import Copy
+from ._copy import Copy, renumber
 from ._repository import Repository
 from ._revisions import write_restore
 
@@ -125,7 +125,8 @@ def cut_over(
 ) -> Change:
     """Build the revision that restores the last snapshot into a copy, and starts what ran in the original."""
     idle = old.current.services.keys() - list_active(old)
-    labels = {old.current.services[number].options.get("name", number) for number in idle}
+    ids = renumber(old.current)
+    labels = {old.current.services[number].options.get("name", ids[number]) for number in idle}
     starting = [
         number for number, (_, options) in new.current.services.items() if options.get("name", number) not in labels
     ]

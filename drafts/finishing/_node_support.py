@@ -3,7 +3,7 @@
 from collections import defaultdict
 from contextlib import suppress
 
-from ...errors import NotFound, PermissionDenied
+from ...errors import InputError, NotFound, PermissionDenied
 from ...models.manager import Manager
 from ...rules import GRACE_FEATURE, OPTION_FEATURES
 from ...schema import NOT_SET
@@ -36,6 +36,13 @@ def drop_unsupported_options(manager: Manager, containers: list[Fields], options
                     name = entry.get("name") or f"workload {entry['workload_id']}"
                     warnings.append(f"Warning: {name} {consequence}, until the farmer upgrades its node.")
     return warnings
+
+
+def advise_of_old_server(error: InputError) -> None:
+    """Add the cause to a server's refusal of an option that this version has."""
+    unknown = {problem.path.rpartition(".")[2] for problem in error.problems if "is not an option" in problem.message}
+    if not unknown.isdisjoint(OPTION_FEATURES):
+        error.add_note("This server is an earlier version, which cannot do this. Ask its operator to upgrade it.")
 
 
 def can_ask_for_grace(manager: Manager, data: Fields) -> bool:

@@ -15,6 +15,7 @@ from ...schema import near_miss
 from ...signing import sign
 from ..backups._container import follow_app
 from ..finishing._kept import KEPT, select_copies
+from ..finishing._node_support import advise_of_old_server
 from ..finishing._secret_digests import Entry
 from ..inputs._types import Fields
 from ._base import Customer, Present, Version
@@ -185,6 +186,7 @@ def _dry_run(manager: Manager, present: Present, text: Fields, remarks: list[str
         flags = " ".join(f"{DELETE_DATA} {name}" for name in _list_refused_removals(present, error.problems))
         if flags:
             refusal.add_note(f"Put that folder on a volume first. To delete its data for good, give {flags}")
+        advise_of_old_server(refusal)
         raise refusal from error
     prices = [
         {"farm": each.farm_id, "amount": each.amount, "currency": each.currency, "account": each.account}

@@ -5,16 +5,17 @@ Messages never quote a URL, as a wrong one may have a password.
 
 import posixpath
 import re
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator, Mapping, Sequence
 
 from ...errors import Problem
 from ...schema import brief
 from ...words import DAY
-from ..reservation._backups import SNAPSHOT_ID, VOLUMES_FOLDER
+from ..reservation._backups import BACKUP_FEATURE, SNAPSHOT_ID, VOLUMES_FOLDER
 from ..reservation._case import WorkloadRef
 from ..reservation._enums import WorkloadKind
 from ..reservation._formats import is_port, read_local_id, read_path
 from ..reservation._options import OPTIONS_PATH, Backup, Options, Restore, WorkloadOptions
+from ._offers import AVAILABLE, Availability
 
 _MIN_PERIOD = 60
 _MAX_PERIOD = 7 * DAY
@@ -50,6 +51,19 @@ def check_backups(options: Options, by_id: Mapping[int, WorkloadRef], revision: 
             yield from _check_independence(entry, options, path)
             if entry.restore:
                 yield from _check_restore(entry.restore, by_id, revision, f"{path}.restore")
+
+
+def check_other_nodes(workloads: Sequence[WorkloadRef], nodes: Mapping[str, Availability]) -> Iterator[Problem]:
+    """Check the gateways of an app with backups. Each verifies the whole text, and refuses options that it lacks."""
+    hosts = {node_id for ref in workloads if ref.is_backup for node_id in ref.node_ids}
+    if not hosts:
+        return
+    for ref in workloads:
+        for index, node_id in enumerate(ref.node_ids):
+            features = nodes.get(node_id, AVAILABLE).features
+            if node_id not in hosts and "options" in features and BACKUP_FEATURE not in features:
+                advice = "its farmer has to upgrade it, or choose another gateway"
+                yield Problem(f"node {node_id!r} takes no part of an app with backups; {advice}", ref.node_path(index))
 
 
 def check_repository(url: str, path: str) -> Iterator[Problem]:

@@ -12,11 +12,13 @@ from typer import Option
 
 from ..._entries import sign_reservation
 from ..._lazy import drafts, rules
+from ..._session import Session
 from ...reservations._changing import Run, confirm
 from ...reservations._money import after_deletion
 from ...reservations._order_file import sources_for
 from ...reservations._ordering import add_backup_remarks, admit, keep_access, list_hosts, show_order
 from ...reservations._sites import naming_node_options
+from ...reservations._waiting import describe_absent_nodes
 
 if TYPE_CHECKING:
     from ....models.replies import ReservationWithStatus
@@ -68,8 +70,8 @@ class CopyOrder:
         run.remark(self.remarks)
         old = self.replaced
         if old and old.reservation.next_action in rules.LIVE:
-            run.remark([f"Reservation {old.reservation.id} is stopped, and keeps its data until you delete it."])
-            run.remark(f"If you do so now: {line}" for line in after_deletion(session, old, "signers"))
+            run.remark([f"Reservation {old.reservation.id} will be stopped, and keeps its data until you delete it."])
+            run.remark(f"If you delete it today: {line}" for line in after_deletion(session, old, "signers"))
         if run.ends_here():
             return None
         confirm(session, question, yes=run.yes)
@@ -119,6 +121,12 @@ def list_own_workloads(reply: ReservationWithStatus) -> set[str]:
     data = reply.reservation.data_reservation
     numbers = [container.workload_id for container in data.containers] + [volume.workload_id for volume in data.volumes]
     return {rules.format_gwid(reply.reservation.id, number) for number in numbers}
+
+
+def describe_dead_node(session: Session, app: ReservationWithStatus) -> str:
+    """Return that the node with an app's data is lost or offline; empty if it is not."""
+    own = list_own_workloads(app)
+    return describe_absent_nodes(session, [each for each in app.status.workloads if each.workload_id in own])
 
 
 def finish(run: Run, reply: ReservationWithStatus) -> None:

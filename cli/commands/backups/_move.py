@@ -22,7 +22,7 @@ from ...reservations._backups import OldKey, list_keys, read_choice
 from ...reservations._changing import DryRun, Run, Yes, confirm
 from ...reservations._customer import OwnKey
 from ...reservations._ordering import is_placed, read_duration, read_requirements
-from ...reservations._waiting import describe_absent_nodes, poll_until
+from ...reservations._waiting import poll_until
 from ..customer._up_files import Owner
 from ..customer._workload_target import Target
 from ._backup import AppName, find_app, require_backups, take_snapshot
@@ -34,6 +34,7 @@ from ._copying import (
     NewGateway,
     NewHome,
     NewNode,
+    describe_dead_node,
     finish,
     list_own_workloads,
 )
@@ -267,7 +268,7 @@ class _Move:
             message = f"reservation {old.id} is not deployed, so it cannot move"
             raise Conflict(message, next_step=f"restore {old.id} --node NODE")
         require_backups(old.reply)
-        if not _is_down(old):
+        if not _is_down(old) or describe_dead_node(self.run.session, old.reply):
             _refuse_failing(self.run.session, old.reply)
         drafts.check_movable(old, self.hide_data)
         return old
@@ -311,8 +312,7 @@ def _is_down(app: drafts.Present) -> bool:
 def _refuse_failing(session: Session, app: ReservationWithStatus) -> None:
     """Refuse an app whose node cannot take its last snapshot."""
     reservation_id = app.reservation.id
-    own = [workload for workload in app.status.workloads if workload.workload_id in list_own_workloads(app)]
-    if reasons := describe_absent_nodes(session, own):
+    if reasons := describe_dead_node(session, app):
         message = f"{reasons}, so only the last backup of reservation {reservation_id} can go elsewhere"
         raise Conflict(message, next_step=f"restore {reservation_id} --node NODE")
     if failure := app.status.backup.failure:

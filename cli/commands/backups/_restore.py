@@ -20,7 +20,6 @@ from ...reservations._backups import OldKey, list_keys, read_choice
 from ...reservations._changing import DryRun, HideData, Run, Yes, confirm
 from ...reservations._customer import OwnKey
 from ...reservations._ordering import is_placed, list_hosts, read_duration, read_requirements
-from ...reservations._waiting import describe_absent_nodes
 from ..customer._up_files import Owner
 from . import _restic
 from ._backup import AppName, find_app, name_app
@@ -32,6 +31,7 @@ from ._copying import (
     NewGateway,
     NewHome,
     NewNode,
+    describe_dead_node,
     finish,
     list_own_workloads,
 )
@@ -89,8 +89,8 @@ def restore(
         raise InputError("--data-only and --hide-data are for a restore in place")
     elif name:
         _restore_as_copy(run, name.strip().lower(), chosen, home)
-    elif live and is_placed(session, live.reservation, requirements):
-        _resume(run, live, chosen)
+    elif target and (ordered := _find_ordered(session, target, home)):
+        _resume(run, ordered, chosen)
     else:
         _replace(run, (target and target.status.name) or app, target, chosen, home)
 
@@ -145,15 +145,14 @@ def _restore_in_place(
 ) -> None:
     session = run.session
     reservation_id = app.reservation.id
-    own = list_own_workloads(app)
-    if reasons := describe_absent_nodes(session, [each for each in app.status.workloads if each.workload_id in own]):
+    if reasons := describe_dead_node(session, app):
         raise Conflict(f"{reasons}; restore it on another one", next_step=f"restore {reservation_id} --node NODE")
     present = drafts.read_present(session.manager, reservation_id, run.customer)
     pending = present.current.restore
     if pending and not chosen.at and _is_restoring(app, pending):  # the latest snapshot is now that of the present
         session.note(f"Snapshot {pending.snapshot[:8]} is being restored already.", "")
         if not run.ends_here(reservation_id):
-            finish(run, run.wait(app, only=own))
+            finish(run, run.wait(app, only=list_own_workloads(app)))
         return
     point = chosen.point
     source = None if point.reservation_id == reservation_id else chosen.repository
@@ -193,8 +192,7 @@ def _replace(run: Run, name: str, old: ReservationWithStatus | None, chosen: _So
     dead = list[str]()
     if old and old.reservation.next_action in rules.LIVE:
         dead = list_hosts(old.reservation.data_reservation)
-        if not describe_absent_nodes(run.session, old.status.workloads):
-            remarks.append("Warning: its node does not count as offline yet. If it still works, move loses nothing.")
+        remarks += _warn_if_alive(run, old)
     sites, warnings = drafts.move_sites(manager, version.sites, home.requirements.gateway, dead)
     stopped = () if version.stopped == version.services.keys() else version.stopped
     order = CopyOrder(
@@ -209,12 +207,51 @@ def _replace(run: Run, name: str, old: ReservationWithStatus | None, chosen: _So
         _take_over(run, reply)
 
 
+def _find_ordered(session: Session, app: ReservationWithStatus, home: NewHome) -> ReservationWithStatus | None:
+    """Return the reservation that the app has at its new home already, on a node that works."""
+    latest = drafts.find_successor(session.manager, app.reservation) or app
+    if latest.reservation.next_action not in rules.LIVE or describe_dead_node(session, latest):
+        return None
+    return latest if is_placed(session, latest.reservation, home.requirements) else None
+
+
+def _end_move(run: Run, copy: ReservationWithStatus, chosen: _Source) -> None:
+    """Start the copy of a move with a snapshot, as the old app can no longer give its last one."""
+    manager = run.session.manager
+    old = drafts.read_present(manager, copy.status.replaces, run.customer)
+    new = drafts.read_present(manager, copy.reservation.id, run.customer)
+    if not new.runs:
+        run.wait(copy)
+    snapshot = chosen.point.snapshot.snapshot_id
+    change = drafts.cut_over(manager, old, new, run.customer, chosen.repository, snapshot, int(time()))
+    run.show(change)
+    run.remark(
+        [
+            *drafts.compare_folders(new.current, chosen.original.version),
+            chosen.describe(),
+            *_warn_if_alive(run, old.reply),
+        ]
+    )
+    if not run.ends_here(new.id):
+        confirm(run.session, "Restore it?", yes=run.yes)
+        _take_over(run, run.send(change))
+
+
+def _warn_if_alive(run: Run, old: ReservationWithStatus) -> list[str]:
+    if old.reservation.next_action not in rules.LIVE or describe_dead_node(run.session, old):
+        return []
+    return ["Warning: its node does not count as offline yet. If it still works, move loses nothing."]
+
+
 def _resume(run: Run, app: ReservationWithStatus, chosen: _Source) -> None:
-    """Go on with a restore that has ordered its reservation already."""
+    """Go on with a restore or a move that has ordered its reservation already."""
+    if app.status.backup.preloading:
+        _end_move(run, app, chosen)
+        return
     reservation_id = app.reservation.id
     ordered = drafts.read_present(run.session.manager, reservation_id, run.customer).current.restore
     is_same = ordered and (not chosen.at or ordered.snapshot == chosen.point.snapshot.snapshot_id)
-    if not (is_same and app.status.revision == 1) or app.status.backup.preloading:
+    if not (is_same and app.status.revision == 1):
         message = f"reservation {reservation_id} is there already; to restore it in place, name no node and no farm"
         raise Conflict(message, next_step=f"restore {reservation_id}")
     run.session.note(f"Reservation {reservation_id} is its restore there, so nothing more is ordered.", "")

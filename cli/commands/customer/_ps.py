@@ -57,7 +57,8 @@ def list_services(session: Session, services: Services = None, *, key: OwnKey = 
 
 def _describe_service(reply: ReservationWithStatus, service: Service) -> Row:
     status = service.status
-    inside, outside = rules.answers_at(reply.reservation.data_reservation, [status])
+    answering = [] if status.workload_id == reply.status.backup.workload_id else [status]
+    inside, outside = rules.answers_at(reply.reservation.data_reservation, answering)
     sites = [site for site in reply.status.sites if site.workload_id == status.workload_id]
     urls = [site.url for site in sites if site.status == "ok" and (inside or outside)]
     state = status_of(status)

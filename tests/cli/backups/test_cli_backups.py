@@ -88,7 +88,10 @@ def test_a_service_can_be_called_backup(choir):
 
 
 def test_a_stopped_app_is_still_backed_up(choir):
-    assert "Reservation 2 is stopped" in choir.sign("stop")
+    assert "It answers" in choir.sign("up")
+    printed = choir.sign("stop")
+    assert "Reservation 2 is stopped" in printed
+    assert "It answers" not in printed
     assert choir.north.list_running(2) == []
     assert not choir.north.options(2, "backup").stopped
 
@@ -111,6 +114,13 @@ def test_a_node_without_backups_is_refused_before_anything_is_signed(grid):
     grid.north.offer([feature for feature in FEATURES if feature != "backup"])
     assert "north does not offer backups" in grid.sign("up --backup vault --node north", status=1)
     assert grid.status(1).revision == 1
+
+
+def test_a_gateway_that_would_refuse_the_text_is_refused_before_anybody_pays(grid):
+    grid.gate.offer([feature for feature in FEATURES if feature != "backup"], gateway="gw.example")
+    assert "choose another gateway" in grid.sign("up --backup vault --node north --publish web", status=1)
+    grid.sign("up --node north --publish web")
+    assert "choose another gateway" in grid.sign("up --backup vault", status=1)
 
 
 def test_bad_input_is_refused_with_its_cause_and_without_its_password(grid):

@@ -54,6 +54,18 @@ def test_an_app_moves_with_its_name_its_public_name_and_all_rows(choir):
     assert choir.has_all_rows(4)
 
 
+def test_an_app_moves_after_revisions_have_replaced_its_services_and_volumes(choir):
+    choir.edit("  web:", "  site:")
+    choir.edit("files:/files", "pages:/files")
+    choir.edit("files: ,", "pages: ,")
+    choir.sign("up --delete-data files")
+    choir.sign(MOVE)
+    folders = {mount["volume_id"]: mount["mountpoint"] for mount in choir.south.apps[3]["backup"]["volumes"]}
+    for service, folder in {"site": "/volumes/pages", "db": "/volumes/rows"}.items():
+        assert [folders[mount["volume_id"]] for mount in choir.south.apps[3][service]["volumes"]] == [folder]
+    assert choir.has_all_rows(3)
+
+
 @pytest.mark.parametrize("signatures", range(SIGNATURES))
 def test_an_interrupted_move_resumes_and_starts_only_what_ran(choir, monkeypatch, signatures):
     choir.sign("stop web")
@@ -72,6 +84,16 @@ def test_rows_that_are_written_after_an_interrupted_move_go_along(choir, monkeyp
     until(lambda: len(choir.acknowledged) > before, "a row")
     choir.sign(MOVE)
     assert choir.has_all_rows(3)
+
+
+def test_a_restore_uses_the_copy_if_the_old_node_dies_during_the_move(choir, monkeypatch):
+    interrupt(choir, monkeypatch, SIGNATURES - 2)
+    choir.switch_off(choir.north)
+    choir.run("node remove north --lost")
+    assert "restore 2 --node NODE" in choir.sign(MOVE, status=1)
+    choir.sign("restore 2 --node south")
+    assert choir.south.list_running(choir.find("choir")) == ["db", "web"]
+    assert choir.find("choir") == 3
 
 
 def test_the_app_serves_and_can_change_while_the_new_reservation_waits_for_its_payment(choir, monkeypatch):
