@@ -2,7 +2,7 @@
 
 import re
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from datetime import UTC, datetime
 from typing import NamedTuple
 
@@ -131,7 +131,26 @@ def read_original(manager: Manager, tid: int, keys: Sequence[Key], reservation_i
     versions = [Version.read(manager, each.json, each.number) for each in signed]
     if not versions or versions[0].orders() != wanted.orders():
         raise PermissionDenied(f"revision {number} of reservation {reservation_id} lacks your signature; {_OLD_KEY}")
-    return Original(versions[0], read_digests(revision), versions[0].kept | versions[-1].kept, keys)
+    original = Original(versions[0], read_digests(revision), versions[0].kept | versions[-1].kept, keys)
+    if revision.outcome == "reverted":
+        history = manager.reservation_revisions(reservation_id=reservation_id).revisions
+        for service in original.version.services.keys() - original.images.keys():
+            if ran := [each.number for each in history if each.number < number and service in read_digests(each)]:
+                original = _go_back(original, read_original(manager, tid, keys, reservation_id, max(ran)), service)
+    return original
+
+
+def _go_back(original: Original, earlier: Original, service: int) -> Original:
+    """Return an app with the earlier version of a service, which its node ran when the signed one had failed."""
+    version = original.version
+    fields, options = earlier.version.services[service]
+    names = {entry.get("name") for entry in version.options.values()}
+    needed = {name: condition for name, condition in options.get("depends_on", {}).items() if name in names}
+    containers = [fields if each["workload_id"] == service else each for each in version.data["containers"]]
+    data = version.data | {"containers": containers}
+    version = replace(version, data=data, options=version.options | {service: options | {"depends_on": needed}})
+    images = {**original.images, service: earlier.images[service]}
+    return replace(original, version=version, images=images, kept=earlier.kept | original.kept)
 
 
 def read_manifest(manager: Manager, keys: Sequence[Key], manifest: Manifest) -> Original:

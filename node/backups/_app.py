@@ -3,7 +3,6 @@
 The text is on the disk before the agent takes any workload of it. So it tells of a restore, whichever comes first.
 """
 
-import json
 import threading
 import time
 from collections.abc import Callable, Mapping
@@ -17,7 +16,7 @@ from msgspec.structs import replace
 
 from ...errors import Unavailable
 from ...private_files import replace_private_file, sync
-from ...rules import BackupReport, Manifest, Restore, Snapshot, WorkloadOptions, format_gwid, options_of, parse_gwid
+from ...rules import BackupReport, Case, Manifest, Restore, Snapshot, WorkloadOptions, format_gwid, parse_gwid
 from ..system._tasks import Task, Tasks
 from ..system._workload import LocalWorkload
 from ..trust._store import Origin, Text
@@ -35,11 +34,11 @@ class Revision:
     arrived: float = field(default_factory=time.monotonic)
 
 
-def read_revision(origin: Origin, text: Text) -> Revision:
-    """Return what a verified text says of its containers."""
-    options = {each.workload_id: each for each in options_of(text.json)}
-    numbers = [int(each.get("workload_id") or 0) for each in json.loads(text.json).get("containers") or ()]
-    services = {format_gwid(origin.reservation_id, each): options.get(each, WorkloadOptions()) for each in numbers}
+def read_revision(text: Text, case: Case) -> Revision:
+    """Return what a verified text, which orders ``case``, says of its containers."""
+    options = {entry.workload_id: entry for entry in case.options}
+    numbers = [container.workload_id for container in case.reservation.data_reservation.containers]
+    services = {format_gwid(case.reservation.id, number): options.get(number, WorkloadOptions()) for number in numbers}
     backup_id = next((gwid for gwid, each in services.items() if each.backup), "")
     backup = services.pop(backup_id, WorkloadOptions())
     return Revision(text, services, backup_id, backup.restore)

@@ -8,6 +8,7 @@ from pathlib import Path
 import msgspec
 
 from ...client import InProgress
+from ...rules import Case
 from ..system._tasks import State, Task, Tasks
 from ..system._workload import LocalWorkload
 from ..trust._store import Origin, Text
@@ -32,12 +33,12 @@ class Apps:
     def list_used_by(self, workload: LocalWorkload) -> list[App]:
         return [app for app in self if app.is_used_by(workload)]
 
-    def note_text(self, origin: Origin, text: Text) -> App:
+    def note_text(self, origin: Origin, text: Text, case: Case) -> App:
         """Take the verified text of a reservation, before any of its workloads."""
         app = self._apps.get(origin)
         if app and app.revision.text == text:
             return app
-        revision = read_revision(origin, text)
+        revision = read_revision(text, case)
         if app is None:
             file = self._workloads.with_name("backups") / f"{origin.reservation_id}.{origin.tid}.{origin.created}.json"
             app = App(origin, revision, file, self._tasks, self._notify)

@@ -6,6 +6,8 @@ from ..containers._lifecycle import ContainerLifecycle
 from ..system._tasks import Task, Tasks
 from ._app import App, is_quiet
 
+_START_TIMEOUT = 60.0  # seconds for which a restore counts as pending while its containers start again
+
 
 def stop_users(app: App, restorer: Task, lifecycle: ContainerLifecycle) -> None:
     """Return when nothing else runs on the volumes. The containers start again when the app has no obstacle."""
@@ -31,6 +33,13 @@ def stop_users(app: App, restorer: Task, lifecycle: ContainerLifecycle) -> None:
     for gwid in app.revision.services.keys() - {task.workload.gwid for task in app.list_users()}:
         for found in podman("ps", "--quiet", "--filter", f"name=^wm-{gwid}-").split():  # an earlier agent started it
             podman.run_unthrottled("rm", "--force", found)
+
+
+def await_users(app: App, restorer: Task) -> None:
+    """Wait for the containers that `stop_users` has stopped. Their own status has not told of that."""
+    paused = app.paused or ()
+    restorer.set("pending", "starting the app")
+    restorer.wait_until(lambda: all(task.is_finished or task.state != "pending" for task in paused), _START_TIMEOUT)
 
 
 def pause_users(app: App, tasks: Tasks, lifecycle: ContainerLifecycle) -> None:

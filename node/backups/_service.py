@@ -14,6 +14,7 @@ from ._app import App
 from ._apps import Apps
 from ._container import BackupContainer
 from ._failures import Interrupted, describe_error
+from ._pausing import await_users
 from ._repository import maintain, open_repository, update_list
 from ._restic import Restic
 from ._restoring import Restoring
@@ -99,10 +100,13 @@ class _Service:
         self._container.start()
         if restore and restore.number == app.state.restored == self._workload.revision:
             return  # the agent has ended just after the restore
-        self._task.set("pending", "opening its repository")
-        open_repository(app, self._restic)
+        is_move = restore and restore == app.pending and app.state.is_new and app.get_history(self._backup.to).config_id
+        if not is_move:  # the first step of a move has opened it, and the app is down during the last
+            self._task.set("pending", "opening its repository")
+            open_repository(app, self._restic)
         if restore and restore == app.pending:
             self._restoring.carry_out(restore)
+            await_users(app, self._task)
 
     def _check_container(self) -> None:
         if not (self._workload.is_suspended or Path(f"/proc/{self._task.pid}/ns/net").exists()):

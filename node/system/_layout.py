@@ -6,8 +6,11 @@ from ...errors import Conflict
 from ...private_files import replace_private_file
 from ._loop_disks import make_traversable
 
-LAYOUT = 2
-"""Layout 2 adds ``homes.json`` to each container, which gets it when the node first looks at it."""
+LAYOUT = 3
+"""Layout 2 adds ``homes.json`` to each container, which gets it when the node first looks at it.
+
+Layout 3 adds ``backups/``. A node without it would start an app on half-restored volumes.
+"""
 
 
 def claim_layout(folder: Path) -> None:

@@ -70,12 +70,13 @@ class Trust:
             self._store.keep_workload(signed.workload_id, origin)
         return signed
 
-    def find_text(self, gwid: str, user: str, created: int) -> tuple[Origin, Text] | None:
-        """Return the reservation of a workload with its latest verified text, if the node has one."""
+    def find_text(self, gwid: str, user: str, created: int) -> tuple[Origin, Text, Case] | None:
+        """Return the reservation of a workload with its latest verified text and what that orders, if any."""
         with self._store.transaction(), suppress(PermissionDenied, InputError):
             origin = _origin_of(gwid, user, created)
             text = self._store.text(origin)
-            return (origin, text) if text and text.json else None
+            if text and text.json:
+                return origin, text, _case_of(self._manager.registry, origin, text)
         return None
 
     def forget(self, workload: Workload) -> None:

@@ -98,7 +98,7 @@ class Node:
             return None
         options = options_in(content)
         number = content["reservation_id"]
-        if options.name in self.crashing and not is_stopped(content):
+        if (options.name in self.crashing or "broken" in content["flist"]) and not is_stopped(content):
             raise RuntimeError("it ended with code 1")
         if options.backup:
             self._open_repositories(number, options, content["secret_environment"])

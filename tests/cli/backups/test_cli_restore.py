@@ -34,6 +34,16 @@ def test_the_old_app_stops_if_its_node_returns_and_cannot_start_beside_the_new_o
     assert "reservation 3 replaces 2" in choir.sign("start 2", status=1)
 
 
+def test_a_service_whose_update_has_failed_comes_back_as_it_ran(choir, monkeypatch):
+    monkeypatch.setenv("PASSWORD", "changed")
+    choir.sign("up --image web=broken:2", status=1)
+    choir.await_snapshot(2)
+    choir.switch_off(choir.north)
+    choir.sign("restore --node south")
+    assert choir.south.apps[3]["web"]["flist"].endswith(f"nginx@{DIGEST}")
+    assert choir.south.variables(3, "db") == {"PASSWORD": "changed"}
+
+
 def test_the_same_restore_again_orders_nothing(choir):
     choir.sign("restore --node south")
     assert "nothing more is ordered" in choir.sign("restore --node south")

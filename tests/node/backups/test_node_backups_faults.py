@@ -1,6 +1,7 @@
 """Backups under faults: the app goes on running, its volumes thaw, and only whole snapshots are good."""
 
 from base64 import b64encode
+from datetime import UTC, datetime, timedelta
 
 import pytest
 from support.machines.backed_up import BACKUP, ROWS, WRITER, Writer, prepare_grid
@@ -43,6 +44,42 @@ def test_volumes_thaw_when_the_agent_is_killed_and_that_snapshot_is_not_good(app
         app.wait_for_writes()
     app.node.start_agent()
     assert app.list_good() == {app.first["id"]}
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("reboots", [False, True])
+@pytest.mark.parametrize("step", ["backup", "final", "tag"])
+def test_a_crash_in_any_step_of_a_backup_leaves_the_app_running_and_its_snapshots_whole(app, step, reboots):
+    with app.holding(step) as wait:
+        app.back_up_meanwhile()
+        wait()
+        app.node.kill_agent()
+        app.wait_for_writes()  # the kernel of this machine outlives the reboot, and so would a freeze
+        if reboots:
+            app.node.reboot()
+        app.node.start_agent()
+    until((app.disk(ROWS) / "count").exists, "the mount of its volume")
+    app.wait_for_writes()
+    assert {app.first["id"], app.back_up()["id"]} <= app.list_good()
+    app.restic("check", "--read-data", "--no-lock")
+
+
+@pytest.mark.long
+def test_the_daily_work_keeps_two_days_and_then_daily_and_weekly_snapshots(app):
+    def list_times():
+        return {each["time"][:19] for each in app.grid.store.snapshots(app.name, "--tag", "good")}
+
+    noon = datetime.now(UTC).replace(hour=12, minute=0, second=0)
+    hours = (24, 25, 96, 97, 240, 480, 720, 960, 1200, 1440)
+    times = {age: noon - timedelta(hours=age) for age in hours}
+    for time in times.values():
+        app.restic("backup", "--host", "app", "--tag", "good", "--time", f"{time:%F %T}", "/etc/passwd")
+    with app.holding("check") as wait:
+        with app.editing_record() as record:
+            record["histories"][app.url]["maintained"] -= 86_400
+        wait()
+    kept = list_times()
+    assert [age for age, time in times.items() if f"{time:%FT%T}" in kept] == [24, 25, 96, 240, 480, 720, 960]
 
 
 @pytest.mark.long

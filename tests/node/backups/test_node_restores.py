@@ -105,14 +105,15 @@ def test_a_restore_stops_a_container_before_the_one_that_it_depends_on(app):
     draft["options"].append({"workload_id": 6, "entrypoint": ["sh", "-c", script], **options})
     app.run(draft=draft)
     app.run(options=app.restoring(app.first))
+    assert f"wm-{app.id}-6-" in app.node.podman("ps")
     (present,) = (each for each in app.snapshots() if each.get("stopped"))
     end = int(app.restic("dump", "--no-lock", present["id"], "/volumes/rows/end"))
     assert end < app.list_files(present)["/volumes/rows/count"]["size"]
-    until(lambda: f"wm-{app.id}-6-" in app.node.podman("ps"), "the start of the dependent")
 
 
 @pytest.mark.long
-@pytest.mark.parametrize(("step", "fault"), [("ls", "kill_agent"), ("restore", "kill_agent"), ("restore", "reboot")])
+@pytest.mark.parametrize("fault", ["kill_agent", "reboot"])
+@pytest.mark.parametrize("step", ["ls", "backup", "restore"])
 def test_a_restore_resumes_after_a_crash_and_nothing_starts_before_its_end(app, step, fault):
     with app.holding(step) as wait:
         app.sign({WRITER: {"environment": {"VERSION": "2"}}}, app.restoring(app.first))
