@@ -59,6 +59,7 @@ def test_a_crash_in_any_step_of_a_backup_leaves_the_app_running_and_its_snapshot
             app.node.reboot()
         app.node.start_agent()
     until((app.disk(ROWS) / "count").exists, "the mount of its volume")
+    until(lambda: app.node.run("ss", "-Hltn", "sport = 2222"), "the start of the agent")
     app.wait_for_writes()
     assert {app.first["id"], app.back_up()["id"]} <= app.list_good()
     app.restic("check", "--read-data", "--no-lock")
