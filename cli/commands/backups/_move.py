@@ -142,29 +142,18 @@ class _Move:
         if not self._read(new_id).runs:
             run.wait(reply, only=list_own_workloads(reply))
         new = self._read(new_id)
-        if self._is_cut_over(new):
-            reply = run.send(drafts.Change(new))
-        else:
-            source = self._find_source()
-            self._prepare(new_id, source)
+        restore = (new.waiting or new.current).restore
+        if restore and restore.preload:
+            self._prepare(new_id)
             old, snapshot = self._stop_and_back_up(self._align(new_id))
+            source = self._find_source()
             new = self._read(new_id)
-            reply = run.send(
-                drafts.cut_over(run.session.manager, old, new, run.customer, source, snapshot, int(time()))
-            )
-        finish(run, self._await_start(reply))
+            change = drafts.cut_over(run.session.manager, old, new, run.customer, source, snapshot, int(time()))
+        else:  # the last revision is signed already
+            change = drafts.Change(new)
+        finish(run, self._await_start(run.send(change)))
 
-    def _is_cut_over(self, new: drafts.Present) -> bool:
-        """Return whether the last revision is signed. It is signed anew only if the copy never got its data."""
-        latest = new.waiting or new.current
-        restore = latest.restore
-        if restore is None or not restore.source:
-            return True
-        backup = new.reply.status.backup
-        has_failed = backup.restored < restore.number and restore.number < latest.number and not backup.last
-        return not (restore.preload or has_failed)
-
-    def _prepare(self, new_id: int, source: drafts.Repository) -> None:
+    def _prepare(self, new_id: int) -> None:
         """Bring the copy close to the app, which still serves."""
         run = self.run
         manager = run.session.manager
@@ -176,13 +165,12 @@ class _Move:
             began = monotonic()
             old = self._read_movable()
             new = self._read(new_id)
-            is_ready = new.reply.status.backup.preloading and not new.unsuccessful()
-            if is_ready and (has_cosigners or _is_down(old)):
+            if not new.unsuccessful() and (has_cosigners or _is_down(old)):
                 break
             run.session.note("The new node fetches what has changed.")
             fresh = self._take_snapshot(old)
             snapshot = fresh.id if fresh else old.reply.status.backup.snapshots[-1].snapshot_id
-            self._apply(drafts.preload(manager, new, run.customer, source, snapshot, int(time())))
+            self._apply(drafts.preload(manager, new, run.customer, self._find_source(), snapshot, int(time())))
             if monotonic() - began < QUICK_PRELOAD:
                 break
 
@@ -211,9 +199,7 @@ class _Move:
         try:
             snapshot = self._await_last_snapshot(old if old.reply.status.expired else stopped, was_down=_is_down(old))
         except (Conflict, Unavailable) as error:
-            if not old.reply.status.expired and (active := drafts.list_active(stopped)):
-                run.send(drafts.start_containers(session.manager, self._read(old.id), active, int(time())))
-                error.add_note(f"The start of reservation {old.id} is signed. Nothing has moved.")
+            self._start_again(error)
             raise
         if self._read(old.id).next != stopped.next:
             raise Conflict(f"reservation {old.id} was changed meanwhile; run the move again")
@@ -243,23 +229,38 @@ class _Move:
             _refuse_failing(self.run.session, reply)
 
     def _await_start(self, reply: ReservationWithStatus) -> ReservationWithStatus:
-        """Wait for the copy, and stop it if it fails. The old app stays stopped, as the copy may have taken writes."""
+        """Wait for the copy, and stop it if it fails. The old app starts only if the copy cannot have written."""
         run = self.run
         session = run.session
+        backup_id = reply.status.backup.workload_id
         try:
+            if backup_id:
+                run.wait(reply, only=[backup_id])
             return run.wait(reply, only=list_own_workloads(reply))
         except Conflict as error:
             new = self._read(reply.reservation.id)
-            if not (new.runs and new.current.restore and new.current.restore.number == new.current.number):
+            status = new.reply.status
+            restore = new.current.restore
+            reverted = {workload.workload_id for workload in status.workloads if workload.reverted}
+            if not (new.runs and restore and restore.source and reverted):
                 raise
-            run.send(drafts.stop_replaced(session.manager, new, int(time())))
-            if new.reply.status.backup.restored < new.current.number:
-                error.add_note("Both reservations are stopped. To try once more, run the move again.")
-            else:
+            if backup_id in reverted and status.backup.restored < restore.number and not status.backup.last:
+                source = self._find_source()
+                run.send(drafts.preload(session.manager, new, run.customer, source, restore.snapshot, int(time())))
+                self._start_again(error)
+            elif status.backup.restored == new.current.number:
+                run.send(drafts.stop_replaced(session.manager, new, int(time())))
+                back = [session.command_line(line) for line in (f"down {new.id}", f"start {self.old_id}")]
                 error.add_note(f"Both reservations are stopped. {new.id} has the data, and may have taken new writes.")
-            back = [session.command_line(line) for line in (f"down {new.id}", f"start {self.old_id}")]
-            error.add_note(f"To go back: {', and then '.join(back)}")
+                error.add_note(f"To go back: {', and then '.join(back)}")
             raise
+
+    def _start_again(self, error: Exception) -> None:
+        """Start what the move has stopped, and say so in the error that ends it."""
+        old = self._read(self.old_id)
+        if old.runs and not old.reply.status.expired and (active := drafts.list_active(old)):
+            self.run.send(drafts.start_containers(self.run.session.manager, old, active, int(time())))
+            error.add_note(f"Nothing has moved, and the start of reservation {old.id} is signed.")
 
     def _read_movable(self) -> drafts.Present:
         """Return the app, or refuse one that would not arrive whole."""

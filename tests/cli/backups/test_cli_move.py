@@ -148,10 +148,12 @@ def test_the_app_runs_again_if_its_last_snapshot_fails(choir):
     assert choir.find("choir") == 2
 
 
-def test_a_move_whose_last_restore_fails_can_run_again(choir):
+def test_the_app_runs_again_if_its_last_restore_fails_and_can_move_later(choir):
     choir.south.failure = "the repository does not answer"
-    assert "run the move again" in choir.sign(MOVE, status=1)
+    assert "Nothing has moved" in choir.sign(MOVE, status=1)
     until(lambda: not choir.south.list_running(3), "the stop")
+    until(lambda: choir.north.list_running(2) == ["db", "web"], "the start")
+    assert choir.find("choir") == 2
     choir.south.failure = ""
     choir.sign(MOVE)
     assert choir.south.list_running(3) == ["db", "web"]

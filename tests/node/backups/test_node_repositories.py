@@ -2,9 +2,10 @@
 
 import json
 import shutil
+from urllib.parse import urlsplit
 
 import pytest
-from support.machines.ledger import Farms
+from support.machines.ledger import PATIENCE, Farms
 from support.machines.node_grids import application
 from support.machines.repositories import LOGIN, RestServer, install_restic
 from support.waiting import until
@@ -106,6 +107,22 @@ def test_an_app_moves_after_its_only_volume_is_deleted(alice, url):
     alice.type("backup now")
     alice.sign("move --node south")
     assert alice.type("exec web -- sh -c 'echo $TOKEN'") == "secret\n"
+
+
+def test_an_app_runs_on_if_the_new_node_loses_the_repository_in_the_last_step_of_a_move(alice, url):
+    route = f"unreachable {urlsplit(url.removeprefix('rest:')).hostname}"
+    alice.sign(f"up --node north --backup {url}")
+    save_note(alice)
+    moving = alice.start("move --node south --yes")
+    until(lambda: alice.get_status(1).revision > 1, "the stop", PATIENCE)
+    alice.south.ip(f"route add {route}")
+    assert b"Nothing has moved" in moving.communicate(timeout=PATIENCE)[0]
+    alice.sign("start")
+    alice.type("exec web -- sh -c 'echo later > /data/note'")
+    until(lambda: "pending" not in alice.get_status(2).summary, "the end of the attempt")
+    alice.south.ip(f"route delete {route}")
+    alice.sign("move --node south")
+    assert read_note(alice, "2") == "later secret"
 
 
 def test_an_expired_app_moves_with_its_last_write(alice, url):
