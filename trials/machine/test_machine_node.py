@@ -150,18 +150,6 @@ def test_a_power_cut_loses_no_commit_and_no_import(around, machine, alice):
     assert "worker_processes" in around.visit(f"{URL}/late/nginx.conf")
 
 
-def test_a_backup_brings_deleted_rows_back(around, alice):
-    alice.environment |= LOGIN
-    backups = ("--backup", RestServer(Host(around.internet, 9, FAR)).url("alice"), "--max-pause", "5min")
-    alice.type("up", SHOP, *SIGNED, "--profile", "rows", "--no-access", *backups)
-    rows = query(alice, "select count(*) from commits")
-    snapshot = json.loads(alice.type("backup", "now", "shop", "--json"))["snapshot_id"]
-    query(alice, "delete from commits")
-    alice.type("restore", "shop", "--at", snapshot, *SIGNED)
-    wait_for_shop(around)
-    assert query(alice, "select count(*) from commits") == rows != "0"
-
-
 def test_a_program_that_runs_out_of_memory_is_said_to(alice):
     """With a tenth of an emulated core, that can take so long that `up` has seen the program run."""
     alice.type("up", SIDE, *SIGNED, "--no-access", status=None)
@@ -173,6 +161,19 @@ def test_a_user_other_than_root_opens_the_standard_streams(alice):
     printed = alice.type("workload", "exec", "side/talks", "--", "sh", "-ec", script, stdin="one\n")
     assert sorted(printed.split()) == ["one", "two"]
     alice.type("down", SIDE, "--yes")
+
+
+def test_a_backup_brings_deleted_rows_back(around, alice):
+    """The backup container takes the last quarter of the core, so no other app fits after this."""
+    alice.environment |= LOGIN
+    backups = ("--backup", RestServer(Host(around.internet, 9, FAR)).url("alice"), "--max-pause", "5min")
+    alice.type("up", SHOP, *SIGNED, "--profile", "rows", "--no-access", *backups)
+    rows = query(alice, "select count(*) from commits")
+    snapshot = json.loads(alice.type("backup", "now", "shop", "--json"))["snapshot_id"]
+    query(alice, "delete from commits")
+    alice.type("restore", "shop", "--at", snapshot, *SIGNED)
+    wait_for_shop(around)
+    assert query(alice, "select count(*) from commits") == rows != "0"
 
 
 def test_the_advice_of_the_doctor_lets_containers_through_ufw(around, machine, alice):

@@ -119,7 +119,7 @@ def test_an_app_runs_on_if_the_new_node_loses_the_repository_in_the_last_step_of
     assert b"Nothing has moved" in moving.communicate(timeout=PATIENCE)[0]
     alice.sign("start")
     alice.type("exec web -- sh -c 'echo later > /data/note'")
-    until(lambda: "pending" not in alice.get_status(2).summary, "the end of the attempt")
+    until(lambda: "pending" not in alice.get_status(2).summary, "the end of the attempt", PATIENCE)
     alice.south.ip(f"route delete {route}")
     alice.sign("move --node south")
     assert read_note(alice, "2") == "later secret"
