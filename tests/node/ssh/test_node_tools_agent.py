@@ -22,7 +22,7 @@ def logins(tmp_path):
         store.pin(1, ALICE.public_key)
         store.keep_workload("7-2", Origin(7, 1, 1000))
     with closing(Keys(None, tmp_path)) as keys:
-        yield Logins(NODE, Inside([], None, threading.Event()), keys)
+        yield Logins(NODE, Inside([], None, threading.Event(), None), keys)
 
 
 def request_of(user):
