@@ -21,7 +21,7 @@ from ._checks import list_loose_folders
 from ._container import add_to_revision, carry_over
 from ._copy import Copy, renumber
 from ._repository import Repository
-from ._revisions import write_restore
+from ._revisions import retry_services, write_restore
 
 
 def find_successor(manager: Manager, reservation: Reservation) -> ReservationWithStatus | None:
@@ -117,7 +117,9 @@ def _reuse_boxes(made: Plan, new: Present, customer: Customer) -> None:
 def preload(manager: Manager, new: Present, customer: Customer, source: Repository, snapshot: str, now: int) -> Change:
     """Build the revision that restores a snapshot into a copy, which stays stopped."""
     restore = Restore(snapshot, new.next, source.url, preload=True)
-    return propose(manager, new, write_restore(manager, new, customer, _run_only(new, ()), restore, source), (), now)
+    data = _run_only(new, ())
+    retry_services(new, data)
+    return propose(manager, new, write_restore(manager, new, customer, data, restore, source), (), now)
 
 
 def cut_over(

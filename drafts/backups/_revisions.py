@@ -77,6 +77,14 @@ def write_restore(
     return sealer.add_copies(add_to_revision(manager, present, data, container, now=0))
 
 
+def retry_services(present: Present, data: Fields) -> None:
+    """Give failed and reverted services a new version in the data of a revision. A node tries each version once."""
+    failed = present.unsuccessful() & present.current.services.keys()
+    for options in data["options"]:
+        if options["workload_id"] in failed:
+            options["attempt"] = options.get("attempt", 0) + 1
+
+
 def add_review(manager: Manager, change: Change) -> Change:
     """Return a change with the remarks about its backups, or raise `Conflict` if they cannot work."""
     if not change.text:
@@ -118,6 +126,7 @@ def restore_in_place(
     remarks = list[str]()
     if not (data_only or source) and has_changed_since(manager, present, snapshot.revision):
         data, remarks = roll_back_data(manager, present, customer, snapshot.revision, now)
+        retry_services(present, data)
     restore = Restore(snapshot.snapshot_id, present.next, source.url if source else "")
     change = propose(manager, present, write_restore(manager, present, customer, data, restore, source), (), now)
     change = add_data_plan(manager, change, lambda _container: None, is_from_file=False)

@@ -122,6 +122,16 @@ def test_up_does_not_retry_a_restore_that_has_failed(choir):
     assert choir.has_all_rows(2)
 
 
+def test_a_second_restore_retries_the_version_that_failed_with_the_first(choir):
+    restore = f"restore --at {choir.await_snapshot(2).snapshot_id}"
+    choir.sign("up --image web=nginx:1.28")
+    choir.north.crashing.add("web")
+    choir.sign(restore, status=1)
+    choir.north.crashing.clear()
+    choir.sign(restore)
+    assert choir.north.apps[2]["web"]["flist"].endswith(f"nginx@{DIGEST}")
+
+
 def test_a_new_app_gets_the_data_of_an_earlier_one(choir):
     choir.sign("down")
     choir.sign("up --node south --backup vault")
