@@ -14,6 +14,7 @@ Entry points
     _from_forms  `reservation new` and the dashboard: `Requirements` or a pasted Compose file to a draft
 Steps; the ``__init__`` of each folder says where to begin
     compose/     reads Compose files
+    building/    builds and pushes their images
     inputs/      reads order files, requirements and names
     placement/   adds nodes, a network and public names
     finishing/   checks images, and seals secrets
@@ -75,6 +76,12 @@ from .backups._store import is_store as is_store
 from .backups._store import list_stores as list_stores
 from .backups._store import make_store_spec as make_store_spec
 from .backups._store import resize_store as resize_store
+from .building._builder import Builder as Builder
+from .building._builder import Job as Job
+from .building._choice import BuildPlan as BuildPlan
+from .building._choice import Host as Host
+from .building._choice import check_builds as check_builds
+from .building._choice import find_host as find_host
 from .compose import (
     Choices,
     Deployed,

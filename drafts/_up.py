@@ -3,7 +3,7 @@
 It keeps no state between runs: the file, the customer's key and the signed JSON on the server are enough.
 """
 
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, replace
 
@@ -21,6 +21,7 @@ from ._plan import Plan, Running, plan, refuse_old_server
 from .backups._container import Backups, add_to_spec
 from .backups._revisions import write_backups
 from .backups._store import find_store_of
+from .building._choice import Host
 from .compose import Project, read_project_spec, reservation_name
 from .finishing._kept import KEPT, append_copies, make_copies
 from .finishing._node_support import advise_of_old_server
@@ -32,6 +33,7 @@ from .inputs._order_spec import read_order_spec
 from .inputs._spec import Spec
 from .inputs._types import Fields
 from .placement._nodes import can_change
+from .placement._place import choose_node
 from .revisions._base import Customer, Present, Version, read_present
 from .revisions._data import add_data_plan
 from .revisions._matching import FIXED_KINDS
@@ -132,7 +134,12 @@ class App:
     @property
     def has_errors(self) -> bool:
         """Whether the file is invalid as a new reservation, regardless of free capacity."""
-        return bool(self._spec.problems or self._spec.list_missing())
+        return bool(self._spec.problems or self._hide_built_images().list_missing())
+
+    def _hide_built_images(self) -> Spec:
+        """Return the spec without the images of the services that have a build, and without a need for them."""
+        built = self._project.list_built() if self._project else []
+        return self._spec.with_images(dict.fromkeys(built, ""))
 
     @property
     def notes(self) -> list[Problem]:
@@ -161,8 +168,9 @@ class App:
 
     def _refuse_other_project(self, reservation: Reservation, status: Status) -> None:
         named = [container for container in self._spec.select("containers") if container.names]
+        model = self._hide_built_images().with_defaults(self._manager.registry, self._now)
         own = make_outline(
-            [(container.names[0], to_dict(self._model.containers[container.index])) for container in named],
+            [(container.names[0], to_dict(model.containers[container.index])) for container in named],
             [name for volume in self._spec.select("volumes") for name in volume.names],
         )
         reserved = outline_reservation(reservation, status)
@@ -172,6 +180,23 @@ class App:
                 f"reservation {reservation.id} has the name {self.name}, but seems to be another project: {reason}"
             )
             raise Conflict(f"{message}; give another name with --name, or to mean that one, give --name {self.name}")
+
+    def choose_host(self, customer: Customer, backup: Entry | None = None) -> Host:
+        """Choose the node of a new reservation ahead of `first`, so that images can be built for it."""
+        spec = self._hide_built_images()
+        if backup:
+            spec = add_to_spec(spec, self._model, backup)
+        with spec.locating():
+            InputError.raise_if_any([*spec.problems, *spec.list_missing()])
+            model = spec.with_defaults(self._manager.registry, self._now)
+            node = choose_node(self._manager, spec, model, self._add_preferences(customer, backup).requirements)
+        self._sources = replace(self._sources, requirements=replace(self._sources.requirements, nodes=[node.node_id]))
+        return Host(node, {})
+
+    def set_images(self, images: Mapping[str, str], now: int) -> None:
+        """Give services their images. ``now`` is the time after their builds."""
+        self._spec = self._spec.with_images(images)
+        self._now = now
 
     def first(
         self, customer: Customer, duration: int = 0, *, take_over: Sequence[str] = (), backup: Entry | None = None

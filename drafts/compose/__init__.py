@@ -6,7 +6,8 @@ Where a key is read
     _environment    environment, env_file
     _mounts         volumes, tmpfs, configs, secrets; _volume_names names the volumes
     _links          depends_on, links, networks, container_name, hostname
-    _load           name, image, build, profiles, x-workloadmanager; it calls all the others, so begin there
+    _image_keys     image, build
+    _load           name, profiles, x-workloadmanager; it calls all the others, so begin there
     _publish_key    x-workloadmanager.publish, and --publish
 Shared by these
     _tree           YAML with the line of each value, and the merging of an override file
@@ -23,6 +24,7 @@ Shared by these
 from ._folder import Folder, compose_file_in, folder_at, folder_of
 from ._load import is_compose, read_compose, reservation_name
 from ._pasted import Pasted, read_pasted
+from ._project import Build as Build
 from ._project import Choices, Deployed, Project, Reading, Service, Volume
 from ._spec import read_project_spec
 

@@ -1,5 +1,6 @@
 """The environment of a service: ``env_file`` and ``environment``."""
 
+import re
 from collections.abc import Iterator
 from dataclasses import replace
 
@@ -13,6 +14,7 @@ from ._tree import Part
 
 _LIMITS = Settings()
 _MAX_VALUE_BYTES = _LIMITS.maximum_environment_bytes // 2 - SEAL_OVERHEAD  # a sealed value is written in hex
+_PASSWORD = re.compile(r"(?i).*(pass(word|wd|phrase)?|_pwd?|secret|key|key_base|token|salt)|.*password_.*")
 
 _Entry = tuple[Part, Value | None]  # where a variable is written, and its value; None if it is only named
 
@@ -37,6 +39,22 @@ def read_environment(reader: Reader, service: Service) -> None:
             _set(reader, service, name, part, value)
     if (count := len(service.environment)) > (limit := _LIMITS.maximum_environment_entries):
         reader.refuse(listed, f"has {count} variables; the maximum is {limit}: mount the others as a file")
+
+
+def is_password(name: str) -> bool:
+    """Guess by its name whether a variable holds a password or another secret."""
+    return bool(_PASSWORD.fullmatch(name))
+
+
+def list_unset_passwords(reader: Reader) -> list[str]:
+    """Return the variables with passwords that are unset, have no default, and go to a service that is new."""
+    names = list[str]()
+    for reading in reader.project.readings:
+        if reading.service not in reader.deployed.memory:
+            unset = [name for name in reading.unset if name in reader.empty or reading.refusal]
+            variables = [name for name in unset if name in reader.uses]
+            names += [name for name in variables if is_password(name) or is_password(reading.name)]
+    return list(dict.fromkeys(names))
 
 
 def _drop_empty(reader: Reader, files: Part, entries: dict[str, _Entry]) -> dict[str, _Entry]:

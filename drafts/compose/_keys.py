@@ -38,7 +38,9 @@ TOP = _keys(
     refused={_FLATTEN: "include", "nodes serve no models; run one as a service": "models"},
 )
 BACKUP = _keys("to every max_pause image")
-X_WORKLOADMANAGER = _keys("backup name for farm node gateway publish images cpu memory volume_size")
+X_WORKLOADMANAGER = _keys(
+    "backup name for farm node gateway publish images cpu memory volume_size registry skip_mounts"
+)
 SERVICE = _keys(
     """image build command entrypoint environment env_file ports expose volumes configs secrets depends_on restart
     healthcheck container_name hostname links networks user working_dir tmpfs shm_size init deploy cpus mem_limit
@@ -60,6 +62,20 @@ SERVICE = _keys(
         "is not supported; name the volumes in both services": "volumes_from",
         "is not supported; make that container a service of this file": "external_links provider models",
         "is not supported; make it a part of the command, or a service that runs once": "pre_start post_start pre_stop",
+    },
+)
+BUILD = _keys(
+    "context dockerfile target args",
+    ignored={
+        "the image is built for its node, and gets a tag of its own": "platforms tags",
+        "up --pull builds with the newest base images": "pull",
+        "the build runs with the defaults of docker or podman": """cache_from cache_to no_cache no_cache_filter labels
+        network extra_hosts shm_size ulimits isolation provenance sbom""",
+    },
+    refused={
+        "is not supported; save it as a Dockerfile": "dockerfile_inline",
+        "is not supported; build and push this image yourself, and name it with --image": """secrets ssh privileged
+        entitlements additional_contexts""",
     },
 )
 HEALTHCHECK = _keys("test interval timeout start_period start_interval retries disable")

@@ -11,15 +11,17 @@ from ...amounts import millicores_in, size_in
 from ...errors import InputError, Problem
 from ...rules import Settings
 from ...schema import brief, near_miss
+from ..building._names import read_registry
 from ..inputs._requirements import image_address
 from . import _keys as keys
 from ._checks import check_project
-from ._environment import read_environment
+from ._environment import list_unset_passwords, read_environment
 from ._folder import COMPOSE_FILES, OVERRIDE_FILES, Folder, folder_of
+from ._image_keys import read_builds, read_image
 from ._links import read_links
 from ._mounts import Mounts
 from ._pitfalls import note_pitfalls
-from ._project import Choices, Deployed, Project, Reading, Service, Volume
+from ._project import Choices, Deployed, Project, Service, Volume
 from ._publish_key import read_names
 from ._reader import MAX_PROBLEMS, PROJECT_NAME, LimitExceeded, Reader
 from ._service_keys import read_settings, set_memory, set_millicores
@@ -108,9 +110,8 @@ def read_with(
     project = reader.project
     if reader.problems:
         raise InputError.of(_in_order(reader.problems, source))
-    for name, part in reader.empty.items():
-        if not any(each.refusal and name in each.unset for each in project.readings):
-            reader.note(part, f"the variable {brief(name)} {reader.advice.is_unset}")
+    project.unset_passwords = list_unset_passwords(reader)
+    reader.note_unset()
     project.notes = _in_order(project.notes, source)
     project.shell_variables = sorted({*project.shell_variables})
     project.files = list(dict.fromkeys(project.files))
@@ -151,6 +152,7 @@ def _read_project(reader: Reader, choices: Choices) -> None:
     reader.table(top, keys.TOP)
     with reader.at(top.get(_EXTENSION)):
         _read_extension(reader)
+    _choose_registry(reader, choices.registry)
     left_out = _choose_services(reader, choices.profiles)
     if len(project.services) > _MAX_SERVICES:
         raise LimitExceeded(top.get("services").problem(f"a project has at most {_MAX_SERVICES} services"))
@@ -158,7 +160,8 @@ def _read_project(reader: Reader, choices: Choices) -> None:
         read_settings(reader, service)
         read_environment(reader, service)
     read_links(reader, left_out)
-    mounts = Mounts(reader)
+    read_builds(reader)
+    mounts = Mounts(reader, top.get(_EXTENSION).get("skip_mounts"))
     for service in project.services.values():
         mounts.read(service)
         if len(project.services) + len(project.volumes) > _MAX_WORKLOADS:
@@ -210,6 +213,13 @@ def _read_extension(reader: Reader) -> None:
             reader.project.backup = reader.project.backup.with_setting(key, reader.text(part))
 
 
+def _choose_registry(reader: Reader, given: str) -> None:
+    part = Part(None, "--registry") if given else reader.top.get(_EXTENSION).get("registry")
+    with reader.at(part):
+        if text := given or reader.text(part):
+            reader.project.registry = read_registry(text)
+
+
 def _choose_profiles(reader: Reader, given: Sequence[str]) -> set[str]:
     """Return the profiles that run: those of the flag, or else those of the variable."""
     variable = reader.variable("COMPOSE_PROFILES")
@@ -249,7 +259,7 @@ def _apply_choices(reader: Reader, choices: Choices, left_out: set[str]) -> None
     by_name = {name: each for each in volumes.values() for name in (each.written.removeprefix("./"), each.name)}
     by_name |= {each.written: each for each in volumes.values()}
     setters: list[tuple[str, str, Mapping[str, str], Callable[[str, str], None]]] = [
-        ("images", "--image", choices.images, lambda name, text: setattr(services[name], "image", image_address(text))),
+        ("images", "--image", choices.images, lambda name, text: _set_image(services[name], text)),
         ("cpu", "--cpu", choices.cpus, lambda name, text: set_millicores(services[name], millicores_in(text))),
         ("memory", "--memory", choices.memory, lambda name, text: set_memory(services[name], size_in(text, "MiB"))),
         ("volume_size", "--volume-size", choices.volume_sizes, lambda name, text: _set_size(by_name[name], text)),
@@ -268,7 +278,7 @@ def _apply_choices(reader: Reader, choices: Choices, left_out: set[str]) -> None
     for service in services.values():
         if service.name not in with_image:
             with reader.at(service.part.get("image")):
-                _read_image(reader, service)
+                read_image(reader, service)
 
 
 def _chosen(reader: Reader, table: Part, option: str, given: Mapping[str, str]) -> Iterator[tuple[str, Part]]:
@@ -284,23 +294,6 @@ def _set_size(volume: Volume, text: str) -> None:
     volume.is_stated = True
 
 
-def _read_image(reader: Reader, service: Service) -> None:
-    build = service.part.get("build")
-    image = service.part.get("image")
-    if build.content is not None:
-        advice = f"push the image, and give --image {service.name}=IMAGE"
-        if isinstance(image.content, str):
-            advice += f"; if {brief(image.content, 100)} is in a registry already, remove build to run that image"
-        refusal = build.problem(f"nodes build nothing; {advice}")
-        reader.lacks(Reading(service.name, "image", unset=("--image",)), refusal)
-        reader.note(build, f"nothing is built: for a new version, push it, and give --image {service.name}=IMAGE")
-    elif image.content is not None:
-        value = reader.value(image)
-        try:
-            service.image = image_address(reader.text(image))
-        except InputError:
-            if unset := [name for name, has_default in value.unset.items() if not has_default]:
-                raise image.error(f"needs the variable {unset[0]}; {reader.advice.set_variable}") from None
-            raise
-    elif not service.part.get("extends").content:
-        raise service.part.error("has no image; add one, as in image: nginx:1.27")
+def _set_image(service: Service, text: str) -> None:
+    service.image = image_address(text)
+    service.build = None

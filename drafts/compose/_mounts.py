@@ -13,6 +13,7 @@ from ...rules import MAX_FILES_BYTES, File
 from ...schema import brief, near_miss
 from . import _keys as keys
 from ._folder import joined
+from ._image_keys import advise_on_code, is_built_in
 from ._project import Reading, Service, Volume
 from ._reader import Reader
 from ._tree import Part
@@ -29,6 +30,8 @@ _FILE_NAME = re.compile(r"(?i:.*[^.]\.(?!d$)[a-z][a-z0-9]{0,9})|[A-Z][a-z]+file|
 """The name of a file, as nginx.conf or Caddyfile. For a missing source, only its name tells a file from a folder."""
 _OCTAL = re.compile(r"0o?[0-7]{1,4}|1?[4-7][04-7]{2}|[67][0-7]{2}")  # other numbers are what YAML makes of these
 _SETTINGS = re.compile(r".*\.(?:conf|cfg|cnf|ini|env|json|toml|xml|ya?ml|properties|sh|sql|pem|crt|key)")
+_DEPENDENCIES = ("node_modules", ".venv", "venv", "vendor", ".next", ".nuxt", "__pycache__")
+"""Files for development mount volumes at these folders of the code. After an update, they would have old content."""
 _MAX_FILES = 128
 _TOO_MUCH = f"a project carries {MAX_FILES_BYTES // 1024} KiB of files; put these into the image, or use a volume"
 
@@ -37,12 +40,14 @@ class _Mount(NamedTuple):
     part: Part
     add: Callable[[str], None]  # adds it to the service, at its path in the container
     is_read_only: bool = False
+    source: str = ""  # the folder or the volume, as it is written
+    is_volume: bool = False
 
 
 class Mounts:
     """Reads the mounts of all services, which share volumes and the size limit for files. Their aliases come first."""
 
-    def __init__(self, reader: Reader) -> None:
+    def __init__(self, reader: Reader, skipped: Part) -> None:
         self._reader = reader
         self._text = reader.text
         self._remaining_bytes = MAX_FILES_BYTES
@@ -51,6 +56,10 @@ class Mounts:
         self._host_names = {
             name.lower() for service in services for name in (service.name, *service.settings.get("aliases", ()))
         }
+        self._skipped: dict[str, Part] = {}  # the entries of ``skip_mounts``
+        self._sources: set[str] = set()
+        with reader.at(skipped):
+            self._skipped = {_normalize(self._text(part)): part for part in skipped.items()}
 
     def read(self, service: Service) -> None:
         """Add the mounts of a service. As in Docker, a later one replaces one at its path, and hides what is below."""
@@ -59,7 +68,7 @@ class Mounts:
             if target in mounts and (earlier := mounts[target].part).source == mount.part.source:
                 self._reader.note(earlier, f"is ignored: {mount.part.path} mounts {brief(target)}, too")
             mounts[target] = mount
-        for target in sorted(mounts):
+        for target in sorted(mounts.keys() - self._leave_out_code(service, mounts)):
             with self._reader.at(mounts[target].part):
                 for hidden in [each for each in service.files if f"{each}/".startswith(f"{target}/")]:
                     del service.files[hidden]
@@ -67,8 +76,35 @@ class Mounts:
                 if mounts[target].is_read_only and (target in service.volumes or target in service.copies):
                     service.settings.setdefault("read_only", []).append(target)
 
+    def _leave_out_code(self, service: Service, mounts: dict[str, _Mount]) -> set[str]:
+        """Return the targets of the mounts that only development needs. A volume that exists stays."""
+        left_out = set[str]()
+        for target, mount in sorted(mounts.items()):
+            source = _normalize(mount.source or target)
+            self._sources.add(source)
+            if source in self._skipped:
+                left_out.add(target)
+            elif self._hides_code(service, target, mount, left_out):
+                left_out.add(target)
+                self._reader.note(mount.part, "is left out, as the built image has this code: keep data on a volume")
+        return left_out
+
+    def _hides_code(self, service: Service, target: str, mount: _Mount, left_out: set[str]) -> bool:
+        if mount.is_volume:
+            parent, name = posixpath.split(target)
+            written = mount.source or f"{service.name}:{target}"
+            has_code = parent in left_out or (service.build and not mount.source)
+            return bool(has_code) and name in _DEPENDENCIES and not self._is_volume_already(written)
+        if not mount.source:
+            return False
+        _, written = self._locate(mount.source)
+        return is_built_in(self._reader, service, written, target) and not self._is_volume_already(written)
+
     def finish(self) -> None:
         """Refuse nested volumes, and note those that nothing mounts."""
+        for source, part in self._skipped.items():
+            if source not in self._sources:
+                self._reader.note(part, "is ignored: no service mounts it")
         for written, volume in self._volumes.items():
             folders = (written[: end.start()] or "/" for end in re.finditer("/", written))
             if outer := next((each for each in folders if each in self._volumes), None):
@@ -113,8 +149,8 @@ class Mounts:
             return target, _Mount(part, partial(self._tmpfs, service, options_of_tmpfs))
         if kind == "bind":
             add = partial(self._bind, service, part, source, is_read_only=is_read_only)
-            return target, _Mount(part, add, is_read_only)
-        return target, _Mount(part, partial(self._volume, service, part, source), is_read_only)
+            return target, _Mount(part, add, is_read_only, source)
+        return target, _Mount(part, partial(self._volume, service, part, source), is_read_only, source, is_volume=True)
 
     def _short(self, part: Part) -> tuple[str, str, str, bool]:
         """Split a mount in the short syntax. Interpolate first, since defaults contain colons, too."""
@@ -187,13 +223,17 @@ class Mounts:
             self._volumes[written] = volumes[name] = Volume(name, written, part, other_name)
         service.volumes[target] = self._volumes[written].name
 
-    def _bind(self, service: Service, part: Part, source: str, target: str, *, is_read_only: bool) -> None:
+    def _locate(self, source: str) -> tuple[str | None, str]:
+        """Return the name of a path in the project's folder, or None if it is outside, and its usual spelling."""
         if _WINDOWS.match(source):
             source = re.sub("^([A-Za-z]):", r"/\1", source.replace("\\", "/"))
-        if (name := self._reader.folder.inside(source)) is None:
-            written = posixpath.normpath(source).replace("//", "/")
-        else:
-            written = name if name == "." else f"./{name}"
+        name = self._reader.folder.inside(source)
+        if name is None:
+            return None, posixpath.normpath(source).replace("//", "/")
+        return name, name if name == "." else f"./{name}"
+
+    def _bind(self, service: Service, part: Part, source: str, target: str, *, is_read_only: bool) -> None:
+        name, written = self._locate(source)
         if _CLOCK.fullmatch(written):
             self._reader.note(part, "is ignored: containers have UTC; set the variable TZ for another zone")
         elif _SYSTEM.fullmatch(written):
@@ -203,8 +243,7 @@ class Mounts:
             self._reader.note(part, f"{brief(written)} stays the volume {service.volumes[target]}; nothing is copied")
         elif name and self._reader.folder.kind(name) == "missing" and self._is_copy_already(service, target):
             self._missing(service, part, written, target)
-        elif name and (paths := self._paths(part, name)):
-            self._copy(service, name, paths, target)
+        elif name and (paths := self._copy_mounted(service, part, name, written, target)):
             service.copies[target] = written
             if not is_read_only and (paths != [""] or _is_data(name, service.files[target])):
                 self._reader.note(
@@ -214,7 +253,8 @@ class Mounts:
             self._missing(service, part, written, target)
         else:
             self._add_volume(service, part, written, target)
-            self._reader.note(part, f"{brief(written)} becomes the volume {service.volumes[target]}; nothing is copied")
+            note = f"{brief(written)} becomes the volume {service.volumes[target]}; nothing is copied"
+            self._reader.note(part, note if name else note + advise_on_code(service, written))
 
     def _is_volume_already(self, written: str) -> bool:
         """Return whether a folder has become a volume. Files that appear in it later must not take that away."""
@@ -225,6 +265,15 @@ class Mounts:
         """Return whether a service has files at a path. A computer that lacks them must not put a volume there."""
         return any(f"{path}/".startswith(f"{target}/") for path in self._reader.deployed.files.get(service.name, ()))
 
+    def _copy_mounted(self, service: Service, part: Part, name: str, written: str, target: str) -> list[str]:
+        """Copy a file or a folder of the project, and return its paths; none if it is empty or missing."""
+        try:
+            paths = self._paths(part, name)
+            self._copy(service, name, paths, target)
+        except InputError as error:
+            raise InputError(error.message + advise_on_code(service, written)) from error
+        return paths
+
     def _paths(self, part: Part, name: str) -> list[str]:
         """Return the paths of the files in a folder of the project, or an empty path for a file."""
         kind = self._reader.folder.kind(name)
@@ -234,7 +283,7 @@ class Mounts:
         try:
             return self._reader.folder.files_below(name)
         except InputError as error:
-            raise part.error(f"{error.message}; for a folder of data, use a named volume") from error
+            raise InputError(f"{error.message}; for a folder of data, use a named volume") from error
 
     def _missing(self, service: Service, part: Part, written: str, target: str) -> None:
         advice = "put it there, or end it with / if it is a folder" if ".volumes[" in part.path else "put it there"
@@ -296,6 +345,10 @@ class Mounts:
         self._remaining_bytes -= len(content)
         self._reader.sealed(part, service.name, "files", value, target)
         service.files[target] = File(content)
+
+
+def _normalize(source: str) -> str:
+    return posixpath.normpath(source.replace("\\", "/"))
 
 
 def _is_file_name(source: str, target: str) -> bool:

@@ -38,6 +38,7 @@ class Choices:
     publish: Sequence[str] = ()  # names, each as SERVICE[:PORT][=NAME]
     name: str = ""  # of the project
     profiles: Sequence[str] = ()
+    registry: str = ""  # to which built images are pushed
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -63,6 +64,30 @@ class Reading:
 
 
 @dataclass
+class Build:
+    """How the image of a service is built."""
+
+    name: str  # of its repository at the project's registry
+    part: Part = field(repr=False)
+    context: str = "."  # relative to the Compose file
+    dockerfile: str = ""  # relative to the context; empty for the default
+    target: str = ""
+    args: dict[str, str] = field(default_factory=dict, repr=False)
+    shell_variables: Sequence[str] = ()  # the names of those that it reads
+    notes: Sequence[Problem] = ()
+    problems: Sequence[Problem] = ()  # why it cannot be built
+
+    def describe_missing_registry(self, service: str) -> Problem:
+        """Return the error for an image that has nowhere to go."""
+        ways = f"give one of yours, as in --registry ghcr.io/alice, or a pushed image with --image {service}=IMAGE"
+        return self.part.problem(f"needs a registry, from which the node pulls what this computer builds; {ways}")
+
+    def as_dict(self) -> dict[str, Any]:
+        """Return it as plain data."""
+        return {"context": self.context, "dockerfile": self.dockerfile, "target": self.target, "args": self.args}
+
+
+@dataclass
 class Service:
     """A service, which becomes one container."""
 
@@ -80,6 +105,7 @@ class Service:
     files: dict[str, File] = field(default_factory=dict, repr=False)  # their content, by its paths in the container
     settings: dict[str, Any] = field(default_factory=dict, repr=False)  # further fields of `WorkloadOptions`
     outline: dict[str, Any] = field(default_factory=dict)  # those of them that read variables, as they are written
+    build: Build | None = None  # None also if ``--image`` takes its place
 
     def container(self) -> dict[str, Any]:
         """Return its fields in the model, with plaintext secrets. Empty values stay public: podman refuses them."""
@@ -108,6 +134,7 @@ class Service:
         """Return it as plain data. None stands for the image's default."""
         return {
             "image": self.image.removeprefix("docker://"),
+            **({"build": self.build.as_dict()} if self.build else {}),
             "entrypoint": None,
             "command": None,
             **self.settings,
@@ -146,6 +173,12 @@ class Project:
     files: list[str] = field(default_factory=list)  # the local files that it read, beside the Compose file
     readings: list[Reading] = field(default_factory=list)
     backup: BackupSettings = field(default_factory=BackupSettings)  # of ``x-workloadmanager``
+    registry: str = ""  # with its namespace; built images go there
+    unset_passwords: list[str] = field(default_factory=list)  # the variables that its new services would lack
+
+    def list_built(self) -> list[str]:
+        """Return the names of the services that have a build."""
+        return [name for name, service in self.services.items() if service.build]
 
     def notes_without_ports(self, services: Collection[str]) -> list[Problem]:
         """Return the notes, except those that say that the ports of these services are not public."""

@@ -2,6 +2,7 @@
 
 from collections.abc import Iterator, Mapping
 from contextlib import contextmanager
+from copy import copy
 from dataclasses import replace
 from typing import NamedTuple
 
@@ -70,6 +71,17 @@ class Reader:
         except InputError as error:
             self.problems += error.errors or [part.problem(error.message)]
 
+    @contextmanager
+    def aside(self) -> Iterator["Reader"]:
+        """Yield a reader that keeps its errors, notes and variables to itself, within the limits of this one."""
+        own = copy(self)
+        own.project = Project()
+        own.problems = []
+        own.empty = {}
+        own.uses = {}
+        yield own
+        self._total_length = own._total_length  # noqa: SLF001 - of this class
+
     def refuse(self, part: Part, message: str) -> None:
         """Record a validation error, and continue."""
         self.problems.append(part.problem(message))
@@ -77,6 +89,13 @@ class Reader:
     def note(self, part: Part, message: str) -> None:
         """Record a difference from Docker."""
         self.project.notes.append(part.problem(message))
+
+    def note_unset(self) -> None:
+        """Record a note for each variable that is unset, unless it has a default or an error."""
+        for name, part in self.empty.items():
+            if not any(reading.refusal and name in reading.unset for reading in self.project.readings):
+                danger = ", so a password stays empty" if name in self.project.unset_passwords else ""
+                self.note(part, f"the variable {brief(name)} {self.advice.is_unset}{danger}")
 
     def spend(self, part: Part, amount: int) -> None:
         """Count characters towards the limit of a project."""

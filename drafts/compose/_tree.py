@@ -12,7 +12,8 @@ _MAX_DEPTH = 32
 NOT_TEXT = re.compile("[\0\ud800-\udfff]")
 _TAGS = ("!reset", "!override")
 _REPLACED = re.compile(r"services\..+\.(command|entrypoint|healthcheck\.test)")
-_NAMED = re.compile(r"services\..+\.(environment|depends_on|networks)")
+_NAMED = re.compile(r"services\..+\.(environment|depends_on|networks|build\.args)")
+_BUILD = re.compile(r"services\.[^.]+\.build")
 _LISTED = re.compile(r"services\..+\.(env_file|tmpfs)")
 
 Content: TypeAlias = "str | list[Part] | dict[str, Part] | None"
@@ -102,6 +103,9 @@ def merged(base: Part, override: Part) -> Part:
         base, override = (replace(each, content=each.named()) for each in (base, override))
     elif _LISTED.fullmatch(base.path):
         base, override = (replace(each, content=each.items()) for each in (base, override))
+    elif _BUILD.fullmatch(base.path):
+        base = _spell_out_build(base)
+        override = _spell_out_build(override)
     if isinstance(override.content, dict):
         fields = dict(base.content) if isinstance(base.content, dict) else {}
         for key, each in override.content.items():
@@ -111,3 +115,9 @@ def merged(base: Part, override: Part) -> Part:
     if isinstance(base.content, list) and isinstance(override.content, list):
         return replace(base, content=[*base.content, *override.content])
     return base if override.content is None and isinstance(base.content, dict | list) else override
+
+
+def _spell_out_build(build: Part) -> Part:
+    if not isinstance(build.content, str):
+        return build
+    return replace(build, content={"context": replace(build, path=f"{build.path}.context")})

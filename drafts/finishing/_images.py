@@ -12,6 +12,7 @@ from ...errors import InputError, Problem, WorkloadManagerError
 from ...models.manager import Manager
 from ...models.replies import FoundNode
 from ...rules import RegistryLogin, image_form, may_pull_from, registry_of
+from ..building._names import is_planned, read_fingerprint
 from ..inputs._defaults import DATA
 from ..inputs._options import WrittenOptions
 
@@ -66,7 +67,8 @@ def check_images(
 ) -> Checked:
     """Check the images of containers. Registries are only contacted if ``asks``; a timeout is not an error.
 
-    A stored login is sent if the file says so, or if the image cannot be pulled without it.
+    A stored login is sent if the file says so, or if the image cannot be pulled without it. Not so for a built
+    image, as that login can push.
     """
     checked = Checked({}, [], [])
     images = {at: each["flist"] for at, each in enumerate(containers) if image_form(each["flist"]) == "docker"}
@@ -85,7 +87,10 @@ def check_images(
         elif own.sends_login is None:
             free.add(at)
     nodes = _pulling_nodes(manager, {at: containers[at] for at in images}) if asks else {}
-    answers = _ask({at: (images[at], checked.logins.get(at)) for at in nodes})
+    answers = _ask({at: (images[at], checked.logins.get(at)) for at in nodes if not is_planned(images[at])})
+    private = _list_private_builds(images, answers) - checked.logins.keys()
+    checked.problems.extend(_ask_for_token(at, images[at]) for at in sorted(private & free))
+    answers = {at: answer for at, answer in answers.items() if at not in private}
     denied = [at for at in free if at in answers and answers[at].outcome == "denied"]
     for at, answer in _ask({at: (images[at], login) for at in denied if (login := stored.find(images[at]))}).items():
         if answer.outcome != "denied" and (login := stored.find(images[at])):
@@ -125,10 +130,15 @@ class ImageSettings:
             return None
         if not _pulling_nodes(self._manager, {0: {"flist": image, "node_id": node_id}}):
             return None
-        answer = _ask({0: (image, self._logins.given.get(registry_of(image)))}, with_config=True).get(0)
-        if answer and answer.outcome == "denied" and (login := StoredLogins(self._logins).find(image)):
-            answer = _ask({0: (image, login)}, with_config=True).get(0)
-        return answer
+        return ask_about(image, self._logins, with_config=True)
+
+
+def ask_about(image: str, logins: Logins, *, with_config: bool = False) -> Answer | None:
+    """Return what its registry says of an image, if need be with a stored login; None if it does not answer."""
+    answer = _ask({0: (image, logins.given.get(registry_of(image)))}, with_config=with_config).get(0)
+    if answer and answer.outcome == "denied" and (login := StoredLogins(logins).find(image)):
+        answer = _ask({0: (image, login)}, with_config=with_config).get(0)
+    return answer
 
 
 def _pulling_nodes(manager: Manager, containers: Mapping[int, Mapping[str, Any]]) -> dict[int, FoundNode]:
@@ -155,6 +165,19 @@ def _ask(wanted: Mapping[int, tuple[str, RegistryLogin | None]], *, with_config:
     questions = {at: Question(*each, with_config) for at, each in wanted.items()}
     answers = ask(questions.values())
     return {at: answers[question] for at, question in questions.items() if question in answers}
+
+
+def _list_private_builds(images: Mapping[int, str], answers: Mapping[int, Answer]) -> set[int]:
+    return {at for at, answer in answers.items() if answer.outcome == "denied" and read_fingerprint(images[at])}
+
+
+def _ask_for_token(index: int, image: str) -> Problem:
+    registry = registry_of(image)
+    message = (
+        f"its image is private, so the node needs a login, which its farmer can read; give a token that can only pull "
+        f"with --registry-login USER@{registry}, or send the login that has pushed it with --registry-login {registry}"
+    )
+    return Problem(message, f"{DATA}.containers[{index}].flist")
 
 
 def _warnings(image: str, answer: Answer, *, has_login: bool) -> Iterator[str]:

@@ -2,7 +2,7 @@
 
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
 from contextlib import AbstractContextManager, contextmanager
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from typing import NamedTuple
 
 from ...errors import InputError, Problem
@@ -112,6 +112,16 @@ class Spec:
     def list_missing(self) -> list[Problem]:
         """Return an error for each missing variable or file. Only a running reservation can do without them."""
         return [need.refusal for workload in self.workloads for need in workload.needs if need.refusal]
+
+    def with_images(self, images: Mapping[str, str]) -> "Spec":
+        """Return it with the images of some containers, by their names."""
+        workloads = list(self.workloads)
+        for position, workload in enumerate(workloads):
+            if workload.kind == "containers" and workload.names and workload.names[0] in images:
+                fields = {**workload.fields, "flist": images[workload.names[0]]}
+                needs = [need for need in workload.needs if need.label != "image"]
+                workloads[position] = replace(workload, fields=fields, needs=needs)
+        return replace(self, workloads=workloads)
 
     def as_data(self) -> Fields:
         """Return it as the fields of ``data_reservation``. Copy them before you change them."""

@@ -117,9 +117,15 @@ def choose_nodes(manager: Manager, requirements: Requirements, parts: Sequence[P
     )
 
 
+def find_node(manager: Manager, node_id: str) -> FoundNode:
+    """Return what a node offers."""
+    (node,) = _found(manager, [node_id])
+    return node
+
+
 def place_on(manager: Manager, node_id: str, part: Part) -> Placement:
     """Place a part on a given node. Only the registration checks that it fits."""
-    (node,) = _found(manager, [node_id])
+    node = find_node(manager, node_id)
     return _place(node, part, _free(node))[0]
 
 
@@ -131,8 +137,7 @@ def can_change(manager: Manager, node_ids: Sequence[str]) -> bool:
 def features_of(manager: Manager, node_id: str) -> frozenset[str]:
     """Return the features of a node. One that does not exist has none, and the registration reports it."""
     with suppress(NotFound):
-        (node,) = _found(manager, [node_id])
-        return frozenset(node.features)
+        return frozenset(find_node(manager, node_id).features)
     return frozenset()
 
 

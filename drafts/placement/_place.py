@@ -9,6 +9,7 @@ from typing import NamedTuple
 from ...errors import InputError, NotFound, Unavailable
 from ...models.documents import Data
 from ...models.manager import Manager
+from ...models.replies import FoundNode
 from ..inputs._requirements import Part, Requirements
 from ..inputs._spec import Spec, WorkloadSpec
 from ..inputs._types import Fields
@@ -69,6 +70,13 @@ def place_workloads(
     network, more = connect(manager, tid, node_ids, containers, requirements, defaults)
     data["networks"] = [network.fields]  # it comes last, so that the other workloads keep their ids
     return Placed(data, network.access, [*remarks, *more])
+
+
+def choose_node(manager: Manager, spec: Spec, model: Data, requirements: Requirements) -> FoundNode:
+    """Return the node for a spec of one group, before its images are built."""
+    part = sum_needs(spec.workloads, model)
+    (placement,) = _choose_nodes(manager, requirements, [part._replace(needs=part.needs | {"docker"})])
+    return placement.node
 
 
 def members_in(whole: Fields) -> list[str]:

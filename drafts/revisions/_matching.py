@@ -9,6 +9,7 @@ from ...errors import Problem
 from ...models.documents import Data
 from ...models.manager import Manager
 from ...rules import Resources, registry_of
+from ..building._names import read_fingerprint
 from ..finishing._images import Logins, StoredLogins
 from ..finishing._secret_digests import Entry
 from ..inputs._defaults import DATA, KINDS
@@ -170,10 +171,11 @@ def _keep_login(container: WorkloadSpec, matching: Matching, logins: Logins) -> 
     is_written = any(need.label == _LOGIN for need in container.needs)
     if is_refused or is_written or registry_of(image) != registry_of(old.fields["flist"]):
         return container
-    has_login = bool(registry_of(image) in logins.given or StoredLogins(logins).find(image))
+    is_built = bool(read_fingerprint(image))  # then the stored login can push, and must not replace one that cannot
+    has_login = registry_of(image) in logins.given or bool(not is_built and StoredLogins(logins).find(image))
     needs = list(container.needs)
     if not has_login:
-        lacking = f"your login at {registry_of(image)}"
+        lacking = f"--registry-login for {registry_of(image)}" if is_built else f"your login at {registry_of(image)}"
         needs.append(Need(_LOGIN, lacking, {}, (lacking,)))
     return replace(container, options=replace(container.options, sends_login=has_login), needs=needs)
 

@@ -81,8 +81,8 @@ def read_digests(revision: Revision) -> dict[int, str]:
 
 
 def pin_image(image: str, digest: str) -> str:
-    """Return the address of an image with a digest in place of its tag, if it has one."""
-    if not digest or image_form(image) != "docker":
+    """Return the address of an image with a digest in place of its tag, unless it has that digest already."""
+    if not digest or image.endswith(f"@{digest}") or image_form(image) != "docker":
         return image
     start, _, last = image.partition("@")[0].rpartition("/")
     return f"{start}/{last.partition(':')[0]}@{digest}"

@@ -1,7 +1,7 @@
 """Ordinary Compose files are taken, and what would go wrong on a node is said before anybody pays."""
 
 import pytest
-from support.composing import problems_of, project_of, service_with
+from support.composing import project_of, service_with
 
 from workloadmanager.drafts import Deployed
 
@@ -56,8 +56,3 @@ def test_the_empty_lines_of_an_env_file_are_left_out_only_if_there_are_too_many_
 
     assert len(environment_with(200)) == 202
     assert environment_with(334) == {"URL": "x", "TOKEN": ""}
-
-
-def test_a_service_with_build_and_an_image_is_told_how_to_run_that_image():
-    (refusal,) = problems_of("services: {chat: {image: 'ghcr.io/example/chat:12', build: .}}")
-    assert "if ghcr.io/example/chat:12 is in a registry already, remove build" in refusal.message

@@ -174,7 +174,6 @@ def test_what_works_otherwise_than_in_docker_gets_a_note_with_its_line(fields):
 @pytest.mark.parametrize(
     ("fields", "way_round"),
     [
-        ("build: .", "--image web=IMAGE"),
         ("privileged: true", "machine of your own"),
         ("devices: [/dev/kvm]", "machine of your own"),
         ("sysctls: {net.ipv4.ip_forward: 1}", "machine of your own"),

@@ -6,7 +6,7 @@ from collections.abc import Callable, Sequence
 from dataclasses import replace
 from functools import partial
 from time import monotonic, sleep
-from typing import TYPE_CHECKING, Annotated, NamedTuple
+from typing import TYPE_CHECKING, Annotated, NamedTuple, TypeVar
 
 from typer import Option
 
@@ -22,6 +22,7 @@ from ...reservations._access import (
 from ...reservations._backups import read_choice
 from ...reservations._changing import DeleteData, DryRun, HideData, Run, Yes, confirm
 from ...reservations._customer import OwnKey
+from ...reservations._expiry import refuse_expired
 from ...reservations._order_file import sources_for
 from ...reservations._ordering import (
     Duration,
@@ -37,19 +38,20 @@ from ...reservations._ordering import (
 from ...reservations._registries import RegistryLogins
 from ...reservations._sites import Gateway, naming_node_options
 from ...reservations._waiting import POLL_INTERVAL
-from ._up_files import FileName, Name, Owner, by_name, check_file, note_text, open_file
+from ._up_builds import Builds
+from ._up_files import FileName, Name, Owner, ask_for_passwords, by_name, check_file, note_text, open_file
 
 if TYPE_CHECKING:
     from ....models.documents import Reservation
 
-    Connect = Callable[[Reservation], None] | None
-    """Writes the file that connects this computer to the network of a reservation."""
-
 DELETION_TIMEOUT = 120  # seconds to wait for the capacity of a reservation that is being deleted
 
+Made = TypeVar("Made")
 Several = list[str] | None
 BACKUP = "Back up its volumes to a store of yours, or to a URL that begins with s3: or rest:."
-PULL = "Pull all images again, and recreate their containers."
+PULL = "Pull all images again, also the bases of built ones, and recreate their containers."
+BUILD = "Build each service that has build, even if its code is unchanged or its image can be pulled."
+REGISTRY = "Where to push the images that it builds, as ghcr.io/alice; by default where image says."
 PUBLISH = "Serve a service over HTTPS, by default under the name of the reservation; can be repeated."
 UNPUBLISH = "Remove a name; can be repeated."
 TAKE_OVER = "Take a name, with its visitors, from another of your reservations; can be repeated."
@@ -61,6 +63,7 @@ PROFILE = "Also run the services of this profile; can be repeated. By default th
     "",
     "--publish web=choir --backup vault",
     "compose.yaml --for 90d --memory db=2GiB --volume-size data=20GiB",
+    "--registry ghcr.io/alice --publish web",
     "--image web=ghcr.io/alice/shop:2 --yes",
     "order.yaml --dry-run",
 )
@@ -82,6 +85,8 @@ def up(
     gateway: Gateway = "",
     profile: Annotated[Several, Option(metavar="NAME", help=PROFILE)] = None,
     image: Annotated[Several, Option(metavar="SERVICE=IMAGE", help="The image of a service; can be repeated.")] = None,
+    build: Annotated[bool, Option("--build", help=BUILD)] = False,
+    registry: Annotated[str, Option(metavar="HOST/NAMESPACE", help=REGISTRY)] = "",
     cpu: Annotated[Several, Option(metavar="SERVICE=N", help="Its cores; at first 0.25.")] = None,
     memory: Annotated[Several, Option(metavar="SERVICE=SIZE", help="Its memory; at first 1GiB.")] = None,
     volume_size: Annotated[Several, Option(metavar="VOLUME=SIZE", help="The size of a volume; at first 5GiB.")] = None,
@@ -102,27 +107,26 @@ def up(
     The exit status is 0 if it runs, 1 if it is refused, fails or is reverted, and 3 if others have to sign first.
     """
     choices = _read_sizes(image, cpu, memory, volume_size)
-    choices = replace(choices, name=name, profiles=profile or (), publish=publish or ())
+    choices = replace(choices, name=name, profiles=profile or (), publish=publish or (), registry=registry)
     opened = open_file(file)
     if check:
-        check_file(session, opened, choices)
+        check_file(session, opened, choices, build=build)
         return
     check_access_file(access, no_access=no_access)
     owner = Owner(session, key)
-    project = opened.project(choices, owner)
+    project = ask_for_passwords(opened, choices, owner, may_ask=not (yes or dry_run))
     options = _merge_defaults(project, {"for": duration, "farm": farm, "node": node, "gateway": gateway})
-    seconds = read_duration(options.get("for", ""))
     requirements = read_requirements(session, options, no_access=no_access)
-    app = opened.app(session, project, sources_for(opened.folder, registry_login or (), requirements), name)
+    sources = sources_for(opened.folder, registry_login or (), requirements)
+    app = opened.app(session, project, sources, name)
+    builds = Builds(project, opened.folder, sources, build, pull) if project and project.list_built() else None
     run = Run(session, owner.find_customer(app.customer_tid), yes, dry_run, timeout)
     typed = {"to": backup, "every": backup_every, "max_pause": max_pause, "image": backup_image}
     backups = read_choice(typed, project.backup if project else None)
-    flags = _Flags(
-        delete_data or (), hide_data or (), unpublish or (), _web_names(take_over), pull, bool(duration), backups
-    )
-    connect = None if no_access else partial(keep_access, run, access)
+    flags = _Flags(delete_data or (), hide_data or (), unpublish or (), _web_names(take_over), pull, bool(duration))
+    steps = _Steps(backups, builds, None if no_access else partial(keep_access, run, access))
     with naming_node_options(), naming_option("unpublish", "--unpublish"):
-        _order_or_change(run, app, seconds, requirements, flags, connect)
+        _order_or_change(run, app, read_duration(options.get("for", "")), requirements, flags, steps)
 
 
 def _read_sizes(images: Several, cpus: Several, memory: Several, volume_sizes: Several) -> drafts.Choices:
@@ -149,24 +153,31 @@ class _Flags(NamedTuple):
     take_over: Sequence[str]
     pull: bool
     has_duration: bool
+
+
+class _Steps(NamedTuple):
+    """What happens around the order itself."""
+
     backups: drafts.BackupChoice
+    builds: Builds | None
+    connect: Callable[[Reservation], None] | None  # writes the file that connects this computer to its network
 
 
 def _order_or_change(
-    run: Run, app: drafts.App, seconds: int, requirements: drafts.Requirements, flags: _Flags, connect: Connect
+    run: Run, app: drafts.App, seconds: int, requirements: drafts.Requirements, flags: _Flags, steps: _Steps
 ) -> None:
     """Change the live reservation of an app, or else order one."""
     found = app.find(run.customer.tid)
     run.remark(map(note_text, app.notes))
     if found is not None and found.next_action in rules.LIVE:
         check_placement(run, found, requirements, is_for=flags.has_duration)
-        _change(run, app, found.id, flags, connect)
+        _change(run, app, found.id, flags, steps)
     elif flags.delete_data:
         raise InputError(f"you have no reservation {app.name}, so it has no data", path="--delete-data")
     elif flags.unpublish:
         raise InputError(f"you have no reservation {app.name}, so it has no names", path="--unpublish")
     else:
-        _order(run, app, seconds, found, flags, connect)
+        _order(run, app, seconds, found, flags, steps)
 
 
 def _web_names(texts: Several) -> list[str]:
@@ -176,30 +187,29 @@ def _web_names(texts: Several) -> list[str]:
         raise InputError(error.message, path="--take-over") from error
 
 
-def _order(
-    run: Run, app: drafts.App, seconds: int, ending: Reservation | None, flags: _Flags, connect: Connect
-) -> None:
+def _order(run: Run, app: drafts.App, seconds: int, ending: Reservation | None, flags: _Flags, steps: _Steps) -> None:
     """Show a new reservation, and sign it if the customer agrees."""
     session = run.session
-    backups, admission = flags.backups.resolve(session.manager, run.customer, app.name)
+    backups, admission = steps.backups.resolve(session.manager, run.customer, app.name)
     container = backups.apply(None) if backups and backups.repository else None
+    if steps.builds:
+        host = _place(run, app, partial(app.choose_host, run.customer, container), ending)
+        steps.builds.provide(run, app, host)
     draft = partial(app.first, run.customer, seconds, take_over=flags.take_over, backup=container)
-    order = add_backup_remarks(run, _first(run, app, draft, ending))
+    order = add_backup_remarks(run, _place(run, app, draft, ending))
     show_order(run, app.name, order)
     if run.ends_here():
         return
     confirm(session, "Order it?", yes=run.yes)
     admit(run, admission)
     signed = run.sign_the_rest(order.sign(session.manager, run.customer))
-    if connect:
-        connect(signed.reservation)
+    if steps.connect:
+        steps.connect(signed.reservation)
     run.finish(run.wait(signed))
 
 
-def _first(
-    run: Run, app: drafts.App, draft: Callable[[], drafts.NewOrder], ending: Reservation | None
-) -> drafts.NewOrder:
-    """Make a new reservation. An earlier one of that name may hold its capacity or ports until it is deleted."""
+def _place(run: Run, app: drafts.App, draft: Callable[[], Made], ending: Reservation | None) -> Made:
+    """Place a new reservation. An earlier one of that name may hold its capacity or ports until it is deleted."""
     try:
         return draft()
     except (InputError, Unavailable):
@@ -213,10 +223,14 @@ def _first(
     return draft()
 
 
-def _change(run: Run, app: drafts.App, reservation_id: int, flags: _Flags, connect: Connect) -> None:
+def _change(run: Run, app: drafts.App, reservation_id: int, flags: _Flags, steps: _Steps) -> None:
     """Show what differs, and sign it if the customer agrees. A volume that is still mounted goes in a second step."""
     manager = run.session.manager
-    backups, admission = flags.backups.resolve(manager, run.customer, app.name, reservation_id)
+    backups, admission = steps.backups.resolve(manager, run.customer, app.name, reservation_id)
+    if steps.builds:
+        present = drafts.read_present(manager, reservation_id, run.customer)
+        refuse_expired(present.reply)
+        steps.builds.provide(run, app, drafts.find_host(manager, present))
     revise = partial(app.revise, run.customer, reservation_id, delete_data=flags.delete_data, take_over=flags.take_over)
     change = drafts.add_review(manager, revise(unpublish=flags.unpublish, pull=flags.pull, backups=backups))
     run.show(change)
@@ -227,8 +241,8 @@ def _change(run: Run, app: drafts.App, reservation_id: int, flags: _Flags, conne
         confirm(run.session, "Sign it?", yes=run.yes)
     admit(run, admission)
     reply = run.send(change)
-    if connect:
-        connect(reply.reservation)
+    if steps.connect:
+        steps.connect(reply.reservation)
     if change.postponed and reply.status.waiting:
         run.remark(["Once this revision runs, give the same command again, to delete the data."])
     reply = run.wait(reply)

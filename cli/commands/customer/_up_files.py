@@ -36,7 +36,9 @@ class File(NamedTuple):
     path: Path | None  # None for stdin
     is_found: bool = False  # whether nobody named it
 
-    def project(self, choices: drafts.Choices, owner: Owner | None = None) -> drafts.Project | None:
+    def project(
+        self, choices: drafts.Choices, owner: Owner | None = None, variables: Mapping[str, str] = os.environ
+    ) -> drafts.Project | None:
         """Return what a Compose file says; None for an order file. Without ``owner``, no reservation is looked at."""
         if not drafts.is_compose(self.text, self.source):
             self._refuse_choices(choices)
@@ -45,7 +47,7 @@ class File(NamedTuple):
             self.text,
             self.source,
             drafts.folder_at(self.path.parent) if self.path else None,
-            os.environ,
+            variables,
             choices,
             merges_override=self.is_found,
             may_keep=owner is not None,
@@ -59,6 +61,8 @@ class File(NamedTuple):
             options = "--publish is"
         elif choices.profiles:
             options = "--profile is"
+        elif choices.registry:
+            options = "--registry is"
         elif choices.images or choices.cpus or choices.memory or choices.volume_sizes:
             options = "--image, --cpu, --memory and --volume-size are"
         else:
@@ -114,6 +118,19 @@ def _find_nearest_file() -> Path | None:
     return next(filter(None, map(drafts.compose_file_in, [Path(), *Path.cwd().parents])), None)
 
 
+def ask_for_passwords(file: File, choices: drafts.Choices, owner: Owner, *, may_ask: bool) -> drafts.Project | None:
+    """Return what a Compose file says, with the passwords that new services lack, if somebody can type them."""
+    from ..._key_files import ask_secret  # slow to load
+
+    session = owner.session
+    project = file.project(choices, owner)
+    if not (project and project.unset_passwords and may_ask and session.can_ask):
+        return project
+    session.note("The file reads passwords that are not set. Type each, and keep it; Enter leaves it empty.", "")
+    typed = {name: ask_secret(f"{printable(name)}: ", name) for name in project.unset_passwords}
+    return file.project(choices, owner, os.environ | {name: text for name, text in typed.items() if text})
+
+
 def list_services_here(owner: Owner) -> list[str]:
     """Return the services of the nearest Compose file, in lower case; none if there is no such file."""
     project = open_file("").project(drafts.Choices(), owner) if _find_nearest_file() else None
@@ -160,9 +177,10 @@ def note_text(note: Problem) -> str:
     return f"{note}; if it is a website, use {note.next_step}" if note.next_step else str(note)
 
 
-def check_file(session: Session, file: File, choices: drafts.Choices) -> None:
-    """Show what a file would order, or refuse it. This asks no server."""
+def check_file(session: Session, file: File, choices: drafts.Choices, *, build: bool) -> None:
+    """Show what a file would order, or refuse it. This asks no server, and builds nothing."""
     if project := file.project(choices):
+        project.notes += drafts.check_builds(project, file.folder, build=build)
         _say_project(session, file, project)
         return
     data = drafts.check_order_file(
@@ -172,10 +190,18 @@ def check_file(session: Session, file: File, choices: drafts.Choices) -> None:
     session.say(numbers, f"{file.source} is a well-formed order file; --dry-run also checks its names and limits.")
 
 
+def _describe_image(service: drafts.Service) -> str:
+    image = service.image.removeprefix("docker://")
+    if service.build is None:
+        return image
+    built = f"built from {service.build.context}"
+    return f"{image}, or {built}" if image else built
+
+
 def _say_project(session: Session, file: File, project: drafts.Project) -> None:
     columns: list[Column[drafts.Service]] = [
         Column("service", lambda service: service.name),
-        Column("image", lambda service: service.image.removeprefix("docker://")),
+        Column("image", _describe_image),
         Column("cores", lambda service: f"{service.millicores / 1000:g}", right=True),
         Column("memory", lambda service: f"{service.memory} MiB", right=True),
         Column(
