@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import os
-import re
 import shutil
 import sys
 from collections.abc import Callable, Mapping, Sequence
@@ -14,9 +13,10 @@ from typing import TYPE_CHECKING, Any, cast
 
 import typer
 
-from ..errors import InputError, NotFound, Problem, WorkloadManagerError, printable
+from ..errors import InputError, NotFound, PermissionDenied, WorkloadManagerError, printable
 from ._files import read_logins, read_private, write_logins
 from ._lazy import actors, address, bcdb, client, host, launcher, server, signing
+from ._settings import NOT_SETTABLE, read_settings
 from ._text import (
     Column,
     Row,
@@ -52,8 +52,8 @@ LOCAL = ("store", "config")
 REMOTE = ("connect", "role", "login")
 """The shared options for a server, which `workloadmanager login` stores."""
 
-NOT_SETTABLE = frozenset({"path", "phonebook", "directory", "clock", "packages", "gedis", "http"})
-"""Arguments of `workloadmanager.start` that ``--set`` cannot set."""
+KEY_VARIABLE = "WORKLOADMANAGER_KEY"
+"""The variable with the content of a key file, as in CI. It is also the name of that key."""
 
 
 class Session(typer.Context):
@@ -79,7 +79,20 @@ class Session(typer.Context):
         value = self.given(name)
         if value is None and name == "store":
             return self.configuration.store if self.configuration else None
+        if value is None and name in ("role", "login") and self._logs_in_by_variable:
+            owner = self.key_file(KEY_VARIABLE).name
+            role = f"user:{owner}" if owner else None
+            return role if name == "role" else KEY_VARIABLE
         return self.grid.get(name) if value is None and name in REMOTE else value
+
+    @property
+    def has_key_variable(self) -> bool:
+        """Whether `KEY_VARIABLE` is set. Then that key signs, unless a command names another one."""
+        return bool(os.environ.get(KEY_VARIABLE))
+
+    @property
+    def _logs_in_by_variable(self) -> bool:
+        return self.has_key_variable and bool(self.server) and not (self.given("login") or self.given("secret"))
 
     def given(self, name: str) -> str | None:
         """Return a shared option, from the command line or the environment."""
@@ -110,7 +123,7 @@ class Session(typer.Context):
         logins = read_logins(self.logins)
         found: dict[str, Any] = {"name": logins["current"], **logins["grids"].get(logins["current"], {})}
         found["role"] = found.pop("identity", "") or found.get("role")
-        other = any(self.given(name) for name in ("role", "login", "secret"))
+        other = self.has_key_variable or any(self.given(name) for name in ("role", "login", "secret"))
         return {name: str(text) for name, text in found.items() if text and not (other and name in ("role", "login"))}
 
     @property
@@ -129,17 +142,7 @@ class Session(typer.Context):
 
     def typed_settings(self) -> dict[str, Any]:
         """Return the settings of ``--set`` by their names, or refuse all that are wrong."""
-        settings = dict[str, Any]()
-        problems = []
-        for text in self.obj.get("settings", ()):
-            name, equals, value = text.partition("=")
-            if not (name and equals):
-                problems.append(Problem(f"{name!r} has no value; use NAME=VALUE", path="--set"))
-            elif name in NOT_SETTABLE:
-                problems.append(Problem(f"{name} cannot be set here", path="--set"))
-            settings[name] = _read_value(value)
-        InputError.raise_if_any(problems)
-        return settings
+        return read_settings(self.obj.get("settings", ()))
 
     @property
     def manager(self) -> Manager:
@@ -172,13 +175,18 @@ class Session(typer.Context):
         named = address.parse_address(str(self.server), path="--connect")
         role = self.option("role")
         login = self.option("login")
+        if login == KEY_VARIABLE and not (role or named.role):
+            raise InputError(f"{KEY_VARIABLE} does not name its owner; set WORKLOADMANAGER_ROLE to user:NAME")
         if login and not (role or named.role):
             raise InputError("name the owner of the key: operator, node:NODE_ID or user:TID", path="--role")
         key = self.key(login) if login else None
         secret = None if key is not None or named.secret else os.environ.get("WORKLOADMANAGER_SECRET") or None
         if role and key is None and not (secret or named.secret):
             secret = self._ask_for_secret(role)
-        return self.with_resource(client.connect(str(self.server), secret=secret, role=role, key=key))
+        connected = self.with_resource(client.connect(str(self.server), secret=secret, role=role, key=key))
+        if login == KEY_VARIABLE and not self.given("role"):
+            _try_guessed_role(connected)
+        return connected
 
     def _ask_for_secret(self, role: str) -> str:
         """Ask the operator at a terminal for her secret. Tell others how to give theirs, or a key."""
@@ -282,6 +290,8 @@ class Session(typer.Context):
         """Return a key file, by the name of the key, or by a path, which has a slash in it."""
         from ._key_files import key_of
 
+        if name == KEY_VARIABLE:
+            return key_of(os.fsencode(os.environ.get(name, "")), name)
         path = Path(name).expanduser()
         return key_of(read_private(path), str(path)) if "/" in name else self.keyring().get(name)
 
@@ -381,10 +391,9 @@ class Session(typer.Context):
         sys.stdout.flush()
 
 
-def _read_value(text: str) -> bool | float | str:
-    """Return the value of a setting: true or false, a number, or a string."""
-    if text.lower() in ("true", "false"):
-        return text.lower() == "true"
-    if re.fullmatch(r"[0-9]+(\.[0-9]+)?", text):
-        return float(text) if "." in text else int(text)
-    return text
+def _try_guessed_role(connected: client.Client) -> None:
+    try:
+        _ = connected.role  # this logs in
+    except PermissionDenied as error:
+        error.add_note("If the key has another name than its user, set WORKLOADMANAGER_ROLE to user:NAME.")
+        raise

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 from contextlib import suppress
 from shlex import quote
 from typing import Annotated
@@ -10,10 +11,10 @@ from typer import Option
 
 from ...errors import InputError, NotFound, PermissionDenied, WorkloadManagerError, printable
 from .._lazy import drafts, rules
-from .._session import Session
+from .._session import KEY_VARIABLE, Session
 from ._revision_signing import revisions_of
 
-OWN_KEY = "Your key to sign with; by default that of your login, or your only key that belongs to a user."
+OWN_KEY = "Your key to sign with; by default WORKLOADMANAGER_KEY, that of your login, or your only key of a user."
 OwnKey = Annotated[str, Option("--key", metavar="KEY", help=OWN_KEY)]
 
 
@@ -22,6 +23,8 @@ def find_signer(session: Session, key: str, user: str | int = "") -> drafts.Cust
 
     ``user`` is the id or the name of the signer, if the command knows it. Then it chooses among the local keys.
     """
+    if not key and os.environ.get(KEY_VARIABLE) == "":
+        raise InputError(f"{KEY_VARIABLE} is empty; check that this job gets the secret, or unset the variable")
     role, _, logged_in = (session.option("role") or "").partition(":")
     if not (key or user) and role == "user":
         user = logged_in
@@ -75,6 +78,8 @@ def _find_key(session: Session, tid: int) -> str:
     login = session.option("login") if session.server else None
     if login and session.key_file(login).public_key == user.pubkey:
         return login
+    if session.has_key_variable and session.key_file(KEY_VARIABLE).public_key == user.pubkey:
+        return KEY_VARIABLE
     if name := session.keyring().name_of(user.pubkey):
         return name
     raise NotFound(f"none of your keys is that of {user.name}", next_step="key import NAME FILE")
@@ -100,6 +105,8 @@ def _find_holder(session: Session, key: str) -> int:
 
 def _find_only_key(session: Session) -> str:
     """Return the name of the only local key that belongs to a user. Keys of nodes do not count."""
+    if session.has_key_variable:
+        return KEY_VARIABLE
     keyring = session.keyring()
     users = {user.pubkey for user in session.manager.phonebook.list()}
     names = dict[str, str]()

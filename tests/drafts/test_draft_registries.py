@@ -22,7 +22,9 @@ def index(*architectures):
     return {"manifests": [{"platform": {"os": "linux", "architecture": each}} for each in architectures]}
 
 
+BUILT = f"sha256:{'a' * 64}"
 DOCUMENTS = {
+    f"/v2/private/manifests/{BUILT}": index("amd64"),
     "/v2/public/manifests/1": index("arm64", "amd64"),
     "/v2/public/manifests/arm": index("arm64"),
     "/v2/public/manifests/single": {"config": {"digest": "sha256:1"}},
@@ -123,6 +125,13 @@ def test_a_stored_login_is_sent_if_the_image_needs_it(tried, registry, challenge
     made = tried("private:1", stored=LOGIN)
     assert (made.options[0].registry_login, "hunter2" in made.json) == (LOGIN, False)
     assert ["farmer can read" in each for each in made.remarks] == [True]
+
+
+def test_the_login_that_has_pushed_a_built_image_is_sent_only_if_she_names_it(tried, registry):
+    image = f"private:build-0123456789ab-abcdef@{BUILT}"
+    with pytest.raises(InputError, match="a token that can only pull"):
+        tried(image, stored=LOGIN)
+    assert tried(image, logins=Logins({registry.host: LOGIN})).options[0].registry_login == LOGIN
 
 
 def test_a_login_that_cannot_be_read_is_mentioned_only_if_the_image_needs_it(tried):

@@ -76,6 +76,17 @@ def test_a_terminal_is_asked(shop, on_a_terminal):
     assert (status, "Reservation 1 runs." in seen) == (0, True)
 
 
+@pytest.mark.process
+def test_a_terminal_is_asked_for_the_passwords_that_a_new_service_lacks(shop, on_a_terminal, monkeypatch):
+    monkeypatch.delenv("PASSWORD")
+    shop.edit("${PASSWORD:?}", "$DB\n      SMTP_PASS: $SMTP_PASS\n      TZ: $TZ_NAME\n      TOKEN: ${TOKEN:-}")
+    assert "DB is not set, neither in .env nor in the shell, so a password stays empty" in shop.up("--dry-run").out
+    arguments = ("up", "shop", "--key", "alice")
+    assert on_a_terminal(*arguments, answers=[("DB: ", "p$ss word"), ("SMTP_PASS: ", ""), ("Order it?", "y")])[0] == 0
+    assert shop.variables("db") == {"PASSWORD": "p$ss word", "SMTP_PASS": "", "TZ": "", "TOKEN": ""}
+    assert "Nothing differs" in on_a_terminal(*arguments, answers=[])[1]
+
+
 def test_the_only_key_of_a_user_needs_no_option(shop, keys):
     assert shop.run("up --yes --json", 1).error["path"] == "--key"
     for name in NAMES.keys() - {"alice", "node"}:

@@ -87,6 +87,7 @@ class Image:
         """Its configuration and its layers, by their digests."""
         root = {"type": "layers", "diff_ids": [each.diff_id for each in self.layers]}
         whole = {"architecture": self.architecture, "os": "linux", "config": self.settings, "rootfs": root}
+        whole["history"] = [{"created": "2026-01-01T00:00:00Z"} for _ in self.layers]  # builds on it need that
         return {digest_of(blob): blob for blob in (json.dumps(whole).encode(), *(one.content for one in self.layers))}
 
     @cached_property

@@ -20,7 +20,7 @@ HUB, PRIVATE, FAULTY, NEIGHBOUR = f"{FAR}.5", f"{FAR}.6", f"{FAR}.7", f"{NEAR}.8
 LOGIN = {"username": "team", "password": "open-sesame"}
 _HTPASSWD = "team:$2b$04$Dw0UYEOCtl1ebXy8gJlTAuEWt5Zwkdjbhys1P.FJY5zNeRBOKT5OS\n"
 REGISTRIES_CONF = f'[[registry]]\nprefix = "docker.io"\nlocation = "{HUB}:{PORT}"\ninsecure = true\n' + "".join(
-    f'[[registry]]\nlocation = "{address}:{PORT}"\ninsecure = true\n' for address in (PRIVATE, FAULTY, NEIGHBOUR)
+    f'[[registry]]\nlocation = "{address}:{PORT}"\ninsecure = true\n' for address in (HUB, PRIVATE, FAULTY, NEIGHBOUR)
 )
 """Tells podman where docker.io is, and that no registry here has TLS."""
 

@@ -1,0 +1,133 @@
+"""What `up` would build. These computers have neither docker nor podman; tests/node has the builds themselves."""
+
+import os
+import shutil
+
+import pytest
+
+from .apps import shop_in
+from .conftest import NODE
+
+REGISTRY = "--registry registry.example/alice"
+
+
+@pytest.fixture
+def shop(keys, cli, monkeypatch):
+    monkeypatch.setenv("PATH", "")
+    with shop_in(keys.parent, cli, monkeypatch) as made:
+        made.write("services: {web: {build: .}}")
+        made.write("FROM busybox\nCOPY . /srv\n", "Dockerfile")
+        made.write("*.log\ncompose.yaml\n", ".dockerignore")
+        made.write("hello", "index.html")
+        yield made
+
+
+def plan(shop, options=REGISTRY):
+    return shop.up(f"{options} --dry-run --json").document["built"]
+
+
+def run_as_built(shop):
+    """Order the image that a build of the present code would have pushed."""
+    image = plan(shop)["web"].replace("-new", f"-abcdef@sha256:{'a' * 64}")
+    shop.digests[f"docker://{image}"] = image.partition("@")[2]
+    shop.up(f"--image web={image}")
+
+
+def test_a_check_and_a_dry_run_need_no_builder_and_an_order_says_what_to_install(shop):
+    assert "built from ." in shop.run(f"up --check {REGISTRY}").out
+    assert plan(shop)["web"].startswith("registry.example/alice/shop-web:build-")
+    assert "install docker or podman" in shop.up(REGISTRY, 1).err
+    assert shop.manager.reservation_list().reservations == []
+
+
+def test_another_clone_of_the_same_code_changes_nothing_and_needs_no_flag(shop, monkeypatch):
+    run_as_built(shop)
+    clone = shutil.copytree(shop.folder, shop.folder.parent / "second/shop")
+    (clone / ".git").mkdir()
+    (clone / "debug.log").touch()
+    (clone / "index.html").chmod(0o664)
+    os.utime(clone / "index.html", (0, 0))
+    monkeypatch.chdir(clone)
+    assert "Nothing differs" in shop.up().out
+    assert [list(plan(shop, flag)) for flag in ("", "--build", "--pull")] == [[], ["web"], ["web"]]
+
+
+def test_all_that_goes_into_an_image_makes_a_new_one(shop):
+    page = shop.folder / "index.html"
+    offer = {"kinds": ["container", "network"], "images": ["docker"], "features": ["options"]}
+    changes = [
+        lambda: page.write_text("hullo"),
+        lambda: page.chmod(0o755),
+        lambda: page.rename(page.with_name("home.html")),
+        lambda: page.symlink_to("/nowhere"),
+        lambda: os.mkfifo(shop.folder / os.fsdecode(b"caf\xe9")),
+        lambda: shop.write("*", ".dockerignore"),
+        lambda: shop.write("FROM alpine", "Dockerfile"),
+        lambda: shop.edit("build: .", "build: {target: final}"),
+        lambda: shop.edit("final", "final, args: [A=1]"),
+        lambda: shop.manager.nodes_offer(node_id=NODE.node_id, architecture="arm64", **offer),
+    ]
+    names = [plan(shop)["web"]]
+    for change in changes:
+        change()
+        names.append(plan(shop)["web"])
+    assert len(set(names)) == len(names)
+
+
+def test_a_rollback_keeps_the_registry_and_knows_its_code(shop):
+    run_as_built(shop)
+    shop.up("--image web=nginx")
+    assert "web keeps its image" in shop.up().out
+    assert "needs a registry" in shop.up("--build", 1).err
+    shop.run("reservation rollback 1 --yes --key alice")
+    shop.write("hullo", "index.html")
+    assert plan(shop, "")["web"].startswith("registry.example/alice/shop-web:")
+
+
+def test_a_worker_with_the_image_of_a_build_gets_that_image(shop):
+    shop.write("services: {worker: {image: 'app:latest'}, web: {build: ., image: app}}")
+    built = plan(shop)
+    assert built["worker"] == built["web"]
+
+
+def test_the_plan_names_the_secrets_that_could_get_into_the_image(shop):
+    shop.edit("build: .", "build: {args: [PASSWORD]}")
+    shop.write("TOKEN=1", ".env")
+    out = shop.up(f"{REGISTRY} --dry-run").out
+    assert "variables of your shell: PASSWORD" in out
+    assert "can copy .env" in out
+    shop.write("\ufeff.env\r\n", ".dockerignore")
+    assert "can copy .env" not in shop.up(f"{REGISTRY} --dry-run").out
+
+
+@pytest.mark.parametrize(
+    ("build", "cause"),
+    [
+        ("./api", "there is no folder ./api"),
+        ("{dockerfile: prod.df}", "there is no file prod.df"),
+        ("..", "outside the project's folder"),
+        ("./out", "outside the project's folder"),
+        ("{dockerfile: ../keys/alice.key}", "outside the project's folder"),
+        ("'https://git.example/shop.git'", "clone that repository"),
+        ("{ssh: [default]}", "--image"),
+        ("{contxt: .}", "did you mean context?"),
+        ("{args: ['A=${UNSET:?}']}", "needs the variable UNSET"),
+    ],
+)
+def test_a_build_that_cannot_work_is_refused_by_the_check_and_by_the_order(shop, build, cause):
+    (shop.folder / "out").symlink_to(shop.folder.parent)
+    shop.edit("build: .", f"build: {build}")
+    assert cause in shop.run(f"up --check {REGISTRY}", 1).err
+    assert cause in shop.up(REGISTRY, 1).err
+
+
+def test_a_context_above_the_file_is_taken_within_a_repository_that_is_not_the_home(shop, monkeypatch):
+    shop.edit("build: .", "build: {context: .., dockerfile: shop/Dockerfile}")
+    (shop.folder.parent / ".git").mkdir()
+    assert list(plan(shop)) == ["web"]
+    monkeypatch.setenv("HOME", str(shop.folder.parent))
+    assert "outside" in shop.up(REGISTRY, 1).err
+
+
+def test_a_registry_that_the_node_cannot_use_is_refused_before_the_build(shop):
+    assert "node north does not pull from localhost:5000" in shop.up("--registry localhost:5000", 1).err

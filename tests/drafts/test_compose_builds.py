@@ -1,0 +1,93 @@
+"""How `build` is read, and which mounts of a file for development are left out."""
+
+import pytest
+from support.composing import problems_of, project_of
+
+from workloadmanager.drafts import Choices, Deployed
+
+REGISTRY = Choices(registry="registry.example/alice")
+CODE = {"Dockerfile": "FROM node\nCOPY --chown=node . .\n", "src/large.js": "x" * 200_000}
+
+
+def compose(web, more=""):
+    return f"name: shop\nservices:\n  web: {web}\n{more}"
+
+
+def read_web(web, files=None, more="", **options):
+    return project_of(compose(web, more), files, choices=REGISTRY, **options).services["web"]
+
+
+def test_arguments_are_interpolated_and_one_that_is_unset_keeps_the_default_of_the_dockerfile():
+    text = compose("{build: {context: .\\api, dockerfile: prod.df, target: final, args: [A=$X, B, C, D=]}}")
+    project = project_of(text, {".env": "B=2"}, environ={"X": "1"}, choices=REGISTRY)
+    build = project.as_dict()["services"]["web"]["build"]
+    assert build == {
+        "context": "./api",
+        "dockerfile": "prod.df",
+        "target": "final",
+        "args": {"A": "1", "B": "2", "D": ""},
+    }
+    assert project.shell_variables == []  # none is sealed to the node
+
+
+def test_an_override_file_adds_to_a_build_in_either_form():
+    override = {"compose.override.yaml": "services: {web: {build: {target: dev, args: {B: '2'}}}}"}
+    assert read_web("{build: ./api}", override, merges_override=True).build.context == "./api"
+    assert read_web("{build: {args: [A=1]}}", override, merges_override=True).build.args == {"A": "1", "B": "2"}
+
+
+def test_without_a_registry_the_refusal_has_both_ways():
+    (refusal,) = problems_of(compose("{build: .}"))
+    assert (refusal.path, refusal.line) == ("services.web.build", 3)
+    assert "--registry" in refusal.message
+    assert "--image web=IMAGE" in refusal.message
+
+
+def test_a_pushed_image_takes_the_place_of_any_build():
+    text = compose("{build: {ssh: [default], args: ['A=${UNSET:?}', B=$OTHER]}}")
+    project = project_of(text, choices=Choices(images={"web": "shop:2"}))
+    assert (project.list_built(), project.notes) == ([], [])
+
+
+@pytest.mark.parametrize("typed", ["Registry.Example/Alice", " https://registry.example/alice/ "])
+def test_a_registry_is_read_as_people_type_it(typed):
+    assert project_of(compose("{build: .}"), choices=Choices(registry=typed)).registry == "registry.example/alice"
+
+
+@pytest.mark.parametrize("typed", ["alice", "docker.io", "localhost", "registry.example/shop:1", "--all"])
+def test_what_is_no_registry_is_refused(typed):
+    assert problems_of(compose("{image: shop}"), choices=Choices(registry=typed))[0].path == "--registry"
+
+
+def test_the_code_and_its_dependencies_come_from_the_image_but_data_keeps_its_volume():
+    mounts = "['./:/app', /app/node_modules, 'gems:/app/vendor', /app/cache, './uploads:/app/uploads']"
+    web = read_web(f"{{build: ., volumes: {mounts}}}", CODE, "volumes: {gems: }")
+    assert (web.files, list(web.volumes)) == ({}, ["/app/cache", "/app/uploads"])
+
+
+def test_code_above_the_project_becomes_no_volume():
+    assert read_web("{build: .., volumes: ['..:/app']}").volumes == {}
+
+
+def test_code_that_the_dockerfile_does_not_copy_is_copied_to_the_node():
+    files = {"Dockerfile": "FROM python\nCOPY requirements.txt .\n# COPY . .\n", "app.py": "pass"}
+    assert "/app/app.py" in read_web("{build: ., volumes: ['.:/app']}", files).files
+
+
+def test_a_volume_or_a_copy_that_a_reservation_has_is_not_taken_away():
+    deployed = Deployed(volumes=["web.app.node_modules.volume"], files={"web": ["/app/Dockerfile"]})
+    files = {"Dockerfile": CODE["Dockerfile"]}
+    web = read_web("{build: ., volumes: ['.:/app', /app/node_modules]}", files, find_deployed=lambda _: deployed)
+    assert (list(web.files), list(web.volumes)) == (["/app/Dockerfile"], ["/app/node_modules"])
+
+
+def test_a_source_folder_that_is_too_large_to_copy_gets_a_way_round_that_works():
+    web = "{build: ., volumes: ['./src/:/app/src']}"
+    (refusal,) = problems_of(compose(web), CODE, choices=REGISTRY)
+    advice = refusal.message.partition("if the image has this code, add ")[2]
+    assert read_web(web, CODE, advice).as_dict()["volumes"] == {}
+
+
+def test_a_mistyped_mount_to_skip_gets_a_note():
+    (note,) = project_of(compose("{image: shop}", "x-workloadmanager: {skip_mounts: ./scr}")).notes
+    assert note.path == "x-workloadmanager.skip_mounts"

@@ -1,0 +1,172 @@
+"""A customer's own code goes live: her podman builds and pushes it, and a real node runs it."""
+
+import json
+import shlex
+import subprocess
+
+import pytest
+from support.machines.applications import FILES
+from support.machines.hosts import FAR
+from support.machines.images import busybox
+from support.machines.ledger import PATIENCE
+from support.machines.node_grids import application, public_around
+from support.machines.nodes import PodmanHost
+from support.machines.registries import LOGIN, Registry
+from support.waiting import until
+
+pytestmark = pytest.mark.node
+
+COMPOSE = """\
+services:
+  web:
+    build: {context: ., dockerfile: docker/Dockerfile, target: production, args: {RELEASE: two words}}
+    environment: {PGHOST: db, PGUSER: postgres, PGPASSWORD: "${PASSWORD:?}"}
+    ports: ["8000:8000"]
+    volumes: [".:/code"]
+    depends_on: {db: {condition: service_healthy}}
+  db:
+    image: postgres:15
+    environment: {POSTGRES_PASSWORD: "${PASSWORD:?}"}
+    healthcheck: {test: pg_isready -h 127.0.0.1, start_period: 10m, start_interval: 500ms}
+    volumes: [rows:/var/lib/postgresql/data]
+volumes: {rows: }
+"""
+DOCKERFILE = """\
+FROM docker.io/library/python:3 AS production
+ARG RELEASE
+ENV VERSION=$RELEASE
+COPY . /code
+RUN test ! -e /code/.env && python3 -m ast /code/app.py > /dev/null
+ENTRYPOINT python3 /code/app.py migrate && exec python3 /code/app.py serve
+
+FROM production AS development
+ENV VERSION=debug
+"""
+SITE = "FROM docker.io/library/busybox:1\nCOPY index.html /srv/\n"
+
+
+@pytest.fixture(scope="module")
+def farm(shared_grid):
+    """Alice's farm with a gateway."""
+    grid = shared_grid(0)
+    manager = grid.world.manager
+    manager.farms_edit(farm_id=manager.directory.find_farm(grid.farm).id, farmer_tid=grid.world.alice.tid)
+    grid.public = public_around(grid)
+    grid.public.add_gateway("--trial-time", "1").start_agent()
+    grid.wait_for_offers()
+    grid.give_laptop_to_alice()
+    grid.registry.push("library/busybox:1", busybox({"/srv/index.html": "published"}))
+    return grid
+
+
+class Clone:
+    """A repository on a computer that has no terminal and no key file, only variables."""
+
+    def __init__(self, grid, computer, name, files):
+        self.computer = computer
+        self.folder = computer.home / name
+        self.write(files)
+        computer.environment |= {
+            "WORKLOADMANAGER_CONNECT": grid.address,
+            "WORKLOADMANAGER_ROLE": f"user:{grid.world.alice.tid}",
+            "WORKLOADMANAGER_KEY": grid.world.alice.key.seed_hex(),
+        }
+
+    def write(self, files):
+        for name, text in files.items():
+            (self.folder / name).parent.mkdir(parents=True, exist_ok=True)
+            (self.folder / name).write_text(text)
+
+    def type(self, line, status=0):
+        streams = {"stdin": subprocess.DEVNULL, "stdout": subprocess.PIPE, "stderr": subprocess.STDOUT}
+        process = self.computer.start("workloadmanager", *shlex.split(line), cwd=self.folder, **streams)
+        printed = process.communicate(timeout=2 * PATIENCE)[0].decode()
+        assert process.returncode == status, printed
+        return printed
+
+    def up(self, options="", status=0):
+        return self.type(f"up --yes --timeout {PATIENCE} {options}", status)
+
+    def read_page(self):
+        return self.type("exec web -- cat /srv/index.html")
+
+
+def test_her_code_goes_live_and_a_job_without_a_terminal_updates_it_with_the_old_rows(farm):
+    def visit():
+        return until(lambda: farm.public.visitor.fetch("https://choir.gw.example/visit", "--fail"), "an answer")
+
+    farm.registry.push("library/python:3", application("guestbook"))
+    farm.registry.push("library/postgres:15", application("postgres"))
+    code = (FILES / "guestbook").read_text()
+    files = {"compose.yaml": COMPOSE, "docker/Dockerfile": DOCKERFILE, "app.py": code, ".dockerignore": ".env"}
+    options = f"--registry {FAR}.5:5000/alice --publish web --volume-size rows=1GiB"
+    laptop = Clone(farm, farm.laptop, "choir", files | {".env": "PASSWORD=correct-horse"})
+    assert "runs at https://choir.gw.example" in laptop.up(options)
+    assert visit().startswith("guestbook two words migrations=1 postgres=1")
+
+    job = Clone(farm, PodmanHost(farm.internet, 201), "choir", files)
+    assert "Nothing differs" in job.up(options)
+    job.write({"app.py": "def broken(:"})
+    failure = job.up(options, 1)
+    assert "web | SyntaxError" in failure
+    assert "the build of web has failed" in failure
+    assert visit().startswith("guestbook two words migrations=1 postgres=2")
+
+    job.write({"app.py": code.replace('f"guestbook', 'f"songbook')})
+    assert "as revision 2" in job.up(options)
+    assert visit().startswith("songbook two words migrations=2 postgres=3")
+    job.type("down --yes")
+
+
+def test_an_image_that_can_be_pulled_runs_until_she_asks_for_a_build(farm):
+    farm.registry.push("team/site:1", busybox({"/srv/index.html": "published"}))
+    compose = f"services: {{web: {{build: ., image: '{FAR}.5:5000/team/site:1'}}}}"
+    site = Clone(farm, farm.laptop, "site", {"compose.yaml": compose, "Dockerfile": SITE, "index.html": "hers"})
+    assert "to build it, give --build" in site.up()
+    assert site.read_page() == "published"
+    site.up("--build")
+    assert site.read_page() == "hers"
+    site.write({"README.md": "The Dockerfile does not copy this."})
+    assert "Nothing differs" in site.up()
+
+    site.write({"Dockerfile": f"{SITE}HEALTHCHECK --interval=1s --retries=1 CMD false\n", "index.html": "ill"})
+    assert "went back to its earlier version" in site.up(status=1)
+    assert site.read_page() == "hers"
+    site.type("down --yes")
+
+
+def test_an_image_that_is_not_there_is_pushed_after_a_login_and_only_with_her_consent(farm):
+    private = Registry(PodmanHost(farm.internet, 6, FAR), is_private=True)
+    compose = f"services: {{web: {{build: ., image: '{private.name}/team/wiki'}}}}"
+    wiki = Clone(farm, farm.laptop, "wiki", {"compose.yaml": compose, "Dockerfile": SITE, "index.html": "hers"})
+    assert "web | " not in wiki.type("up", 1)
+    refusal = wiki.up(status=1)
+    assert "web | " in refusal
+    assert f"podman login {private.name}" in refusal
+    wiki.computer.run("podman", "login", "-u", LOGIN["username"], "-p", LOGIN["password"], private.name)
+    wiki.up(f"--registry-login {private.name}")
+    wiki.write({"index.html": "newer"})
+    assert "the reservation keeps what it has" in wiki.up()
+    assert wiki.read_page() == "newer"
+    wiki.type("down --yes")
+
+
+def test_the_fingerprint_has_the_files_that_podman_copies_and_no_others(farm):
+    def plan():
+        return json.loads(tree.up("--registry registry.example --dry-run --json"))["built"]
+
+    rules = "# a.txt\n*.md\n!README*.md\n/dist/\n!dist/keep\n**/*.pyc\ntmp?\ndocs/**\n*/cache\n [a-c].o \n./x/../y\n"
+    names = "a.txt b.md README.md src/b.md dist/a dist/keep/a src/dist/a a.pyc src/x/a.pyc tmp1/a tmp12 docs/a/b"
+    names += " cache src/cache/a src/x/cache b.o d.o y B.MD"
+    files = {"compose.yaml": "services: {web: {build: .}}", "Dockerfile": "FROM scratch\nCOPY . /\n"}
+    tree = Clone(farm, farm.laptop, "tree", files | dict.fromkeys(names.split(), "") | {".dockerignore": rules})
+    tree.computer.run("podman", "build", "--output", "copied", tree.folder)
+    copied = {name for name in names.split() if (tree.computer.home / "copied" / name).exists()}
+    assert {"dist/keep/a", "src/b.md"} < copied < set(names.split())
+    before = plan()
+    tree.write(dict.fromkeys(set(names.split()) - copied, "changed"))
+    assert plan() == before
+    for name in sorted(copied):
+        tree.write({name: "changed"})
+        assert plan() != before, name
+        tree.write({name: ""})
