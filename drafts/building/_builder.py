@@ -139,7 +139,8 @@ class Builder:
                 report(line)
         output = "\n".join(last)
         if process.returncode:
-            reason = last[-1] if last else f"{self.program} ended with status {process.returncode}"
+            reasons = [line for line in last if line.lower().startswith("error")] or list(last)
+            reason = reasons[-1] if reasons else f"{self.program} ended with status {process.returncode}"
             error = Conflict(f"the {verb} of {job.service} has failed, so nothing is signed: {printable(reason)}")
             if verb == "push" and _DENIED.search(output):
                 error.add_note(f"Log in, with a token that can push: {self.program} login {registry_of(job.name)}")

@@ -6,7 +6,7 @@ Where a key is read
     _environment    environment, env_file
     _mounts         volumes, tmpfs, configs, secrets; _volume_names names the volumes
     _links          depends_on, links, networks, container_name, hostname
-    _image_keys     image, build
+    _image_keys     image, build; _dockerfile says where a built image has its code
     _load           name, profiles, x-workloadmanager; it calls all the others, so begin there
     _publish_key    x-workloadmanager.publish, and --publish
 Shared by these

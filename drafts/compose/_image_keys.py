@@ -10,13 +10,13 @@ from ...schema import brief
 from ..building._names import name_repository
 from ..inputs._requirements import image_address
 from . import _keys as keys
+from ._dockerfile import has_code_at
 from ._folder import joined
 from ._project import Build, Reading, Service
 from ._reader import Reader
 from ._tree import MAX_FILE_SIZE, Part
 
 _URL = re.compile(r"\w+://|git@|github\.com/")
-_COPIES_ALL = re.compile(rb"""(?im)^[ \t]*(?:COPY|ADD)[ \t]+(?:--(?!from)\S+[ \t]+)*(?:\./?[ \t]|\[[ \t]*"\./?")""")
 
 
 def read_builds(reader: Reader) -> None:
@@ -106,7 +106,7 @@ def _lack_image(reader: Reader, service: Service, build: Build, error: InputErro
 
 
 def is_built_in(reader: Reader, service: Service, source: str, target: str) -> bool:
-    """Return whether a mounted folder is the context of a build whose Dockerfile copies all of it."""
+    """Return whether a mounted folder is the context of a build whose Dockerfile copies it to the same path."""
     build = service.build
     if build is None or posixpath.normpath(source) != posixpath.normpath(build.context):
         return False
@@ -118,7 +118,9 @@ def is_built_in(reader: Reader, service: Service, source: str, target: str) -> b
         return True
     with suppress(InputError):  # the build reports it
         if reader.folder.kind(name) == "file":
-            return bool(_COPIES_ALL.search(reader.folder.read(name, MAX_FILE_SIZE).content))
+            content = reader.folder.read(name, MAX_FILE_SIZE).content
+            reader.spend(build.part, len(content))
+            return has_code_at(content.decode("utf-8-sig", "replace"), build.target, target)
     return False
 
 

@@ -6,7 +6,7 @@ from support.composing import problems_of, project_of
 from workloadmanager.drafts import Choices, Deployed
 
 REGISTRY = Choices(registry="registry.example/alice")
-CODE = {"Dockerfile": "FROM node\nCOPY --chown=node . .\n", "src/large.js": "x" * 200_000}
+CODE = {"Dockerfile": "FROM node\nWORKDIR /app\nCOPY --chown=node . .\n", "src/large.js": "x" * 200_000}
 
 
 def compose(web, more=""):
@@ -69,9 +69,20 @@ def test_code_above_the_project_becomes_no_volume():
     assert read_web("{build: .., volumes: ['..:/app']}").volumes == {}
 
 
-def test_code_that_the_dockerfile_does_not_copy_is_copied_to_the_node():
-    files = {"Dockerfile": "FROM python\nCOPY requirements.txt .\n# COPY . .\n", "app.py": "pass"}
-    assert "/app/app.py" in read_web("{build: ., volumes: ['.:/app']}", files).files
+@pytest.mark.parametrize(
+    ("dockerfile", "has_code"),
+    [
+        ('\ufefffrom python as Dev\r\nadd ["./", \\\r\n "/app/"]\r\n', True),
+        ("FROM python AS base\nWORKDIR $HOME\nCOPY . ./\nFROM base AS dev", True),
+        ("FROM python\nCOPY . /src\nFROM python AS dev\nCOPY --from=0 /src /app", True),
+        ("FROM python AS dev\nWORKDIR /app\nCOPY requirements.txt .\n# COPY . .", False),
+        ("FROM python AS dev\nFROM dev AS final\nCOPY . /app", False),
+        ("FROM python AS dev\nCOPY . /srv", False),
+    ],
+)
+def test_mounted_code_is_copied_to_the_node_unless_the_built_stage_has_it_there(dockerfile, has_code):
+    web = read_web("{build: {target: dev}, volumes: ['.:/app']}", {"Dockerfile": dockerfile, "app.py": "pass"})
+    assert ("/app/app.py" not in web.files) == has_code
 
 
 def test_a_volume_or_a_copy_that_a_reservation_has_is_not_taken_away():
