@@ -1,7 +1,7 @@
 """Reservations and workloads of a decentralised grid, as a 3Bot package of Pykka actors.
 
-`start` starts a workload manager in this process: ``README.md`` and ``docs/embedding.md``. `connect` connects to a
-server, and a `NodeAgent` does the work of a node: ``docs/client.md``.
+`start` starts a workload manager in this process, and `package` does so as in a 3Bot: ``docs/embedding.md``. `connect`
+connects to a server, and a `NodeAgent` does the work of a node: ``docs/client.md``.
 """
 
 from importlib import import_module
@@ -9,11 +9,11 @@ from typing import TYPE_CHECKING
 
 if TYPE_CHECKING:
     from workloadmanager.client import NodeAgent, connect
-    from workloadmanager.threebot import start
+    from workloadmanager.threebot import package, start
 
-__all__ = ["NodeAgent", "connect", "start"]
+__all__ = ["NodeAgent", "connect", "package", "start"]
 
-_HOMES = {"NodeAgent": "client", "connect": "client", "start": "threebot"}
+_HOMES = {"NodeAgent": "client", "connect": "client", "package": "threebot", "start": "threebot"}
 
 
 if not TYPE_CHECKING:  # otherwise, type checkers accept every name

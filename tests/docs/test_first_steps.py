@@ -64,6 +64,12 @@ class Terminal:
                 running.terminate()
 
 
+def test_the_python_of_the_readme_ends_with_a_workload_that_its_node_gets(capsys):
+    (block,) = blocks(REPOSITORY / "README.md", "python")
+    exec(block.text, {})
+    assert capsys.readouterr().out == "1-1\n"
+
+
 @pytest.mark.node
 def test_each_command_prints_what_the_readme_shows_until_the_page_answers(grid, steps):
     """It also names the next command. In the end, nginx from the registry answers through the customer's tunnel."""

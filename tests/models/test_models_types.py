@@ -10,9 +10,9 @@ pytestmark = pytest.mark.process
 
 PROGRAM = """
 import workloadmanager
+from workloadmanager import package
 from workloadmanager.models.manager import Manager
 from workloadmanager.models.replies import Status
-from workloadmanager.threebot import package
 
 def read_status(manager: Manager) -> Status:
     return manager.reservation_get(reservation_id=1, status=True).status

@@ -4,6 +4,7 @@ from importlib.metadata import version
 
 import pytest
 
+import workloadmanager
 from workloadmanager.errors import Conflict, InputError, SchemaError, Unavailable
 from workloadmanager.threebot import J, Packages, j, package
 
@@ -23,7 +24,7 @@ def test_the_original_way_to_start_works():
     manager = package.workloadmanager.start(":memory:")
     try:
         assert manager.reservation_list().reservations == []
-        assert j.threebot.package is package
+        assert j.threebot.package is package is workloadmanager.package
         assert j.threebot.package.workloadmanager.start() is manager
     finally:
         package.workloadmanager.stop()
