@@ -36,6 +36,13 @@ class Command:
     line: int
     needs: str
 
+    def to_script(self):
+        """Return it for bash. Like a reader, that waits for a background job to print, if the page shows its output."""
+        if not (self.text.endswith("&") and self.shown):
+            return self.text
+        size = "$(wc -c < .printed)"
+        return f"before={size}\n{self.text}\nwhile [ {size} = $before ] && kill -0 $!; do sleep 0.1; done"
+
     def prints(self, printed):
         """Whether what it printed is what the page shows; a page need not show anything."""
         pattern = re.escape(_stripped(self.shown))
@@ -84,7 +91,9 @@ def type_in(blocks, folder, environment):
         if block.file:
             (folder / block.file).write_text(block.text, encoding="utf-8")
     commands = [command for block in there if block.kind == "console" for command in commands_of(block)]
-    script = "\n".join(f"printf '\\n%s %d\\n' '{_MARK}' {number}\n{each.text}" for number, each in enumerate(commands))
+    script = "\n".join(
+        f"printf '\\n%s %d\\n' '{_MARK}' {number}\n{each.to_script()}" for number, each in enumerate(commands)
+    )
     status, output = _run(script, folder, environment)
     pieces = re.split(rf"(?m)^{_MARK} \d+\n", drop_slow_commits(output))[1:]
     return Transcript(status, dict(zip(commands, pieces, strict=False)), missing)

@@ -57,6 +57,13 @@ def test_a_page_is_typed_in_until_a_command_fails(tmp_path):
     assert (transcript.status, transcript.missing) == (1, frozenset({"no-such-program"}))
 
 
+@pytest.mark.process
+def test_the_next_command_waits_for_a_background_job_whose_output_is_shown(tmp_path):
+    page = [console("$ (sleep 0.2; touch ready; echo serving; sleep 1000) &\nserving\n$ ls\n")]
+    transcript = type_in(page, tmp_path, variables(tmp_path))
+    assert [text.strip() for text in transcript.printed.values()] == ["serving", "ready"]
+
+
 def test_marks_belong_to_the_block_below_them_alone(tmp_path):
     """Two blocks that are not run do not take with them what is between them."""
     page = tmp_path / "page.md"
