@@ -2,12 +2,12 @@
 
 The models keep their md5, so newer fields travel only in the JSON text that the customer signs:
 
-- ``name``, ``devices``, and the `Heading` of a revision (``docs/changing.md``)
-- ``options`` (``docs/options.md``), whose entries `read_options` reads
-- ``publish`` (``docs/publish.md``), whose entries `read_sites` reads
-- ``prices`` (``docs/money.md``)
-- ``grace`` (``docs/expiry.md``)
-- ``kept``, ``replaces`` and ``resume`` (``docs/backups.md``)
+- ``name``, ``devices``, and the `Heading` of a revision
+- ``options``, whose entries `read_options` reads
+- ``publish``, whose entries `read_sites` reads
+- ``prices``, ``grace``, ``kept``, ``replaces`` and ``resume``
+
+``docs/registration.md`` describes them.
 """
 
 import hashlib

@@ -81,7 +81,7 @@ class WorkloadOptions(_Part, frozen=True):
     millicores: int = 0  # what it reserves and pays, if that is less than the whole cores of its capacity
     registry_login: RegistryLogin | None = None  # only inside ``sealed``
     sealed: str = ""  # a JSON object with fields of `SEALABLE`, sealed to the node
-    # These three only tell revisions apart (``docs/changing.md``):
+    # These three only tell revisions apart (``docs/registration.md``, "Revisions"):
     attempt: int = 0  # raise it to restart the container without another change
     pull: int = 0  # raise it to pull the image's tag again
     secrets: Mapping[str, str] = {}  # a keyed digest of each sealed value, by which the customer recognises it

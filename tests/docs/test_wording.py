@@ -1,0 +1,48 @@
+"""Which words belong on which pages of the manual."""
+
+import re
+import tomllib
+
+import pytest
+
+from workloadmanager.actors import CALLS
+from workloadmanager.directory import DIRECTORY_CALLS, PHONEBOOK_CALLS
+
+from .pages import REPOSITORY
+
+DOCS = REPOSITORY / "docs"
+OUTSIDE_THE_MODELS = r"`(?:base|since|issued|json|status\.\w+)`|\b(?:tid|gwid|threebot id|signed JSON|signed text)\b"
+TYPED_IN_ORDER_FILES = {
+    *("customer_tid", "expiration_provisioning", "expiration_reservation", "quorum_min", "secret_environment"),
+    *("node_id", "volume_id", "workload_id"),
+    *("network_connection", "network_id", "network_resources", "wireguard_listen_port"),
+}
+
+
+def list_customer_pages():
+    """Return the pages that the index lists for customers."""
+    section = (DOCS / "README.md").read_text(encoding="utf-8").partition("## Customers")[2].partition("\n## ")[0]
+    pages = re.findall(r"\(([\w-]+\.md)\)", section)
+    assert "first-app.md" in pages
+    return pages
+
+
+def find_protocol_words(text):
+    """Return the calls and fields in a text. Of the models' fields, only those with `_` differ from plain English."""
+    known = {*CALLS, *DIRECTORY_CALLS, *PHONEBOOK_CALLS}
+    for model in (REPOSITORY / "models").glob("*.toml"):
+        for schema in tomllib.loads(model.read_text(encoding="utf-8")).values():
+            known.update(schema)
+    return known.intersection(re.findall(r"\w+_\w+", text)).union(re.findall(OUTSIDE_THE_MODELS, text))
+
+
+def test_planted_protocol_words_are_found():
+    text = "Since then, `sign_change` takes a tid and `base`; `depends_on` sets next_action and `data_json`."
+    assert find_protocol_words(text) == {"sign_change", "tid", "`base`", "next_action", "data_json"}
+
+
+@pytest.mark.parametrize("page", list_customer_pages())
+def test_a_page_for_customers_has_no_protocol_words(page):
+    """Such facts belong into registration.md, lists.md or python.md."""
+    allowed = TYPED_IN_ORDER_FILES if page in ("reservations.md", "options.md") else set()
+    assert find_protocol_words((DOCS / page).read_text(encoding="utf-8")) - allowed == set()
