@@ -8,7 +8,7 @@ import pytest
 from workloadmanager.actors import CALLS
 from workloadmanager.directory import DIRECTORY_CALLS, PHONEBOOK_CALLS
 
-from .pages import REPOSITORY
+from .pages import PAGES, REPOSITORY
 
 DOCS = REPOSITORY / "docs"
 OUTSIDE_THE_MODELS = r"`(?:base|since|issued|json|status\.\w+)`|\b(?:tid|gwid|threebot id|signed JSON|signed text)\b"
@@ -46,3 +46,22 @@ def test_a_page_for_customers_has_no_protocol_words(page):
     """Such facts belong into registration.md, lists.md or python.md."""
     allowed = TYPED_IN_ORDER_FILES if page in ("reservations.md", "options.md") else set()
     assert find_protocol_words((DOCS / page).read_text(encoding="utf-8")) - allowed == set()
+
+
+def find_releases(text):
+    """Return our versions in a text. The tag of an image, an IP address and a number of cores are none."""
+    releases = re.findall(r"(?m)^## (\d+\.\d+\.\d+)", (REPOSITORY / "CHANGELOG.md").read_text(encoding="utf-8"))
+    full = re.findall(r"(?<![\d.:])\d+\.\d+\.\d+(?!\.?\d)", text)
+    short = re.findall(r"(?i)\b(?:versions?|release|before|since|until)\s+(\d+\.\d+)(?!\.?\d)", text)
+    return {version for version in full + short if version in releases or f"{version}.0" in releases}
+
+
+def test_planted_releases_are_found():
+    text = "Version 0.3 gave 0.5 cores to rest-server:0.13.0 at 10.0.1.0, before 0.4.0."
+    assert find_releases(text) == {"0.3", "0.4.0"}
+
+
+def test_only_the_page_on_upgrading_tells_of_releases():
+    """Benchmarks also name the version that they measured, and the steps of a release have an example."""
+    pages = {page.name for page in PAGES if find_releases(page.read_text(encoding="utf-8"))}
+    assert pages == {"upgrading.md", "performance.md", "CONTRIBUTING.md"}
