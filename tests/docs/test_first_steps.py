@@ -66,7 +66,7 @@ class Terminal:
 
 def test_the_python_of_the_readme_ends_with_a_workload_that_its_node_gets(capsys):
     (block,) = blocks(REPOSITORY / "README.md", "python")
-    exec(block.text, {})
+    exec(block.text, {})  # noqa: S102 - our own README
     assert capsys.readouterr().out == "1-1\n"
 
 
