@@ -5,7 +5,6 @@ import os
 import re
 import shutil
 import subprocess
-from collections import deque
 from collections.abc import Callable
 from pathlib import Path
 from tempfile import TemporaryDirectory
@@ -20,7 +19,8 @@ BUILDER = "WORKLOADMANAGER_BUILDER"
 
 _PROGRAMS = ("docker", "podman")
 _TIMEOUT = 60  # seconds for a command that moves no image
-_KEPT_LINES = 20  # of the output of a build or a push
+_FOREIGN_BASE = re.compile(r'(?:WARNING: image platform \(|was pulled with platform ")(?:\{|linux/)(\w+)')
+"""podman and BuildKit only warn of a base image for another architecture, and label the result as they were asked."""
 _DIGEST = re.compile(r"digest: (sha256:[0-9a-f]{64})")
 _DENIED = re.compile("denied|unauthorized|authentication required|no basic auth", re.IGNORECASE)
 _VARIABLES = {
@@ -84,11 +84,12 @@ class Builder:
 
     def provide(self, job: Job, report: Report, *, pull: bool) -> str:
         """Build and push an image, and return its address. ``pull`` asks for the newest base images."""
-        self._build(job, report, pull=pull)
+        output = self._build(job, report, pull=pull)
         (built,) = json.loads(self._ask(self.program, "image", "inspect", job.name))
-        if job.architecture not in ("", built["Architecture"]):
-            reason = f"{job.service} was built for {built['Architecture']}, but its node has {job.architecture}"
-            raise Conflict(f"{reason}; use a base image for linux/{job.architecture}, with no --platform after FROM")
+        foreign = {built["Architecture"], *_FOREIGN_BASE.findall(output)} - {job.architecture}
+        if job.architecture and foreign:
+            reason = f"{job.service} is built on an image for {min(foreign)}, but its node has {job.architecture}"
+            raise Conflict(f"{reason}; use a base image for linux/{job.architecture}")
         name = name_image(job.repository, job.fingerprint, built["Id"])
         self._ask(self.program, "tag", job.name, name)
         self._ask(self.program, "rmi", job.name)
@@ -98,7 +99,7 @@ class Builder:
             return job.running
         return f"{SCHEME}{name}@{digest}"
 
-    def _build(self, job: Job, report: Report, *, pull: bool) -> None:
+    def _build(self, job: Job, report: Report, *, pull: bool) -> str:
         build = job.context.build
         arguments = ["build", f"--tag={job.name}", f"--file={job.context.dockerfile}"]
         arguments += [f"--build-arg={name}={value}" for name, value in build.args.items()]
@@ -109,7 +110,7 @@ class Builder:
             arguments.append("--format=docker")  # the OCI format drops HEALTHCHECK and SHELL
         if pull:
             arguments.append("--pull=always" if self._is_podman else "--pull")
-        self._run(job, report, *arguments, str(job.context.folder))
+        return self._run(job, report, *arguments, str(job.context.folder))
 
     def _push(self, job: Job, name: str, report: Report) -> str:
         """Push an image, and return the digest that it has at the registry."""
@@ -124,8 +125,8 @@ class Builder:
         return found[1]
 
     def _run(self, job: Job, report: Report, verb: str, *arguments: str) -> str:
-        """Run a build or a push, report its output as it comes, and return the end of that."""
-        last = deque[str](maxlen=_KEPT_LINES)
+        """Run a build or a push, report its output as it comes, and return it."""
+        lines = list[str]()
         with subprocess.Popen(  # noqa: S603 - no shell
             [self.program, verb, *arguments],
             stdin=subprocess.DEVNULL,
@@ -135,11 +136,11 @@ class Builder:
             errors="replace",
         ) as process:
             for line in filter(None, map(_strip_line, process.stdout or ())):
-                last.append(line)
+                lines.append(line)
                 report(line)
-        output = "\n".join(last)
+        output = "\n".join(lines)
         if process.returncode:
-            reasons = [line for line in last if line.lower().startswith("error")] or list(last)
+            reasons = [line for line in lines if line.lower().startswith("error")] or lines
             reason = reasons[-1] if reasons else f"{self.program} ended with status {process.returncode}"
             error = Conflict(f"the {verb} of {job.service} has failed, so nothing is signed: {printable(reason)}")
             if verb == "push" and _DENIED.search(output):

@@ -14,6 +14,8 @@ from support.machines.nodes import PodmanHost
 from support.machines.registries import LOGIN, Registry
 from support.waiting import until
 
+from workloadmanager.signing import Key
+
 pytestmark = pytest.mark.node
 
 COMPOSE = """\
@@ -170,3 +172,19 @@ def test_the_fingerprint_has_the_files_that_podman_copies_and_no_others(farm):
         tree.write({name: "changed"})
         assert plan() != before, name
         tree.write({name: ""})
+
+
+def test_an_image_is_built_for_the_architecture_of_its_node(farm):
+    manager = farm.world.manager
+    node_id = Key.generate().node_id
+    farm_id = manager.directory.add_farm(name="boards", farmer_tid=farm.world.bob.tid).id
+    manager.nodes_add(node={"node_id": node_id, "farm_id": farm_id, "address": "192.0.2.7"})
+    offer = {"kinds": ["container", "network"], "images": ["docker"], "features": ["options"]}
+    manager.nodes_offer(node_id=node_id, architecture="riscv64", **offer)
+    files = {"compose.yaml": "services: {web: {build: .}}", "Dockerfile": SITE, "index.html": ""}
+    board = Clone(farm, farm.laptop, "board", files)
+    options = f"--node {node_id} --registry {FAR}.5:5000/alice"
+    assert "use a base image for linux/riscv64" in board.up(options, 1)
+    board.write({"Dockerfile": "FROM scratch\nCOPY index.html /\n"})
+    image = json.loads(board.up(f"{options} --json", 3))["built"]["web"].partition("@")[0]
+    assert board.computer.run("podman", "inspect", "--format", "{{.Architecture}}", image) == "riscv64"
