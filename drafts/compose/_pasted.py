@@ -11,13 +11,14 @@ from ._folder import folder_of
 from ._load import read_with
 from ._project import Choices, Project
 from ._reader import Advice, Reader
-from ._tree import Part, read_tree
+from ._tree import read_tree
 
 MAX_VARIABLES = 200
 
 _SOURCE = "the file"
 _NO_FILES = "files of your computer cannot be pasted"
 _UP = "order it in a terminal, with workloadmanager up"
+_LIKE_A_PASSWORD = re.compile("pass|secret|key|token|salt|pw|auth|credential", re.IGNORECASE)
 _FORM_ADVICE = Advice("type it into its field", "is empty", "; to run it, remove its profiles")
 
 
@@ -27,6 +28,8 @@ class Variable(NamedTuple):
     name: str
     line: int  # of its first use
     has_default: bool  # at every use
+    is_password: bool = False
+    is_missing: bool = False  # it is a password that would be ordered empty
 
 
 class Pasted(NamedTuple):
@@ -35,6 +38,11 @@ class Pasted(NamedTuple):
     project: Project | None  # None if the file is malformed
     problems: list[Problem]  # why it cannot be ordered
     variables: list[Variable]  # even if it has errors
+
+
+def is_password_name(name: str) -> bool:
+    """Return whether the name of a variable suggests that its value is a password."""
+    return _LIKE_A_PASSWORD.search(name) is not None
 
 
 def read_pasted(text: str, values: Mapping[str, str]) -> Pasted:
@@ -55,13 +63,23 @@ def read_pasted(text: str, values: Mapping[str, str]) -> Pasted:
         project.notes = _in_order([*notes, *_folders(project)])
     if len(reader.uses) > MAX_VARIABLES:
         return Pasted(None, [Problem(f"it reads more than {MAX_VARIABLES} variables; {_UP}", source=_SOURCE)], [])
-    variables = sorted((_variable(*each) for each in reader.uses.items()), key=lambda each: each.line)
+    variables = sorted((_describe_variable(reader, name) for name in reader.uses), key=lambda each: each.line)
     return Pasted(project, _in_order([*problems, *_lacking(reader.project)]), variables)
 
 
-def _variable(name: str, uses: list[tuple[Part, str]]) -> Variable:
+def _describe_variable(reader: Reader, name: str) -> Variable:
+    uses = reader.uses[name]
     bare = re.compile(rf"\$\{{?{re.escape(name)}(?!\w|:?[-+])")
-    return Variable(name, min(part.line for part, _ in uses), not any(bare.search(text) for _, text in uses))
+    readings = [reading for reading in reader.project.readings if name in (*reading.given, *reading.unset)]
+    targets = [reading.name for reading in readings if reading.field == "environment"]
+    is_password = any(map(is_password_name, (name, *targets)))
+    return Variable(
+        name,
+        line=min(part.line for part, _ in uses),
+        has_default=not any(bare.search(text) for _, text in uses),
+        is_password=is_password,
+        is_missing=is_password and name in reader.empty and bool(readings),
+    )
 
 
 def _lacking(project: Project) -> Iterator[Problem]:

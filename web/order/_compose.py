@@ -1,7 +1,5 @@
 """The form for a pasted Compose file. Its fields follow from the file: variables, a web address and sizes."""
 
-import re
-from collections.abc import Iterator
 from contextlib import AbstractContextManager, nullcontext
 from decimal import Decimal
 from typing import NamedTuple
@@ -24,24 +22,21 @@ from ...errors import InputError, Problem
 from ...models.manager import Manager
 from ...words import count, size
 from ._form import Fields, OrderForm, at_line, number_of, size_of
-from ._secrets import VARIABLE
+from ._variables import Variables, ask_for_passwords
 
 _SMALL = Container(cpu=0.25)  # prices are shown for this until a file is pasted
-_LIKE_A_PASSWORD = re.compile("pass|secret|key|token|salt|pw|auth|credential", re.IGNORECASE)
 _MAX_PORTS = 8  # of a service, to choose from
 _SIZES = {"cpu": ("Cores of", ""), "memory": ("Memory of", "GiB"), "size": ("Disk", "GiB")}
 _BESIDE = {"for": "How long", "farm": "Where"}  # keys of a file that the form overrides
 
 
 class Field(NamedTuple):
-    """A form field that is derived from the Compose file."""
+    """The form field for a size in the Compose file."""
 
     name: str
     label: str
     example: str  # the default
     unit: str = ""
-    hint: str = ""
-    is_masked: bool = False
 
 
 class ComposeForm(OrderForm):
@@ -59,7 +54,7 @@ class ComposeForm(OrderForm):
         self.sizes = list[Field]()
         self._calls = calls
         self._now = now
-        self._values = {name[len(VARIABLE) :]: value for name, value in given.items() if name.startswith(VARIABLE)}
+        self.variables = Variables(given)
         self._draft: ProjectDraft | None = None
 
     @property
@@ -79,7 +74,7 @@ class ComposeForm(OrderForm):
 
     def secrets(self) -> QueryParams:
         """Return the values of the variables."""
-        return QueryParams({f"{VARIABLE}{name}": value for name, value in self._values.items()})
+        return self.variables.secrets()
 
     def read(self) -> None:
         """Parse the file, and apply the fields beside it."""
@@ -89,7 +84,8 @@ class ComposeForm(OrderForm):
         if not self.once["file"].strip():
             self.errors["file"] = "Paste your Compose file here."
             return
-        self.pasted = read_pasted(self.once["file"], {name: text for name, text in self._values.items() if text})
+        self.pasted = read_pasted(self.once["file"], self.variables.values)
+        self.errors.update(ask_for_passwords(self.pasted))
         if self.pasted.problems:
             self.errors["file"] = "Correct what is listed below."
         if (project := self.project) is None:
@@ -153,23 +149,6 @@ class ComposeForm(OrderForm):
         with self.field("web"):
             project.services[name].publish.append(Publication(self.once["web"], port, origin=Problem("", "web")))
             project.notes = project.notes_without_ports([name])
-
-    def variables(self) -> Iterator[Field]:
-        """Yield a field for each variable of the file. The fields never show values."""
-        readings = self.project.readings if self.project else ()
-        sealed = {name for reading in readings for name in (*reading.given, *reading.unset)}
-        hints = {
-            name: f"Line {line} asks for it{', and has a default' if has_default else ''}."
-            for name, line, has_default in self.pasted.variables
-        }
-        # Variables with a value keep their fields while the file is malformed.
-        names = hints if self.project else dict.fromkeys([*hints, *self._values])
-        for name in names:
-            hint = hints.get(name, "")
-            if name in sealed:
-                hint += " It is sealed for the machine."
-            example = "as you typed it" if self._values.get(name) else ""
-            yield Field(f"{VARIABLE}{name}", name, example, "", hint, bool(_LIKE_A_PASSWORD.search(name)))
 
     def problems(self) -> list[str]:
         """Return why the file cannot be ordered, each with its line."""
