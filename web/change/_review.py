@@ -13,9 +13,10 @@ from ...rules import Answer, Case, Growth, NextAction, PaymentState, Proposal, P
 from ...words import date, span
 from ..page._draft_manager import calls_of
 from ..page._labels import line_of, title_of
-from ..page._money import amount_of, extension_price, once_accepted, payments_in
+from ..page._money import amount_of, describe_total, extension_price, once_accepted, payments_in
 from ..page._sign_summary import signing
 from ..page._site import PageData, PageRequest, Redirect, sign_path
+from ..page._whereabouts import warn_of_relays
 from ._backups import describe_effects, describe_replacement
 from ._diff import Change, Row, changes_in, describe_resources, losses_of, name_of, plan_data, what_stays
 
@@ -54,6 +55,7 @@ def own_review(
     ahead = rules.apply(case, rules.Proposed(proposal, change.present.base, known.tariffs, known.free_nodes), now).case
     unpaid = " Do not pay for that one." if case.growth else ""
     replaces = [f"It replaces version {case.proposal.number}, which waits.{unpaid}"] if case.proposal else []
+    privacy = warn_of_relays(page, case) if set(proposal.sites) - set(case.terms.sites) else ()
     like = f", with the services of version {back_to}" if back_to else ""
     review = _review(page, ahead, number, (Purpose.change, tid), text, proposal)
     button = "Sign, and go on without that data" if review["hidden"] else "Sign the change"
@@ -61,7 +63,7 @@ def own_review(
         **review,
         "question": f"{verb} {line_of(case)}?",
         "lead": f"From version {case.revision} to version {number}{like}. Nothing changes before everybody has signed.",
-        "remarks": [*replaces, *remarks],
+        "remarks": [*replaces, *remarks, *privacy],
         "afterwards": list(_afterwards(case, proposal, is_rollback=bool(back_to))),
         "button": "Sign, and replace the data" if review["replacement"] else button,
         "typed": typed,
@@ -312,6 +314,8 @@ def _price_of(page: PageRequest, ahead: Case, growth: Growth | None, tid: int, f
         credit = "On credit: it is paid afterwards. " if payment.state is PaymentState.credit else ""
         account = f", account {payment.account}" if payment.account else ""
         details.append(f"{credit}Reference “{payment.reference}”{account}.")
+    if total := describe_total(payments):
+        amounts.append(("In all", total))
     shares = [share for node_id, share in growth.shares.items() if farmer in (0, ahead.owner_of(node_id))]
     added = ", ".join(describe_resources(Resources.of(share.resources), share.names) for share in shares)
     ends = sorted({end for one, end in growth.ends.items() if farmer in (0, one)})

@@ -34,6 +34,7 @@ from ._form import OrderForm, person_of
 from ._places import Offer
 from ._secrets import without_secrets
 
+_NODE_ID = re.compile(r"(?P<noun>machine )?(?P<id>\w{20,})")
 _OWN = ("do", "json", "token", "tid")  # the fields of the review itself
 
 
@@ -133,10 +134,17 @@ def _limits(form: OrderForm, offer: Offer) -> Iterator[str]:
 
 
 def _worded(page: PageRequest, offer: Offer, remarks: Iterable[str]) -> Iterator[str]:
-    """Yield the remarks of a draft with "machine" for nodes, and with short node ids."""
+    """Yield the remarks of a draft with "machine" for nodes. A node without a name is called by its farm."""
     node_ids = {*offer.route.gateways, *(each.node_id for each in offer.nodes)}
+
+    def name_machine(found: re.Match[str]) -> str:
+        if found["id"] not in node_ids:
+            return found[0]
+        noun = found["noun"] or ("the machine " if found.start() else "The machine ")
+        return f"{noun}at {page.location(found['id']).farm}"
+
     for remark in map(in_page_words, remarks):
-        yield re.sub(r"\w{20,}", lambda word: page.node(word[0]) if word[0] in node_ids else word[0], remark)
+        yield _NODE_ID.sub(name_machine, remark).replace("the reservation", "the order")
 
 
 def _case_of(page: PageRequest, checked: ReservationWithStatus) -> Case:

@@ -106,9 +106,18 @@ def price_rows(page: PageRequest, payments: Sequence[Payment]) -> Iterator[tuple
     """Yield the rows "Price" and "Reference" of a summary."""
     if payments:
         is_free = all(each.state is PaymentState.free for each in payments)
-        yield "Price", ["free"] if is_free else [_price_line(page, each) for each in payments]
+        lines = ["free"] if is_free else [_price_line(page, each) for each in payments]
+        if total := describe_total(payments):
+            lines.append(f"{total} in all")
+        yield "Price", lines
     if references := list(dict.fromkeys(each.reference for each in payments if each.reference)):
         yield "Reference", references
+
+
+def describe_total(payments: Sequence[Payment]) -> str:
+    """Return the sum of several payments; empty for a single one, or if an amount is agreed elsewhere."""
+    asked = [payment for payment in payments if payment.state is not PaymentState.free]
+    return sum_of(asked) if len(asked) > 1 and all(payment.amount for payment in asked) else ""
 
 
 def _price_line(page: PageRequest, payment: Payment) -> str:

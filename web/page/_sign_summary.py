@@ -14,6 +14,7 @@ from ._money import PAID_DAYS, once_accepted, payments_in, price_rows, without_p
 from ._parts import items_of
 from ._site import EXTENDING, PAYMENTS, PageData, PageRequest
 from ._state import describe_end, describe_grace
+from ._whereabouts import list_places, warn_of_relays
 
 _Summary = Iterator[tuple[str, Iterable[str]]]
 
@@ -47,18 +48,17 @@ def summary_of(page: PageRequest, case: Case, farmer: int = 0, *, is_whole: bool
     parts = sorted((each for each in items if each.kind != "network"), key=lambda each: each.kind) or items
     numbers = Counter(", ".join(filter(None, (each.title, each.what))) for each in parts)
     yield "What", [f"{what}, {number} times" if number > 1 else what for what, number in numbers.items()]
-    locations = {each.node_id: page.location(each.node_id) for each in items}
-    yield from _contents(case, locations) if is_whole else ()
-    if sites := [each for each in case.terms.sites if each.node_id in locations]:
+    node_ids = dict.fromkeys(item.node_id for item in items)
+    yield from _contents(case, node_ids) if is_whole else ()
+    if sites := [each for each in case.terms.sites if each.node_id in node_ids]:
         yield "Public at", [describe_site(case, each) for each in sites]
-    yield (
-        "Where",
-        [f"{' in '.join(filter(None, location[:2]))}, machine {page.node(id_)}" for id_, location in locations.items()],
-    )
+    yield "Where", list_places(page, case, node_ids, with_ids=bool(farmer))
 
 
 def terms_of_order(page: PageRequest, case: Case) -> _Summary:
-    """Yield the duration, the price and the signers of the deletion, for the customer and co-signers."""
+    """Yield who sees its traffic, the duration, the price and who deletes it, for the customer and co-signers."""
+    if warnings := list(warn_of_relays(page, case)):
+        yield "Privacy", warnings
     payments = payments_in(page, once_accepted(page, case), 0)
     yield "How long", _time_of_order(page, case, payments, case.first_end)
     yield "At its end", [describe_grace(case)]
