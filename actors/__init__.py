@@ -23,6 +23,7 @@ from . import (
     signing_calls,
 )
 from .claims._capacity import forget_reserved_resources
+from .claims._names import check_names as check_names
 from .clock_confirm import clock_warning
 from .reporting_calls import ASSUMED as ASSUMED  # for the server and the dashboard
 from .runtime._access import (

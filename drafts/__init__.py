@@ -92,6 +92,7 @@ from .compose import (
     read_pasted,
     reservation_name,
 )
+from .compose import is_password_name as is_password_name
 from .finishing._images import Logins, check_images
 from .finishing._kept import append_copies as append_copies
 from .finishing._kept import make_copies as make_copies
@@ -99,10 +100,13 @@ from .finishing._secret_digests import Entry
 from .finishing._sources import Sources
 from .inputs._backup_syntax import BackupSettings as BackupSettings
 from .inputs._defaults import DATA, DATA_MODEL, PAYING, complete, compute_payment_deadline
+from .inputs._known_images import KnownImage as KnownImage
+from .inputs._known_images import look_up_image as look_up_image
 from .inputs._lookup import farm_of, gwid_of, node_of, user_of
 from .inputs._options import files_in
 from .inputs._order_file import NAMED, OPTIONS, RESERVATION, own_registry
 from .inputs._requirements import NO_GATEWAY, Container, Part, Requirements, image_address, ssh_keys_of, variables_of
+from .inputs._requirements_postgres import Postgres as Postgres
 from .inputs._requirements_spec import read_requirements_spec
 from .inputs._site_syntax import Publication, label_from, port_in, publication_of, web_name
 from .inputs._spec import Spec, WorkloadSpec

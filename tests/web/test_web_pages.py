@@ -221,7 +221,7 @@ def test_who_ordered_reads_how_to_reach_what_runs(new_world, get_new_page):
     new_world.report(f"{made.id}-2", new_world.north, data_json='{"http_ports": [80]}')
     new_world.report(f"{made.id}-4", new_world.south, data_json='{"IP": "10.1.2.1", "Port": 9900}')
     page = get_new_page(f"/reservations/{made.id}")
-    assert f"service {made.id}-2 at http://10.1.1.10 , database {made.id}-4 at 10.1.2.1:9900" in page
+    assert f"service {made.id}-2 at http://10.1.1.10 , 0-db {made.id}-4 at 10.1.2.1:9900" in page
     assert "http://10.1.1.10" in page.links
     new_world.report(f"{made.id}-2", new_world.north, data_json='{"public_ip6": "2001:db8::7", "http_ports": [80]}')
     page = get_new_page(f"/reservations/{made.id}")
@@ -718,7 +718,7 @@ def test_who_signs_reads_what_it_is_who_is_paid_and_what_happens_next(new_world,
     assert said in page
     assert "Ordered by alice.3bot What service, 1 core, 1 GiB" in page
     assert "disk, 10 GiB" in page
-    assert ("database, 5 GiB" in page) == (purpose != "farmer")
+    assert ("0-db, 5 GiB" in page) == (purpose != "farmer")
 
 
 @pytest.mark.parametrize(

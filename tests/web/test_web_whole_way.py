@@ -88,7 +88,7 @@ def order_with_a_typo(customer):
     customer.wait_for_url("**/apps")
     press(customer, "Order")
     fill(customer, {"Image": "example/chior:1", "Name": "choir", "Web address": "choir", "Port": "80"})
-    fill(customer, {"Cores": "1", "Memory": "1", "Disk at /data": "1"})
+    fill(customer, {"Cores": "1", "Memory": "1", "Disk": "1"})
     expect(customer.get_by_role("region", name="Place and price")).to_contain_text("3.10 EUR")
     press(customer, "Review the order")
     press(customer, "Sign the order")

@@ -4,6 +4,7 @@ from collections.abc import Iterator, Sequence
 
 from ... import rules
 from ...actors import Role, sees_secrets
+from ...drafts import look_up_image
 from ...rules import SIGNING, Case, NextAction, Purpose
 from ...words import DAY, as_sentence, count, date
 from ..change._devices import devices_of
@@ -108,13 +109,25 @@ def _addresses(page: PageRequest, case: Case, items: Sequence[Item]) -> PageData
     data = case.reservation.data_reservation
     is_over = case.state > NextAction.deploy
     gateways = page.site.context.availability_of({site.node_id for site in case.terms.sites})
+    shows_databases = not is_over and sees_secrets(page.caller, case)
     reachable = [item for item in items if item.status.address and not item.ref.is_backup]
     answers = [(item.name, rules.answers_at(data, [item.status])) for item in reachable]
     return {
         "sites": [] if is_over else rules.site_statuses(case, [item.status for item in items], gateways),
         "outside": [address for _, answer in answers for address in answer.outside],
         "inside": [(name, address) for name, answer in answers for address in answer.inside],
+        "databases": {item.id: _describe_database(item) for item in reachable if shows_databases},
     }
+
+
+def _describe_database(item: Item) -> str:
+    """Return how other services reach a database; empty for anything else."""
+    if item.kind == "zdb":
+        return f"{item.status.address}, namespace {item.id}"
+    if item.kind != "container":
+        return ""
+    known = look_up_image(item.ref.container.flist)
+    return f"{item.status.name or item.status.address}:{known.port}" if known.is_database else ""
 
 
 def _notices(page: PageRequest, case: Case, items: Sequence[Item]) -> Iterator[PageData]:

@@ -1,6 +1,7 @@
 """The diff between the current revision and a pending one, for the parties. Secrets are shown by name only."""
 
 import json
+import re
 from collections.abc import Iterable, Iterator, Sequence
 from typing import NamedTuple
 
@@ -10,7 +11,16 @@ from ...errors import printable
 from ...rules import Case, Difference, Peer, Proposal, Resources, WorkloadKind, WorkloadOptions, WorkloadRef
 from ...schema import to_dict
 from ...words import count, date
-from ..page._labels import as_typed, describe_site, in_backup_words, isolated, noun_of, option_lines
+from ..page._labels import (
+    as_typed,
+    describe_site,
+    in_backup_words,
+    in_disk_words,
+    isolated,
+    name_disk,
+    noun_of,
+    option_lines,
+)
 
 _MAX_STAYING = 6  # unchanged parts that are listed by name
 _ADDRESSES = "Web addresses"
@@ -212,7 +222,7 @@ def name_of(case: Case, number: int) -> str:
 def _part(case: Case, kind: str, number: int, name: str) -> str:
     if name and kind == "container":
         return printable(name)
-    return f"{noun_of(kind)} {printable(name) or rules.format_gwid(case.reservation.id, number)}"
+    return f"{noun_of(kind)} {printable(name_disk(name)) or rules.format_gwid(case.reservation.id, number)}"
 
 
 def in_short(kind: str, text: str, fields: Sequence[str] = ()) -> str:
@@ -220,6 +230,7 @@ def in_short(kind: str, text: str, fields: Sequence[str] = ()) -> str:
     if fields and all(each.startswith("peers.") for each in fields):
         return "change the devices"
     what, colon, details = text.replace(kind, noun_of(kind), 1).partition(":")
+    what = re.sub(r"\.volume(?=\)?$)", "", what)
     return what + colon + in_backup_words(details).replace("docker.io/library/", "")
 
 
@@ -229,8 +240,8 @@ def plan_data(case: Case, proposal: Proposal) -> tuple[list[str], list[str]]:
     before = [ref for ref in present if ref.workload_id not in case.removed]
     revising = rules.Revising(case.reservation, before, rules.workloads_of(proposal.data, proposal.options))
     folders = rules.plan_data(revising)
-    hidden = [printable(str(folder)) for folder in folders if folder.is_hidden]
-    remarks = [printable(str(folder)) for folder in folders if folder.fate in ("moved", "at risk")]
+    hidden = [in_disk_words(printable(str(folder))) for folder in folders if folder.is_hidden]
+    remarks = [in_disk_words(printable(str(folder))) for folder in folders if folder.fate in ("moved", "at risk")]
     return hidden, [*remarks, *rules.warn_of_passwords(revising)]
 
 
@@ -267,12 +278,12 @@ def _by_id(workloads: Sequence[WorkloadRef]) -> dict[int, WorkloadRef]:
 
 def _label(case: Case, step: Difference) -> str:
     gwid = rules.format_gwid(case.reservation.id, step.workload_id)
-    return f"{gwid} ({printable(step.name)})" if step.name else gwid
+    return f"{gwid} ({printable(name_disk(step.name))})" if step.name else gwid
 
 
 def _name_of(case: Case, ref: WorkloadRef) -> str:
     gwid = rules.format_gwid(case.reservation.id, ref.workload_id)
-    return f"{gwid} ({ref.options.name})" if ref.options and ref.options.name else gwid
+    return f"{gwid} ({name_disk(ref.options.name)})" if ref.options and ref.options.name else gwid
 
 
 def _compared(label: str, before: Sequence[str], after: Sequence[str]) -> list[Row]:

@@ -2,6 +2,7 @@
 
 Begin with `_page`. `_image` and `_compose` are the two forms, and `_form` is their base. `_places` lists the farms that
 can run the order, and `_review` shows what the customer signs. `_again` fills in the form from an earlier app.
+`_suggestions` fills in the web address, `_postgres` adds a database, and `_variables` has the fields of a pasted file.
 """
 
 __all__: list[str] = []

@@ -33,7 +33,7 @@ from ...words import DAY, HOUR
 from ..page._labels import as_typed, noun_of, option_lines
 from ..page._site import PageRequest
 
-_DATA = "/data"  # where the form mounts the first disk of a container
+DATA_FOLDER = "/data"  # where the form mounts the first disk of an image that it does not know
 _COPIED = {
     "containers": ("entrypoint", "hub_url", "interactive", "stats_aggregator"),
     "volumes": ("stats_aggregator",),
@@ -108,14 +108,15 @@ class Earlier:
             resources = container_resources(to_dict(one.capacity))
             mounted = [(each.mountpoint, self._volumes.get(each.volume_id, "")) for each in one.volumes]
             mounts = {path: (like, sizes.pop(like)) for path, like in mounted if like in sizes}
-            data_like, disk = mounts.pop(_DATA, ("", 0))
+            folder = DATA_FOLDER if DATA_FOLDER in mounts else next(iter(mounts), "")
+            data_like, disk = mounts.pop(folder, ("", 0))
             variables = [f"{name}={value}" for name, value in one.environment.items() if _fits_a_line(value)]
             options = self._refs[str(one.workload_id)].options
             site = self._free_sites().get(one.workload_id)
             cores = Decimal(options.millicores) / 1000 if options and options.millicores else resources.cpu
             yield {"web": site.name if site else "", "port": site.port if site else ""}
             yield {"image": as_typed(one.flist), "cpu": cores, "memory": Decimal(resources.memory) / 1024, "disk": disk}
-            yield {"variables": "\n".join(variables), "like": one.workload_id, "data_like": data_like}
+            yield {"variables": "\n".join(variables), "like": one.workload_id, "data_like": data_like, "folder": folder}
             yield {"secrets": "\n".join(f"{name}=" for name in one.secret_environment)}
             for path, (like, size) in mounts.items():
                 yield {"size": size, "path": path, "user": index, "disk_like": like}
@@ -217,6 +218,10 @@ class Earlier:
     def _container(self, like: str) -> WorkloadRef | None:
         ref = self._refs.get(like)
         return ref if ref and ref.kind is WorkloadKind.container else None
+
+    def list_names(self) -> list[str]:
+        """Return the names of its workloads, in lower case."""
+        return [ref.options.name.lower() for ref in self._refs.values() if ref.options]
 
     def has_options(self, *likes: str) -> bool:
         """Return whether any of some workloads has options, which not every node supports."""

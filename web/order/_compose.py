@@ -15,16 +15,20 @@ from ...drafts import (
     Publication,
     label_from,
     list_parts,
+    look_up_image,
     port_in,
     read_pasted,
 )
 from ...errors import InputError, Problem
 from ...models.manager import Manager
 from ...words import count, size
+from ..page._labels import name_disk
 from ._form import Fields, OrderForm, at_line, number_of, size_of
+from ._suggestions import Suggestions
 from ._variables import Variables, ask_for_passwords
 
 _SMALL = Container(cpu=0.25)  # prices are shown for this until a file is pasted
+_WEB_PORTS = ("80", "3000", "5000", "8000", "8080")  # which get a web address by default
 _MAX_PORTS = 8  # of a service, to choose from
 _SIZES = {"cpu": ("Cores of", ""), "memory": ("Memory of", "GiB"), "size": ("Disk", "GiB")}
 _BESIDE = {"for": "How long", "farm": "Where"}  # keys of a file that the form overrides
@@ -79,6 +83,7 @@ class ComposeForm(OrderForm):
     def read(self) -> None:
         """Parse the file, and apply the fields beside it."""
         super().read()
+        self.sizes = []
         self.requirements.containers = [_SMALL]
         self.needs = list_parts(self._calls.registry, self.requirements)
         if not self.once["file"].strip():
@@ -126,11 +131,26 @@ class ComposeForm(OrderForm):
         return self.given.get(name, "").strip()
 
     def targets(self) -> list[tuple[str, str]]:
-        """Return the ports that a web address can lead to, as ``(value, label)``. Declared ports come first."""
+        """Return the ports that a web address can lead to, as ``(value, label)``. Likely websites come first."""
         services = self.project.services if self.project else {}
         ports = {name: [each[:-4] for each in one.ports if each.endswith("/tcp")] for name, one in services.items()}
         known = [(f"{name}:{port}", f"{name}, port {port}") for name in ports for port in ports[name][:_MAX_PORTS]]
+        known.sort(key=lambda target: not self._is_website(target[0]))
         return known + [(f"{name}:", f"{name}, {'another' if ports[name] else 'a'} port…") for name in ports]
+
+    def _is_website(self, target: str) -> bool:
+        name, _, port = target.rpartition(":")
+        if self.project is None:
+            return False
+        known = look_up_image(self.project.services[name].image)
+        return not known.is_database and port in (*_WEB_PORTS, str(known.port))
+
+    def suggest(self, suggestions: Suggestions) -> None:
+        """Give a file that opens the port of a website a web address, unless it has one."""
+        if self.project:
+            is_wanted = self._is_website(self.target) and not any(name.origin.source for name in self.names)
+            name = label_from(self.once["name"]) or self.usual_name
+            suggestions.fill_address(self.once, name if is_wanted else "")
 
     @property
     def target(self) -> str:
@@ -202,4 +222,5 @@ class ComposeForm(OrderForm):
 
 def _size_field(name: str, example: str = "") -> Field:
     kind, _, owner = name.partition(".")
-    return Field(name, f"{_SIZES[kind][0]} {owner}", example, _SIZES[kind][1])
+    label = name_disk(owner) if kind == "size" else owner
+    return Field(name, f"{_SIZES[kind][0]} {label}", example, _SIZES[kind][1])

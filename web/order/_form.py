@@ -1,5 +1,6 @@
 """The base of both order forms: name, duration, co-signers, and validation errors."""
 
+import posixpath
 import re
 from abc import ABC, abstractmethod
 from collections import defaultdict
@@ -17,6 +18,7 @@ from ...drafts import Draft, Part, Publication, Requirements
 from ...errors import InputError, NotFound, Problem, WorkloadManagerError
 from ...words import DAY, HOUR, as_sentence
 from ..page._labels import sentence_of
+from ._suggestions import Suggestions
 
 Fields = dict[str, Any]
 
@@ -73,12 +75,18 @@ class OrderForm(ABC):
             ]
 
     def read(self) -> None:
-        """Parse the fields into `requirements`, and record validation errors."""
+        """Parse the fields into `requirements`, and record validation errors. It can be called again."""
+        self.errors.clear()
+        self.requirements = Requirements()
         self.requirements.nodes = [name for typed in self.parts["computer"] if (name := typed["node"].strip())]
         self.requirements.with_access = bool(self.once["connect"])
         self.requirements.computer = self.once["connect"].removeprefix(
             "yes"
         )  # a public key, if the browser has made one
+
+    @abstractmethod
+    def suggest(self, suggestions: Suggestions) -> None:
+        """Fill in the web address, and where it leads. Call it after `read`."""
 
     @property
     @abstractmethod
@@ -185,6 +193,14 @@ def size_of(text: str, unit: str, *, minimum: int = 1) -> int:
     if re.fullmatch(r"[0-9., ]{1,20}[MGT]i?B?", text.strip(), re.IGNORECASE):
         text = f"{Decimal(size_in(text, unit)) / each:f}"
     return number_of(text, minimum=minimum, unit=each)
+
+
+def read_folder(text: str) -> str:
+    """Parse the folder at which a disk is mounted."""
+    folder = posixpath.normpath(re.sub("^/+", "/", text.strip()))
+    if not folder.startswith("/") or folder == "/":
+        raise InputError("type a folder that begins with /, as in /data")
+    return folder
 
 
 def free_name(stem: str, taken: Sequence[str]) -> str:

@@ -11,6 +11,7 @@ from starlette.datastructures import QueryParams
 from ...drafts import (
     Container,
     Draft,
+    KnownImage,
     Part,
     Publication,
     Spec,
@@ -19,6 +20,7 @@ from ...drafts import (
     image_address,
     label_from,
     list_parts,
+    look_up_image,
     make_draft,
     port_in,
     read_requirements_spec,
@@ -28,15 +30,18 @@ from ...drafts import (
 )
 from ...errors import InputError, Problem, WorkloadManagerError
 from ...models.manager import Manager
-from ...rules import MAX_NAME, name_problem
-from ._again import Copy, Earlier
-from ._form import Fields, OrderForm, free_name, number_of, size_of
+from ...rules import MAX_NAME, image_form, name_problem
+from ..page._labels import as_typed
+from ._again import DATA_FOLDER, Copy, Earlier
+from ._form import Fields, OrderForm, free_name, number_of, read_folder, size_of
+from ._postgres import PASSWORD_FIELD, POSTGRES_FIELDS, PostgresPart
+from ._suggestions import Suggestions
 
 _FIELDS = {"flist": "image", "environment": "variables", "secret_environment": "secrets", "signers": "signer"}
-_FIELDS |= {"cpu": "cpu", "memory": "memory", "web": "web"}
+_FIELDS |= {"cpu": "cpu", "memory": "memory", "web": "web", "mountpoint": "folder"}
 """The form field that shows the errors of each reservation field."""
 
-_SIZES = {"cpu", "memory", "disk", "size", "room", "machines"}
+_SIZES = {"cpu", "memory", "disk", "size", "room", "machines", "postgres_size"}
 _MIN_MILLICORES = 10
 
 
@@ -45,6 +50,12 @@ class _Container(Container):
     """A container that may copy an earlier one."""
 
     likes: list[str] = field(default_factory=list)  # the earlier disk for each mount
+    usual_folder: str = DATA_FOLDER  # of its first disk
+
+    @property
+    def known(self) -> KnownImage:
+        """What is known of its image."""
+        return look_up_image(self.image, self.environment)
 
 
 class ImageForm(OrderForm):
@@ -52,24 +63,30 @@ class ImageForm(OrderForm):
 
     Attributes:
         earlier: the reservation that it copies, if any.
+        asked_passwords: the variable that a service lacks, by its number from 1, after `read`.
+        services: the typed containers, after `read`.
+        postgres: the added PostgreSQL, if any, after `read`.
     """
 
     PARTS: ClassVar[Mapping[str, Mapping[str, str]]] = {
         "container": {"image": "", "service": "", "web": "", "port": "", "cpu": "1", "memory": "1", "disk": "5"}
-        | {"command": "", "variables": "", "secrets": "", "like": "", "data_like": ""},
+        | {"folder": "", "command": "", "variables": "", "secrets": "", "like": "", "data_like": ""},
         "disk": {"size": "10", "path": "", "user": "1", "disk_like": ""},
+        "postgres": POSTGRES_FIELDS,
         "database": {"room": "5", "database_like": ""},
         "cluster": {"machines": "3", "ssh_keys": ""},
         **OrderForm.PARTS,
     }
-    """Fields that end with ``like`` name a workload of the earlier order."""
+    """Fields that end with ``like`` name a workload of the earlier order. A ``database`` is a 0-db."""
 
     def __init__(self, given: QueryParams, calls: Manager, now: int, earlier: Earlier | None) -> None:
         super().__init__(given)
         self.earlier = earlier
+        self.asked_passwords = dict[int, str]()
         self._calls = calls
         self._now = now
-        self._containers = list[_Container]()
+        self.services = list[_Container]()
+        self.postgres: PostgresPart | None = None
         self._copies: dict[str, list[Copy]] = {}  # of each container, volume and zdb, in the order of the draft
 
     def suggest_image(self) -> None:
@@ -77,10 +94,21 @@ class ImageForm(OrderForm):
         with suppress(WorkloadManagerError):  # no node has capacity
             self.parts["container"][-1]["image"] = default_image(self._calls, self.requirements)
 
+    def suggest(self, suggestions: Suggestions) -> None:
+        """Give the first service a web address, unless it is a database. Only a known image gets a port."""
+        if not self.services or not self.services[0].image:
+            return
+        first = self.services[0]
+        typed = self.parts["container"][0]
+        may_be_website = image_form(first.image) == "docker" and not first.known.is_database
+        name = label_from(self.once["name"]) or self.usual_name
+        suggestions.fill_address(typed, name if may_be_website else "")
+        suggestions.fill_port(typed, first.known.port if may_be_website else 0)
+
     @property
     def usual_name(self) -> str:
         """The name of its first image."""
-        return next((_stem_of(each.image) for each in self._containers), "app")
+        return next((_stem_of(each.image) for each in self.services), "app")
 
     @property
     def is_named(self) -> bool:
@@ -89,7 +117,10 @@ class ImageForm(OrderForm):
 
     def secrets(self) -> QueryParams:
         """Return the passwords of each service."""
-        return QueryParams([("secrets", each["secrets"]) for each in self.parts["container"]])
+        fields = [("secrets", typed["secrets"]) for typed in self.parts["container"]]
+        if self.postgres:
+            fields.append((PASSWORD_FIELD, self.given.get(PASSWORD_FIELD, "")))
+        return QueryParams(fields)
 
     def read(self) -> None:
         """Parse the fields into `requirements`, and record validation errors."""
@@ -97,8 +128,8 @@ class ImageForm(OrderForm):
         requirements = self.requirements
         zdbs = list[int]()
         self._copies = {"containers": [], "zdbs": [Copy(each["database_like"]) for each in self.parts["database"]]}
-        self._containers = [self._container(*each) for each in enumerate(self.parts["container"], 1)]
-        requirements.containers = self._containers
+        self.services = [self._container(*each) for each in enumerate(self.parts["container"], 1)]
+        requirements.containers = [*self.services, *self._read_postgres()]
         requirements.disks = self._disks()
         requirements.zdbs = zdbs
         for index, typed in enumerate(self.parts["database"], 1):
@@ -109,24 +140,36 @@ class ImageForm(OrderForm):
                 requirements.machines += number_of(typed["machines"], maximum=250)
             with self.field(f"ssh_keys-{index}"):
                 requirements.ssh_keys = ssh_keys_of(typed["ssh_keys"], "this")
-        self.names = [name for each in self._containers for name in each.publish]
+        self.names = [name for each in self.services for name in each.publish]
         if not any(name.partition("-")[0] in _SIZES for name in self.errors):
             try:
                 self.needs = self._list_needs()
             except InputError as error:
                 self.note(error)
 
+    def _read_postgres(self) -> list[Container]:
+        """Return the container of the added PostgreSQL. An order has at most one."""
+        del self.parts["postgres"][1:]
+        if not self.parts["postgres"]:
+            return []
+        taken = [typed["service"].strip().lower() for typed in self.parts["container"]]
+        if self.earlier:
+            taken += self.earlier.list_names()
+        self.postgres = PostgresPart(self, taken)
+        self._copies["containers"].append(Copy(""))
+        return [self.postgres.read(self.services)]
+
     def _list_needs(self) -> list[Part]:
         """Return what each part needs of its node, with the options that it copies."""
         parts = list_parts(self._calls.registry, self.requirements)
-        for index, container in enumerate(self._containers):
+        for index, container in enumerate(self.services):
             if self.earlier and self.earlier.has_options(self.parts["container"][index]["like"], *container.likes):
                 parts[index] = parts[index]._replace(needs=parts[index].needs | {"options"})
         return parts
 
     def _disks(self) -> list[int]:
         """Give the services their further disks, and return the sizes of those that none mounts."""
-        containers = self._containers
+        containers = self.services
         sizes = list[int]()
         unmounted = list[str]()
         for index, typed in enumerate(self.parts["disk"], 1):
@@ -143,7 +186,10 @@ class ImageForm(OrderForm):
                     unmounted.append(typed["disk_like"])
             if typed["path"].strip()[:1] not in ("", "/"):
                 self.errors[f"path-{index}"] = "It begins with /, as in /data."
-        self._copies["volumes"] = [*(Copy(like) for one in containers for like in one.likes), *map(Copy, unmounted)]
+        mounted = [like for container in containers for like in container.likes]
+        if self.postgres:
+            mounted.append("")
+        self._copies["volumes"] = [Copy(like) for like in (*mounted, *unmounted)]
         return sizes
 
     def _container(self, index: int, typed: Mapping[str, str]) -> _Container:
@@ -159,9 +205,6 @@ class ImageForm(OrderForm):
             one.cpu = millicores / 1000 if millicores % 1000 else millicores // 1000
         with self.field(f"memory-{index}"):
             one.memory = size_of(typed["memory"], "MiB")
-        with self.field(f"disk-{index}"):
-            size = size_of(typed["disk"].strip() or "0", "GiB", minimum=0)
-            one.mounts, one.likes = ([(size, "/data")], [typed["data_like"]]) if size else ([], [])
         with self.field(f"command-{index}"):
             if command := split_command(typed["command"]):
                 one.options = {"command": command}
@@ -170,15 +213,41 @@ class ImageForm(OrderForm):
             if problem := name_problem(name, MAX_NAME):
                 self.errors[f"service-{index}"] = f"This {problem}."
         one.publish = self._web_address(index, typed)
-        self._copies["containers"].append(Copy(typed["like"], self._environment(index, typed, one)))
+        kept = self._environment(index, typed, one)
+        self._copies["containers"].append(Copy(typed["like"], kept))
+        self._read_first_disk(index, typed, one)
+        if not (typed["like"] or typed["command"].strip() or f"secrets-{index}" in self.errors):
+            self._ask_for_password(index, one)
         return one
+
+    def _read_first_disk(self, index: int, typed: Mapping[str, str], one: _Container) -> None:
+        """Mount the disk of a service: by default where its image keeps its data, unless another disk is there."""
+        others = [disk["path"].strip() for disk in self.parts["disk"] if disk["user"] == str(index)]
+        if one.known.folder and not one.known.is_on_volume(others):
+            one.usual_folder = one.known.folder
+        folder = one.usual_folder
+        with self.field(f"folder-{index}"):
+            folder = read_folder(typed["folder"].strip() or folder)
+        with self.field(f"disk-{index}"):
+            if size := size_of(typed["disk"].strip() or "0", "GiB", minimum=0):
+                one.mounts = [(size, folder)]
+                one.likes = [typed["data_like"]]
+
+    def _ask_for_password(self, index: int, one: _Container) -> None:
+        """Ask for the password without which an image does not start."""
+        name = one.known.find_missing_password({*one.environment, *one.secret_environment})
+        if name:
+            self.errors[f"secrets-{index}"] = f"This image starts only with a password. Type one after {name}="
+            self.asked_passwords[index] = name
 
     def _web_address(self, index: int, typed: Mapping[str, str]) -> list[Publication]:
         port = 0
         names = list[Publication]()
         with self.field(f"port-{index}"):
             if not (port := port_in(typed["port"])) and typed["web"].strip():
-                raise InputError("type the port to which the web address leads, such as 80 or 8000")
+                raise InputError(
+                    "type the port to which the web address leads, such as 80 or 8000; or empty the address"
+                )
         with self.field(f"web-{index}"):
             if typed["web"].strip():
                 names.append(Publication(typed["web"], port, origin=Problem("", f"web[{index - 1}]")))
@@ -209,6 +278,8 @@ class ImageForm(OrderForm):
         """Return the order with complete data. `requirements` has to name the node of each part by its id."""
         spec = read_requirements_spec(self.requirements)
         unlike = self.earlier.copy(spec, self._copies, self.requirements.nodes, tid) if self.earlier else []
+        if self.postgres:
+            self.postgres.start_first(spec, self.requirements.nodes)
         if takes_names:
             for workload, stem in _list_default_names(spec):
                 taken = [other.options.public.get("name", "").lower() for other in spec.workloads]
@@ -217,6 +288,9 @@ class ImageForm(OrderForm):
             self.own_copies.update(self.earlier.own_copies)
         draft = make_draft(self._calls, tid, self.requirements, more, self._now, spec, kept=self.own_copies)
         draft.remarks.extend(unlike)
+        draft.remarks.extend(remark for service in self.services for remark in _warn_of_folder(service))
+        if self.postgres:
+            draft.remarks.extend(self.postgres.list_remarks())
         return draft
 
     def _field_of(self, problem: Problem) -> str:
@@ -227,6 +301,17 @@ class ImageForm(OrderForm):
         name = next((_FIELDS[key] for key in reversed(keys) if key in _FIELDS), "")
         kind = next((kind for kind, fields in self.PARTS.items() if name in fields), "")
         return f"{name}-{number + 1}" if number < len(self.parts.get(kind, ())) else "all"
+
+
+def _warn_of_folder(service: _Container) -> Iterator[str]:
+    """Yield a warning if the data of a service is on none of its disks, or if nobody knows."""
+    image = as_typed(service.image)
+    mountpoints = [path for _, path in service.mounts]
+    folder = service.known.folder
+    if folder and not service.known.is_on_volume(mountpoints):
+        yield f"Warning: {image} keeps its data in {folder}, where it has no disk."
+    elif not folder and mountpoints == [DATA_FOLDER]:
+        yield f"Only what {image} writes to {DATA_FOLDER} is on its disk. Check that it keeps its data there."
 
 
 def _list_default_names(spec: Spec) -> Iterator[tuple[WorkloadSpec, str]]:

@@ -17,6 +17,7 @@ from ._image import ImageForm
 from ._places import Places
 from ._review import register, review
 from ._secrets import boxed, is_secret, names_only, with_secrets
+from ._suggestions import Suggestions
 
 
 def order_page(page: PageRequest) -> PageData:
@@ -30,10 +31,10 @@ def order_page(page: PageRequest) -> PageData:
     form, earlier = _form_of(page, calls, owner)
     does = form.given.get("do", "") if page.form else ""
     added = _change_parts(page, form)
-    form.read()
+    gateways = [node for node in calls.nodes_find(gateways=True).nodes if node.approved]
+    suggestions = Suggestions(page, form.given, gateways)
+    _fill_in(form, suggestions, added)
     seconds = form.seconds()
-    if added == "container" and isinstance(form, ImageForm):
-        form.suggest_image()
     places = Places(page, calls, form, seconds)
     try:
         if does == "keep":
@@ -63,8 +64,20 @@ def order_page(page: PageRequest) -> PageData:
         "places": places,
         "chosen": places.chosen or next(iter(places.listed), None),
         "how_long": count(round(seconds / length, 2) if seconds % length else seconds // length, unit),
-        "has_gateways": any(each.approved for each in calls.nodes_find(gateways=True).nodes),
+        "has_gateways": bool(gateways),
+        "suggested": suggestions.last,
     }
+
+
+def _fill_in(form: OrderForm, suggestions: Suggestions, added: str) -> None:
+    """Read the form, with what it suggests for the fields that the customer has left alone."""
+    form.read()
+    if added == "container" and isinstance(form, ImageForm):
+        form.suggest_image()
+        form.read()
+    form.suggest(suggestions)
+    if suggestions.has_changed:
+        form.read()
 
 
 def _form_of(page: PageRequest, calls: Manager, owner: str) -> tuple[OrderForm, Earlier | None]:

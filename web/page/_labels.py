@@ -5,8 +5,10 @@ Customers' pages say app, service, disk and machine for reservation, container, 
 
 import re
 from collections import Counter
+from collections.abc import Iterable
 from unicodedata import bidirectional
 
+from ...drafts import is_password_name
 from ...rules import (
     Case,
     Site,
@@ -33,7 +35,7 @@ ACTS = {
 }
 """What happens in each state before a reservation ends, in order."""
 STATES = tuple(ACTS)
-_NOUNS = {"container": "service", "volume": "disk", "zdb": "database", "kubernetes": "Kubernetes machine"}
+_NOUNS = {"container": "service", "volume": "disk", "zdb": "0-db", "kubernetes": "Kubernetes machine"}
 _NODE = re.compile(r"\b((?:[Aa]|[Tt]he|[Nn]o|[Ii]ts|other) )(?:node|gateway)(?=(?:s|'s)?(?:[ ,]|\.?$))")
 
 
@@ -45,6 +47,22 @@ def noun_of(kind: str) -> str:
 def in_page_words(message: str) -> str:
     """Return a message of the API with "machine" for the nouns "node" and "gateway"."""
     return _NODE.sub(r"\1machine", message)
+
+
+def name_disk(name: str) -> str:
+    """Return a disk's name as its Compose file has it, without the suffix that tells it from a service's."""
+    return name.removesuffix(".volume")
+
+
+def in_disk_words(sentence: str) -> str:
+    """Return a sentence about data with "disk" for "volume", and with the names of `name_disk`."""
+    sentence = re.sub(r"\b(volume \S+)\.volume\b", r"\1", sentence)
+    return re.sub(r"\b(the|that|no|a) volume\b", r"\1 disk", sentence)
+
+
+def label_sealed(names: Iterable[str]) -> str:
+    """Return the label for some sealed variables. A Compose file seals all, also those that are no passwords."""
+    return "Passwords" if all(map(is_password_name, names)) else "Sealed settings"
 
 
 def sentence_of(message: str) -> str:
@@ -61,12 +79,13 @@ def part_name(case: Case, status: WorkloadStatus) -> str:
     """Return the name of a service or another part of an app, or else its kind and id, as ``disk 7-2``."""
     number = number_of_part(status)
     kind = next(WorkloadKind(each.kind) for each in case.placements if each.workload_id == number)
-    return status.name or f"{noun_of(kind.name)} {status.workload_id}"
+    return name_disk(status.name) or f"{noun_of(kind.name)} {status.workload_id}"
 
 
 def part_label(case: Case, number: int) -> str:
     """Return the name of a workload, or else its id."""
-    return next((each.name for each in case.options if each.workload_id == number), "") or label_of(case, number)
+    name = next((each.name for each in case.options if each.workload_id == number), "")
+    return name_disk(name) or label_of(case, number)
 
 
 def short(node_id: str) -> str:

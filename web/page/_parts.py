@@ -8,7 +8,7 @@ from ...actors import sees_secrets
 from ...rules import Case, NextAction, WorkloadKind, WorkloadRef, WorkloadStatus
 from ...schema import NOT_SET
 from ...words import count
-from ._labels import contents_of, image_of, noun_of, one_line, part_name
+from ._labels import contents_of, image_of, name_disk, noun_of, one_line, part_name
 from ._site import PageData, PageRequest
 from ._state import FAILED, State, service_state
 
@@ -57,12 +57,12 @@ class Item(NamedTuple):
     @property
     def title(self) -> str:
         """Its kind and its own name, as ``service db``."""
-        return f"{noun_of(self.kind)} {self.status.name}".rstrip()
+        return f"{noun_of(self.kind)} {name_disk(self.status.name)}".rstrip()
 
     @property
     def label(self) -> str:
         """Its own name, or else its id."""
-        return self.status.name or self.id
+        return name_disk(self.status.name) or self.id
 
     @property
     def what(self) -> str:

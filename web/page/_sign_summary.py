@@ -52,7 +52,7 @@ def summary_of(page: PageRequest, case: Case, farmer: int = 0, *, is_whole: bool
     yield from _contents(case, node_ids) if is_whole else ()
     if sites := [each for each in case.terms.sites if each.node_id in node_ids]:
         yield "Public at", [describe_site(case, each) for each in sites]
-    yield "Where", list_places(page, case, node_ids, with_ids=bool(farmer))
+    yield "Where", list_places(page, case, node_ids, with_ids=bool(farmer) or not is_whole)
 
 
 def terms_of_order(page: PageRequest, case: Case) -> _Summary:

@@ -9,7 +9,7 @@ from ._site import PageRequest
 def list_places(page: PageRequest, case: Case, node_ids: Collection[str], *, with_ids: bool) -> list[str]:
     """Return a line for each place of some nodes, with those last that only pass traffic on.
 
-    ``with_ids`` tells nodes without a name apart, as their farmer needs it.
+    ``with_ids`` tells nodes without a name apart, as their farmer or an operator needs it.
     """
     named = page.site.context.names_of(list(node_ids))
     relays = _list_relays(case)

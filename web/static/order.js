@@ -21,3 +21,19 @@ offerUpload();
 
 // Prices that are on their way would undo a newer choice. Each input asks for them again.
 addEventListener("input", ({target}) => target.closest("#order") && htmx.trigger("#places", "htmx:abort"));
+
+// The web address and the port follow the image and the name, until she types into them. See _suggestions.py.
+const OWN = "-";
+addEventListener("input", ({target}) => {
+  const last = $$("[data-field]").find(hidden => hidden.dataset.field === target.id);
+  if (last) last.value = OWN;
+});
+addEventListener("page", () => {
+  for (const last of $$("[data-field]")) {
+    const field = document.getElementById(last.dataset.field);
+    const {next} = last.dataset;
+    if (field?.value !== last.value || next === last.value || next === OWN) continue;
+    field.value = last.value = next;
+    if (field === document.activeElement) field.select();  // so that typing replaces it
+  }
+});

@@ -96,8 +96,8 @@ def wrong(page):
 
 def test_places_kinds_of_disk_and_prices_show_at_once_and_while_an_image_is_half_typed(grid, send, get_new_page):
     both = "Braga south farm · hard disk reached through north farm 2.00 EUR Ghent north farm · SSD 3.00 EUR"
-    assert both in get_new_page("/order")
-    assert "From 2.00 EUR for 30 days, at 2 places." in get_new_page("/order")
+    assert "hard disk web address through north farm 2.25 EUR Ghent north farm · SSD 3.25 EUR" in get_new_page("/order")
+    assert "From 2.25 EUR for 30 days, at 2 places." in get_new_page("/order")
     assert both in send(IMAGE, "", image="ghcr.io/")
     assert "0.50 EUR" in get_new_page("/order?compose")
     assert orders(grid) == []
