@@ -121,9 +121,12 @@ from .revisions._base import Version as Version
 from .revisions._data import check_hidden_data
 from .revisions._devices import Device, devices_in
 from .revisions._edits import Edit, Edits, add_device, edit, entrance, may_be_sealed, remove_device, seal_for
+from .revisions._mounts import list_bare_folders as list_bare_folders
 from .revisions._propose import DELETE_DATA, Change
 from .revisions._rollback import rollback
 from .revisions._stopping import find_containers, start_containers, stop_containers
+from .revisions._stopping import restart_containers as restart_containers
+from .revisions._stopping import update_containers as update_containers
 
 # From requirements:
 __all__ = ["DATA", "PAYING", "Container", "Draft", "Requirements", "complete", "default_image", "draft_of"]

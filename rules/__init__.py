@@ -41,6 +41,7 @@ from .hosting._data_layout import list_moves as list_moves
 from .hosting._data_layout import merge_layouts as merge_layouts
 from .hosting._data_plan import DataChange as DataChange
 from .hosting._data_plan import Revising as Revising
+from .hosting._data_plan import list_folders_without_volume as list_folders_without_volume
 from .hosting._data_plan import list_images_to_inspect as list_images_to_inspect
 from .hosting._data_plan import list_known_folders as list_known_folders
 from .hosting._data_plan import plan_data as plan_data

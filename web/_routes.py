@@ -35,6 +35,7 @@ from .backups._page import backups_page
 from .backups._setup import setup_page
 from .change._devices import device_page
 from .change._page import change_page, rollback_page
+from .change._services import services_page
 from .farm._accept import accept_page, unaccept_page
 from .farm._form import edit_page
 from .farm._machines import approve_page, pause_page, remove_page
@@ -99,6 +100,7 @@ def dashboard_routes(site: Site) -> list[BaseRoute]:
         pages.route("/reservations/{id}/sign", "sign", sign_page),
         pages.route("/reservations/{id}/extend", "extend", extend_page),
         pages.route("/reservations/{id}/change", "change", change_page, post=True),
+        pages.route("/reservations/{id}/services", "change_review", services_page, post=True),
         pages.route("/reservations/{id}/rollback", "rollback", rollback_page, post=True),
         pages.route("/reservations/{id}/device", "device", device_page, post=True),
         pages.route("/reservations/{id}/backups", "backups", backups_page, post=True),

@@ -21,7 +21,9 @@ from ..placement._network import add_peer, entrance_of, sealed
 from ..placement._place import members_in
 from ..placement._sites import Defaults, publish
 from ._base import Present
+from ._data import add_data_plan
 from ._devices import Device, remove_peer
+from ._mounts import add_volume, move_mounts
 from ._propose import Change, propose, with_devices
 
 RESUME = "resume"
@@ -43,6 +45,9 @@ class Edit:
     publish: Sequence[Publication] | None = None  # replaces all public names
     stopped: bool | None = None
     is_new_attempt: bool = False  # its node tries it again, although nothing else differs
+    pulls_again: bool = False  # its node looks up the tag of its image again
+    moved_mounts: dict[str, str] = field(default_factory=dict)  # new mount points, by the present ones
+    new_volumes: dict[str, int] = field(default_factory=dict)  # GiB, by mount point
 
 
 @dataclass
@@ -70,8 +75,14 @@ def edit(manager: Manager, present: Present, edits: Edits, now: int) -> Change:
     for volume in data["volumes"]:
         volume["size"] = edits.sizes.get(volume["workload_id"], volume["size"])
     data["options"] = [*options.values()]
+    for container in data["containers"]:
+        for mountpoint, size in edits.containers.get(container["workload_id"], Edit()).new_volumes.items():
+            add_volume(manager, present, data, container, mountpoint, size)
     data[KEPT] = edits.kept
-    return propose(manager, present, data | _listed(_sites(manager, present, edits)), (), now)
+    change = propose(manager, present, data | _listed(_sites(manager, present, edits)), (), now)
+    if any(own.moved_mounts or own.new_volumes for own in edits.containers.values()):
+        return add_data_plan(manager, change, lambda _container: None, is_from_file=False)
+    return change
 
 
 def seal_for(manager: Manager, container: Entry, text: str) -> str:
@@ -126,6 +137,9 @@ def _apply(container: Entry, own: Edit) -> None:
         _set(options, "stopped", own.stopped)
     if own.is_new_attempt:
         options["attempt"] = options.get("attempt", 0) + 1
+    if own.pulls_again:
+        options["pull"] = options.get("pull", 0) + 1
+    move_mounts(container, own.moved_mounts)
     if own.environment is not None:
         fields["environment"] = {**own.environment}
     if own.secret_environment is not None:  # a digest must not outlive its value, or `up` would take it for its own

@@ -1,10 +1,10 @@
-"""Revisions that stop containers, or start them again (``docs/changing.md``, "Stopping and starting")."""
+"""Revisions that stop, start, restart or update containers (``docs/changing.md``, "Stopping and starting")."""
 
 from collections.abc import Collection, Iterable
 
 from ...errors import Conflict, NotFound, printable
 from ...models.manager import Manager
-from ...rules import format_gwid, parse_gwid
+from ...rules import format_gwid, image_form, parse_gwid
 from ._base import Present
 from ._edits import Edit, Edits, edit
 from ._propose import Change, label_of
@@ -40,14 +40,40 @@ def stop_containers(manager: Manager, present: Present, numbers: Collection[int]
     Raises:
         Conflict: one runs an earlier version. The revision would replace that by the one which has failed.
     """
+    _refuse_reverted(present, numbers)
+    edits = {number: Edit(stopped=True) for number in _list_differing(present, numbers, stopped=True)}
+    return _propose_edits(manager, present, edits, now)
+
+
+def restart_containers(manager: Manager, present: Present, numbers: Collection[int], now: int) -> Change:
+    """Build the revision that replaces some containers by fresh ones. Stopped ones and finished jobs are left out.
+
+    Raises:
+        Conflict: as for `stop_containers`.
+    """
+    _refuse_reverted(present, numbers)
+    done = {parse_gwid(status.workload_id).workload_id for status in present.reply.status.workloads if status.done}
+    edits = {number: Edit(is_new_attempt=True) for number in set(numbers) - done - present.current.stopped}
+    return _propose_edits(manager, present, edits, now)
+
+
+def update_containers(manager: Manager, present: Present, numbers: Collection[int], now: int) -> Change:
+    """Build the revision that pulls the tags of some containers again. Flists and digests are left out."""
+    edits = {}
+    for number in numbers:
+        image = present.current.services[number].fields["flist"]
+        if image_form(image) == "docker" and "@" not in image:
+            edits[number] = Edit(pulls_again=True)
+    return _propose_edits(manager, present, edits, now)
+
+
+def _refuse_reverted(present: Present, numbers: Collection[int]) -> None:
     gwids = {format_gwid(present.id, number) for number in numbers}
     for workload in present.reply.status.workloads:
         if workload.workload_id in gwids and workload.reverted and not workload.stopped:
             label = label_of(present, parse_gwid(workload.workload_id).workload_id)
             message = f"{label} runs an earlier version, as its change has failed; roll back or correct that first"
             raise Conflict(message, next_step=f"reservation rollback {present.id}")
-    edits = {number: Edit(stopped=True) for number in _list_differing(present, numbers, stopped=True)}
-    return _propose_edits(manager, present, edits, now)
 
 
 def start_containers(manager: Manager, present: Present, numbers: Collection[int], now: int) -> Change:

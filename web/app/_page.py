@@ -14,7 +14,7 @@ from ..page._money import costs_nothing, once_accepted, without_proposal
 from ..page._parts import Item, items_of, part_data
 from ..page._signatures import describe_deletion, signatures_wanted, signings_of
 from ..page._site import REVISING, PageData, PageRequest, sign_path, task_path
-from ..page._state import CHANGING, OFFLINE, STARTING, STOPPED, app_state, can_extend, can_retry
+from ..page._state import CHANGING, ENDED, OFFLINE, STARTING, STOPPED, app_state, can_extend, can_retry
 from ..page._twins import describe_twin, find_namesakes
 from ..page._warnings import warnings_in
 from ._logs import log_data
@@ -57,6 +57,7 @@ def app_page(page: PageRequest) -> PageData:
         "devices": devices_of(page, case),
         **_addresses(page, case, items),
         **_may(page, case),
+        **_find_actions(case, items),
         **_describe_backups(page, case),
         **part_data(page, case, items),
         **payment_data(page, case, ahead, most),
@@ -160,7 +161,7 @@ def _while_running(page: PageRequest, case: Case, items: Sequence[Item]) -> Iter
         yield _notice(headline, "\n".join(notes) or f"Waits for {_machines(nodes)} to report.")
     stopped = [item.name for item in items if item.state.word == STOPPED]
     if stopped and not case.is_preloading:
-        note = f"Data and price stay. To run again: workloadmanager start {case.reservation.id}"
+        note = f"Data and price stay. To run again: Start…, or workloadmanager start {case.reservation.id}"
         yield _notice(f"Stopped: {', '.join(stopped)}", note)
     for tid, at in case.terms.stopped.items():
         yield _notice(f"The part at {page.person(tid)} has ended", f"It ran until {date(at)}.")
@@ -217,6 +218,12 @@ def _may(page: PageRequest, case: Case) -> PageData:
         "answers": rules.who_signs(without_proposal(case), page.person) if case.state is NextAction.deploy else "",
         "delete": delete,
     }
+
+
+def _find_actions(case: Case, items: Sequence[Item]) -> PageData:
+    """Return whether an app has services to stop, and to start. Those of a move wait for their data."""
+    states = {item.state.word for item in items if item.ref.is_service and not case.is_preloading}
+    return {"has_running": bool(states - {STOPPED, ENDED}), "has_stopped": STOPPED in states}
 
 
 def _takes_changes(page: PageRequest, case: Case) -> bool:

@@ -6,7 +6,7 @@ from collections.abc import Iterable, Iterator, Sequence
 from typing import NamedTuple
 
 from ... import rules
-from ...drafts import Device
+from ...drafts import Device, is_password_name
 from ...errors import printable
 from ...rules import Case, Difference, Peer, Proposal, Resources, WorkloadKind, WorkloadOptions, WorkloadRef
 from ...schema import to_dict
@@ -234,12 +234,15 @@ def in_short(kind: str, text: str, fields: Sequence[str] = ()) -> str:
     return what + colon + in_backup_words(details).replace("docker.io/library/", "")
 
 
-def plan_data(case: Case, proposal: Proposal) -> tuple[list[str], list[str]]:
-    """Return a sentence for each folder that a revision takes out of sight, and the other remarks about data."""
+def plan_data(case: Case, proposal: Proposal, folders: Sequence[rules.DataChange]) -> tuple[list[str], list[str]]:
+    """Return a sentence for each folder that a revision takes out of sight, and the other remarks about data.
+
+    ``folders`` is the plan of its draft, if it has one. That also knows what an older node does not move.
+    """
     present = rules.workloads_of(case.reservation.data_reservation, case.options)
     before = [ref for ref in present if ref.workload_id not in case.removed]
     revising = rules.Revising(case.reservation, before, rules.workloads_of(proposal.data, proposal.options))
-    folders = rules.plan_data(revising)
+    folders = folders or rules.plan_data(revising)
     hidden = [in_disk_words(printable(str(folder))) for folder in folders if folder.is_hidden]
     remarks = [in_disk_words(printable(str(folder))) for folder in folders if folder.fate in ("moved", "at risk")]
     return hidden, [*remarks, *rules.warn_of_passwords(revising)]
@@ -356,7 +359,7 @@ def _container(
     for name, value in container.environment.items():
         yield f"environment.{name}", "setting", [f"{name}={value if isinstance(value, str) else json.dumps(value)}"]
     for name in container.secret_environment:
-        yield f"secret_environment.{name}", "password", [name]
+        yield f"secret_environment.{name}", "password" if is_password_name(name) else "sealed setting", [name]
 
 
 def _options(ref: WorkloadRef, options: WorkloadOptions) -> Iterator[tuple[str, str, list[str]]]:

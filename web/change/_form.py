@@ -16,7 +16,7 @@ from ...errors import InputError, Problem, WorkloadManagerError
 from ...models.manager import Manager
 from ...rules import container_resources
 from ...words import as_sentence
-from ..order._form import size_of
+from ..order._form import read_folder, size_of
 from ..page._labels import as_typed
 
 _FIELDS = {"flist": "image", "environment": "variables", "secret_environment": "secrets", "command": "command"}
@@ -46,12 +46,22 @@ class ChangeForm:
             rows = [(site.name, str(site.port)) for site in present.current.sites if site.workload_id == number]
             for row, (name, port) in enumerate([*rows, ("", "")], 1):
                 self._shown |= {f"address-{number}-{row}": name, f"port-{number}-{row}": port}
+            self._shown |= {name: mount["mountpoint"] for name, mount in self.list_mounts(number).items()}
+            self._shown |= {f"new-size-{number}": "", f"new-folder-{number}": next(iter(self.list_bare(number)), "")}
         self.values = {name: given.get(name, text) for name, text in self._shown.items()}
         self.errors = defaultdict[str, str](str)
 
     def rows(self, number: int) -> list[str]:
         """Return the suffixes of a service's address and port fields, as ``4-1``. The last one is for a new address."""
         return [name.removeprefix("address-") for name in self._shown if name.startswith(f"address-{number}-")]
+
+    def list_mounts(self, number: int) -> dict[str, dict[str, str]]:
+        """Return the mounts of a service, by the names of the fields for their folders."""
+        return {f"folder-{number}-{row}": mount for row, mount in enumerate(self.services[number].fields["volumes"], 1)}
+
+    def list_bare(self, number: int) -> list[str]:
+        """Return the folders in which a service keeps data without a disk."""
+        return drafts.list_bare_folders(self._present, number)
 
     def unshown(self, number: int) -> list[str]:
         """Return the names of a service's variables that cannot be edited as ``NAME=value`` lines."""
@@ -90,7 +100,9 @@ class ChangeForm:
         data = self._present.current.data
         for each in error.problems:
             found = re.search(r"(containers|volumes)\[(\d+)\]\.(?:capacity\.)?([a-z_]+)", each.path)
-            name = f"{_FIELDS.get(found[3])}-{data[found[1]][int(found[2])]['workload_id']}" if found else each.path
+            name = each.path
+            if found and int(found[2]) < len(data[found[1]]):  # a new disk has no id yet
+                name = f"{_FIELDS.get(found[3])}-{data[found[1]][int(found[2])]['workload_id']}"
             name = name if name in self.values else "all"
             self.errors[name] = f"{self.errors[name]} {as_sentence(each.message)}".strip()
 
@@ -129,7 +141,30 @@ class ChangeForm:
                 raise InputError(f"{min(twice)} is a setting above, too; delete one of its lines")
         if self.is_touched(*(f"{name}-{row}" for row in self.rows(number) for name in ("address", "port"))):
             edit.publish = [each for row in self.rows(number) for each in self._publication(row)]
+        self._read_mounts(number, edit)
         return edit
+
+    def _read_mounts(self, number: int, edit: Edit) -> None:
+        """Read to which folders the disks of a service move, and whether it gets a new one."""
+        mounts = self.list_mounts(number)
+        taken = [mount["mountpoint"] for name, mount in mounts.items() if not self.is_touched(name)]
+
+        def take_folder(text: str) -> str:
+            folder = read_folder(text)
+            if folder in taken:
+                raise InputError("another disk is at this folder")
+            taken.append(folder)
+            return folder
+
+        for name in filter(self.is_touched, mounts):
+            with self._field(name) as text:
+                edit.moved_mounts[mounts[name]["mountpoint"]] = take_folder(text)
+        size = 0
+        with self._field(f"new-size-{number}") as text:
+            size = size_of(text or "0", "GiB", minimum=0)
+        with self._field(f"new-folder-{number}") as text:
+            if size:
+                edit.new_volumes[take_folder(text)] = size
 
     def _secrets(self, number: int, text: str) -> dict[str, str]:
         """Return all secrets of a service, sealed. New values are removed from the form, and kept only sealed."""

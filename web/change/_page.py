@@ -66,12 +66,15 @@ def change_page(page: PageRequest) -> PageData:
         try:
             edits = form.edits()
             if not form.errors and (change := drafts.edit(manager, present, edits, page.now)).text:
-                return own_review(page, change, "Change", [*form.values.items(), ("version", shown)])
+                typed = [*form.values.items(), ("version", shown)]
+                return own_review(page, change, "Change", typed, remarks=list(_describe_moves(edits)))
         except WorkloadManagerError as error:
             form.note(error)
         if not form.errors:
             same = f"Version {present.waiting.number} says the same" if present.waiting else "Nothing differs"
-            form.errors["all"] = f"{same}, so there is nothing to sign."
+            form.errors["all"] = (
+                f"{same}, so there is nothing to sign. For a newer image with the same tag, use Update…"
+            )
     statuses = {rules.parse_gwid(each.workload_id).workload_id: each for each in present.reply.status.workloads}
     return {
         **about(page),
@@ -82,7 +85,30 @@ def change_page(page: PageRequest) -> PageData:
         "names": {number: name_of(page.case, number) for number in (*form.services, *form.disks)},
         "failures": {number: statuses[number] for number in present.unsuccessful()},
         "domains": _domains(page),
+        "stopped": present.current.stopped,
+        "disk_names": _name_disks(page, present),
     }
+
+
+def _name_disks(page: PageRequest, present: Present) -> dict[str, str]:
+    """Return the names of the disks, by the ids that mounts can have for them."""
+    return {
+        volume_id: name_of(page.case, number)
+        for number in present.current.of("volumes")
+        for volume_id in (f"-{number}", rules.format_gwid(present.id, number))
+    }
+
+
+def _describe_moves(edits: drafts.Edits) -> Iterator[str]:
+    """Yield what becomes of the files at the folders that get a disk."""
+    for edit in edits.containers.values():
+        for old, new in edit.moved_mounts.items():
+            yield (
+                f"What is on the disk appears in {new} instead of {old}. If data has to move onto it "
+                "while it has files of its own, the change fails, and both stay as they are."
+            )
+        for folder in (*edit.moved_mounts.values(), *edit.new_volumes):
+            yield f"Files that are in {folder} now are kept only if this page says that they move or are copied."
 
 
 def _domains(page: PageRequest) -> list[str]:

@@ -1,6 +1,6 @@
 """The review of a revision: the customer signs, co-signers agree, and farmers confirm or decline added resources."""
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Collection, Iterator, Sequence
 from contextlib import suppress
 from typing import NamedTuple
 
@@ -38,11 +38,12 @@ def own_review(
     after: str = "",
     back_to: int = 0,
     remarks: Sequence[str] = (),
+    only: Collection[int] = (),
 ) -> PageData:
     """Return the data of the page on which a customer signs a revision that is not stored yet.
 
     ``typed`` has the fields of the form before it. ``after`` is the path to open after signing. ``back_to`` is the
-    target of a rollback.
+    target of a rollback. ``only`` has the services that the question names.
     """
     case = page.case
     text = change.text
@@ -57,11 +58,13 @@ def own_review(
     replaces = [f"It replaces version {case.proposal.number}, which waits.{unpaid}"] if case.proposal else []
     privacy = warn_of_relays(page, case) if set(proposal.sites) - set(case.terms.sites) else ()
     like = f", with the services of version {back_to}" if back_to else ""
-    review = _review(page, ahead, number, (Purpose.change, tid), text, proposal)
+    review = _review(page, ahead, number, (Purpose.change, tid), text, proposal, change.data)
+    services = " and ".join(name_of(case, service) for service in sorted(only))
+    subject = f"{services} of {line_of(case)}" if services else line_of(case)
     button = "Sign, and go on without that data" if review["hidden"] else "Sign the change"
     return {
         **review,
-        "question": f"{verb} {line_of(case)}?",
+        "question": f"{verb} {subject}?",
         "lead": f"From version {case.revision} to version {number}{like}. Nothing changes before everybody has signed.",
         "remarks": [*replaces, *remarks, *privacy],
         "afterwards": list(_afterwards(case, proposal, is_rollback=bool(back_to))),
@@ -121,12 +124,18 @@ def revision_page(page: PageRequest, purpose: Purpose) -> PageData:
 
 
 def _review(
-    page: PageRequest, ahead: Case, number: int, who: tuple[Purpose, int], text: str, shown: Proposal | None
+    page: PageRequest,
+    ahead: Case,
+    number: int,
+    who: tuple[Purpose, int],
+    text: str,
+    shown: Proposal | None,
+    folders: Sequence[rules.DataChange] = (),
 ) -> PageData:
     """Return the data that all reviews share.
 
     ``ahead`` is the reservation with the revision. The page has the diff of ``shown``, or only the added resources if
-    that is None.
+    that is None. ``folders`` is as for `plan_data`.
     """
     case = page.case
     purpose, tid = who
@@ -142,7 +151,7 @@ def _review(
         changes = changes_in(case, shown, (before, drafts.devices_in(shown.data, text)))
     else:
         changes = list(_added_resources(page, growth, farmer)) if growth else []
-    hidden, data_remarks = plan_data(case, shown) if shown else ([], [])
+    hidden, data_remarks = plan_data(case, shown, folders) if shown else ([], [])
     replacement = describe_replacement(case, shown) if shown else ""
     return {
         **signing(page, purpose, tid, signed),
@@ -243,7 +252,7 @@ def _afterwards(case: Case, proposal: Proposal, *, is_rollback: bool = False) ->
         yield _NO_WAY_BACK + ": disks keep their size and all that was written since. Web addresses stay, too."
     running = [step for step in changed if step.workload_id not in idle]
     if running and not is_restore:
-        has_new_image = any("flist" in step.fields for step in running)
+        has_new_image = any({"flist", "pull"} & set(step.fields) for step in running)
         fetched = "The new image is fetched while the old one serves. " if has_new_image else ""
         names = [name_of(case, step.workload_id) for step in running]
         yield f"{fetched}Then {' and '.join(names)} {'are' if names[1:] else 'is'} away for a moment."

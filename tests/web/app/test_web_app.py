@@ -98,7 +98,7 @@ def test_an_image_is_shown_as_it_was_typed_and_never_as_another_one(new_world, r
 @pytest.mark.parametrize(
     ("reader", "expected"),
     [
-        ("alice", {"Change…", "Backups…", "Extend…", "device…", "again…", "Remind…"}),
+        ("alice", {"Change…", "Update…", "Restart…", "Stop…", "Backups…", "Extend…", "device…", "again…", "Remind…"}),
         ("bob", {"Sign…", "Delete…"}),
         ("frank", {"Remind…"}),
         ("operator", {"Remind…", "Delete…"}),
@@ -220,7 +220,7 @@ def test_databases_and_clusters_at_several_farms_each_have_their_place(new_world
     new_world.report("1-4", new_world.south, data_json=json.dumps({"IP": "2001:db8::7", "Port": 9900}))
     page = read()
     assert "Starting [2001:db8::7]:9900 At north farm and south farm" in page
-    assert "0-db 1-4 5 GiB at south farm Running" in page
+    assert "0-db 1-4 5 GiB Your services reach it at [2001:db8::7]:9900, namespace 1-4 at south farm Running" in page
     assert "Kubernetes machine 1-5 master, size 1 at south farm Starting" in page
 
 

@@ -90,7 +90,7 @@ def test_the_form_has_what_runs_and_the_review_only_what_differs_with_its_price(
     for fragment in (
         "Change choir? From version 1 to version 2.",
         "web restarts Image registry.example/songbook:2.4 → registry.example/songbook: 2.5",
-        "Password MAIL added",
+        "Sealed setting MAIL added",
         "disk uploads cannot shrink again Size 5 GiB → 10 GiB",
         "The rest stays: db, the web address, the devices and the end",
         "You pay frank.3bot once 2.00 EUR",
