@@ -26,6 +26,7 @@ from ._from_forms import Draft, ProjectDraft, draft_of, make_draft
 from ._identity import find_deployed
 from ._identity import list_reservations as list_reservations
 from ._identity import rank_namesake as rank_namesake
+from ._identity import read_deployed as read_deployed
 from ._register import Order
 from ._up import DURATION as DURATION
 from ._up import App, NewOrder, check_order_file

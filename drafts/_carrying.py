@@ -11,7 +11,7 @@ from .revisions._stopping import stays_stopped
 
 
 def keep_secrets(
-    customer: Customer,
+    customer: Customer | None,
     made: Plan,
     present: Present | None,
     *,
@@ -23,6 +23,7 @@ def keep_secrets(
 
     With ``copies_reused``, the plan also gets the plaintexts of reused boxes, of which an older app has no copies.
     """
+    key = customer.key if customer else None
     kept = list[str]()
     problems = list[Problem]()
     were_set = variables_set([old.options for old in present.latest("containers").values()] if present else ())
@@ -34,7 +35,7 @@ def keep_secrets(
             continue
         if number in listed or not only_with_options:
             new = Entry(fields, listed.setdefault(number, {"workload_id": number}))
-            keeper = Keeper(customer.key, new, present.versions_of(number) if present else [], container.path)
+            keeper = Keeper(key, new, present.versions_of(number) if present else [], container.path)
             may_pull = pull or (present is not None and number in present.unsuccessful())
             keeper.keep(list_plaintexts(container, made.logins), container.needs, were_set, may_pull=may_pull)
             kept += keeper.kept

@@ -71,7 +71,11 @@ def find_deployed(manager: Manager, tid: int, name: str) -> Deployed:
         (revision,) = manager.reservation_revisions(reservation_id=ids[0], current=True).revisions
     except PermissionDenied:  # who is not logged in cannot change it either, but can sign its deletion
         return Deployed()
-    version = Version.read(manager, revision.json)
+    return read_deployed(Version.read(manager, revision.json))
+
+
+def read_deployed(version: Version) -> Deployed:
+    """Return what one revision has."""
     volumes = frozenset(volume.options.get("name", "") for volume in version.of("volumes").values())
     services = {container.options.get("name", ""): container for container in version.services.values()}
     files = {

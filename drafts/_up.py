@@ -89,6 +89,14 @@ def _read_spec(manager: Manager, file: Spec | Project | str, source: str, now: i
     return read_order_spec(order_file, sources.variables, sources.read_file)
 
 
+def _describe_resealing(made: Plan, kept: list[str]) -> Iterator[str]:
+    """Yield what follows for a revision that is written without the customer's key."""
+    if made.plaintexts:
+        yield "The server cannot compare sealed values, so all that you have pasted or typed count as changed."
+    if kept:
+        yield f"What reads {', '.join(kept)} stays as it is, even if you have changed that line of the file."
+
+
 class App:
     """A `Spec`, a Compose project, or the content of the order file ``source``, on its way to a reservation.
 
@@ -156,10 +164,11 @@ class App:
         sites = {site.workload_id for site in status.sites}
         self._published = {workload.name for workload in status.workloads if workload.workload_id in sites}
         if self._is_guessed:
-            self._refuse_other_project(reservation, status)
+            self.refuse_other_project(reservation, status)
         return reservation
 
-    def _refuse_other_project(self, reservation: Reservation, status: Status) -> None:
+    def refuse_other_project(self, reservation: Reservation, status: Status) -> None:
+        """Raise `Conflict` if services, images or volumes say that a reservation is another project."""
         named = [container for container in self._spec.select("containers") if container.names]
         own = make_outline(
             [(container.names[0], to_dict(self._model.containers[container.index])) for container in named],
@@ -261,7 +270,7 @@ class App:
 
     def revise(
         self,
-        customer: Customer,
+        customer: Customer | None,
         reservation_id: int,
         *,
         delete_data: Iterable[str] = (),
@@ -273,7 +282,8 @@ class App:
         """Build the revision that makes a reservation match the file. Fields that the file omits keep their values.
 
         ``delete_data`` lists volumes to delete, and ``unpublish`` names to remove. ``pull`` resolves tags again.
-        ``take_over`` is as for `first`. None for ``backups`` turns them off.
+        ``take_over`` is as for `first`. None for ``backups`` turns them off. Without ``customer``, as on the
+        server, no sealed value is recognised: those that the file gives are sealed again.
         """
         manager = self._manager
         if not self._listing.has_names:
@@ -283,21 +293,24 @@ class App:
         if not present.reply.reservation.customer_signature:  # anybody can register an unsigned one
             message = f"reservation {reservation_id} is {self.name}, and you have not signed it; check it, then sign it"
             raise Conflict(f"{message}, or take it back with down", next_step=f"reservation get {reservation_id}")
+        tid = customer.tid if customer else present.reply.reservation.customer_tid
+        public_key = customer.key.public_key if customer else manager.phonebook.get(tid).pubkey
         with self._spec.locating():
             InputError.raise_if_any(self._spec.problems)
-            made = plan(manager, self._spec, customer.tid, self._sources, self._now, Running(present, unpublish))
+            made = plan(manager, self._spec, tid, self._sources, self._now, Running(present, unpublish))
             InputError.raise_if_any(made.problems)
             has_backups = bool(backups and (backups.repository or present.current.backup))
             kept = keep_secrets(customer, made, present, pull=pull, copies_reused=has_backups)
             carry_over_options(made, present, pull=pull)
             data = made.data | {kind: present.current.data[kind] for kind in FIXED_KINDS}
-            data[KEPT] = make_copies(customer.key.public_key, made.plaintexts)
+            data[KEPT] = make_copies(public_key, made.plaintexts)
             data = write_backups(manager, present, customer, data, backups, self._now)
             staying = {each["workload_id"] for kind in ("containers", "volumes") for each in data[kind]}
             with made.locating():
                 change = propose(manager, present, data, ids_to_delete(present, delete_data, staying), self._now)
         change = add_data_plan(manager, change, made.images.find_folders, is_from_file=True)
-        remarks = [*(made.remarks if change.text else ()), *self._remarks(present, kept), *change.remarks]
+        local = self._remarks(present, kept) if customer else _describe_resealing(made, kept)
+        remarks = [*(made.remarks if change.text else ()), *local, *change.remarks]
         sites = sites_after(manager, change)
         added = {site.name for site in sites} - {site.name for site in present.latest_sites()}
         remarks += check_new_names(self._listing, added, take_over)

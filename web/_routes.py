@@ -33,6 +33,7 @@ from .app._page import app_page
 from .app._sign import extend_page, remind_page, sign_page
 from .backups._page import backups_page
 from .backups._setup import setup_page
+from .change._compose import compose_page
 from .change._devices import device_page
 from .change._page import change_page, rollback_page
 from .change._services import services_page
@@ -100,6 +101,7 @@ def dashboard_routes(site: Site) -> list[BaseRoute]:
         pages.route("/reservations/{id}/sign", "sign", sign_page),
         pages.route("/reservations/{id}/extend", "extend", extend_page),
         pages.route("/reservations/{id}/change", "change", change_page, post=True),
+        pages.route("/reservations/{id}/compose", "change_compose", compose_page, post=True),
         pages.route("/reservations/{id}/services", "change_review", services_page, post=True),
         pages.route("/reservations/{id}/rollback", "rollback", rollback_page, post=True),
         pages.route("/reservations/{id}/device", "device", device_page, post=True),

@@ -9,7 +9,7 @@ from ...errors import InputError, Problem
 from ...schema import brief
 from ._folder import folder_of
 from ._load import read_with
-from ._project import Choices, Project
+from ._project import Choices, Deployed, Project, Reading
 from ._reader import Advice, Reader
 from ._tree import read_tree
 
@@ -45,13 +45,18 @@ def is_password_name(name: str) -> bool:
     return _LIKE_A_PASSWORD.search(name) is not None
 
 
-def read_pasted(text: str, values: Mapping[str, str]) -> Pasted:
-    """Read a Compose file with the given variables. No local file and no environment variable is read."""
+def read_pasted(text: str, values: Mapping[str, str], deployed: Deployed | None = None) -> Pasted:
+    """Read a Compose file with the given variables. No local file and no environment variable is read.
+
+    With ``deployed``, it changes a running app, which may have the files and passwords that are missing here. Their
+    errors stay in the project's ``readings``. That of a password has the name of its variable as its path.
+    """
     try:
         reader = Reader(read_tree(text, _SOURCE), folder_of({}), values, may_keep=True)
     except InputError as error:
         return Pasted(None, [*error.problems], [])
-    reader.advice = _FORM_ADVICE
+    reader.advice = _FORM_ADVICE._replace(is_unset="has no value here") if deployed else _FORM_ADVICE
+    reader.deployed = deployed or Deployed()
     project: Project | None = None
     try:
         project = read_with(reader, Choices())
@@ -64,7 +69,12 @@ def read_pasted(text: str, values: Mapping[str, str]) -> Pasted:
     if len(reader.uses) > MAX_VARIABLES:
         return Pasted(None, [Problem(f"it reads more than {MAX_VARIABLES} variables; {_UP}", source=_SOURCE)], [])
     variables = sorted((_describe_variable(reader, name) for name in reader.uses), key=lambda each: each.line)
-    return Pasted(project, _in_order([*problems, *_lacking(reader.project)]), variables)
+    readings = [_reword_refusal(reading) for reading in reader.project.readings]
+    if deployed:
+        reader.project.readings = [_demand_passwords(reading, variables) for reading in readings]
+    else:
+        problems += [reading.refusal for reading in readings if reading.refusal]
+    return Pasted(project, _in_order(problems), variables)
 
 
 def _describe_variable(reader: Reader, name: str) -> Variable:
@@ -82,14 +92,22 @@ def _describe_variable(reader: Reader, name: str) -> Variable:
     )
 
 
-def _lacking(project: Project) -> Iterator[Problem]:
-    for each in project.readings:
-        if each.refusal and each.field == "image":
-            yield replace(each.refusal, message="nothing is built here; push the image, and write image in its place")
-        elif each.refusal and each.unset == (each.written,):
-            yield replace(each.refusal, message=f"needs {brief(each.written)}, but {_NO_FILES}; {_UP}")
-        elif each.refusal:
-            yield each.refusal
+def _reword_refusal(reading: Reading) -> Reading:
+    if reading.refusal and reading.field == "image":
+        message = "nothing is built here; push the image, and write image in its place"
+    elif reading.refusal and reading.unset == (reading.written,):
+        message = f"needs {brief(reading.written)}, but {_NO_FILES}; {_UP}"
+    else:
+        return reading
+    return replace(reading, refusal=replace(reading.refusal, message=message))
+
+
+def _demand_passwords(reading: Reading, variables: list[Variable]) -> Reading:
+    """Return a reading that is refused if it lacks a password, unless its service has a value for it already."""
+    for variable in variables:
+        if variable.is_missing and variable.name in reading.unset and not reading.refusal:
+            return replace(reading, refusal=Problem(f"{reading.service} needs this password", variable.name))
+    return reading
 
 
 def _folders(project: Project) -> Iterator[Problem]:

@@ -5,10 +5,13 @@ sealed value, keyed with the customer's private key. Its label is like ``environ
 ``files./etc/app.conf``. If the value uses variables, a second digest follows, of the string before interpolation, and
 each variable that was set has a digest under ``variable.NAME``. With these, a computer that lacks a variable can still
 tell that nothing else changed.
+
+The dashboard has no key. It writes the same labels, with random placeholders that match no value.
 """
 
 import hashlib
 from collections.abc import Collection, Mapping, Sequence
+from secrets import token_hex
 from typing import Any, NamedTuple
 
 import msgspec
@@ -22,6 +25,7 @@ _DIGITS = 32  # of a digest
 _ENVIRONMENT = "environment."
 _LOGIN = "registry_login"
 _ORIGIN = "origin."
+_PLACEHOLDER = "".zfill(_DIGITS // 2)  # how a digest begins that was written without the key
 _VARIABLE = "variable."
 _WITHOUT = "without."
 
@@ -50,6 +54,11 @@ def variables_set(options: Collection[Mapping[str, Any]]) -> set[str]:
     return {label.removeprefix(_VARIABLE) for label in labels if label.startswith(_VARIABLE)}
 
 
+def has_unknown_box(container: Entry) -> bool:
+    """Return whether a container has sealed options, and no digests that say which."""
+    return "sealed" in container.options and not _of_box(container.digests)
+
+
 def move_digests(old: Entry) -> dict[str, str]:
     """Return the digests of a container for its copy on another node. A label names the node that they depend on."""
     if not old.digests or _find_origin(old.digests):
@@ -72,8 +81,8 @@ class Keeper:
         reused: for each earlier box that it has put back, the new one with the same content.
     """
 
-    def __init__(self, key: Key, new: Entry, earlier: Sequence[Entry], path: str) -> None:
-        self._seed = bytes.fromhex(key.seed_hex())
+    def __init__(self, key: Key | None, new: Entry, earlier: Sequence[Entry], path: str) -> None:
+        self._seed = bytes.fromhex(key.seed_hex()) if key else b""
         self._new = new
         self._earlier = earlier
         self._path = path
@@ -112,6 +121,8 @@ class Keeper:
 
     def _digest(self, label: str, value: object) -> str:
         """Return a keyed digest. The same value has different digests in different containers."""
+        if not self._seed:
+            return _PLACEHOLDER + token_hex(_DIGITS // 4)
         parts = (self._origin or self._new.fields["node_id"], self._new.options.get("name", ""), label, value)
         text = msgspec.json.encode(parts, order="sorted")
         return hashlib.blake2b(text, digest_size=_DIGITS // 2, key=self._seed, person=b"secrets").hexdigest()
@@ -133,14 +144,13 @@ class Keeper:
         is_variable = name != need.label
         is_local = need.unset == (need.written,)
         labels = [each for each in old.digests if f"{each}/".startswith(f"{need.label}/")]  # also of a folder
-        has_it = (
-            name in old.fields["secret_environment"] if is_variable else "sealed" in old.options and not old.digests
-        )
+        has_it = name in old.fields["secret_environment"] if is_variable else has_unknown_box(old)
         is_unknown = has_it and not labels  # it was sealed without a digest
         lost = [each for each in need.unset if each in were_set or is_unknown or (is_local and labels)]
+        ignores_typed = need.given and not self._seed
         if not lost or (is_variable and name in old.fields["environment"]):
             self.problems += [need.refusal] if need.refusal else []
-        elif is_unknown or (labels and (is_local or self._is_as_before(need))):
+        elif (is_unknown and not ignores_typed) or (labels and (is_local or self._is_as_before(need))):
             self.kept += lost
             self._digests.pop(need.label, None)
             self._copy_digests([*labels, *(f"{_VARIABLE}{each}" for each in lost)])
@@ -155,6 +165,8 @@ class Keeper:
 
     def _is_as_before(self, need: Need) -> bool:
         old = self._old.digests
+        if not self._seed or old[need.label].startswith(_PLACEHOLDER):  # nothing can be compared
+            return not need.given
         labels = [f"{_VARIABLE}{name}" for name in need.given]
         is_same = old[need.label][_DIGITS:] == self._digest(need.label, need.written)
         return is_same and all(old.get(label) == self._digests[label] for label in labels)

@@ -13,7 +13,7 @@ from ...errors import Conflict, InputError, NotFound
 from ...models.manager import Manager
 from ...rules import MAX_DEVICE_NAME, Site, registry_of
 from ..finishing._kept import KEPT, Kept
-from ..finishing._secret_digests import Entry
+from ..finishing._secret_digests import Entry, has_unknown_box
 from ..inputs._site_syntax import Publication
 from ..inputs._types import Fields
 from ..placement._gateways import Gateways
@@ -94,8 +94,7 @@ def seal_for(manager: Manager, container: Entry, text: str) -> str:
 
 def may_be_sealed(container: Entry, option: str) -> bool:
     """Return whether an option may be among a container's sealed ones. Without digests, only the node knows."""
-    is_unknown = all(label.startswith("environment.") for label in container.digests)
-    return "sealed" in container.options and (option in container.digests or is_unknown)
+    return has_unknown_box(container) or ("sealed" in container.options and option in container.digests)
 
 
 def copy_current(present: Present) -> Fields:

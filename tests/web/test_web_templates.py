@@ -25,6 +25,7 @@ VISITS = {
     "backups.html": ("alice", "/reservations/1/backups", None),
     "backups_setup.html": ("alice", "/reservations/1/backups/setup", None),
     "change.html": ("alice", "/reservations/1/change", None),
+    "change_compose.html": ("alice", "/reservations/1/compose", None),
     "change_review.html": ("alice", "/reservations/1/rollback", {"do": "review", "to": "2"}),
     "confirm.html": ("guest", "/notifications/confirm?tid=1&token=0f", None),
     "device.html": ("alice", "/reservations/1/device", None),

@@ -8,6 +8,8 @@ from starlette.datastructures import QueryParams
 from ...drafts import Pasted
 from ._secrets import VARIABLE
 
+TYPE_PASSWORD = "Type this password, or tick that it stays empty."  # noqa: S105 - a message
+
 
 class VariableField(NamedTuple):
     """The field for one variable."""
@@ -37,8 +39,11 @@ class Variables:
         """Return the fields with their values."""
         return QueryParams({f"{VARIABLE}{name}": text for name, text in self._typed.items()})
 
-    def list_fields(self, pasted: Pasted) -> Iterator[VariableField]:
-        """Yield a field for each variable of a file. While the file is malformed, the earlier fields stay."""
+    def list_fields(self, pasted: Pasted, *, may_keep: bool = False) -> Iterator[VariableField]:
+        """Yield a field for each variable of a file. While the file is malformed, the earlier fields stay.
+
+        With ``may_keep``, an empty field keeps a sealed value, so only its tick takes that away.
+        """
         readings = pasted.project.readings if pasted.project else ()
         sealed = {name for reading in readings for name in (*reading.given, *reading.unset)}
         for variable in pasted.variables:
@@ -46,7 +51,7 @@ class Variables:
             hint = f"Line {variable.line} asks for it{', and has a default' if variable.has_default else ''}."
             if variable.name in sealed:
                 hint += " It is sealed for the machine."
-            may_be_empty = field.is_empty or variable.is_missing
+            may_be_empty = field.is_empty or variable.is_missing or (may_keep and variable.name in sealed)
             yield field._replace(hint=hint, is_masked=variable.is_password, may_be_empty=may_be_empty)
         if pasted.project is None:
             found = {variable.name for variable in pasted.variables}
@@ -61,4 +66,4 @@ class Variables:
 def ask_for_passwords(pasted: Pasted) -> dict[str, str]:
     """Return an error for each password that would be empty, by the id of its field."""
     missing = [f"{VARIABLE}{variable.name}" for variable in pasted.variables if variable.is_missing]
-    return dict.fromkeys(missing, "Type this password, or tick that it stays empty.")
+    return dict.fromkeys(missing, TYPE_PASSWORD)

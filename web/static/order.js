@@ -1,4 +1,4 @@
-// Puts a Compose file of this device into the form for an order.
+// Puts a Compose file of this device into a form, and fills in what the server suggests for an order.
 "use strict";
 const MAX_BYTES = 256 * 1024;  // the server's limit
 

@@ -85,7 +85,7 @@ document.body.addEventListener("htmx:beforeSwap", event => {
   if (isAway) { live.delay = 10000; live.refresh(event); }
   if (new URL(xhr.responseURL).pathname !== `${root}login`) return;
   event.detail.shouldSwap = false;  // the session has ended
-  if ($("#order")) say("You are logged out. Log in in another window, and go on here."); else location.reload();
+  if ($("#order, #file")) say("You are logged out. Log in in another window, and go on here."); else location.reload();
 });
 document.body.addEventListener("htmx:afterSwap", () => {
   localize();

@@ -1,0 +1,129 @@
+"""The page on which a customer pastes the Compose file of a running app again. It revises the app as `up` does."""
+
+import re
+from collections import defaultdict
+
+from starlette.datastructures import QueryParams
+
+from ... import drafts
+from ...drafts import Change, Pasted, Present, Project
+from ...errors import Conflict, Problem, WorkloadManagerError
+from ...models.manager import Manager
+from ..order._form import at_line
+from ..order._secrets import VARIABLE, boxed, with_secrets, without_secrets
+from ..order._variables import TYPE_PASSWORD, Variables
+from ..page._labels import in_disk_words, in_page_words, name_disk
+from ..page._site import PageData, PageRequest
+from ._page import about, changeable
+from ._review import own_review
+
+_UNUSED_VOLUME = re.compile(r"Volume (\S+) (?:\((\S+)\) )?is not used any more\. (.*), until you give .*")
+_DELETES_DATA = (
+    "The file lacks a service that keeps data on no disk, and that data would be deleted. Give it a disk first. "
+    "Only workloadmanager up, in a terminal, deletes data."
+)
+
+
+def compose_page(page: PageRequest) -> PageData:
+    """Return the data of the form, or of the review if the submitted file is valid."""
+    manager, present = changeable(page)
+    owner = str(page.caller)
+    given = with_secrets(page.form or QueryParams(), owner)
+    form = _FileForm(manager, present, given)
+    is_sent = given.get("do") == "review"
+    if is_sent and (change := form.revise(page.now)):
+        fields = QueryParams([(name, text) for name, text in given.multi_items() if name != "do"])
+        remarks = [*form.list_notes(), *map(_reword_remark, change.remarks)]
+        return own_review(page, change, "Change", without_secrets(fields, owner), remarks=remarks)
+    kept = boxed(form.variables.secrets(), owner)
+    return {**about(page), "form": form, "errors": form.errors, "is_sent": is_sent, "kept": kept}
+
+
+class _FileForm:
+    """A pasted file with its variables, and what keeps it from being signed.
+
+    Attributes:
+        errors: the validation errors by field id.
+        questions: the name, the value and the label of each tick that she has to set to go on.
+    """
+
+    def __init__(self, manager: Manager, present: Present, given: QueryParams) -> None:
+        self._manager = manager
+        self._present = present
+        self._tid = present.reply.reservation.customer_tid
+        self.given = given
+        self.text = given.get("file", "")
+        self.variables = Variables(given)
+        self.errors = defaultdict[str, str](str)
+        self.questions = list[tuple[str, str, str]]()
+        self.pasted = Pasted(None, [], [])
+        if self.text.strip():
+            self.pasted = drafts.read_pasted(self.text, self.variables.values, drafts.read_deployed(present.current))
+
+    def list_problems(self) -> list[str]:
+        """Return what is wrong in the file, each with its line."""
+        return [at_line(problem) for problem in self.pasted.problems]
+
+    def list_notes(self) -> list[str]:
+        """Return the differences from Docker Compose, each with its line."""
+        project = self.pasted.project
+        if project is None:
+            return []
+        current = self._present.current
+        published = [current.options.get(site.workload_id, {}).get("name", "") for site in current.sites]
+        notes = [at_line(note) for note in project.notes_without_ports(published)]
+        if project.backup != drafts.BackupSettings():
+            notes.append("“backup” in the file is ignored: the backups of the app stay as they are.")
+        return notes
+
+    def revise(self, now: int) -> Change | None:
+        """Return the revision that makes the app match the file; None after recording why there is none."""
+        if self.pasted.project is None:
+            self.errors["file"] = "Correct what is listed below." if self.text.strip() else "Paste your file here."
+            return None
+        try:
+            change = self._draft(self.pasted.project, now)
+        except WorkloadManagerError as error:
+            for problem in dict.fromkeys(error.problems):
+                self._record(problem)
+            return None
+        if not change.text:
+            self.errors["file"] = "Nothing differs, so there is nothing to sign."
+        elif any(value not in self.given.getlist(name) for name, value, _ in self.questions):
+            self.errors["file"] = "Correct the file, or tick below that you mean it."
+        return None if self.errors else change
+
+    def _draft(self, project: Project, now: int) -> Change:
+        present = self._present
+        app = drafts.App(self._manager, project, "", now, drafts.Sources(), present.current.name or "app", "")
+        app.find(self._tid)  # for the web addresses of her other apps
+        if doubt := self._doubt_project(app, project):
+            self.questions.append(("same", "yes", f"This is the file of this app, although {doubt}."))
+        change = drafts.add_review(self._manager, app.revise(None, present.id))
+        for folder in change.unasked:
+            label = f"{in_disk_words(str(folder))} Go on without that data."
+            self.questions.append(("hide", f"{folder.workload_id}:{folder.path}", label))
+        return change
+
+    def _doubt_project(self, app: drafts.App, project: Project) -> str:
+        """Return why a file seems to be that of another app; empty if it does not."""
+        if project.name:
+            return "" if project.name == self._present.current.name else f"it has the name {project.name}"
+        try:
+            app.refuse_other_project(self._present.reply.reservation, self._present.reply.status)
+        except Conflict:
+            return "it has other services, images or disks"
+        return ""
+
+    def _record(self, problem: Problem) -> None:
+        if any(variable.name == problem.path for variable in self.pasted.variables):
+            self.errors[f"{VARIABLE}{problem.path}"] = TYPE_PASSWORD
+            return
+        sentence = _DELETES_DATA if problem.path == drafts.DELETE_DATA else in_page_words(at_line(problem))
+        self.errors["file"] = f"{self.errors['file']} {sentence}".strip()
+
+
+def _reword_remark(remark: str) -> str:
+    if unused := _UNUSED_VOLUME.fullmatch(remark):
+        return f"Disk {name_disk(unused[2] or unused[1])} is not used any more. {unused[3]}."
+    return in_page_words(remark)
