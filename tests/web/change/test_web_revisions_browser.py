@@ -72,7 +72,7 @@ def test_a_customer_changes_an_app_and_rolls_it_back_with_her_key(choir, open_pa
     web = page.get_by_role("group", name="web")
     web.get_by_label("Image").fill("registry.example/a-team-with-a-long-name/a-project-with-a-long-name/songbook:2.5")
     web.get_by_text("Command, settings and passwords").click()
-    web.get_by_label("Passwords").fill("TOKEN=\nMODE=\nMAIL=hunter2")
+    web.get_by_label("Sealed settings").fill("TOKEN=\nMODE=\nMAIL=hunter2")
     assert findings(page) == []
     for button in ("Review the change", "Back to the form", "Review the change"):
         page.get_by_role("button", name=button).click()

@@ -17,13 +17,13 @@ def test_an_uploaded_file_gets_its_fields_and_a_typo_loses_nothing_that_was_type
     (file := tmp_path / "compose.yaml").write_text(CHOIR, encoding="utf-16")
     with World(settings={"http": "127.0.0.1:0"}) as own:
         page = open_page(build(own).manager.addresses[0], "/order")
-        page.get_by_label("Web address").fill("guests")
+        page.get_by_label("Web address", exact=True).fill("guests")
         expect(page.locator("#from")).to_contain_text("From 2.25 EUR")
         page.get_by_role("link", name="Compose file").click()
         page.get_by_label("Who orders").fill("alice.3bot")
         page.get_by_label("Upload…").set_input_files(file)
         page.get_by_label("DB_PASSWORD").fill(PASSWORD)
-        page.get_by_label("Web address").fill("choir")
+        page.get_by_label("Web address", exact=True).fill("choir")
         page.get_by_text("Sizes:").click()
         page.get_by_label("Cores of db").fill("1,75")
         expect(page.locator("#from")).to_contain_text("From 4.25 EUR")
@@ -42,4 +42,47 @@ def test_an_uploaded_file_gets_its_fields_and_a_typo_loses_nothing_that_was_type
             unseal(own.south.key, made.data_reservation.containers[1].secret_environment["POSTGRES_PASSWORD"])
             == PASSWORD
         )
+        page.close()
+
+
+def test_the_address_the_port_and_the_folder_follow_the_image_until_she_types_her_own(open_page):
+    with World(settings={"http": "127.0.0.1:0"}) as own:
+        page = open_page(build(own).manager.addresses[0], "/order")
+        image = page.get_by_label("Image")
+        address = page.get_by_role("textbox", name="Web address")
+        port = page.get_by_label("Port", exact=True)
+        folder = page.get_by_label("Folder of the disk")
+        expect(address).to_have_value("nginx")
+        image.fill("postgres:17")
+        expect(address).to_have_value("")
+        expect(folder).to_have_attribute("placeholder", "/var/lib/postgresql/data")
+        image.fill("ghost:5")
+        expect(address).to_have_value("ghost")
+        address.fill("")
+        folder.fill("/srv")
+        image.fill("wordpress")
+        expect(port).to_have_value("80")
+        expect(address).to_have_value("")
+        expect(folder).to_have_value("/srv")
+        page.get_by_text("More disks, databases and people").click()
+        page.get_by_role("button", name="Add a PostgreSQL database").press("Enter")
+        expect(page.get_by_role("group", name="PostgreSQL")).to_be_focused()
+        expect(address).to_have_value("")
+        assert findings(page) == []
+        page.close()
+
+
+def test_a_password_that_is_ticked_to_stay_empty_stays_so_while_she_types_on(open_page):
+    with World(settings={"http": "127.0.0.1:0"}) as own:
+        page = open_page(build(own).manager.addresses[0], "/order?compose&customer=alice.3bot")
+        page.get_by_label("Paste your Compose file").fill(CHOIR)
+        expect(page.get_by_role("textbox", name="Web address")).to_have_value("choir")
+        page.get_by_role("button", name="Review the order").click()
+        expect(page.get_by_label("DB_PASSWORD")).to_be_focused()
+        assert findings(page) == []
+        page.get_by_label("Leave it empty").check()
+        page.get_by_label("Name", exact=True).fill("singers")
+        expect(page.get_by_role("textbox", name="Web address")).to_have_value("singers")
+        page.get_by_role("button", name="Review the order").click()
+        expect(page.get_by_role("heading", name="Order this?")).to_be_visible()
         page.close()
