@@ -558,7 +558,7 @@ def test_without_scripts_all_can_be_read_filtered_and_ordered(world, browser):
     for button in ("Add a 0-db", "Review the order", "Keep it for later"):
         page.get_by_role("button", name=button).click()
     page.wait_for_url("**/sign?purpose=customer&as=1")
-    expect(page.get_by_text("database, 5 GiB")).to_be_visible()
+    expect(page.get_by_text("0-db, 5 GiB")).to_be_visible()
     context.close()
 
 

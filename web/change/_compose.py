@@ -99,7 +99,9 @@ class _FileForm:
         app.find(self._tid)  # for the web addresses of her other apps
         if doubt := self._doubt_project(app, project):
             self.questions.append(("same", "yes", f"This is the file of this app, although {doubt}."))
-        change = drafts.add_review(self._manager, app.revise(None, present.id))
+        change = app.revise(None, present.id)
+        if present.current.backup:
+            change = drafts.add_review(self._manager, change)
         for folder in change.unasked:
             label = f"{in_disk_words(str(folder))} Go on without that data."
             self.questions.append(("hide", f"{folder.workload_id}:{folder.path}", label))

@@ -67,7 +67,7 @@ def change_page(page: PageRequest) -> PageData:
             edits = form.edits()
             if not form.errors and (change := drafts.edit(manager, present, edits, page.now)).text:
                 typed = [*form.values.items(), ("version", shown)]
-                return own_review(page, change, "Change", typed, remarks=list(_describe_moves(edits)))
+                return own_review(page, change, "Change", typed, remarks=list(_describe_moves(edits, change)))
         except WorkloadManagerError as error:
             form.note(error)
         if not form.errors:
@@ -99,16 +99,21 @@ def _name_disks(page: PageRequest, present: Present) -> dict[str, str]:
     }
 
 
-def _describe_moves(edits: drafts.Edits) -> Iterator[str]:
+def _describe_moves(edits: drafts.Edits, change: drafts.Change) -> Iterator[str]:
     """Yield what becomes of the files at the folders that get a disk."""
-    for edit in edits.containers.values():
+    for number, edit in edits.containers.items():
+        planned = {folder.path for folder in change.data if folder.workload_id == number}
         for old, new in edit.moved_mounts.items():
             yield (
                 f"What is on the disk appears in {new} instead of {old}. If data has to move onto it "
                 "while it has files of its own, the change fails, and both stay as they are."
             )
         for folder in (*edit.moved_mounts.values(), *edit.new_volumes):
-            yield f"Files that are in {folder} now are kept only if this page says that they move or are copied."
+            if folder not in planned:
+                yield (
+                    f"Warning: the image does not declare {folder} for its data. Files that were written there "
+                    "without a disk are lost, unless this page says that they move. Save them first."
+                )
 
 
 def _domains(page: PageRequest) -> list[str]:

@@ -106,6 +106,10 @@ class OrderForm(ABC):
     def draft(self, tid: int, more: Fields, *, takes_names: bool) -> Draft:
         """Return the complete draft, with the fields ``more``. ``takes_names``: its nodes support workload names."""
 
+    def list_rows(self) -> list[tuple[str, list[str]]]:
+        """Return the rows of the review that only the form knows, as ``(label, lines)``."""
+        return []
+
     def locating(self) -> AbstractContextManager[None]:
         """Add source locations to the validation errors that a ``with`` block raises."""
         return nullcontext()

@@ -34,7 +34,7 @@ from ...rules import MAX_NAME, image_form, name_problem
 from ..page._labels import as_typed
 from ._again import DATA_FOLDER, Copy, Earlier
 from ._form import Fields, OrderForm, free_name, number_of, read_folder, size_of
-from ._postgres import PASSWORD_FIELD, POSTGRES_FIELDS, PostgresPart
+from ._postgres import POSTGRES_FIELDS, PostgresPart
 from ._suggestions import Suggestions
 
 _FIELDS = {"flist": "image", "environment": "variables", "secret_environment": "secrets", "signers": "signer"}
@@ -119,7 +119,7 @@ class ImageForm(OrderForm):
         """Return the passwords of each service."""
         fields = [("secrets", typed["secrets"]) for typed in self.parts["container"]]
         if self.postgres:
-            fields.append((PASSWORD_FIELD, self.given.get(PASSWORD_FIELD, "")))
+            fields += self.postgres.secrets.items()
         return QueryParams(fields)
 
     def read(self) -> None:
@@ -289,9 +289,11 @@ class ImageForm(OrderForm):
         draft = make_draft(self._calls, tid, self.requirements, more, self._now, spec, kept=self.own_copies)
         draft.remarks.extend(unlike)
         draft.remarks.extend(remark for service in self.services for remark in _warn_of_folder(service))
-        if self.postgres:
-            draft.remarks.extend(self.postgres.list_remarks())
         return draft
+
+    def list_rows(self) -> list[tuple[str, list[str]]]:
+        """Return the row about an added PostgreSQL."""
+        return [("PostgreSQL", list(self.postgres.describe()))] if self.postgres else []
 
     def _field_of(self, problem: Problem) -> str:
         keys = re.findall("[a-z_]+", problem.path)

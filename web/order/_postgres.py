@@ -9,8 +9,8 @@ from ...errors import InputError
 from ._form import OrderForm, free_name, size_of
 from ._secrets import VARIABLE, names_only
 
-PASSWORD_FIELD = f"{VARIABLE}postgres"
-"""The field for its password."""
+_TYPED = f"{VARIABLE}postgres"
+_MADE = f"{VARIABLE}postgres_made"  # it stays the same, as she may copy it from the review into a setting
 POSTGRES_FIELDS = {"postgres_size": "5", "postgres_setting": "DATABASE_URL"}
 
 
@@ -19,13 +19,15 @@ class PostgresPart:
 
     Attributes:
         database: its name and its password.
+        secrets: the fields with its password.
     """
 
     def __init__(self, form: OrderForm, taken_names: Sequence[str]) -> None:
         self._form = form
         self._typed = form.parts["postgres"][0]
         self._setting = self._typed["postgres_setting"].strip()
-        self.database = Postgres(free_name("db", taken_names), form.given.get(PASSWORD_FIELD) or token_hex(12))
+        self.secrets = {_TYPED: form.given.get(_TYPED, ""), _MADE: form.given.get(_MADE) or token_hex(12)}
+        self.database = Postgres(free_name("db", taken_names), self.secrets[_TYPED] or self.secrets[_MADE])
 
     def read(self, clients: Sequence[Container]) -> Container:
         """Give the clients its address, and return its container. Record validation errors."""
@@ -52,8 +54,8 @@ class PostgresPart:
             if nodes[client.group] == nodes[own.group]:
                 client.options.public.setdefault("depends_on", {})[self.database.name] = "service_healthy"
 
-    def list_remarks(self) -> Iterator[str]:
+    def describe(self) -> Iterator[str]:
         """Yield what the review says of it."""
-        yield f"Your services reach PostgreSQL with {self.database.describe_login()}."
-        if not self._form.given.get(PASSWORD_FIELD):
-            yield f"The password of PostgreSQL is {self.database.password}: keep it, it is shown only once."
+        yield f"Your services reach it with {self.database.describe_login()}."
+        if not self.secrets[_TYPED]:
+            yield f"Its password is {self.database.password}: keep it, as no page shows it once you have signed."

@@ -64,7 +64,9 @@ def review(page: PageRequest, calls: Manager, form: OrderForm, offer: Offer, sec
     text = signed_bytes("bound", json=made.json, purpose=Purpose.customer, reservation_id=0, tid=tid)
     warnings = warnings_in(page, case) if checked.status.warnings else []
     remarks = [*_limits(form, offer), *_worded(page, offer, draft.remarks), *_describe_backups(case)]
-    fields = QueryParams([pair for pair in form.given.multi_items() if pair[0] not in _OWN])
+    secrets = form.secrets()
+    others = [pair for pair in form.given.multi_items() if pair[0] not in _OWN and pair[0] not in secrets]
+    fields = QueryParams([*others, *secrets.multi_items()])
     return {
         "template": "review",
         "id": 0,
@@ -72,6 +74,7 @@ def review(page: PageRequest, calls: Manager, form: OrderForm, offer: Offer, sec
         "question": "Order this?",
         "summary": [
             *summary_of(page, case, is_whole=True),
+            *form.list_rows(),
             *_records(calls, checked.status.sites),
             *terms_of_order(page, case),
             *keep_in_mind(warnings, remarks),

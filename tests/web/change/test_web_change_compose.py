@@ -96,7 +96,7 @@ def test_a_disk_that_the_file_lacks_stays_and_the_review_says_so(submit):
     review = submit(PASTE, file=file)
     assert "It takes data out of sight The data of web in /uploads" in review
     assert "Disk uploads is not used any more. It stays with its data" in review
-    assert "--delete-data" not in shown(review)
+    assert [flag for flag in ("--delete-data", "--backup") if flag in shown(review)] == []
 
 
 def test_data_is_never_deleted_and_is_hidden_only_with_a_tick(new_world, choir, submit):

@@ -107,3 +107,9 @@ def test_the_plain_variables_of_a_compose_file_are_not_called_passwords(choir, s
     assert "Sealed settings TOKEN= MODE=" in submit(CHANGE)
     review = submit(CHANGE, {f"secrets-{choir.number('web')}": "TOKEN=new\nMODE=fancy"})
     assert "Password TOKEN changed Sealed setting MODE changed" in review
+
+
+@pytest.mark.usefixtures("misplaced")
+def test_the_review_warns_that_the_files_of_any_other_folder_do_not_move(submit):
+    assert "Save them first" in submit(CHANGE, folder_3_1="/srv")
+    assert "Save them first" not in submit(CHANGE, folder_3_1=ROWS)
