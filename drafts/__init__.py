@@ -27,6 +27,7 @@ from ._from_forms import Draft, ProjectDraft, draft_of, make_draft
 from ._identity import find_deployed
 from ._identity import list_reservations as list_reservations
 from ._identity import rank_namesake as rank_namesake
+from ._identity import read_deployed as read_deployed
 from ._register import Order
 from ._up import DURATION as DURATION
 from ._up import App, NewOrder, check_order_file
@@ -99,6 +100,7 @@ from .compose import (
     read_pasted,
     reservation_name,
 )
+from .compose import is_password_name as is_password_name
 from .finishing._images import Logins, check_images
 from .finishing._kept import append_copies as append_copies
 from .finishing._kept import make_copies as make_copies
@@ -106,10 +108,13 @@ from .finishing._secret_digests import Entry
 from .finishing._sources import Sources
 from .inputs._backup_syntax import BackupSettings as BackupSettings
 from .inputs._defaults import DATA, DATA_MODEL, PAYING, complete, compute_payment_deadline
+from .inputs._known_images import KnownImage as KnownImage
+from .inputs._known_images import look_up_image as look_up_image
 from .inputs._lookup import farm_of, gwid_of, node_of, user_of
 from .inputs._options import files_in
 from .inputs._order_file import NAMED, OPTIONS, RESERVATION, own_registry
 from .inputs._requirements import NO_GATEWAY, Container, Part, Requirements, image_address, ssh_keys_of, variables_of
+from .inputs._requirements_postgres import Postgres as Postgres
 from .inputs._requirements_spec import read_requirements_spec
 from .inputs._site_syntax import Publication, label_from, port_in, publication_of, web_name
 from .inputs._spec import Spec, WorkloadSpec
@@ -124,9 +129,12 @@ from .revisions._base import Version as Version
 from .revisions._data import check_hidden_data
 from .revisions._devices import Device, devices_in
 from .revisions._edits import Edit, Edits, add_device, edit, entrance, may_be_sealed, remove_device, seal_for
+from .revisions._mounts import list_bare_folders as list_bare_folders
 from .revisions._propose import DELETE_DATA, Change
 from .revisions._rollback import rollback
 from .revisions._stopping import find_containers, start_containers, stop_containers
+from .revisions._stopping import restart_containers as restart_containers
+from .revisions._stopping import update_containers as update_containers
 
 # From requirements:
 __all__ = ["DATA", "PAYING", "Container", "Draft", "Requirements", "complete", "default_image", "draft_of"]

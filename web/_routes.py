@@ -33,8 +33,10 @@ from .app._page import app_page
 from .app._sign import extend_page, remind_page, sign_page
 from .backups._page import backups_page
 from .backups._setup import setup_page
+from .change._compose import compose_page
 from .change._devices import device_page
 from .change._page import change_page, rollback_page
+from .change._services import services_page
 from .farm._accept import accept_page, unaccept_page
 from .farm._form import edit_page
 from .farm._machines import approve_page, pause_page, remove_page
@@ -49,7 +51,7 @@ from .grid._people import people_page, person_page
 from .grid._reservation_list import find, reservations_page
 from .order._page import order_page
 from .order._secrets import after_login
-from .page._labels import in_page_words
+from .page._labels import in_page_words, label_sealed
 from .page._menu import menu_of, plain_menu
 from .page._site import Download, PageData, PageRequest, Redirect, Site, path_of
 from .page._state import DONE, ENDED, OFFLINE, RUNNING
@@ -99,6 +101,8 @@ def dashboard_routes(site: Site) -> list[BaseRoute]:
         pages.route("/reservations/{id}/sign", "sign", sign_page),
         pages.route("/reservations/{id}/extend", "extend", extend_page),
         pages.route("/reservations/{id}/change", "change", change_page, post=True),
+        pages.route("/reservations/{id}/compose", "change_compose", compose_page, post=True),
+        pages.route("/reservations/{id}/services", "change_review", services_page, post=True),
         pages.route("/reservations/{id}/rollback", "rollback", rollback_page, post=True),
         pages.route("/reservations/{id}/device", "device", device_page, post=True),
         pages.route("/reservations/{id}/backups", "backups", backups_page, post=True),
@@ -284,6 +288,7 @@ def _templates() -> Environment:
     found.filters.update(number="{:,}".format, time=_time, span=span, date=date, in_page_words=in_page_words)
     found.filters["urlencode"] = lambda text: quote(str(text), safe="")  # a node id can have a slash
     found.globals.update(static=f"/static/{_digest()}", ENDED=ENDED, OFFLINE=OFFLINE, RUNNING=RUNNING, DONE=DONE)
+    found.globals["label_sealed"] = label_sealed
     return found
 
 

@@ -1,6 +1,6 @@
 """The review of a revision: the customer signs, co-signers agree, and farmers confirm or decline added resources."""
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Collection, Iterator, Sequence
 from contextlib import suppress
 from typing import NamedTuple
 
@@ -13,9 +13,10 @@ from ...rules import Answer, Case, Growth, NextAction, PaymentState, Proposal, P
 from ...words import date, span
 from ..page._draft_manager import calls_of
 from ..page._labels import line_of, title_of
-from ..page._money import amount_of, extension_price, once_accepted, payments_in
+from ..page._money import amount_of, describe_total, extension_price, once_accepted, payments_in
 from ..page._sign_summary import signing
 from ..page._site import PageData, PageRequest, Redirect, sign_path
+from ..page._whereabouts import warn_of_relays
 from ._backups import describe_effects, describe_replacement
 from ._diff import Change, Row, changes_in, describe_resources, losses_of, name_of, plan_data, what_stays
 
@@ -37,11 +38,12 @@ def own_review(
     after: str = "",
     back_to: int = 0,
     remarks: Sequence[str] = (),
+    only: Collection[int] = (),
 ) -> PageData:
     """Return the data of the page on which a customer signs a revision that is not stored yet.
 
     ``typed`` has the fields of the form before it. ``after`` is the path to open after signing. ``back_to`` is the
-    target of a rollback.
+    target of a rollback. ``only`` has the services that the question names.
     """
     case = page.case
     text = change.text
@@ -54,14 +56,17 @@ def own_review(
     ahead = rules.apply(case, rules.Proposed(proposal, change.present.base, known.tariffs, known.free_nodes), now).case
     unpaid = " Do not pay for that one." if case.growth else ""
     replaces = [f"It replaces version {case.proposal.number}, which waits.{unpaid}"] if case.proposal else []
+    privacy = warn_of_relays(page, case) if set(proposal.sites) - set(case.terms.sites) else ()
     like = f", with the services of version {back_to}" if back_to else ""
-    review = _review(page, ahead, number, (Purpose.change, tid), text, proposal)
+    review = _review(page, ahead, number, (Purpose.change, tid), text, proposal, change.data)
+    services = " and ".join(name_of(case, service) for service in sorted(only))
+    subject = f"{services} of {line_of(case)}" if services else line_of(case)
     button = "Sign, and go on without that data" if review["hidden"] else "Sign the change"
     return {
         **review,
-        "question": f"{verb} {line_of(case)}?",
+        "question": f"{verb} {subject}?",
         "lead": f"From version {case.revision} to version {number}{like}. Nothing changes before everybody has signed.",
-        "remarks": [*replaces, *remarks],
+        "remarks": [*replaces, *remarks, *privacy],
         "afterwards": list(_afterwards(case, proposal, is_rollback=bool(back_to))),
         "button": "Sign, and replace the data" if review["replacement"] else button,
         "typed": typed,
@@ -119,12 +124,18 @@ def revision_page(page: PageRequest, purpose: Purpose) -> PageData:
 
 
 def _review(
-    page: PageRequest, ahead: Case, number: int, who: tuple[Purpose, int], text: str, shown: Proposal | None
+    page: PageRequest,
+    ahead: Case,
+    number: int,
+    who: tuple[Purpose, int],
+    text: str,
+    shown: Proposal | None,
+    folders: Sequence[rules.DataChange] = (),
 ) -> PageData:
     """Return the data that all reviews share.
 
     ``ahead`` is the reservation with the revision. The page has the diff of ``shown``, or only the added resources if
-    that is None.
+    that is None. ``folders`` is as for `plan_data`.
     """
     case = page.case
     purpose, tid = who
@@ -140,7 +151,7 @@ def _review(
         changes = changes_in(case, shown, (before, drafts.devices_in(shown.data, text)))
     else:
         changes = list(_added_resources(page, growth, farmer)) if growth else []
-    hidden, data_remarks = plan_data(case, shown) if shown else ([], [])
+    hidden, data_remarks = plan_data(case, shown, folders) if shown else ([], [])
     replacement = describe_replacement(case, shown) if shown else ""
     return {
         **signing(page, purpose, tid, signed),
@@ -241,7 +252,7 @@ def _afterwards(case: Case, proposal: Proposal, *, is_rollback: bool = False) ->
         yield _NO_WAY_BACK + ": disks keep their size and all that was written since. Web addresses stay, too."
     running = [step for step in changed if step.workload_id not in idle]
     if running and not is_restore:
-        has_new_image = any("flist" in step.fields for step in running)
+        has_new_image = any({"flist", "pull"} & set(step.fields) for step in running)
         fetched = "The new image is fetched while the old one serves. " if has_new_image else ""
         names = [name_of(case, step.workload_id) for step in running]
         yield f"{fetched}Then {' and '.join(names)} {'are' if names[1:] else 'is'} away for a moment."
@@ -312,6 +323,8 @@ def _price_of(page: PageRequest, ahead: Case, growth: Growth | None, tid: int, f
         credit = "On credit: it is paid afterwards. " if payment.state is PaymentState.credit else ""
         account = f", account {payment.account}" if payment.account else ""
         details.append(f"{credit}Reference “{payment.reference}”{account}.")
+    if total := describe_total(payments):
+        amounts.append(("In all", total))
     shares = [share for node_id, share in growth.shares.items() if farmer in (0, ahead.owner_of(node_id))]
     added = ", ".join(describe_resources(Resources.of(share.resources), share.names) for share in shares)
     ends = sorted({end for one, end in growth.ends.items() if farmer in (0, one)})

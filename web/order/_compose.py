@@ -1,7 +1,5 @@
 """The form for a pasted Compose file. Its fields follow from the file: variables, a web address and sizes."""
 
-import re
-from collections.abc import Iterator
 from contextlib import AbstractContextManager, nullcontext
 from decimal import Decimal
 from typing import NamedTuple
@@ -17,31 +15,32 @@ from ...drafts import (
     Publication,
     label_from,
     list_parts,
+    look_up_image,
     port_in,
     read_pasted,
 )
 from ...errors import InputError, Problem
 from ...models.manager import Manager
 from ...words import count, size
+from ..page._labels import name_disk
 from ._form import Fields, OrderForm, at_line, number_of, size_of
-from ._secrets import VARIABLE
+from ._suggestions import Suggestions
+from ._variables import Variables, ask_for_passwords
 
 _SMALL = Container(cpu=0.25)  # prices are shown for this until a file is pasted
-_LIKE_A_PASSWORD = re.compile("pass|secret|key|token|salt|pw|auth|credential", re.IGNORECASE)
+_WEB_PORTS = ("80", "3000", "5000", "8000", "8080")  # which get a web address by default
 _MAX_PORTS = 8  # of a service, to choose from
 _SIZES = {"cpu": ("Cores of", ""), "memory": ("Memory of", "GiB"), "size": ("Disk", "GiB")}
 _BESIDE = {"for": "How long", "farm": "Where"}  # keys of a file that the form overrides
 
 
 class Field(NamedTuple):
-    """A form field that is derived from the Compose file."""
+    """The form field for a size in the Compose file."""
 
     name: str
     label: str
     example: str  # the default
     unit: str = ""
-    hint: str = ""
-    is_masked: bool = False
 
 
 class ComposeForm(OrderForm):
@@ -59,7 +58,7 @@ class ComposeForm(OrderForm):
         self.sizes = list[Field]()
         self._calls = calls
         self._now = now
-        self._values = {name[len(VARIABLE) :]: value for name, value in given.items() if name.startswith(VARIABLE)}
+        self.variables = Variables(given)
         self._draft: ProjectDraft | None = None
 
     @property
@@ -79,17 +78,19 @@ class ComposeForm(OrderForm):
 
     def secrets(self) -> QueryParams:
         """Return the values of the variables."""
-        return QueryParams({f"{VARIABLE}{name}": value for name, value in self._values.items()})
+        return self.variables.secrets()
 
     def read(self) -> None:
         """Parse the file, and apply the fields beside it."""
         super().read()
+        self.sizes = []
         self.requirements.containers = [_SMALL]
         self.needs = list_parts(self._calls.registry, self.requirements)
         if not self.once["file"].strip():
             self.errors["file"] = "Paste your Compose file here."
             return
-        self.pasted = read_pasted(self.once["file"], {name: text for name, text in self._values.items() if text})
+        self.pasted = read_pasted(self.once["file"], self.variables.values)
+        self.errors.update(ask_for_passwords(self.pasted))
         if self.pasted.problems:
             self.errors["file"] = "Correct what is listed below."
         if (project := self.project) is None:
@@ -130,11 +131,26 @@ class ComposeForm(OrderForm):
         return self.given.get(name, "").strip()
 
     def targets(self) -> list[tuple[str, str]]:
-        """Return the ports that a web address can lead to, as ``(value, label)``. Declared ports come first."""
+        """Return the ports that a web address can lead to, as ``(value, label)``. Likely websites come first."""
         services = self.project.services if self.project else {}
         ports = {name: [each[:-4] for each in one.ports if each.endswith("/tcp")] for name, one in services.items()}
         known = [(f"{name}:{port}", f"{name}, port {port}") for name in ports for port in ports[name][:_MAX_PORTS]]
+        known.sort(key=lambda target: not self._is_website(target[0]))
         return known + [(f"{name}:", f"{name}, {'another' if ports[name] else 'a'} port…") for name in ports]
+
+    def _is_website(self, target: str) -> bool:
+        name, _, port = target.rpartition(":")
+        if self.project is None:
+            return False
+        known = look_up_image(self.project.services[name].image)
+        return not known.is_database and port in (*_WEB_PORTS, str(known.port))
+
+    def suggest(self, suggestions: Suggestions) -> None:
+        """Give a file that opens the port of a website a web address, unless it has one."""
+        if self.project:
+            is_wanted = self._is_website(self.target) and not any(name.origin.source for name in self.names)
+            name = label_from(self.once["name"]) or self.usual_name
+            suggestions.fill_address(self.once, name if is_wanted else "")
 
     @property
     def target(self) -> str:
@@ -153,23 +169,6 @@ class ComposeForm(OrderForm):
         with self.field("web"):
             project.services[name].publish.append(Publication(self.once["web"], port, origin=Problem("", "web")))
             project.notes = project.notes_without_ports([name])
-
-    def variables(self) -> Iterator[Field]:
-        """Yield a field for each variable of the file. The fields never show values."""
-        readings = self.project.readings if self.project else ()
-        sealed = {name for reading in readings for name in (*reading.given, *reading.unset)}
-        hints = {
-            name: f"Line {line} asks for it{', and has a default' if has_default else ''}."
-            for name, line, has_default in self.pasted.variables
-        }
-        # Variables with a value keep their fields while the file is malformed.
-        names = hints if self.project else dict.fromkeys([*hints, *self._values])
-        for name in names:
-            hint = hints.get(name, "")
-            if name in sealed:
-                hint += " It is sealed for the machine."
-            example = "as you typed it" if self._values.get(name) else ""
-            yield Field(f"{VARIABLE}{name}", name, example, "", hint, bool(_LIKE_A_PASSWORD.search(name)))
 
     def problems(self) -> list[str]:
         """Return why the file cannot be ordered, each with its line."""
@@ -223,4 +222,5 @@ class ComposeForm(OrderForm):
 
 def _size_field(name: str, example: str = "") -> Field:
     kind, _, owner = name.partition(".")
-    return Field(name, f"{_SIZES[kind][0]} {owner}", example, _SIZES[kind][1])
+    label = name_disk(owner) if kind == "size" else owner
+    return Field(name, f"{_SIZES[kind][0]} {label}", example, _SIZES[kind][1])
