@@ -21,11 +21,11 @@ Shared by these
     _pasted         the entry point for the dashboard's form
 """
 
+from ._environment import is_password_name as is_password_name
 from ._folder import Folder, compose_file_in, folder_at, folder_of
 from ._load import is_compose, read_compose, reservation_name
 from ._pasted import Pasted, read_pasted
 from ._project import Build as Build
-from ._pasted import is_password_name as is_password_name
 from ._project import Choices, Deployed, Project, Reading, Service, Volume
 from ._spec import read_project_spec
 

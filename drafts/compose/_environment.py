@@ -1,7 +1,7 @@
 """The environment of a service: ``env_file`` and ``environment``."""
 
 import re
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from dataclasses import replace
 
 from ...rules import Settings
@@ -14,7 +14,7 @@ from ._tree import Part
 
 _LIMITS = Settings()
 _MAX_VALUE_BYTES = _LIMITS.maximum_environment_bytes // 2 - SEAL_OVERHEAD  # a sealed value is written in hex
-_PASSWORD = re.compile(r"(?i).*(pass(word|wd|phrase)?|_pwd?|secret|key|key_base|token|salt)|.*password_.*")
+_PASSWORD = re.compile("(?i)pass(word|wd|phrase)|secret|token|salt|credential|(pass|keys?|pw|_pwd)(?![a-z])|auth$")
 
 _Entry = tuple[Part, Value | None]  # where a variable is written, and its value; None if it is only named
 
@@ -41,9 +41,15 @@ def read_environment(reader: Reader, service: Service) -> None:
         reader.refuse(listed, f"has {count} variables; the maximum is {limit}: mount the others as a file")
 
 
-def is_password(name: str) -> bool:
+def is_password_name(name: str) -> bool:
     """Guess by its name whether a variable holds a password or another secret."""
-    return bool(_PASSWORD.fullmatch(name))
+    return bool(_PASSWORD.search(name))
+
+
+def holds_password(variable: str, readings: Iterable[Reading]) -> bool:
+    """Guess whether a variable holds a password: by its name, or by those of the variables that read it."""
+    targets = [reading.name for reading in readings if reading.field == "environment"]
+    return any(map(is_password_name, (variable, *targets)))
 
 
 def list_unset_passwords(reader: Reader) -> list[str]:
@@ -52,8 +58,7 @@ def list_unset_passwords(reader: Reader) -> list[str]:
     for reading in reader.project.readings:
         if reading.service not in reader.deployed.memory:
             unset = [name for name in reading.unset if name in reader.empty or reading.refusal]
-            variables = [name for name in unset if name in reader.uses]
-            names += [name for name in variables if is_password(name) or is_password(reading.name)]
+            names += [name for name in unset if name in reader.uses and holds_password(name, [reading])]
     return list(dict.fromkeys(names))
 
 

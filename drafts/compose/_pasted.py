@@ -7,6 +7,7 @@ from typing import NamedTuple
 
 from ...errors import InputError, Problem
 from ...schema import brief
+from ._environment import holds_password
 from ._folder import folder_of
 from ._load import read_with
 from ._project import Choices, Deployed, Project, Reading
@@ -18,7 +19,6 @@ MAX_VARIABLES = 200
 _SOURCE = "the file"
 _NO_FILES = "files of your computer cannot be pasted"
 _UP = "order it in a terminal, with workloadmanager up"
-_LIKE_A_PASSWORD = re.compile("pass|secret|key|token|salt|pw|auth|credential", re.IGNORECASE)
 _FORM_ADVICE = Advice("type it into its field", "is empty", "; to run it, remove its profiles")
 
 
@@ -40,11 +40,6 @@ class Pasted(NamedTuple):
     variables: list[Variable]  # even if it has errors
 
 
-def is_password_name(name: str) -> bool:
-    """Return whether the name of a variable suggests that its value is a password."""
-    return _LIKE_A_PASSWORD.search(name) is not None
-
-
 def read_pasted(text: str, values: Mapping[str, str], deployed: Deployed | None = None) -> Pasted:
     """Read a Compose file with the given variables. No local file and no environment variable is read.
 
@@ -63,9 +58,9 @@ def read_pasted(text: str, values: Mapping[str, str], deployed: Deployed | None 
     except InputError as error:
         problems = [*error.problems]
     else:
-        notes = [each for each in project.notes if not each.path.endswith(".build")]  # which is refused
+        _drop_built_images(project)
         problems = []
-        project.notes = _in_order([*notes, *_folders(project)])
+        project.notes = _in_order([*project.notes, *_folders(project)])
     if len(reader.uses) > MAX_VARIABLES:
         return Pasted(None, [Problem(f"it reads more than {MAX_VARIABLES} variables; {_UP}", source=_SOURCE)], [])
     variables = sorted((_describe_variable(reader, name) for name in reader.uses), key=lambda each: each.line)
@@ -77,12 +72,20 @@ def read_pasted(text: str, values: Mapping[str, str], deployed: Deployed | None 
     return Pasted(project, _in_order(problems), variables)
 
 
+def _drop_built_images(project: Project) -> None:
+    """Let a service with a build lack its image, or keep the running one. A server cannot see if ``image`` exists."""
+    for service in project.services.values():
+        if service.build and service.image:
+            service.image = ""
+            refusal = service.build.describe_missing_registry(service.name)
+            project.readings.append(Reading(service.name, "image", refusal=refusal))
+
+
 def _describe_variable(reader: Reader, name: str) -> Variable:
     uses = reader.uses[name]
     bare = re.compile(rf"\$\{{?{re.escape(name)}(?!\w|:?[-+])")
     readings = [reading for reading in reader.project.readings if name in (*reading.given, *reading.unset)]
-    targets = [reading.name for reading in readings if reading.field == "environment"]
-    is_password = any(map(is_password_name, (name, *targets)))
+    is_password = holds_password(name, readings)
     return Variable(
         name,
         line=min(part.line for part, _ in uses),
@@ -94,7 +97,7 @@ def _describe_variable(reader: Reader, name: str) -> Variable:
 
 def _reword_refusal(reading: Reading) -> Reading:
     if reading.refusal and reading.field == "image":
-        message = "nothing is built here; push the image, and write image in its place"
+        message = f"nothing is built here; {_UP}, or remove build if its image is in a registry"
     elif reading.refusal and reading.unset == (reading.written,):
         message = f"needs {brief(reading.written)}, but {_NO_FILES}; {_UP}"
     else:

@@ -133,6 +133,11 @@ def test_what_cannot_be_pasted_is_refused_at_the_file(submit, service, why):
     assert "<b>" not in page.response.text
 
 
+def test_a_service_with_a_build_keeps_the_image_that_runs(choir, submit):
+    file = NEWER.replace("  web:\n", "  web:\n    build: .\n")
+    assert touched(sign_review(choir, submit(PASTE, file=file))) == ["secret_environment.MODE"]
+
+
 def test_the_same_file_changes_nothing_and_only_the_customer_can_paste_one(new_world, submit):
     file = COMPOSE.replace(", MODE: plain", "")
     Choir(new_world, file)
