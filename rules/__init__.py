@@ -215,6 +215,9 @@ from .status._backups import build_backup_status as build_backup_status
 from .status._backups import describe_last_backup as describe_last_backup
 from .status._nodes import OFFLINE_AFTER as OFFLINE_AFTER
 from .status._nodes import is_online as is_online
+from .status._pulls import Pull as Pull
+from .status._pulls import describe_pull as describe_pull
+from .status._pulls import parse_pull as parse_pull
 from .status._sites import SiteStatus, site_statuses
 from .status._workloads import WorkloadStatus, outcome_of, statuses_of, summary_of, with_progress
 from .status._workloads import is_stopped as is_stopped

@@ -9,6 +9,7 @@ import logging
 import platform
 import re
 import threading
+import time
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
 from hashlib import sha256
@@ -18,13 +19,14 @@ from typing import Annotated, Any, TypedDict
 
 import msgspec
 
-from ...rules import Healthcheck, RegistryLogin
+from ...rules import Healthcheck, RegistryLogin, parse_pull
 from ..system._podman import Podman, PodmanHangs
 from ..system._podman_storage import Storage
 from ..system._process import run
 from ..system._tasks import KeyedSemaphore, Task
 from ..system._workload import RECORD_FILES, Image, LocalWorkload, Record, read_record
 from ._pull_backoff import PullBackoff
+from ._pull_meter import UNPACKING, PullMeter
 from ._registries import NO_SPACE, PULL_TIMEOUT, NotServed, Registries, full_name, split_name
 
 logger = logging.getLogger(__name__)
@@ -174,6 +176,8 @@ class Images:
             for _ in range(_PULL_ATTEMPTS):
                 with self._pulling():
                     image_id = self._fetch(task, record.image, name, login)
+                    if parse_pull(task.status[1]):  # its last bytes would stay until the container starts
+                        task.set("pending", UNPACKING.format(name))
                     self._storage.sync()
                     if image := self._pin(workload, record, image_id, name):
                         return image
@@ -192,11 +196,14 @@ class Images:
     def _fetch(self, task: Task, pinned: Image | None, name: str, login: RegistryLogin | None) -> str:
         """Pull an image, or copy it from the farmer's podman, and return its id."""
         free_before = self._storage.free_share()
+        meter = PullMeter(name, time.monotonic())
 
         def watch() -> None:
             task.raise_if_cancelled()
             if self._storage.free_share() < min(_MIN_FREE_SHARE, free_before * 0.9):
                 raise RuntimeError(NO_SPACE)
+            if message := meter.take_report(time.monotonic(), self._pulls):
+                task.set("pending", message)
 
         is_farmers = name.startswith(_LOCAL) or task.workload.kind == "zdb"
         if is_farmers or pinned:
@@ -206,8 +213,8 @@ class Images:
                 raise NotServed("the farmer of this node has not built it")
         if digest := pinned.digest if pinned else name.partition("@")[2]:
             repository, _ = split_name(name)
-            return self._registries.pull(f"{repository}@{digest}", login, watch)
-        return self._registries.pull(name, login, watch)
+            return self._registries.pull(f"{repository}@{digest}", login, watch, meter)
+        return self._registries.pull(name, login, watch, meter)
 
     def _copy_from_farmer(self, image_id: str, watch: Callable[[], None]) -> str:
         if self._podman.inspect("image", image_id):

@@ -11,7 +11,7 @@ import secrets
 import subprocess
 import sys
 from collections.abc import Callable, Iterator, Sequence
-from contextlib import contextmanager
+from contextlib import closing, contextmanager
 from fnmatch import fnmatch
 from functools import cached_property, partial
 from pathlib import Path
@@ -26,6 +26,8 @@ from ..network._lan import Lan, resolve
 from ..system._podman import QUERY_TIMEOUT
 from ..system._podman_storage import Storage
 from ..system._process import python_variables, run, spawn
+from ..system._terminal import Terminal
+from ._pull_meter import PullMeter
 
 PULL_TIMEOUT = 3600.0  # seconds
 NO_SPACE = "it does not fit into the space that this node has for images"
@@ -80,7 +82,7 @@ class Registries:
         self._allowed = allowed
         self._proxies = {name: text for name, text in os.environ.items() if name.upper() in _PROXIES}
 
-    def pull(self, name: str, login: RegistryLogin | None, watch: Callable[[], None]) -> str:
+    def pull(self, name: str, login: RegistryLogin | None, watch: Callable[[], None], meter: PullMeter) -> str:
         """Pull an image, given its full name, and return its id. If ``watch`` raises, the pull is killed.
 
         Raises:
@@ -100,9 +102,9 @@ class Registries:
             if image_id := self._find_unchanged(name, login, run_filtered):
                 return image_id
             try:
-                return run_filtered(
-                    "podman", "pull", "--quiet", "--", f"docker://{name}", timeout=PULL_TIMEOUT
-                ).split()[-1]
+                with closing(Terminal(meter.read_line)) as terminal:
+                    pull = ("podman", "pull", "--", f"docker://{name}")
+                    return run_filtered(*pull, timeout=PULL_TIMEOUT, terminal=terminal).split()[-1]
             except RuntimeError as error:
                 raise self._reword(error, registry, lan) from error
 

@@ -10,6 +10,8 @@ from hashlib import sha256
 from pathlib import Path
 from typing import BinaryIO
 
+from ._terminal import Terminal
+
 CURRENT_NETNS = "/proc/thread-self/ns/net"
 COMMAND_TIMEOUT = 60.0  # seconds
 LIBC = ctypes.CDLL(None, use_errno=True)
@@ -45,6 +47,7 @@ def run(
     env: Mapping[str, str] | None = None,
     gid: int | None = None,
     watch: Callable[[], None] | None = None,
+    terminal: Terminal | None = None,
 ) -> str:
     """Run a program, and return its output.
 
@@ -55,27 +58,32 @@ def run(
         env: its whole environment; by default that of the node.
         gid: its group; by default that of the node.
         watch: is called periodically while the program runs. If it raises, the program is killed.
+        terminal: gets its stderr, and is read while the program runs.
 
     Raises:
         RuntimeError: it failed. The message is the relevant line of its stderr.
     """
     deadline = time.monotonic() + timeout
     data = stdin.encode() or None
-    with spawn(argv, env=env, gid=gid) as process:
+    interval = _WATCH_INTERVAL if watch or terminal else timeout
+    with spawn(argv, env=env, gid=gid, stderr=terminal.descriptor if terminal else subprocess.PIPE) as process:
         try:
-            while (output := _output_of(process, data, _WATCH_INTERVAL if watch else timeout)) is None:
+            while (output := _output_of(process, data, interval)) is None:
                 if time.monotonic() >= deadline:
                     raise CommandTimeout(f"{argv[0]} did not answer within {timeout:g} seconds")
                 data = None
+                if terminal:
+                    terminal.read()
                 if watch:
                     watch()
         except BaseException:
             process.kill()
             raise
-    stdout, stderr = (each.decode(errors="replace") for each in output)
+    stdout, stderr = output
     if process.returncode:
-        raise RuntimeError(_find_cause(stderr) or f"{argv[0]} failed")
-    return stdout
+        errors = terminal.read_last_lines() if terminal else stderr.decode(errors="replace")
+        raise RuntimeError(_find_cause(errors) or f"{argv[0]} failed")
+    return stdout.decode(errors="replace")
 
 
 def _find_cause(stderr: str) -> str:

@@ -1,0 +1,60 @@
+"""Counts the bytes of a pull, and decides when they are worth a report.
+
+podman tells them only in its progress bars. The sizes are also in the manifest, but Docker Hub would count a second
+request for that as another pull. If a podman draws other bars, the pull works and has no bytes.
+"""
+
+import re
+from typing import NamedTuple
+
+from ...rules import Pull, describe_pull
+
+UNPACKING = "unpacking the image {}"
+
+_MEBIBYTES = {"b": 2**-20, "KiB": 2**-10, "MiB": 1.0, "GiB": 2.0**10, "TiB": 2.0**20}
+_SIZE = rf"([0-9]+(?:\.[0-9]+)?) ?({'|'.join(_MEBIBYTES)})"
+_BAR = re.compile(rf"Copying blob (\w+) \[[-=> ]*\] {_SIZE} / {_SIZE}")
+_END = re.compile(r"Copying blob (\w+) (?:done|skipped)")
+_MIN_TOTAL = 0.1  # MiB; less would be shown as 0
+
+# In seconds. Each report is a commit in the server's store.
+_FIRST_INTERVAL = 2.0
+_LATER_INTERVAL = 5.0
+_LATER = 60.0
+
+
+class _Layer(NamedTuple):
+    done: float  # MiB
+    total: float
+    is_complete: bool = False
+
+
+class PullMeter:
+    """Adds up the layers that podman has begun to download. ``now`` is always a value of `time.monotonic`."""
+
+    def __init__(self, image: str, now: float) -> None:
+        self._image = image
+        self._started = now
+        self._reported = now
+        self._layers: dict[str, _Layer] = {}
+
+    def read_line(self, line: str) -> None:
+        """Read a line of podman, such as ``Copying blob 546ceaff556a [===>------] 4.0MiB / 10.5MiB``."""
+        if bar := _BAR.match(line):
+            digest, done, done_unit, total, total_unit = bar.groups()
+            size = float(total) * _MEBIBYTES[total_unit]
+            self._layers[digest] = _Layer(min(float(done) * _MEBIBYTES[done_unit], size), size)
+        elif (end := _END.match(line)) and (layer := self._layers.get(end[1])):
+            self._layers[end[1]] = _Layer(layer.total, layer.total, is_complete=True)
+
+    def take_report(self, now: float, pulls: int) -> str:
+        """Return a progress message if one is due, or "". The ``pulls`` that run on the node share one rate."""
+        interval = _FIRST_INTERVAL if now - self._started < _LATER else _LATER_INTERVAL
+        layers = self._layers.values()
+        total = sum(layer.total for layer in layers)
+        if total < _MIN_TOTAL or now - self._reported < interval * pulls:
+            return ""
+        self._reported = now
+        if all(layer.is_complete for layer in layers):
+            return UNPACKING.format(self._image)
+        return describe_pull(Pull(self._image, sum(layer.done for layer in layers), total))
