@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import sys
 from collections.abc import Collection, Iterable, Iterator, Sequence
 from copy import copy
 from enum import StrEnum
@@ -19,6 +18,7 @@ from ._access import say_how_to_reach
 from ._backups import say_last_backup
 from ._expiry import say_end
 from ._overview import choose_verb
+from ._progress import Progress, label_of, show_services
 from ._sites import record_lines
 
 if TYPE_CHECKING:
@@ -64,11 +64,6 @@ def say_warnings(session: Session, reply: ReservationWithStatus | None) -> None:
             session.note(as_sentence(warning), Style.WARNING)
 
 
-def label_of(workload: StatusWorkload) -> str:
-    """Return how commands name a workload of a status: ``7/db``, or ``7-2`` if it has no name."""
-    return f"{workload.workload_id.partition('-')[0]}/{workload.name}" if workload.name else workload.workload_id
-
-
 def wait_until_running(session: Session, reservation_id: int, timeout: float) -> None:
     """Wait until everything runs, and say how to reach it."""
     say_that_it_runs(session, await_running(session, reservation_id, timeout))
@@ -83,29 +78,12 @@ def await_running(
     """
     polls = _poll_status(session, reservation_id)
     replies = follow(session, polls, frozenset({RUNNING}), timeout=timeout, interval=POLL_INTERVAL, only=only)
-    if session.as_json or not sys.stderr.isatty():
-        before = list[str]()
+    progress = Progress(only)
+    with show_services(session, progress) as show:
         for reply in replies:
-            for line in progress_of(reply):
-                if line not in before:
-                    session.note(line)
-            before = progress_of(reply)
-        return reply
-    from rich.console import Console
-    from rich.text import Text
-
-    with Console(stderr=True).status("") as status:
-        for reply in replies:
-            status.update(Text(printable("; ".join((reply.status.summary, *progress_of(reply))))))
+            progress.update(reply, monotonic())
+            show()
     return reply
-
-
-def progress_of(reply: ReservationWithStatus) -> list[str]:
-    """Return what nodes do for each pending workload, as ``7/db: pulls its image``, and why names are not served."""
-    pending = (workload for workload in reply.status.workloads if workload.status == "pending" and workload.message)
-    lines = [f"{label_of(workload)}: {workload.message}" for workload in pending]
-    lines += [f"The gateway retries: {site.message}" for site in reply.status.sites if site.status == "error"]
-    return list(dict.fromkeys(lines))
 
 
 def say_that_it_runs(session: Session, reply: ReservationWithStatus) -> None:

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from time import time
+from time import monotonic, time
 from typing import TYPE_CHECKING, Annotated
 
 from typer import Option
@@ -19,6 +19,7 @@ from ...reservations._customer import OwnKey, find_signer
 from ...reservations._ended_access import remove_ended_access
 from ...reservations._expiry import describe_expiry
 from ...reservations._money import cost_of, is_free, say_how_to_pay
+from ...reservations._progress import Progress
 from ...reservations._revision_signing import RevisionNumber, decline_revision, waiting_revision
 from ...reservations._waiting import (
     RUNNING,
@@ -27,7 +28,6 @@ from ...reservations._waiting import (
     follow,
     has_status,
     poll_history,
-    progress_of,
     say_that_it_runs,
     say_warnings,
 )
@@ -199,16 +199,16 @@ def watch(
     wanted = frozenset(map(str, until or (State.invalid, State.deleted)))
     seen = 0
     polls = poll_history(session, reservation, needs_status=RUNNING in wanted)
-    before = list[str]()
+    progress = Progress()
     for reply in follow(session, polls, wanted, timeout=timeout, interval=interval):
         for entry in () if session.as_json else reply.history[seen:]:
             session.show(_happened(session, entry))
-        progress = progress_of(reply) if has_status(reply) and not session.as_json else []
-        for line in progress:
-            if line not in before:
-                session.show(f"{paint(Style.DIM, time_text(int(time())))}  {printable(line)}")
+        if has_status(reply) and not session.as_json:
+            progress.update(reply, monotonic())
+            messages = [f"{line.label}: {line.message}" for line in progress.take_new_lines() if line.message]
+            for message in (*dict.fromkeys(messages), *progress.take_new_retries()):
+                session.show(f"{paint(Style.DIM, time_text(int(time())))}  {printable(message)}")
         seen = len(reply.history)
-        before = progress
     if session.as_json:
         session.result(reply.reservation)
     elif has_status(reply) and str(reply.reservation.next_action) not in wanted:

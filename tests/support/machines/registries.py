@@ -78,6 +78,7 @@ class FaultyRegistry(ThreadingHTTPServer):
     Attributes:
         image: its address for an order.
         is_open: downloads wait until this event is set.
+        is_flowing: downloads of more than 2 MiB stall in the middle until this event is set.
         broken: how many downloads break in the middle from now on.
         asked: the paths that were asked for.
     """
@@ -91,10 +92,13 @@ class FaultyRegistry(ThreadingHTTPServer):
         self.image = f"docker://{host.address}:{PORT}/site:1"
         self.is_open, self.broken, self.asked = threading.Event(), 0, []
         self.is_open.set()
+        self.is_flowing = threading.Event()
+        self.is_flowing.set()
         threading.Thread(target=self.serve_forever, daemon=True).start()
 
     def __exit__(self, *_):
         self.is_open.set()
+        self.is_flowing.set()
         self.shutdown()
         self.server_close()
 
@@ -120,6 +124,11 @@ class _Download(BaseHTTPRequestHandler):
             if registry.broken:
                 registry.broken -= 1
                 content = content[: len(content) // 2]
+        if len(content) > 2 * 2**20:
+            middle = len(content) // 2
+            self.wfile.write(content[:middle])
+            registry.is_flowing.wait(TIMEOUT)
+            content = content[middle:]
         self.wfile.write(content)
 
     def log_message(self, *_):
