@@ -1,7 +1,7 @@
 """The card "Versions" of an app, its pending revision, and the workloads that were reverted."""
 
 import json
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from typing import Any
 
 from ... import rules
@@ -9,11 +9,13 @@ from ...actors import sees_secrets
 from ...models.replies import Revision
 from ...rules import SIGNING, Case, NextAction, PaymentState, Proposal, Purpose
 from ..change._diff import in_short, losses_of
+from ..page._draft_manager import calls_of
 from ..page._labels import as_typed
 from ..page._money import payments_in, sum_of
 from ..page._parts import Item
 from ..page._site import PageData, PageRequest, sign_path
 from ..page._state import OFFLINE
+from ._rollbacks import find_rollbacks
 
 _OUTCOMES = {"waiting": "waits", "starting": "is starting", "unfinished": "did not finish", "reverted": "failed"}
 """The outcomes that pages word differently."""
@@ -43,9 +45,10 @@ def revision_data(page: PageRequest, case: Case, ahead: Case, items: Sequence[It
     is_stopped = rules.is_stopped(case.reservation.data_reservation, [item.status for item in items], case.backup_id)
     if is_offline or is_stopped or not is_running:
         runs = 0
+    rollbacks = find_rollbacks(calls_of(page), case.reservation.id, revisions)
     return {
         "waiting": proposal and _waiting(page, case, ahead, proposal, is_party=is_party),
-        "versions": [_listed(case, revision, runs) for revision in reversed(revisions)],
+        "versions": [_listed(case, revision, runs, rollbacks) for revision in reversed(revisions)],
         "reverted": reverted if is_running else [],
         "earlier_images": dict(_earlier_images(page, counted, reverted)),
         "has_earlier": bool(counted),
@@ -98,7 +101,7 @@ def _waiting(page: PageRequest, case: Case, ahead: Case, proposal: Proposal, *, 
     }
 
 
-def _listed(case: Case, revision: Revision, runs: int) -> PageData:
+def _listed(case: Case, revision: Revision, runs: int, rollbacks: Mapping[int, int]) -> PageData:
     """Return a revision for the list. ``runs`` is the number of the one that runs."""
     outcome = revision.outcome
     word = ("runs" if revision.number == runs else "") if outcome == "ok" else _OUTCOMES.get(outcome, outcome)
@@ -106,6 +109,8 @@ def _listed(case: Case, revision: Revision, runs: int) -> PageData:
         word = "never counted"
     lines = [in_short(step.kind, step.text, step.fields) for step in revision.plan]
     lines = lines or ["the order" if revision.number == 1 else "no part changes"]
+    if revision.number in rollbacks:
+        lines.insert(0, f"rollback to version {rollbacks[revision.number]}")
     if revision.reason:
         lines.append(f"The farmer's reason: {revision.reason}")
     return {
