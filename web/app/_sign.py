@@ -211,7 +211,10 @@ def extend_page(page: PageRequest) -> PageData:
             raise Redirect(path)
         raise Redirect(f"{sign_path(case.reservation.id, Purpose.extend, customer)}&until={until}")
     except (ValueError, OverflowError):
-        problem = "Give a number of days, or a date such as 2027-03-01." if days or day else ""
+        if "days" in given or day:
+            problem = "Give a number of days, or a date such as 2027-03-01."
+        else:
+            days = "30"  # the period of prices
     except (Conflict, InputError) as error:
         problem = f"{error.message}."
     summary = [("Now", [describe_end(page, case)])]

@@ -29,6 +29,7 @@ _MAX_ROWS = 500
 """More people and nodes would make the page slow."""
 _MAX_DEADLINES = 20_000
 _MAX_NEWS = 7
+_MAX_EVENTS = 5000  # that are searched for news; most can be the progress of pulls
 
 
 class Actor(NamedTuple):
@@ -236,7 +237,7 @@ def _news(page: PageRequest) -> list[tuple[int, str, Line]]:
     """Return the latest changes with their reservations, newest first."""
     feed = page.site.context.feed
     documents = page.site.context.documents
-    latest: list[Happened] = (feed.after(max(feed.number - 50, 0)) or [])[::-1]
+    latest: list[Happened] = (feed.after(max(feed.number - _MAX_EVENTS, 0)) or [])[::-1]
     ids = list(dict.fromkeys(each.reservation_id for each in latest if each.entry))[:_MAX_NEWS]
     with page.site.context.store.read() as reader:
         if len(ids) < _MAX_NEWS:  # the feed is empty after a restart, so use the newest reservations

@@ -25,13 +25,13 @@ _MAX_ID_LENGTH = 14
 _MAX_TITLE_LENGTH = 80
 
 ACTS = {
-    "create": "customer signs",
-    "sign": "others agree",
-    "pay": "it is paid",
+    "create": "awaits signing",
+    "sign": "awaits co-signers",
+    "pay": "awaits payment",
     "deploy": "nodes run it",
-    "delete": "nodes remove it",
+    "delete": "awaits removal",
 }
-"""What happens in each state before a reservation ends, in order."""
+"""What a reservation waits for in each state before it ends, in order. In ``deploy``, it waits for nothing."""
 STATES = tuple(ACTS)
 _NOUNS = {"container": "service", "volume": "disk", "zdb": "database", "kubernetes": "Kubernetes machine"}
 _NODE = re.compile(r"\b((?:[Aa]|[Tt]he|[Nn]o|[Ii]ts|other) )(?:node|gateway)(?=(?:s|'s)?(?:[ ,]|\.?$))")

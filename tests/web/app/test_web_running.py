@@ -54,9 +54,16 @@ def unchanged(world):
     return f"/reservations/{world.bring('deploy', world.order(expiration_reservation=NOW + 10 * DAY)).id}"
 
 
+def test_an_extension_is_filled_in_with_30_days_and_a_date_counts_instead(get_page, unchanged):
+    fields = {mark.get("name"): mark.get("value") for _, mark in get_page(f"{unchanged}/extend").elements}
+    assert fields["days"] == "30"
+    assert "until 2027-03-01 00:00 UTC" in follow(get_page, f"{unchanged}/extend?days=30&date=2027-03-01")[0]
+
+
 @pytest.mark.parametrize(
     ("asked", "why"),
     [
+        ("days=&date=", "Give a number of days, or a date such as 2027-03-01."),
         ("days=few", "Give a number of days, or a date such as 2027-03-01."),
         ("date=tomorrow", "Give a number of days, or a date such as 2027-03-01."),
         ("days=9999999999", "Give a number of days, or a date such as 2027-03-01."),
@@ -251,3 +258,20 @@ def test_a_deleted_reservation_may_have_data_left_on_a_node_that_was_given_up(ne
     page = get_new_page(path)
     assert "It is deleted Its data may still be on" in page
     assert "Nothing of it is left" not in page
+
+
+@pytest.mark.usefixtures("path")
+def test_the_grid_says_what_each_state_waits_for(get_new_page):
+    page = get_new_page("/now")
+    for label in ("create awaits signing", "sign awaits co-signers", "pay awaits payment", "delete awaits removal"):
+        assert label in page
+
+
+def test_the_progress_of_a_long_pull_hides_none_of_the_latest_changes(new_world, get_new_page):
+    oldest = new_world.bring("deploy", new_world.order(description="the oldest"))
+    *_, pulling = (new_world.bring("deploy") for _ in range(10))
+    new_world.clock.now += 60
+    new_world.sign(oldest, "delete", new_world.bob)
+    for done in range(60):
+        new_world.call("workload_progress", gwid=f"{pulling.id}-1", message=f"{done} MiB")
+    assert "the oldest" in str(get_new_page("/now")).partition("Latest changes")[2]
