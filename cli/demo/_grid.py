@@ -18,7 +18,7 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 from ...drafts import Publication, complete, make_network
 from ...errors import Conflict
 from ...launcher import start
-from ...server import Http
+from ...server import Gedis, Http, new_secret
 from ...signing import Key, sign, sign_result
 from .._entries import sign_reservation
 from .._simulation import Simulation, offer_everything
@@ -33,6 +33,17 @@ _EVENT_INTERVAL = 8.0  # seconds between two events
 _ALL = 99  # more steps or workloads than any reservation has
 _AFTER_ALL = 2**31 - 2  # a cursor with which a node gets only its queue
 _NGINX = {"ports": ["80/tcp"], "http_ports": [80]}  # what every container reports
+_WELCOME = """\
+Open {url} in your browser, join, and order. Ctrl-C stops the grid.
+Its farmers confirm your orders within seconds. Its machines and web addresses are simulated.
+No real machine can join it.
+
+To be a farmer, log in at {url}/login with a key:
+  Name:   {farmer}
+  Key:    {key}
+To be the operator, log in there with a secret:
+  Secret: {secret}
+"""
 
 
 class Order(NamedTuple):
@@ -68,7 +79,10 @@ class DemoGrid:
         self._ago = 30.0 * 24 * _HOUR
         self._chance = random.Random(3)  # noqa: S311 - for a demo
         http = Http(listen=address, **self._data["web"])
-        self.manager = start(":memory:", clock=lambda: time.time() - self._ago, http=http)
+        self._secret = new_secret()
+        # No address for machines: `node join` would install a service for a grid that is gone after Ctrl-C.
+        gedis = Gedis(listen=(), secrets={"operator": self._secret})
+        self.manager = start(":memory:", clock=lambda: time.time() - self._ago, http=http, gedis=gedis)
         names = [*self._data["customers"], *self._data["signers"], *(farm["farmer"] for farm in self._data["farms"])]
         self._people = {name: self._person(name) for name in names}
         self._gateways: dict[str, tuple[str, str]] = {}  # the id and the domain of a gateway, for each node
@@ -79,6 +93,12 @@ class DemoGrid:
                 self._ago -= _MINUTE
         self._ago = 0.0
         self._nodes_report()
+
+    def describe(self) -> str:
+        """Return where the dashboard is, and how to log in there in each role."""
+        farmer = self._data["farms"][0]["farmer"]
+        _, key = self._people[farmer]
+        return _WELCOME.format(url=self.manager.addresses[0], farmer=farmer, key=key.seed_hex(), secret=self._secret)
 
     def live(self, stopped: threading.Event) -> None:
         """Add an event every few seconds, until ``stopped`` is set. New reservations are deleted in the end."""
@@ -255,11 +275,11 @@ class DemoGrid:
 
 
 def show() -> None:
-    """Run the grid until Ctrl-C, and print its address."""
+    """Run the grid until Ctrl-C, and print its address and logins."""
     sys.stdout.write("Creating a small grid; this takes a few seconds.\n")
     grid = DemoGrid("127.0.0.1:8900")
-    sys.stdout.write(f"Open {grid.manager.addresses[0]} in your browser, join, and order. Ctrl-C stops the grid.\n")
-    sys.stdout.write("Its farmers confirm your orders within seconds. Its machines and web addresses are simulated.\n")
+    sys.stdout.write(grid.describe())
+    sys.stdout.flush()
     with suppress(KeyboardInterrupt):
         grid.live(threading.Event())
     grid.manager.stop()

@@ -1,6 +1,7 @@
 """The demo as a person sees it, in both of its ways."""
 
 import os
+import re
 import signal
 import subprocess
 import sys
@@ -102,6 +103,16 @@ def test_the_grid_of_the_dashboard_opens_on_prices_and_runs_what_a_visitor_order
     assert [each.status for each in manager.reservation_get(reservation_id=made.id, status=True).status.workloads] == [
         "ok"
     ]
+
+
+@pytest.mark.sweep
+def test_the_grid_of_the_dashboard_prints_the_logins_of_a_farmer_and_the_operator(grid):
+    logins = dict(re.findall(r"^  (Name|Key|Secret): +(\S+)$", grid.describe(), re.MULTILINE))
+    farmer = grid.manager.phonebook.get(grid.manager.farms_list().farms[0].threebot_id)
+    assert (logins["Name"], Key.from_hex(logins["Key"]).public_key) == (farmer.name, farmer.pubkey)
+    headers = {"authorization": f"Bearer {logins['Secret']}"}
+    page = httpx.get(f"{grid.manager.addresses[0]}/farms/1/edit", headers=headers, trust_env=False)
+    assert page.status_code == 200
 
 
 @pytest.mark.sweep

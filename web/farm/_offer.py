@@ -30,7 +30,8 @@ def offer_page(page: PageRequest) -> PageData:
     form = FarmForm(page)
     if form.is_sent and (farm_id := _create(page, form, farms)):
         return _second_step(page, own_farm(page, farm_id), farms)
-    return {"farm": None, "farms": farms, **form.page_data()}
+    address, _ = page.site.command_address(page.request)
+    return {"farm": None, "farms": farms, "has_address": bool(address), **form.page_data()}
 
 
 def _create(page: PageRequest, form: FarmForm, farms: list[FarmEntry]) -> int:

@@ -136,3 +136,11 @@ def test_only_its_farmer_and_the_operator_get_a_token_and_others_join_first(send
 def test_a_server_without_an_address_for_machines_says_so(new_world, get_new_page):
     new_world.machine("east", new_world.mallory)
     assert "this server has no address for machines" in get_new_page("/offer", secret=MALLORY)
+
+
+def test_it_says_so_before_the_form_of_a_new_farm(new_server, get_new_page):
+    before, _, form = str(get_new_page("/offer", secret=MALLORY)).partition("Your machines form a farm")
+    assert "this server has no address for machines" in before
+    assert "Create the farm" in form
+    new_server.state.bound += (Address("tcp", "10.0.0.1", 8901),)
+    assert "no address for machines" not in get_new_page("/offer", secret=MALLORY)
