@@ -267,6 +267,8 @@ class Actor(pykka.ThreadingActor):
         """Log a warning if a message took long, with the seconds of each stage."""
         if sum(stages.values()) <= SLOW_CALL or (left_out := self._slow_calls.take()) is None:
             return
+        if not logger.hasHandlers():  # it would go to stderr, above the result of a command
+            return
         stages = {"waited": max(begun - request.since, 0.0), **stages}
         fields = _log_fields(request) | {name: round(seconds, 3) for name, seconds in stages.items()}
         if left_out:

@@ -268,7 +268,7 @@ class Writer:
         self.figures.transactions.note(ended - begun)
         self.figures.commits.note(ended - ran)
         level = logging.WARNING if ended - begun >= _SLOW_COMMIT else logging.DEBUG
-        if _log.isEnabledFor(level):
+        if _log.isEnabledFor(level) and _log.hasHandlers():  # else it goes to stderr, above the result of a command
             extra = {
                 "requests": [origin_name(job.origin) for job in jobs if job.origin],
                 "changes": len(jobs),
