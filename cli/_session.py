@@ -40,10 +40,11 @@ if TYPE_CHECKING:
 FIRST = frozenset({"user add"})
 """The commands whose `Session.manager` creates a missing store. All others need a user, so the path is mistyped."""
 
-READING = frozenset({"list", "get", "show", "find", "watch", "history", "logs", "ps", "attention", "earnings"})
-"""The verbs that only read. They find the user's own store empty until a first command creates it."""
+READING = frozenset({"list", "get", "show", "find", "watch", "history", "attention", "earnings"})
+"""The verbs that only read, and need no app. They find the user's own store empty until a first command creates it."""
 
 LOOKING = READING | {"check", "stats", "export", "copy", "explain", "metrics", "usage", "forward", "whoami"}
+LOOKING |= {"logs", "ps"}
 """The verbs that never create a store or upgrade its layout, after which an earlier version could not open it."""
 
 LOCAL = ("store", "config")
@@ -158,9 +159,10 @@ class Session(typer.Context):
     def handle(self) -> host.WorkloadManager:
         """The workload manager that this process starts on the store, if the session has no server."""
         settings = self.settings()
+        may_be_empty = self.info_name in READING and " backup " not in self.command_path
         if self.command_path.partition(" ")[2] in FIRST:
             location = self.location()
-        elif not any(map(self.given, LOCAL)) and self.info_name in READING and not bcdb.store_exists(self.location()):
+        elif not any(map(self.given, LOCAL)) and may_be_empty and not bcdb.store_exists(self.location()):
             location = ":memory:"
         else:
             location = self._keep_layout(self.existing_location())
@@ -248,6 +250,8 @@ class Session(typer.Context):
             if self.given("store") is None and (file := self.given("config")):
                 raise NotFound(f"there is no store at {location}; check store in {file}, or start the server once")
             message = f"there is no store at {location}; name another one with --store, or a server's with --config"
+            if self.given("store") is None and " bcdb " not in self.command_path:
+                raise NotFound(f"you are not logged in to a grid, and {message}", next_step="login URL")
             raise NotFound(message, next_step="" if " bcdb " in self.command_path else "user add NAME")
         return location
 

@@ -71,3 +71,13 @@ def test_the_own_store_is_empty_until_the_first_user_creates_it(cli, folder, mon
     assert not (folder / "data").exists()
     assert cli("user", "add", "alice", "--public-key", ALICE.public_key).status == 0
     assert cli("clock", "confirm").status == 0
+
+
+@pytest.mark.parametrize("command", ["up", "down", "ps", "logs", "stop", "backup list", "farm add a --farmer b"])
+def test_who_has_neither_a_login_nor_a_store_is_told_to_log_in(cli, folder, monkeypatch, command):
+    monkeypatch.delenv("WORKLOADMANAGER_STORE")
+    (folder / "compose.yaml").write_text("services: {web: {image: nginx}}")
+    refused = cli(*command.split())
+    assert refused.err.startswith("workloadmanager: you are not logged in")
+    assert refused.err.endswith("Next: workloadmanager login URL\n")
+    assert "login" not in cli(*command.split(), "--store", "stroe").err
