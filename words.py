@@ -18,6 +18,11 @@ def count(number: float, noun: str, several: str = "") -> str:
     return f"{number:,} {noun if number == 1 else several or f'{noun}s'}"
 
 
+def count_seconds(seconds: float) -> str:
+    """Return ``1 second``, ``0.5 seconds`` or ``30 seconds``."""
+    return "1 second" if seconds == 1 else f"{seconds:g} seconds"
+
+
 def moment(seconds: int) -> str:
     """Format Unix time as ``2026-11-24 10:00:00 UTC``."""
     return datetime.fromtimestamp(seconds, UTC).strftime("%Y-%m-%d %H:%M:%S UTC")
@@ -59,7 +64,7 @@ def time_left(seconds: int) -> str:
     for length, unit in ((DAY, "days"), (HOUR, "hours"), (60, "minutes")):
         if seconds >= 2 * length:
             return f"{seconds // length} {unit}"
-    return f"{max(seconds, 0)} seconds"
+    return count_seconds(max(seconds, 0))
 
 
 def size(amount: float, unit: str) -> str:

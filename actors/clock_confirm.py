@@ -1,7 +1,7 @@
 """The call `clock_confirm`, and the warning that asks for it."""
 
 from ..rules import LIVE
-from ..words import date
+from ..words import count, date
 from .runtime._call import CallActor
 from .runtime._context import Context
 
@@ -36,7 +36,7 @@ def clock_warning(context: Context) -> str:
     with context.store.read() as reader:
         totals = reader.totals()
     affected = sum(totals.get(state, 0) for state in LIVE)
-    late = f"reservations that end {abs(gap) // 3600} hours later"
+    late = f"reservations that end {count(abs(gap) // 3600, 'hour')} later"
     if gap < 0:
         back = f"the clock was set back from {date(now - gap)} to {date(now)}, but deadlines follow it"
         return f"{back}, as it may be right now; {late} if it is not: {affected}"

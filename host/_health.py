@@ -290,7 +290,7 @@ def backup_check(last: int, first_epoch: int, now: int, *, failed: int = 0) -> C
     ``failed`` is the time of a later backup that could not be made.
     """
     hours = (now - last) // 3600
-    sentence = f"the last backup is {hours:,} hours old" if last else "no backup of this store was made"
+    sentence = f"the last backup is {count(hours, 'hour')} old" if last else "no backup of this store was made"
     if failed:
         advice = "run workloadmanager bcdb backup, which says why"
         return Check("backup", State.warning, f"a backup failed at {_timestamp(failed)}; {sentence}", advice)

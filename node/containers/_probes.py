@@ -16,6 +16,7 @@ from secrets import token_hex
 import msgspec
 
 from ...rules import Healthcheck
+from ...words import count_seconds
 from ..system._podman import Podman
 from ..system._process import enter_netns, spawn
 from ..system._tasks import Task, seconds_until
@@ -65,7 +66,7 @@ def run_healthcheck(podman: Podman, task: Task, pid: int, check: Healthcheck) ->
             if process.poll() is None:
                 kill_marked(pid, marker)
                 process.kill()
-    return f"it did not end within {check.timeout:g} seconds"
+    return f"it did not end within {count_seconds(check.timeout)}"
 
 
 def _failure_of(status: int, output: bytes) -> str:

@@ -10,6 +10,7 @@ from pathlib import Path
 import msgspec
 
 from ...rules import ContainerReport, Healthcheck
+from ...words import count_seconds
 from ..network._networks import Namespace
 from ..system._podman import ContainerState, Podman
 from ..system._process import spawn
@@ -185,10 +186,10 @@ class Watcher:
             minimum = max(_HEALTH_TIMEOUT_FACTOR * trial.seconds, check.start_period + trial.seconds)
             limit = max(minimum, _time_to_pass(check))
             if self._age > limit:
-                raise Unhealthy(f"its health check did not pass in {limit:g} seconds: {problem}")
+                raise Unhealthy(f"its health check did not pass in {count_seconds(limit)}: {problem}")
             return max(min(check.start_interval, check.interval, trial.seconds), _MIN_INTERVAL)
         if (left := trial.seconds - self._age) > 0:
-            self._task.set("pending", f"the new version has to run for {trial.seconds:g} seconds")
+            self._task.set("pending", f"the new version has to run for {count_seconds(trial.seconds)}")
             return left
         self._trial = None
         return 0

@@ -14,7 +14,7 @@ from ... import drafts, rules
 from ...drafts import Backups, Credentials, Destination, Present, Repository, Store
 from ...errors import Conflict, InputError
 from ...models.manager import Manager
-from ...words import DAY, HOUR, span
+from ...words import DAY, HOUR, count_seconds, span
 from ..change._page import about, changeable
 from ..change._review import own_review
 from ..page._labels import in_backup_words, in_page_words, line_of
@@ -48,7 +48,7 @@ def setup_page(page: PageRequest) -> PageData:
         "stores": form.stores,
         "admitted": form.stores.get(page.request.query_params.get("place", "")),
         "periods": [(seconds, f"every {span(seconds)}") for seconds in sorted({*_PERIODS, form.settings.every})],
-        "pauses": [(seconds, f"{seconds} seconds") for seconds in sorted({*_PAUSES, int(form.settings.max_pause)})],
+        "pauses": [(seconds, count_seconds(seconds)) for seconds in sorted({*_PAUSES, int(form.settings.max_pause)})],
         "repository": drafts.name_repository(page.case.terms.name),
         "signer": {"name": page.person(tid), "key": page.key(tid)},
         **page.command("backup store vault --size 50GiB", tid),

@@ -355,7 +355,8 @@ def _progress(found: bcdb.Examined, *, runs: bool) -> Iterator[Check]:
     now = int(time.time())
     yield clock_check(found.last_epoch, now, wrong_from=0)  # so that any difference sets the exit status
     if hours := abs(found.clock_gap) // 3600:
-        sentence = f"deadlines do not follow the clock, as it jumped by {hours:,} hours, or no server ran for that long"
+        gap = count(hours, "hour")
+        sentence = f"deadlines do not follow the clock, as it jumped by {gap}, or no server ran for that long"
         yield Check("clock", WARNING, sentence, "set the clock right; if it is: workloadmanager clock confirm")
     if found.overdue and not runs:
         yield Check("deadlines", OK, f"{count(found.overdue, 'deadline')} passed, to be applied at the next start")

@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, Annotated
 import typer
 from typer import Argument, Option
 
-from ....words import duration
+from ....words import count, duration
 from ..._command import COMPLETE, NO_JSON, NO_SETTINGS, PROGRAM, command
 from ..._lazy import rules
 from ..._session import Session
@@ -114,7 +114,7 @@ def confirm(session: Session) -> None:
     From then on, deadlines follow the clock again, so reservations can end at once.
     """
     reply = session.manager.clock_confirm()
-    hours = f"{abs(reply.gap) // 3600:,} hours"
+    hours = count(abs(reply.gap) // 3600, "hour")
     if reply.gap > 0:
         session.say(reply, f"Deadlines follow the clock again; they were {hours} behind it.")
     else:
