@@ -272,6 +272,7 @@ def test_the_progress_of_a_long_pull_hides_none_of_the_latest_changes(new_world,
     *_, pulling = (new_world.bring("deploy") for _ in range(10))
     new_world.clock.now += 60
     new_world.sign(oldest, "delete", new_world.bob)
+    assert "the oldest" in str(get_new_page("/now")).partition("Latest changes")[2]
     for done in range(60):
         new_world.call("workload_progress", gwid=f"{pulling.id}-1", message=f"{done} MiB")
     assert "the oldest" in str(get_new_page("/now")).partition("Latest changes")[2]
