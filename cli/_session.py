@@ -13,7 +13,8 @@ from typing import TYPE_CHECKING, Any, cast
 
 import typer
 
-from ..errors import InputError, NotFound, PermissionDenied, WorkloadManagerError, printable
+from ..errors import InputError, NotFound, WorkloadManagerError, printable
+from ._connecting import KEY_VARIABLE, Login, try_guessed_role
 from ._files import read_logins, read_private, write_logins
 from ._lazy import actors, address, bcdb, client, host, launcher, server, signing
 from ._settings import NOT_SETTABLE, read_settings
@@ -52,9 +53,6 @@ LOCAL = ("store", "config")
 
 REMOTE = ("connect", "role", "login")
 """The shared options for a server, which `workloadmanager login` stores."""
-
-KEY_VARIABLE = "WORKLOADMANAGER_KEY"
-"""The variable with the content of a key file, as in CI. It is also the name of that key."""
 
 
 class Session(typer.Context):
@@ -174,31 +172,11 @@ class Session(typer.Context):
     @cached_property
     def client(self) -> client.Client:
         """The client of the server, logged in according to the options, the address or the environment."""
-        named = address.parse_address(str(self.server), path="--connect")
-        role = self.option("role")
-        login = self.option("login")
-        if login == KEY_VARIABLE and not (role or named.role):
-            raise InputError(f"{KEY_VARIABLE} does not name its owner; set WORKLOADMANAGER_ROLE to user:NAME")
-        if login and not (role or named.role):
-            raise InputError("name the owner of the key: operator, node:NODE_ID or user:TID", path="--role")
-        key = self.key(login) if login else None
-        secret = None if key is not None or named.secret else os.environ.get("WORKLOADMANAGER_SECRET") or None
-        if role and key is None and not (secret or named.secret):
-            secret = self._ask_for_secret(role)
-        connected = self.with_resource(client.connect(str(self.server), secret=secret, role=role, key=key))
-        if login == KEY_VARIABLE and not self.given("role"):
-            _try_guessed_role(connected)
+        login = Login(str(self.server), self.option("role"), self.option("login"), self.key)
+        connected = self.with_resource(login.connect(key_flag="--key" if self.info_name == "login" else "--login"))
+        if login.key_name == KEY_VARIABLE and not self.given("role"):
+            try_guessed_role(connected)
         return connected
-
-    def _ask_for_secret(self, role: str) -> str:
-        """Ask the operator at a terminal for her secret. Tell others how to give theirs, or a key."""
-        from ._key_files import ask_secret
-
-        asks = role == "operator" and sys.stdin.isatty() and sys.stderr.isatty()
-        if asks and (secret := ask_secret("The operator's secret: ", "WORKLOADMANAGER_SECRET").strip(' "')):
-            return secret
-        flag = "--key" if self.info_name == "login" else "--login"
-        raise InputError(f"to log in as {role}, set WORKLOADMANAGER_SECRET to its secret, or name its key with {flag}")
 
     @cached_property
     def role(self) -> str:
@@ -393,11 +371,3 @@ class Session(typer.Context):
         """Print and flush, so that a closed pipe is noticed here."""
         sys.stdout.write(f"{text}\n")
         sys.stdout.flush()
-
-
-def _try_guessed_role(connected: client.Client) -> None:
-    try:
-        _ = connected.role  # this logs in
-    except PermissionDenied as error:
-        error.add_note("If the key has another name than its user, set WORKLOADMANAGER_ROLE to user:NAME.")
-        raise

@@ -10,8 +10,9 @@ from typing import Annotated
 from typer import Option
 
 from ...errors import InputError, NotFound, PermissionDenied, WorkloadManagerError, printable
+from .._connecting import KEY_VARIABLE
 from .._lazy import drafts, rules
-from .._session import KEY_VARIABLE, Session
+from .._session import Session
 from ._revision_signing import revisions_of
 
 OWN_KEY = "Your key to sign with; by default WORKLOADMANAGER_KEY, that of your login, or your only key of a user."

@@ -4,7 +4,6 @@ import subprocess
 import sys
 
 import pytest
-from support.output import drop_slow_commits
 
 from workloadmanager.bcdb import open_store
 
@@ -57,7 +56,7 @@ def run(start):
     def end(program, *arguments):
         process = start(program, *arguments)
         said, complaints = process.communicate(timeout=60)
-        return process.returncode, drop_slow_commits(complaints), said
+        return process.returncode, complaints, said
 
     return end
 

@@ -14,7 +14,6 @@ import pytest
 from support.machines.images import busybox
 from support.machines.node_grids import grid as real_grid
 from support.machines.node_grids import podman
-from support.output import drop_slow_commits
 
 from workloadmanager import drafts
 from workloadmanager.cli.demo._grid import DemoGrid
@@ -62,7 +61,7 @@ def run(folder, command, **more):
     done = subprocess.run(
         command, env=environment(folder, **more), capture_output=True, text=True, timeout=300, check=False
     )
-    assert drop_slow_commits(done.stderr) == ""
+    assert done.stderr == ""
     return done.returncode, done.stdout
 
 
@@ -206,6 +205,6 @@ def test_containers_end_with_a_demo_that_is_stopped(real_grid):
         assert any("node north    deploys" in line for line in process.stdout)
         process.terminate()
         _, complaint = process.communicate(timeout=60)
-    assert (process.returncode, drop_slow_commits(complaint)) == (128 + signal.SIGTERM, "")
+    assert (process.returncode, complaint) == (128 + signal.SIGTERM, "")
     assert "conmon" not in here.laptop.run("ps", "-e")
     assert list(here.folder.glob("workloadmanager-demo-*")) == []

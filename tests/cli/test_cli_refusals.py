@@ -8,7 +8,6 @@ import sys
 from importlib.metadata import version
 
 import pytest
-from support.output import drop_slow_commits
 
 from workloadmanager.bcdb import open_store
 
@@ -230,7 +229,7 @@ def test_a_closed_pipe_is_quiet(grid, line):
     os.close(reading)
     finished = subprocess.run([*COMMAND, *line.split()], stdout=writing, stderr=subprocess.PIPE, cwd=grid, check=False)
     os.close(writing)
-    assert (finished.returncode, drop_slow_commits(finished.stderr.decode())) == (141, "")
+    assert (finished.returncode, finished.stderr.decode()) == (141, "")
 
 
 @pytest.mark.process
@@ -275,7 +274,7 @@ def test_ctrl_c_is_quiet(registered):
         assert "reservation_register by alice" in process.stdout.readline()
         process.send_signal(signal.SIGINT)
         _, complaints = process.communicate(timeout=60)
-    assert (process.returncode, drop_slow_commits(complaints)) == (130, "")
+    assert (process.returncode, complaints) == (130, "")
 
 
 REFUSED = {

@@ -12,8 +12,6 @@ import sys
 from dataclasses import dataclass
 from pathlib import Path
 
-from support.output import drop_slow_commits
-
 PROMPT, CONTINUED = "$ ", "> "
 _MARK = "--- the next command of the page is number"
 _SECONDS = 240
@@ -95,7 +93,7 @@ def type_in(blocks, folder, environment):
         f"printf '\\n%s %d\\n' '{_MARK}' {number}\n{each.to_script()}" for number, each in enumerate(commands)
     )
     status, output = _run(script, folder, environment)
-    pieces = re.split(rf"(?m)^{_MARK} \d+\n", drop_slow_commits(output))[1:]
+    pieces = re.split(rf"(?m)^{_MARK} \d+\n", output)[1:]
     return Transcript(status, dict(zip(commands, pieces, strict=False)), missing)
 
 

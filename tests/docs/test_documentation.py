@@ -14,7 +14,6 @@ from shutil import which
 from typing import get_origin
 
 import pytest
-from support.output import drop_slow_commits
 
 from workloadmanager import errors, start
 from workloadmanager.actors import CALLS
@@ -63,7 +62,7 @@ def test_the_python_of_a_page_runs_from_top_to_bottom(page, tmp_path):
         timeout=60,
         check=False,
     )
-    assert (finished.returncode, drop_slow_commits(finished.stderr)) == (0, "")
+    assert (finished.returncode, finished.stderr) == (0, "")
 
 
 def pass_over(program, page):

@@ -1,7 +1,6 @@
 """What the tests of the pages stand on: commands in a terminal, and what a page shows that they print."""
 
 import pytest
-from support.output import drop_slow_commits
 
 from .pages import Block, blocks
 from .terminal import Command, commands_of, type_in, variables
@@ -73,8 +72,3 @@ def test_marks_belong_to_the_block_below_them_alone(tmp_path):
         encoding="utf-8",
     )
     assert [(block.text, block.needs) for block in blocks(page)] == [("$ true\n", ""), ("$ go\n", "go")]
-
-
-def test_only_the_whole_line_of_a_slow_commit_is_dropped():
-    others = "error: a commit took 1.100 s\na commit took 1.100 s and failed\n\n"
-    assert drop_slow_commits(f"a commit took 1.100 s\n{others}a commit took 12.380 s\n") == others

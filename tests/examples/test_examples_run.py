@@ -5,7 +5,6 @@ import subprocess
 import sys
 
 import pytest
-from support.output import drop_slow_commits
 
 PRINTED = {
     "example_grid.py": (
@@ -48,7 +47,7 @@ def run(script, folder, *arguments):
 def test_each_example_runs_and_ends(name, examples, tmp_path):
     """It ends with 0, prints the lines that matter, and no complaint."""
     done = run(examples / name, tmp_path)
-    assert (done.returncode, drop_slow_commits(done.stderr)) == (0, "")
+    assert (done.returncode, done.stderr) == (0, "")
     assert [line for line in PRINTED[name] if line not in done.stdout] == []
     assert list(tmp_path.iterdir()) == []
 
@@ -62,7 +61,7 @@ def test_every_script_is_run(examples):
 def test_the_loop_of_the_asyncio_host_is_never_held_up_for_long(examples, tmp_path):
     """While 200 orders are made durable the loop keeps running."""
     done = run(examples / "asyncio_host.py", tmp_path)
-    assert (done.returncode, drop_slow_commits(done.stderr)) == (0, "")
+    assert (done.returncode, done.stderr) == (0, "")
     assert [line for line in ASYNCIO_HOST if line not in done.stdout] == []
     fields = done.stdout.splitlines()[-1].split()
     runs, milliseconds = int(fields[4]), int(fields[-2])

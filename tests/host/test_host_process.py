@@ -4,7 +4,6 @@ import subprocess
 import sys
 
 import pytest
-from support.output import drop_slow_commits
 
 import workloadmanager
 
@@ -34,7 +33,7 @@ def run(code, *arguments):
 def test_a_process_ends_by_itself_and_without_noise(code, tmp_path):
     """Whether or not somebody stopped what was started."""
     done = run(f"import sys; {code}", str(tmp_path / "store"))
-    assert (done.returncode, drop_slow_commits(done.stderr)) == (0, "")
+    assert (done.returncode, done.stderr) == (0, "")
     assert "reservation" in done.stdout.lower()
 
 
@@ -76,7 +75,7 @@ with w.start(sys.argv[1]) as manager:
     for process in processes:
         assert process.stdout is not None
         assert process.stdout.readline() == "ready\n"
-    assert [drop_slow_commits(process.communicate("go\n", timeout=60)[1]) for process in processes] == ["", ""]
+    assert [process.communicate("go\n", timeout=60)[1] for process in processes] == ["", ""]
     with workloadmanager.start(tmp_path / "store", packages=None) as manager:
         assert [user.id for user in manager.phonebook.list()] == list(range(1, 41))
         assert manager.store.check() == []

@@ -4,7 +4,7 @@ from collections.abc import Iterator
 
 from ... import rules
 from ...rules import Case, Proposal, Restore, WorkloadOptions
-from ...words import date
+from ...words import count_seconds, date
 
 
 def describe_replacement(case: Case, proposal: Proposal) -> str:
@@ -30,7 +30,7 @@ def describe_effects(case: Case, proposal: Proposal) -> Iterator[str]:
     if before and not after:
         yield "No more backups are taken. Those that exist stay where they are."
     elif after and after.backup and (before is None or before.backup != after.backup):
-        pause = f"{after.backup.max_pause:g} seconds"
+        pause = count_seconds(after.backup.max_pause)
         yield f"A copy of its disks leaves its machine with each backup. Meanwhile, writes wait for up to {pause}."
 
 

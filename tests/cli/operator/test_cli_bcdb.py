@@ -6,7 +6,6 @@ import subprocess
 
 import lmdb
 import pytest
-from support.output import drop_slow_commits
 
 import workloadmanager
 from workloadmanager.bcdb import LAYOUT, open_store
@@ -42,7 +41,7 @@ def test_an_archive_makes_the_same_store_again(cli, deployed):
 @pytest.mark.process
 def test_an_archive_goes_through_a_pipe(cli, deployed):
     exported = subprocess.run([*COMMAND, "bcdb", "export", "-"], capture_output=True, check=True, cwd=deployed)
-    assert drop_slow_commits(exported.stderr.decode()) == ""
+    assert exported.stderr.decode() == ""
     subprocess.run([*COMMAND, "bcdb", "import", "-", "--store", "new"], input=exported.stdout, check=True)
     assert cli("bcdb", "stats", "--store", "new", "--json").document["reservations"] == {"deploy": 1}
 

@@ -5,7 +5,6 @@ import sys
 import textwrap
 
 import pytest
-from support.output import drop_slow_commits
 
 pytestmark = pytest.mark.process
 
@@ -34,7 +33,7 @@ def test_what_serves_is_needed_by_those_who_serve_alone():
         """
     )
     advice = "a server needs uvloop, which is not installed: pip install 'workloadmanager[server]'"
-    assert (done.stdout.splitlines(), drop_slow_commits(done.stderr)) == (["[]", advice], "")
+    assert (done.stdout.splitlines(), done.stderr) == (["[]", advice], "")
 
 
 START = """
@@ -64,7 +63,7 @@ assert pong(client) and ready()
 def test_a_process_with_a_server_ends_by_itself_and_without_noise(ending, tmp_path):
     """Also with connections that are open; the file of its socket is removed."""
     done = run(f"{START}\nwith client:\n    web.close()\n    {ending or 'pass'}", tmp_path / "s")
-    assert (done.returncode, done.stdout, drop_slow_commits(done.stderr)) == (0, "", "")
+    assert (done.returncode, done.stdout, done.stderr) == (0, "", "")
     assert not (tmp_path / "s").exists()
 
 
@@ -101,4 +100,4 @@ with workloadmanager.start(":memory:", gedis=[place, places[1]], http=page) as a
 def test_a_forked_child_neither_serves_nor_keeps_its_parents_connections(tmp_path):
     """Clients of the parent see its end, and its ports are free; the child may serve by itself, and ends in order."""
     done = run(START + FORK, tmp_path / "s")
-    assert (done.returncode, done.stdout, drop_slow_commits(done.stderr)) == (0, "", "")
+    assert (done.returncode, done.stdout, done.stderr) == (0, "", "")
