@@ -99,6 +99,9 @@ def _say_limits(session: Session, login: Grid) -> None:
     """Print what later commands need in addition to a login, and which variables override it."""
     if login["role"] and not login["login"]:
         session.note("The secret is not stored: give it to each command, or set WORKLOADMANAGER_SECRET.")
+    if not (login["role"] or session.given("secret")):
+        session.note("To order, you need a user. If you have one, log in again with --user NAME --key KEY.")
+        session.next_step("user add NAME")
     for variable in ("WORKLOADMANAGER_STORE", "WORKLOADMANAGER_CONNECT"):
         if os.environ.get(variable):
             session.note(f"But {variable} is set, and wins: unset {variable}")

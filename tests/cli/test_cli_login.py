@@ -39,6 +39,10 @@ def test_the_login_is_stored_in_a_file_for_its_owner_without_any_secret(alice, r
     assert "to log in as operator, set WORKLOADMANAGER_SECRET" in alice("metrics").err
 
 
+def test_a_login_with_only_an_address_leads_to_a_user(alice, running):
+    assert alice("login", running).out.endswith(f"Next: workloadmanager user add NAME --connect {running}\n")
+
+
 def test_several_grids_have_names(alice, running, monkeypatch):
     alice("login", running, "--user", "bob", "--key", "bob")
     listed = alice("login", "--json").document["logins"]
