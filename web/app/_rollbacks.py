@@ -23,15 +23,17 @@ class _Service(NamedTuple):
 
 def find_rollbacks(manager: Manager, reservation_id: int, revisions: Sequence[Revision]) -> dict[int, int]:
     """Return, by the number of each rollback, the latest revision before it that ran with the same services."""
-    if not revisions[2:]:
+    latest = revisions[1:][-_MAX_COMPARED:]
+    candidates = {revision.number for revision in latest if any(step.kind == "container" for step in revision.plan)}
+    if not (candidates and revisions[2:]):
         return {}
     rollbacks = {}
     good = dict[int, Mapping[str, _Service]]()
     before = dict[str, _Service]()
-    for revision in (revisions[0], *revisions[1:][-_MAX_COMPARED:]):
+    for revision in (revisions[0], *latest):
         services = _read_services(manager, reservation_id, revision)
         targets = [number for number, earlier in good.items() if _are_same(services, earlier)]
-        if targets and not _are_same(services, before):
+        if targets and revision.number in candidates and not _are_same(services, before):
             rollbacks[revision.number] = max(targets)
         if revision.since or revision.number == 1:
             before = services
