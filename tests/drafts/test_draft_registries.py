@@ -8,7 +8,7 @@ from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 
 import pytest
 
-from workloadmanager.drafts import Logins
+from workloadmanager.drafts import BuildPlan, Host, Logins, Sources, read_compose
 from workloadmanager.errors import InputError
 from workloadmanager.rules import RegistryLogin
 
@@ -190,3 +190,23 @@ def test_a_resolver_that_does_not_answer_holds_up_no_reservation(tried, registry
     remarks = tried("public:2").remarks
     answers.set()
     assert (remarks, registry.asked) == ([], [])
+
+
+@pytest.mark.parametrize(
+    ("image", "stored", "is_built"),
+    [("public:1", None, False), ("public:2", None, True), ("private:1", LOGIN, False), ("private:1", None, True)],
+)
+def test_an_image_beside_a_build_is_built_only_if_she_cannot_pull_it(grid, registry, tmp_path, image, stored, is_built):
+    (tmp_path / "Dockerfile").touch()
+    project = read_compose(f"services: {{web: {{build: ., image: '{registry.host}/{image}'}}}}", "compose.yaml")
+    host = Host(grid.manager.nodes_find().nodes[0], {})
+    sources = Sources(asks_registries=True, logins=Logins(stored=lambda _: stored))
+    assert bool(BuildPlan(project, tmp_path, host, sources, build=False, pull=False).jobs) == is_built
+
+
+def test_code_goes_to_no_registry_that_only_the_server_names(grid, tmp_path):
+    project = read_compose("services: {web: {build: .}}", "compose.yaml", may_keep=True)
+    images = {"web": f"docker://registry.example/web:build-0123456789ab-abcdef@{BUILT}"}
+    host = Host(grid.manager.nodes_find().nodes[0], images, is_signed=False)
+    with pytest.raises(InputError, match="needs a registry"):
+        BuildPlan(project, tmp_path, host, Sources(), build=False, pull=False)

@@ -1,6 +1,8 @@
 """`move` loses no row, wherever it is interrupted, and whoever has to sign in between."""
 
+import json
 import re
+from pathlib import Path
 
 import pytest
 from support.waiting import until
@@ -8,6 +10,7 @@ from support.waiting import until
 from workloadmanager.signing import Key
 
 from ..conftest import ALICE
+from .conftest import DIGEST
 
 MOVE = "move choir --node south"
 SIGNATURES = 6  # the store's login, the order as customer and farmer, the preload, the stop, the start
@@ -201,3 +204,17 @@ def test_what_cannot_move_is_refused_with_the_way_on(grid):
     grid.switch_off(grid.north)
     grid.run("node remove north --lost")
     assert "restore 2 --node NODE" in grid.sign(MOVE, status=1)
+
+
+def test_a_built_app_keeps_its_registry_and_needs_no_build_after_a_move(choir):
+    file = Path("compose.yaml")
+    file.write_text(file.read_text().replace("image: nginx:1.27", "build: web"))
+    Path("web").mkdir()
+    Path("web/Dockerfile").write_text("FROM nginx")
+    planned = choir.sign("up --name other --backup vault --registry registry.example --dry-run --json")
+    image = json.loads(planned)["built"]["web"].replace("-new", f"-abcdef@{DIGEST}")
+    choir.sign(f"up --image web={image}")
+    choir.sign(MOVE)
+    assert json.loads(choir.sign("up --dry-run --json"))["built"] == {}
+    Path("web/index.html").touch()
+    assert json.loads(choir.sign("up --dry-run --json"))["built"]["web"].startswith("registry.example/")

@@ -5,8 +5,8 @@ import shutil
 
 import pytest
 
-from .apps import shop_in
-from .conftest import NODE
+from ..apps import shop_in
+from ..conftest import NODE
 
 REGISTRY = "--registry registry.example/alice"
 

@@ -9,8 +9,8 @@ from workloadmanager.errors import printable
 from workloadmanager.rules import options_in
 from workloadmanager.signing import sign_result
 
-from .apps import shop_in
-from .conftest import NODE
+from ..apps import shop_in
+from ..conftest import NODE
 
 PULL = "pulling the image docker.io/library/nginx:1.27"
 
