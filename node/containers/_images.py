@@ -11,7 +11,7 @@ import re
 import threading
 import time
 from collections.abc import Callable, Iterator, Mapping, Sequence
-from contextlib import contextmanager, suppress
+from contextlib import suppress
 from hashlib import sha256
 from pathlib import Path
 from tempfile import TemporaryDirectory
@@ -27,6 +27,7 @@ from ..system._tasks import KeyedSemaphore, Task
 from ..system._workload import RECORD_FILES, Image, LocalWorkload, Record, read_record
 from ._pull_backoff import PullBackoff
 from ._pull_meter import UNPACKING, PullMeter
+from ._pull_overlap import Crowded, RunningPulls
 from ._registries import NO_SPACE, PULL_TIMEOUT, NotServed, Registries, full_name, split_name
 
 logger = logging.getLogger(__name__)
@@ -34,6 +35,7 @@ logger = logging.getLogger(__name__)
 ARCHITECTURE = {"x86_64": "amd64", "aarch64": "arm64", "armv7l": "arm"}.get(platform.machine(), platform.machine())
 """The CPU architecture of this machine, as OCI images name it."""
 
+_PULLING = "pulling the image {}"
 _SCHEME = "docker://"
 _LOCAL = "localhost/"
 _ALSO_RUNS = {"amd64": "386", "arm64": "arm"}
@@ -110,7 +112,7 @@ class Images:
         self._backoff = PullBackoff()
         self._lock = threading.RLock()  # keeps images from being removed while one is pinned
         self._users: set[str] = set()  # the names of the containers that hold the storage
-        self._pulls = 0
+        self._pulls = RunningPulls(self._lock, self.remove_unused)
 
     def hold_storage(self, workload: LocalWorkload) -> None:
         """Open the storage, and keep it until `release`."""
@@ -132,7 +134,7 @@ class Images:
             return record.image
         try:
             with self._backoff.attempt(workload):
-                task.set("pending", f"pulling the image {name}")
+                task.set("pending", _PULLING.format(name))
                 return self._pull(task, workload, record, name, login)
         except PodmanHangs:
             raise
@@ -173,25 +175,26 @@ class Images:
         self, task: Task, workload: LocalWorkload, record: Record, name: str, login: RegistryLogin | None
     ) -> Image:
         with self._by_customer.take(task.workload.customer, task), self._by_name.take(name, task):
-            for _ in range(_PULL_ATTEMPTS):
-                with self._pulling():
-                    image_id = self._fetch(task, record.image, name, login)
-                    if parse_pull(task.status[1]):  # its last bytes would stay until the container starts
-                        task.set("pending", UNPACKING.format(name))
-                    self._storage.sync()
-                    if image := self._pin(workload, record, image_id, name):
-                        return image
-        raise RuntimeError("it was removed from the node meanwhile")
+            try:
+                with self._pulls.run(task, alone=False):
+                    return self._fetch_and_pin(task, workload, record, name, login)
+            except Crowded:
+                task.set("pending", f"waiting for space to pull the image {name}")
+            with self._pulls.run(task, alone=True):
+                task.set("pending", _PULLING.format(name))
+                return self._fetch_and_pin(task, workload, record, name, login)
 
-    @contextmanager
-    def _pulling(self) -> Iterator[None]:
-        with self._lock:
-            self._pulls += 1
-        try:
-            yield
-        finally:
-            with self._lock:
-                self._pulls -= 1
+    def _fetch_and_pin(
+        self, task: Task, workload: LocalWorkload, record: Record, name: str, login: RegistryLogin | None
+    ) -> Image:
+        for _ in range(_PULL_ATTEMPTS):
+            image_id = self._fetch(task, record.image, name, login)
+            if parse_pull(task.status[1]):  # its last bytes would stay until the container starts
+                task.set("pending", UNPACKING.format(name))
+            self._storage.sync()
+            if image := self._pin(workload, record, image_id, name):
+                return image
+        raise RuntimeError("it was removed from the node meanwhile")
 
     def _fetch(self, task: Task, pinned: Image | None, name: str, login: RegistryLogin | None) -> str:
         """Pull an image, or copy it from the farmer's podman, and return its id."""
@@ -202,7 +205,7 @@ class Images:
             task.raise_if_cancelled()
             if self._storage.free_share() < min(_MIN_FREE_SHARE, free_before * 0.9):
                 raise RuntimeError(NO_SPACE)
-            if message := meter.take_report(time.monotonic(), self._pulls):
+            if message := meter.take_report(time.monotonic(), len(self._pulls)):
                 task.set("pending", message)
 
         is_farmers = name.startswith(_LOCAL) or task.workload.kind == "zdb"

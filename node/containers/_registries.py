@@ -35,6 +35,7 @@ NO_SPACE = "it does not fit into the space that this node has for images"
 _FIRST_GID = 2**30 - 2**24  # of pulls; below those of customers
 _GIDS = 2**24
 _PROXIES = ("HTTP_PROXY", "HTTPS_PROXY", "NO_PROXY")
+_DISK_FULL = "no space left"
 _CAUSES = {
     ("toomanyrequests", "429 too many"): "the registry allows no more pulls for now; give a registry_login, or wait",
     ("manifest unknown", "name unknown", "not found", "statuscode: 404"): "the registry has no such image or tag",
@@ -42,7 +43,7 @@ _CAUSES = {
         "the registry has no such image, or it is private and needs the right registry_login"
     ),
     ("no image found in",): "it is not made for the processor of this node",
-    ("no space left",): NO_SPACE,
+    (_DISK_FULL,): NO_SPACE,
     ("no such host",): "the name of its registry does not exist",
 }
 """Messages for customers, by substrings of podman's error."""
@@ -52,6 +53,11 @@ _BEFORE_DOWNLOAD = ("initializing source", "pinging container registry", "readin
 
 class NotServed(RuntimeError):
     """A registry did not serve an image. Nothing was downloaded, so another attempt costs nothing."""
+
+
+def is_out_of_space(error: RuntimeError) -> bool:
+    """Whether a pull was aborted for lack of space, by the node or by podman."""
+    return str(error) == NO_SPACE or _DISK_FULL in str(error).lower()
 
 
 def full_name(image: str) -> str:

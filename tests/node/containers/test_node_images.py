@@ -1,6 +1,7 @@
 """Where the images of containers come from, and what is left of them. The tests share one node."""
 
 import json
+import os
 import socket
 from base64 import b64encode
 from dataclasses import replace
@@ -202,6 +203,19 @@ def test_a_registry_in_the_network_of_the_farmer_serves_once_she_allows_it(here,
     here.world.call("workload_retry", gwid=f"{refused.id}-1")
     here.wait(refused)
     assert (page(here), registry.pulls > 0) == ("next door", True)
+
+
+def test_images_that_fit_only_if_they_are_pulled_one_after_the_other_start(grid):
+    """They share a layer. Pulled at once, each needs space for its own download of it."""
+    here = grid(1, "--image-space", "1GiB")
+    (node,) = here.nodes
+    base = busybox({"/model.bin": entry(os.urandom(2**20) * 360)})
+    containers = [
+        here.container(node, f"10.10.1.{each}", flist=here.registry.push(f"example/app:{each}", base.but({"/n": each})))
+        for each in "23"
+    ]
+    here.wait(here.order(networks=[here.network(node)], containers=containers), timeout=300)
+    assert "could not be deployed" not in node.log.read_text()
 
 
 @pytest.mark.long

@@ -1,0 +1,58 @@
+"""Knows which pulls run at the same time.
+
+A pull needs space for its download beside the unpacked layers. So images that fit one after the other can fail
+together, and would do so again at each retry.
+"""
+
+import threading
+import time
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
+
+from ..system._tasks import Task
+from ._registries import NO_SPACE, is_out_of_space
+
+_MAX_WAIT = 600.0  # seconds; a slow pull must not hold up another customer's for longer
+_INTERVAL = 0.2  # seconds
+
+
+class Crowded(RuntimeError):
+    """A pull ran out of space beside other pulls. Alone, it might fit."""
+
+
+class RunningPulls:
+    """The pulls that run on a node. None begins or ends while somebody holds ``lock``."""
+
+    def __init__(self, lock: threading.RLock, free_space: Callable[[], None]) -> None:
+        self._lock = lock
+        self._free_space = free_space
+        self._has_overlapped: dict[Task, bool] = {}
+
+    def __len__(self) -> int:
+        return len(self._has_overlapped)
+
+    @contextmanager
+    def run(self, task: Task, *, alone: bool) -> Iterator[None]:
+        """Count a pull while it runs. With ``alone``, it first waits until no other one runs."""
+        self._begin(task, alone=alone)
+        try:
+            yield
+        except RuntimeError as error:
+            if is_out_of_space(error) and self._has_overlapped[task]:
+                raise Crowded(NO_SPACE) from error
+            raise
+        finally:
+            with self._lock:
+                del self._has_overlapped[task]
+
+    def _begin(self, task: Task, *, alone: bool) -> None:
+        deadline = time.monotonic() + _MAX_WAIT
+        while True:
+            with self._lock:
+                others = list(self._has_overlapped)
+                if not alone or not others or time.monotonic() > deadline:
+                    if alone:
+                        self._free_space()
+                    self._has_overlapped = dict.fromkeys([*others, task], bool(others))
+                    return
+            task.sleep(_INTERVAL)
