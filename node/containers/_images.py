@@ -27,7 +27,7 @@ from ..system._tasks import KeyedSemaphore, Task
 from ..system._workload import RECORD_FILES, Image, LocalWorkload, Record, read_record
 from ._pull_backoff import PullBackoff
 from ._pull_meter import UNPACKING, PullMeter
-from ._pull_overlap import Crowded, RunningPulls
+from ._pull_overlap import UNKNOWN_LAYER, Disturbed, RunningPulls
 from ._registries import NO_SPACE, PULL_TIMEOUT, NotServed, Registries, full_name, split_name
 
 logger = logging.getLogger(__name__)
@@ -162,14 +162,22 @@ class Images:
                 return
             try:
                 self._storage.open()
-                # Listing also makes podman remove the layer that a killed pull was unpacking.
-                stored = re.findall("[0-9a-f]{64}", self._podman("images", "--all", "--quiet", "--no-trunc"))
+                stored = self._list_images()
                 stored += [] if self._pulls else self._images_of_orphan_layers()
                 records = filter(None, map(read_record, self._workloads.glob(f"*/{RECORD_FILES}")))
                 if unused := set(stored) - {record.image.id for record in records if record.image}:
                     self._podman.run_unthrottled("image", "rm", "--force", "--no-prune", *unused, timeout=PULL_TIMEOUT)
             except RuntimeError as error:
                 logger.warning("unused images could not be removed: %s", error)
+
+    def _list_images(self) -> list[str]:
+        """Return the ids of all images. This also makes podman remove the layer that a killed pull was unpacking."""
+        try:
+            return re.findall("[0-9a-f]{64}", self._podman("images", "--all", "--quiet", "--no-trunc"))
+        except RuntimeError as error:
+            if UNKNOWN_LAYER not in str(error):
+                raise
+        return [image["id"] for image in self._storage.index("images")]  # podman lists none if one has lost a layer
 
     def _pull(
         self, task: Task, workload: LocalWorkload, record: Record, name: str, login: RegistryLogin | None
@@ -178,8 +186,8 @@ class Images:
             try:
                 with self._pulls.run(task, alone=False):
                     return self._fetch_and_pin(task, workload, record, name, login)
-            except Crowded:
-                task.set("pending", f"waiting for space to pull the image {name}")
+            except Disturbed:
+                task.set("pending", f"waiting for its turn to pull the image {name}")
             with self._pulls.run(task, alone=True):
                 task.set("pending", _PULLING.format(name))
                 return self._fetch_and_pin(task, workload, record, name, login)

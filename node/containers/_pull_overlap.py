@@ -1,7 +1,8 @@
 """Knows which pulls run at the same time.
 
 A pull needs space for its download beside the unpacked layers. So images that fit one after the other can fail
-together, and would do so again at each retry.
+together, and would do so again at each retry. And if a pull is killed, podman 4 lets another one build on its
+unfinished layer, and then removes that layer.
 """
 
 import threading
@@ -12,20 +13,24 @@ from contextlib import contextmanager
 from ..system._tasks import Task
 from ._registries import NO_SPACE, is_out_of_space
 
+UNKNOWN_LAYER = "layer not known"
+
 _MAX_WAIT = 600.0  # seconds; a slow pull must not hold up another customer's for longer
 _INTERVAL = 0.2  # seconds
+_LOST_LAYER = (UNKNOWN_LAYER, "/storage/overlay/")
+"""Substrings of podman's error if a layer of an image is gone."""
 
 
-class Crowded(RuntimeError):
-    """A pull ran out of space beside other pulls. Alone, it might fit."""
+class Disturbed(RuntimeError):
+    """A pull may have failed because of another. Alone and after a cleanup, it can succeed."""
 
 
 class RunningPulls:
     """The pulls that run on a node. None begins or ends while somebody holds ``lock``."""
 
-    def __init__(self, lock: threading.RLock, free_space: Callable[[], None]) -> None:
+    def __init__(self, lock: threading.RLock, clean_up: Callable[[], None]) -> None:
         self._lock = lock
-        self._free_space = free_space
+        self._clean_up = clean_up
         self._has_overlapped: dict[Task, bool] = {}
 
     def __len__(self) -> int:
@@ -39,7 +44,9 @@ class RunningPulls:
             yield
         except RuntimeError as error:
             if is_out_of_space(error) and self._has_overlapped[task]:
-                raise Crowded(NO_SPACE) from error
+                raise Disturbed(NO_SPACE) from error
+            if any(each in str(error) for each in _LOST_LAYER):
+                raise Disturbed(str(error)) from error
             raise
         finally:
             with self._lock:
@@ -52,7 +59,7 @@ class RunningPulls:
                 others = list(self._has_overlapped)
                 if not alone or not others or time.monotonic() > deadline:
                     if alone:
-                        self._free_space()
+                        self._clean_up()
                     self._has_overlapped = dict.fromkeys([*others, task], bool(others))
                     return
             task.sleep(_INTERVAL)

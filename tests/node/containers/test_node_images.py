@@ -205,6 +205,26 @@ def test_a_registry_in_the_network_of_the_farmer_serves_once_she_allows_it(here,
     assert (page(here), registry.pulls > 0) == ("next door", True)
 
 
+def test_an_image_that_was_built_on_the_layer_of_a_killed_pull_is_removed_and_pulled_again(here, start):
+    """Podman 4 lets another pull use the unfinished layer, and removes that layer later."""
+    (node,) = here.nodes
+    here.wait(start(IMAGE))
+    base = site("whole")
+    image = here.registry.push("example/torn:1", base.but({"/top": "layer"}))
+    node.podman("pull", image)
+    index = node.path(node.folder / "podman/images/storage/overlay-layers/layers.json")
+    layers = json.loads(index.read_text())
+    (torn,) = (each for each in layers if each.get("diff-digest") == base.layers[-1].diff_id)
+    torn["flags"] = {"incomplete": True}
+    index.write_text(json.dumps(layers))
+
+    reservation = here.wait(start(image))
+    assert page(here, 3) == "whole"
+    assert f"workload {reservation.id}-1 could not be deployed" not in node.log.read_text()
+    here.delete(reservation)
+    until(lambda: images_of(here) == 1, "the removal of its image")
+
+
 def test_images_that_fit_only_if_they_are_pulled_one_after_the_other_start(grid):
     """They share a layer. Pulled at once, each needs space for its own download of it."""
     here = grid(1, "--image-space", "1GiB")
