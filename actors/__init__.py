@@ -49,6 +49,8 @@ from .runtime._call import CallActor, call_of
 from .runtime._call import calls_in as calls_in  # for the directory alone
 from .runtime._context import NAMED, Context, Directory, ManyNodes, ManyUsers, Phonebook, id_of
 from .runtime._documents import Documents, History
+from .runtime._ledger import ALL_TIME as ALL_TIME  # for the directory alone
+from .runtime._ledger import FarmLedger as FarmLedger
 from .runtime._metrics import ELSEWHERE, Happened, Meter, Meters, RateLimit
 from .runtime._replies import AsyncReply, ErrorDetails, Reply
 from .runtime._tasks import Tasks as Tasks  # for the server alone
@@ -70,6 +72,7 @@ from .transactions._reading import Page, check_numbers, reserved_by_node, reserv
 from .transactions._reading import catch_up as catch_up  # for the server alone
 from .transactions._reading import current_tasks as current_tasks
 from .transactions._reading import reading as reading  # for the directory alone
+from .transactions._reading import reading_ledger as reading_ledger
 from .transactions._revisions import revisions_of as revisions_of  # for the dashboard
 from .transactions._status import payments_for
 from .transactions._status import warnings_for as warnings_for  # for the dashboard

@@ -37,14 +37,18 @@ def prepare_earnings(world: World, size: int, *, is_first: bool = False) -> Iter
         world.sign(reservation, "farmer", world.frank)
         _report_workloads(world, reservation)
 
-    def read(farm_id: int) -> None:
-        assert len(world.manager.farms_earnings(farm_id=farm_id, limit=1).payments) == 1
+    def read(manager: Any) -> None:
+        assert len(manager.farms_earnings(farm_id=1, limit=1).payments) == 1
 
     def measure() -> float:
         add_order()
-        if is_first:
-            world.manager.store.rebuild()  # this clears the change log, so what is in memory is of no use
-        return timed(1, [1], read)[0]
+        if not is_first:
+            return timed(1, [world.manager], read)[0]
+        copy = shutil.copytree(world.path, f"{world.path}-copy")
+        with workloadmanager.start(copy, clock=world.clock, packages=None) as manager:
+            seconds, _ = timed(1, [manager], read)
+        shutil.rmtree(copy)
+        return seconds
 
     set_prices(world)
     for _ in range(size):

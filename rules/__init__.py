@@ -121,6 +121,10 @@ from .money._bills import list_bills as list_bills
 from .money._due import added_prices, awaited_farmers, is_free
 from .money._due import compute_monthly_prices as compute_monthly_prices
 from .money._due import list_unpaid_farmers as list_unpaid_farmers
+from .money._earnings import Posting as Posting
+from .money._earnings import get_booking_time as get_booking_time
+from .money._earnings import list_booked_payments as list_booked_payments
+from .money._earnings import list_postings as list_postings
 from .money._payments import Payment, payments_of, reference_of
 from .money._payments import build_payment as build_payment
 from .money._prices import Tariff, names_by_node, prices_of

@@ -26,6 +26,7 @@ from ...rules import (
     total_of,
 )
 from ..runtime._context import Context
+from ..runtime._ledger import MONTHS, POSTINGS
 from ._free_sums import FREE_SUMS
 from ._networks import HELD
 from ._reservation_names import RESERVATION_NAMES
@@ -33,7 +34,7 @@ from ._reservation_names import RESERVATION_NAMES
 RESERVED = "node_reserved"
 """The collection with the sums, by node id."""
 _EARLIER_RESERVED = "reserved_room"  # the sums of earlier versions, which rebuild them if they are missing
-_DERIVED = (RESERVED, _EARLIER_RESERVED, HELD, FREE_SUMS, RESERVATION_NAMES)
+_DERIVED = (RESERVED, _EARLIER_RESERVED, HELD, FREE_SUMS, RESERVATION_NAMES, POSTINGS, MONTHS)
 
 _ADDED: Key = 0
 """The key of the document that says which reservations are in the sums."""
@@ -108,7 +109,7 @@ def reserved_in(reader: Reader) -> Mapping[str, Reserved]:
 
 
 def forget_reserved_resources(transaction: Transaction, collections: Iterable[str] = _DERIVED) -> None:
-    """Delete the derived documents: sums of capacity, and who holds names and ports. The next use rebuilds them."""
+    """Delete the derived documents: capacity, earnings, and who holds names and ports. The next use rebuilds them."""
     for collection in collections:
         for key, _ in transaction.documents(collection):
             transaction.delete_document(collection, key)

@@ -2,13 +2,15 @@
 
 from collections.abc import Iterator, Mapping
 from contextlib import contextmanager, suppress
+from functools import partial
 from typing import TypeVar
 
-from ...bcdb import Reader
+from ...bcdb import Reader, Transaction
 from ...errors import InputError, Overloaded, Problem, Unavailable
 from ...rules import Resources
 from ..claims._capacity import BATCH, Reserved, add_all, add_new, reserved_in
 from ..runtime._context import Context
+from ..runtime._ledger import FarmLedger, fill_ledger, is_ledger_complete
 from ..runtime._tasks import Tasks
 from ._changes import expire, expire_due
 
@@ -55,16 +57,22 @@ class Page:
 
 
 @contextmanager
-def reading(context: Context, *, sums: bool = False) -> Iterator[Reader]:
-    """Open a reader, after all due deadlines are applied. With ``sums``, the reserved capacity is up to date."""
+def reading(context: Context, *, sums: bool = False, ledger: bool = False) -> Iterator[Reader]:
+    """Open a reader, after all due deadlines are applied.
+
+    With ``sums``, the reserved capacity is brought up to date first, and with ``ledger`` the ledger. If the store
+    refuses changes, the reader is a `Transaction` in memory, and that is left to the caller.
+    """
     with context.store.read() as reader:
-        if not sums and not 0 < reader.next_deadline() <= context.deadline_time():
+        if not (sums or ledger) and not 0 < reader.next_deadline() <= context.deadline_time():
             yield reader
             return
     try:
         expire_due(context)
         if sums:
             add_new(context)
+        while ledger and _is_ledger_behind(context):
+            context.store.write(partial(fill_ledger, context))
     except (Overloaded, Unavailable):
         if not context.store.drafts:
             raise
@@ -78,6 +86,22 @@ def reading(context: Context, *, sums: bool = False) -> Iterator[Reader]:
 
 
 @contextmanager
+def reading_ledger(context: Context, farm_id: int, farmer_tid: int) -> Iterator[FarmLedger]:
+    """Open the complete ledger of a farm, as `reading` opens a reader."""
+    with reading(context, ledger=True) as reader:
+        while not is_ledger_complete(reader):
+            if not isinstance(reader, Transaction):
+                raise Unavailable("the store was just rebuilt; try again")
+            fill_ledger(context, reader)
+        yield FarmLedger(reader, farm_id, farmer_tid)
+
+
+def _is_ledger_behind(context: Context) -> bool:
+    with context.store.read() as reader:
+        return not is_ledger_complete(reader)
+
+
+@contextmanager
 def current_tasks(context: Context) -> Iterator[Tasks]:
     """Update the table of tasks, and keep it unchanged for a ``with`` block."""
     with context.tasks.lock:
@@ -87,11 +111,13 @@ def current_tasks(context: Context) -> Iterator[Tasks]:
 
 
 def catch_up(context: Context) -> None:
-    """Update the table of tasks and the reserved capacity, so that the next page does not have to."""
+    """Update the table of tasks, the reserved capacity and the ledger, so that the next page does not have to."""
     with current_tasks(context):
         pass
     with suppress(Overloaded, Unavailable):
         add_new(context, leave=BATCH)
+        if _is_ledger_behind(context):
+            context.store.write(partial(fill_ledger, context))
 
 
 def reserved_by_node(context: Context) -> Mapping[str, Resources]:

@@ -12,6 +12,7 @@ from ...errors import Overloaded, Unavailable
 from ...rules import Case
 from ..claims._names import NAMES_BY_GATEWAY, migrate_names
 from ..runtime._context import Context
+from ..runtime._ledger import update_ledger
 from ..runtime._tasks import REFUNDS
 from ._changes import TERMS_COUNTER, TERMS_VERSION, record_of
 
@@ -74,7 +75,9 @@ def _change_for(context: Context, case: Case) -> Change[None] | None:
         added["rates"] = rules.recover_rates(case, known.tariffs)
         farms = {node_id: tariff.farm_id for node_id, tariff in known.tariffs.items()}
         for price in terms.prices:
-            if price.farm_id not in farms.values():  # its nodes may have left it, and earnings are found by nodes
+            if (
+                price.farm_id not in farms.values()
+            ):  # its nodes may have left it, and its reservations are listed by nodes
                 former += [(price.farm_id, node_id) for node_id in case.nodes_of(price.farmer_tid)]
     if not added and not (case.is_over and rules.refunds_of(case)):
         return None
@@ -86,6 +89,7 @@ def _store(
 ) -> None:
     case = context.documents.case(record_of(transaction, number)).agreed_on(**added)
     transaction.replace(context.documents.record(case))
+    update_ledger(transaction, case)
     if case.is_over and rules.refunds_of(case):
         transaction.put_document(REFUNDS, number, b"")
     if note_former_node := getattr(context.directory, "note_former_node", None):

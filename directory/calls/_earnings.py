@@ -1,17 +1,15 @@
 """The call `farms_earnings` (``docs/money.md``, "Earnings")."""
 
 from collections.abc import Iterator
-from functools import cache, lru_cache, partial
+from decimal import MAX_PREC, localcontext
+from functools import cache
 
 import msgspec
 
-from ...actors import Context, Page, check_numbers, reading
-from ...bcdb import Record
-from ...rules import Payment
-from .._farm_book import ALL_TIME, FarmBook
+from ...actors import ALL_TIME, FarmLedger, Page, check_numbers, reading_ledger
+from ...rules import Payment, get_booking_time, list_booked_payments
 from ._base import EntryCall
 
-_MAX_BOOKS = 64  # that stay in memory; the one that was not used for longest goes
 _PAYMENT_BYTES = 300  # the approximate size of a payment in the reply, in bytes
 
 
@@ -41,34 +39,33 @@ class FarmsEarnings(EntryCall):
     ```
     """
 
-    def __init__(self, context: Context) -> None:
-        super().__init__(context)
-        self._open_book = lru_cache(_MAX_BOOKS)(partial(FarmBook, context))
-
     def farms_earnings(
         self, *, farm_id: int, since: int = 0, until: int = 0, cursor: int = 0, limit: int = 0
     ) -> object:
         check_numbers(since=since, until=until, cursor=cursor, limit=limit)
         self._check_owner(self._directory.get_farm(farm_id).threebot_id, "farm_id", guests=True)
         period = range(since, until or ALL_TIME.stop)
-        nodes = {node.node_id for node in self._directory.list_nodes(farm_id)}
-        nodes.update(self._directory.former_nodes(farm_id))
-        book = self._open_book(farm_id, self._caller.tid)
-        with reading(self._context) as reader:
-            book.update(reader, nodes)
-            records = reader.get_each(book.find_ids(period, cursor))
-            payments = self._fill_page(book, records, period, Page(limit, self._request.page_bytes))
-        return self._output.convert({"months": book.sum_months(period), "payments": payments}, parsed=True)
+        with reading_ledger(self._context, farm_id, self._caller.tid) as ledger:
+            months = list(_format_months(ledger, period))
+            payments = self._fill_page(ledger, period, cursor, Page(limit, self._request.page_bytes))
+        return self._output.convert({"months": months, "payments": payments}, parsed=True)
 
-    def _fill_page(self, book: FarmBook, records: Iterator[Record], period: range, page: Page) -> list[object]:
+    def _fill_page(self, ledger: FarmLedger, period: range, cursor: int, page: Page) -> list[object]:
         """Return the payments of as many reservations as fit on a page."""
         context = self._context
         now = context.deadline_time()
         name_of = cache(context.name_of)
         rows = list[object]()
+        records = ledger.reader.get_each(ledger.find_ids(period, cursor))
         for record in page.filled_from(records):
             case = context.documents.readable(record)
-            payments = book.list_payments(case, now, period) if case else []
+            if case is None:
+                continue
+            payments = [
+                payment
+                for payment in list_booked_payments(case, now)
+                if ledger.includes(payment.farm_id, payment.farmer_tid) and get_booking_time(payment) in period
+            ]
             if not page.has_room(len(payments)):
                 break
             page.take(len(payments), _PAYMENT_BYTES * len(payments))
@@ -81,3 +78,19 @@ class FarmsEarnings(EntryCall):
 def _format_payment(payment: Payment) -> dict[str, object]:
     fields = msgspec.to_builtins(payment).items()
     return {name: value for name, value in fields if name not in ("farm_id", "farmer_tid", "account")}
+
+
+def _format_months(ledger: FarmLedger, period: range) -> Iterator[dict[str, object]]:
+    """Yield the sums of each month and currency, oldest first."""
+    for (year, month), all_totals in sorted(ledger.sum_months(period).items()):
+        for currency in sorted({total.currency for total in all_totals}):
+            totals = [total for total in all_totals if total.currency == currency]
+            zero = 0 * totals[0].amount  # with the digits of the currency
+            sums = dict.fromkeys(("received", "returned", "owed", "credit"), zero)
+            with localcontext(prec=MAX_PREC):
+                for total in totals:
+                    sums[total.column] += total.amount
+                sums["earned"] = sums["received"] - sums["returned"]
+            payments = sum(total.postings for total in totals if total.column == "received")
+            amounts = {column: f"{amount:f}" for column, amount in sums.items()}
+            yield {"month": f"{year}-{month:02}", "currency": currency, "payments": payments, **amounts}

@@ -7,10 +7,11 @@ from functools import partial
 from itertools import islice
 from typing import Any
 
+from ...actors import reading_ledger
 from ...bcdb import Filter
 from ...directory import Earnings, FarmEntry, NodeCapacity, capacity_of_nodes
 from ...models.replies import EarningsMonth, FarmTerms
-from ...rules import NextAction, PaymentState
+from ...rules import NextAction
 from ...text_files import csv_of
 from ..app._payments import payment_data
 from ..page._farm_access import ask_to_log_in, farms_of_farmer, own_farm, unit_price
@@ -28,8 +29,6 @@ _MAX_MONTHS = 12
 _MAX_CREDITS = 20
 _MAX_COUNTED = 1000
 """The apps that are counted on each machine."""
-_MAX_READ = 200
-"""Earnings need all reservations of a farm. Beyond this many reservations or nodes, only on request."""
 
 
 def first_farm_page(page: PageRequest) -> PageData:
@@ -57,10 +56,9 @@ def _farm_data(page: PageRequest, farm: FarmEntry) -> PageData:
     page.nodes([node.node_id for node in shown])  # one query is much faster than one for each node
     running = _running(page, shown)
     apps = sorted(set[int]().union(*running.values()), reverse=True)
-    is_asked = "earnings" in page.request.query_params
-    earnings = _read_earnings(page, farm) if is_asked or _is_small(page, nodes) else None
+    earnings = _read_earnings(page, farm)
     waiting = waiting_for(page, farm.threebot_id, of_farm=True)
-    credit = list(_on_credit(page, farm, earnings)) if earnings else []
+    credit = list(_on_credit(page, farm))
     terms = page.calls.farms_terms(farm_id=farm.id)
     return {
         "farm": farm,
@@ -73,8 +71,7 @@ def _farm_data(page: PageRequest, farm: FarmEntry) -> PageData:
         "apps": [(case, line_of(case), app_state(page, case)) for case in page.cases(apps[:_MAX_APPS])],
         "number_of_apps": len(apps),
         "max_counted": _MAX_COUNTED,
-        "earnings": earnings and _earnings(page, earnings),
-        "is_still": is_asked,  # no live updates, as the earnings are slow to compute
+        "earnings": _earnings(page, earnings),
         "terms": terms,
         "prices": list(_prices(terms, nodes)),
         "costs": any((terms.cru, terms.mru, terms.hru, terms.sru)),
@@ -88,13 +85,6 @@ def _running(page: PageRequest, nodes: Sequence[NodeCapacity]) -> Mapping[str, l
     with page.site.context.store.read() as reader:
         found = ((each.node_id, reader.find_ids(wanted(node_id=each.node_id))) for each in nodes)
         return {node_id: list(islice(ids, _MAX_COUNTED)) for node_id, ids in found}
-
-
-def _is_small(page: PageRequest, nodes: Sequence[NodeCapacity]) -> bool:
-    """Return whether a farm is small enough to compute its earnings for every page view."""
-    with page.site.context.store.read() as reader:
-        ids = (number for each in nodes for number in reader.find_ids(Filter(node_id=each.node_id)))
-        return len(nodes) < _MAX_READ and len(list(islice(ids, _MAX_READ))) < _MAX_READ
 
 
 def _read_earnings(page: PageRequest, farm: FarmEntry, *, with_payments: bool = False) -> Earnings:
@@ -128,14 +118,11 @@ def _first_day(month: EarningsMonth) -> datetime:
     return datetime.strptime(month.month, "%Y-%m").replace(tzinfo=UTC)
 
 
-def _on_credit(page: PageRequest, farm: FarmEntry, earnings: Earnings) -> Iterator[Task]:
+def _on_credit(page: PageRequest, farm: FarmEntry) -> Iterator[Task]:
     """Yield a task for each of the oldest unconfirmed payments on credit. Their apps run already."""
-    oldest = next((month for month in earnings.months if Decimal(month.credit)), None)
-    if oldest is None:
-        return
-    payments = page.calls.farms_earnings(farm_id=farm.id, since=int(_first_day(oldest).timestamp())).payments
-    ids = dict.fromkeys(payment.reservation_id for payment in payments if payment.state == PaymentState.credit.value)
-    for case in page.cases(islice(ids, _MAX_CREDITS)):
+    with reading_ledger(page.site.context, farm.id, farm.threebot_id) as ledger:
+        ids = list(islice(ledger.find_ids_on_credit(), _MAX_CREDITS))
+    for case in page.cases(ids):
         link = f"/reservations/{case.reservation.id}"
         customer = page.person(case.reservation.customer_tid)
         rows: Any = payment_data(page, case, case)["payments"]

@@ -232,12 +232,11 @@ def test_pausing_a_machine_leads_back_to_the_same_page_of_its_farm(new_world, re
     assert "page 2 of 2" in send(link(read("/farm?page=2"), "/pause"))
 
 
-def test_the_earnings_of_a_farm_of_two_hundred_machines_are_added_up_on_request(new_world, read):
+def test_the_earnings_of_a_farm_of_two_hundred_machines_are_shown_at_once(new_world, read):
     paid(new_world)
     for number in range(199):
         new_world.manager.directory.add_node(node_id=f"zz-{number}", farm_id=1)
-    assert "30.00" not in read("/farm")
-    assert "This year 1 30.00 EUR" in read(link(read("/farm"), "earnings=1").partition("#")[0])
+    assert "This year 1 30.00 EUR" in read("/farm")
 
 
 @pytest.mark.parametrize("by", ["month", "payment"])

@@ -1,0 +1,170 @@
+"""The ledger: the postings of each reservation, and their sums by farm and month (``docs/store.md``, "Layout").
+
+Each change of a reservation updates both in its transaction. A store without a ledger gets one from `fill_ledger`.
+"""
+
+import time
+from collections import Counter, defaultdict
+from collections.abc import Iterator
+from decimal import MAX_PREC, Decimal, localcontext
+from itertools import islice
+from typing import NamedTuple
+
+import msgspec
+
+from ...bcdb import Filter, Key, Reader, Transaction
+from ...rules import Case, Posting, list_postings
+from ._context import Context
+
+POSTINGS = "reservation_postings"
+"""The collection with the postings, by reservation id."""
+MONTHS = "farm_months"
+"""The collection with their sums, by farm and month."""
+ALL_TIME = range(2**40)
+"""The period without a beginning or an end, in Unix time."""
+
+_PROGRESS: Key = 0  # the document of `POSTINGS` with the next id that `fill_ledger` has to read
+_COMPLETE = b"complete"  # that document at the end
+_FILL_BATCH = 250  # reservations in one transaction
+_READ_BATCH = 50  # documents in one query
+
+Month = tuple[int, int]
+"""A year and a month, in UTC."""
+
+
+class Total(NamedTuple):
+    """The sum of some postings of one farm and month."""
+
+    farmer_tid: int
+    currency: str
+    column: str
+    amount: Decimal
+    postings: int
+
+
+_encode = msgspec.msgpack.Encoder().encode
+_decode_postings = msgspec.msgpack.Decoder(list[Posting]).decode
+_decode_totals = msgspec.msgpack.Decoder(list[Total]).decode
+
+
+def update_ledger(transaction: Transaction, case: Case) -> None:
+    """Replace what the ledger has of a reservation. Doing so again changes nothing."""
+    if not (case.terms.prices or case.terms.changes):
+        return
+    reservation_id = case.reservation.id
+    stored = transaction.document(POSTINGS, reservation_id)
+    before = _decode_postings(stored) if stored else []
+    after = list_postings(case)
+    if after == before:
+        return
+    indexed = {_name_farm_index(posting.farm_id): 1 for posting in after}
+    indexed |= {_name_credit_index(each.farm_id, each.farmer_tid): 1 for each in after if each.column == "credit"}
+    transaction.put_document(POSTINGS, reservation_id, _encode(after), indexed=indexed)
+    difference = Counter(after)
+    difference.subtract(before)
+    for posting, times in difference.items():
+        if times:
+            _add_to_month(transaction, posting, times)
+
+
+def _add_to_month(transaction: Transaction, posting: Posting, times: int) -> None:
+    """Add a posting to the sums of its month, or take it out if ``times`` is negative."""
+    year, month = _get_month(posting.time)
+    key = f"{posting.farm_id}-{year}-{month:02}"
+    stored = transaction.document(MONTHS, key)
+    totals = {(each.farmer_tid, each.currency, each.column): each for each in _decode_totals(stored or _encode([]))}
+    group = posting.farmer_tid, posting.currency, posting.column
+    total = totals.get(group, Total(*group, Decimal(0), 0))
+    with localcontext(prec=MAX_PREC):
+        totals[group] = Total(*group, total.amount + times * posting.amount, total.postings + times)
+    transaction.put_document(MONTHS, key, _encode([each for each in totals.values() if each.postings]))
+
+
+def is_ledger_complete(reader: Reader) -> bool:
+    """Return whether the ledger has all reservations."""
+    return reader.document(POSTINGS, _PROGRESS) == _COMPLETE or not reader.number("reservation")
+
+
+def mark_ledger_complete(transaction: Transaction) -> None:
+    """Store that the ledger has all reservations."""
+    transaction.put_document(POSTINGS, _PROGRESS, _COMPLETE)
+
+
+def fill_ledger(context: Context, transaction: Transaction) -> None:
+    """Add the next batch of reservations to an incomplete ledger."""
+    if is_ledger_complete(transaction):
+        return
+    next_id = int(transaction.document(POSTINGS, _PROGRESS) or 1)
+    records = list(islice(transaction.find(Filter(from_id=next_id)), _FILL_BATCH))
+    for record in records:
+        if case := context.documents.readable(record):
+            update_ledger(transaction, case)
+    if len(records) < _FILL_BATCH:
+        mark_ledger_complete(transaction)
+    else:
+        transaction.put_document(POSTINGS, _PROGRESS, str(records[-1].id + 1).encode())
+
+
+class FarmLedger(NamedTuple):
+    """Reads the part of the ledger that one farm has."""
+
+    reader: Reader
+    farm_id: int
+    farmer_tid: int  # only the payments to this farmer; 0 for those to earlier owners, too
+
+    def sum_months(self, period: range) -> dict[Month, list[Total]]:
+        """Return the sums within a period. One that begins or ends inside a month needs all postings of the farm."""
+        first = _get_month(period.start)
+        last = _get_month(period.stop - 1)
+        outside = _get_month(period.start - 1), _get_month(period.stop)
+        months = {month: totals for month, totals in self._iter_months() if first <= month <= last}
+        if months.keys().isdisjoint(outside):
+            return months
+        months = defaultdict(list)
+        for _, postings in self._iter_postings(period):
+            for each in postings:
+                months[_get_month(each.time)].append(Total(each.farmer_tid, each.currency, each.column, each.amount, 1))
+        return months
+
+    def find_ids(self, period: range, from_id: int) -> Iterator[int]:
+        """Yield the reservations with a payment in a period, in the order of their ids."""
+        for reservation_id, postings in self._iter_postings(period, from_id):
+            if any(posting.column in ("received", "credit") for posting in postings):
+                yield reservation_id
+
+    def find_ids_on_credit(self) -> Iterator[int]:
+        """Yield the reservations with a payment that the farmer has yet to confirm, in the order of their ids."""
+        return map(int, self.reader.lookup(POSTINGS, _name_credit_index(self.farm_id, self.farmer_tid), 1))
+
+    def includes(self, farm_id: int, farmer_tid: int) -> bool:
+        """Return whether a payment to a farm and a farmer belongs here."""
+        return farm_id == self.farm_id and self.farmer_tid in (0, farmer_tid)
+
+    def _iter_months(self) -> Iterator[tuple[Month, list[Total]]]:
+        for key, stored in self.reader.documents(MONTHS, after=f"{self.farm_id}-"):
+            farm_id, year, month = map(int, str(key).split("-"))
+            if farm_id != self.farm_id:
+                return
+            yield (year, month), [total for total in _decode_totals(stored) if self.includes(farm_id, total.farmer_tid)]
+
+    def _iter_postings(self, period: range, from_id: int = 0) -> Iterator[tuple[int, list[Posting]]]:
+        """Yield the id of each reservation of the farm, with its postings in a period."""
+        ids = self.reader.lookup(POSTINGS, _name_farm_index(self.farm_id), 1, after=max(from_id - 1, 0))
+        while batch := list(islice(ids, _READ_BATCH)):
+            for key, stored in self.reader.get_documents(POSTINGS, batch).items():
+                postings = [posting for posting in _decode_postings(stored) if posting.time in period]
+                yield int(key), [posting for posting in postings if self.includes(posting.farm_id, posting.farmer_tid)]
+
+
+def _name_farm_index(farm_id: int) -> str:
+    """Each farm has its own index: a reservation can pay several farms, but has only one value in an index."""
+    return f"farm-{farm_id}"
+
+
+def _name_credit_index(farm_id: int, farmer_tid: int) -> str:
+    return f"credit-{farm_id}-{farmer_tid}"
+
+
+def _get_month(seconds: int) -> Month:
+    utc = time.gmtime(seconds)  # unlike `datetime`, it goes beyond the year 9999
+    return utc.tm_year, utc.tm_mon
