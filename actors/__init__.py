@@ -25,6 +25,8 @@ from . import (
 from .claims._capacity import forget_reserved_resources
 from .claims._names import check_names as check_names
 from .clock_confirm import clock_warning
+from .derived._ledger import ALL_TIME as ALL_TIME  # for the directory alone
+from .derived._ledger import FarmLedger as FarmLedger
 from .reporting_calls import ASSUMED as ASSUMED  # for the server and the dashboard
 from .runtime._access import (
     HOST,
@@ -49,8 +51,6 @@ from .runtime._call import CallActor, call_of
 from .runtime._call import calls_in as calls_in  # for the directory alone
 from .runtime._context import NAMED, Context, Directory, ManyNodes, ManyUsers, Phonebook, id_of
 from .runtime._documents import Documents, History
-from .runtime._ledger import ALL_TIME as ALL_TIME  # for the directory alone
-from .runtime._ledger import FarmLedger as FarmLedger
 from .runtime._metrics import ELSEWHERE, Happened, Meter, Meters, RateLimit
 from .runtime._replies import AsyncReply, ErrorDetails, Reply
 from .runtime._tasks import Tasks as Tasks  # for the server alone

@@ -212,6 +212,7 @@ def _refuse_foreign_target(source: Store, target: Store) -> None:
 
 def _write(differences: Sequence[Difference], transaction: Transaction) -> None:
     """Write differences. Raises `Conflict` if the target has other data, or a unique value moved between batches."""
+    transaction.note_derived(0)  # the source may lack derived documents
     for _, found in differences:  # delete first, which can free unique values
         if isinstance(found, PendingEntry):
             transaction.dequeue(found.node_id, found.reservation_id, found.workload_id)

@@ -34,7 +34,7 @@ _HOST_COLLECTIONS = (
     *("reservation_metadata", "reservation_refund", "reserved_room", "node_reserved"),
     *("farm_terms", "farm_former_nodes", "farm_token", "node_unclaimed", "name_skeleton"),
     *("notification_address", "notification_noted", "reservation_revision", "gateway_names"),
-    *("customer_free", "reservation_name", "reservation_postings", "farm_months"),
+    *("customer_borrower", "customer_free", "reservation_name", "reservation_postings", "farm_months"),
 )
 
 

@@ -235,6 +235,7 @@ from .validation._known import (
     needs,
     owners_of,
 )
+from .validation._known import borrows as borrows
 from .validation._known import build_initial_terms as build_initial_terms  # for the actors alone
 from .validation._known import iter_foreign_mounts as iter_foreign_mounts
 from .validation._registration import (

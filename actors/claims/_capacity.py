@@ -25,8 +25,9 @@ from ...rules import (
     reserving,
     total_of,
 )
+from ..derived._borrowers import BORROWERS
+from ..derived._ledger import MONTHS, POSTINGS
 from ..runtime._context import Context
-from ..runtime._ledger import MONTHS, POSTINGS
 from ._free_sums import FREE_SUMS
 from ._networks import HELD
 from ._reservation_names import RESERVATION_NAMES
@@ -34,7 +35,7 @@ from ._reservation_names import RESERVATION_NAMES
 RESERVED = "node_reserved"
 """The collection with the sums, by node id."""
 _EARLIER_RESERVED = "reserved_room"  # the sums of earlier versions, which rebuild them if they are missing
-_DERIVED = (RESERVED, _EARLIER_RESERVED, HELD, FREE_SUMS, RESERVATION_NAMES, POSTINGS, MONTHS)
+_DERIVED = (RESERVED, _EARLIER_RESERVED, HELD, FREE_SUMS, RESERVATION_NAMES, POSTINGS, MONTHS, BORROWERS)
 
 _ADDED: Key = 0
 """The key of the document that says which reservations are in the sums."""
@@ -113,6 +114,8 @@ def forget_reserved_resources(transaction: Transaction, collections: Iterable[st
     for collection in collections:
         for key, _ in transaction.documents(collection):
             transaction.delete_document(collection, key)
+        if collection in (POSTINGS, MONTHS, BORROWERS):
+            transaction.note_derived(0)
 
 
 def add_new(context: Context, leave: int = 0) -> None:

@@ -21,9 +21,9 @@ from ..claims._capacity import update_reserved
 from ..claims._checks import claim
 from ..claims._free_sums import update_free_sums
 from ..claims._names import update_names
+from ..derived._updates import end_backfill, update_derived
 from ..runtime._call import CallActor
 from ..runtime._context import Context, no_hook
-from ..runtime._ledger import mark_ledger_complete, update_ledger
 from ..runtime._tasks import REFUNDS
 from ._revisions import note_outcomes
 
@@ -174,7 +174,7 @@ def _write(context: Context, transaction: Transaction, step: Step, cause: Cause,
     if before is not None and case.terms.changes:
         note_outcomes(transaction, before, case)
     update_reserved(context, transaction, before, case)
-    update_ledger(transaction, case)
+    update_derived(transaction, before, case)
     if case.terms.sites or (before and before.terms.sites):
         update_names(transaction, before, case, cause.now)
     entry = context.documents.history.encode(
@@ -197,7 +197,7 @@ def write_new(context: Context, transaction: Transaction, opened: Step, cause: C
     epoch = max(transaction.number("epoch"), cause.now)
     if number == 1:  # not before, as only an empty store takes an archive
         transaction.raise_number(TERMS_COUNTER, TERMS_VERSION)
-        mark_ledger_complete(transaction)
+        end_backfill(transaction)
     case = opened.case.holding(rules.with_fields(opened.case.reservation, id=number, epoch=epoch))
     if (signature := cause.single_use) is not None:
         use = SignatureUse(case.reservation.id, str(signature.purpose))

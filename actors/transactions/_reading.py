@@ -9,8 +9,9 @@ from ...bcdb import Reader, Transaction
 from ...errors import InputError, Overloaded, Problem, Unavailable
 from ...rules import Resources
 from ..claims._capacity import BATCH, Reserved, add_all, add_new, reserved_in
+from ..derived._ledger import FarmLedger
+from ..derived._updates import backfill_batch, needs_backfill
 from ..runtime._context import Context
-from ..runtime._ledger import FarmLedger, fill_ledger, is_ledger_complete
 from ..runtime._tasks import Tasks
 from ._changes import expire, expire_due
 
@@ -71,8 +72,8 @@ def reading(context: Context, *, sums: bool = False, ledger: bool = False) -> It
         expire_due(context)
         if sums:
             add_new(context)
-        while ledger and _is_ledger_behind(context):
-            context.store.write(partial(fill_ledger, context))
+        while ledger and _needs_backfill(context):
+            context.store.write(partial(backfill_batch, context))
     except (Overloaded, Unavailable):
         if not context.store.drafts:
             raise
@@ -89,16 +90,16 @@ def reading(context: Context, *, sums: bool = False, ledger: bool = False) -> It
 def reading_ledger(context: Context, farm_id: int, farmer_tid: int) -> Iterator[FarmLedger]:
     """Open the complete ledger of a farm, as `reading` opens a reader."""
     with reading(context, ledger=True) as reader:
-        while not is_ledger_complete(reader):
+        while needs_backfill(reader):
             if not isinstance(reader, Transaction):
                 raise Unavailable("the store was just rebuilt; try again")
-            fill_ledger(context, reader)
+            backfill_batch(context, reader)
         yield FarmLedger(reader, farm_id, farmer_tid)
 
 
-def _is_ledger_behind(context: Context) -> bool:
+def _needs_backfill(context: Context) -> bool:
     with context.store.read() as reader:
-        return not is_ledger_complete(reader)
+        return needs_backfill(reader)
 
 
 @contextmanager
@@ -111,13 +112,13 @@ def current_tasks(context: Context) -> Iterator[Tasks]:
 
 
 def catch_up(context: Context) -> None:
-    """Update the table of tasks, the reserved capacity and the ledger, so that the next page does not have to."""
+    """Update the table of tasks, the reserved capacity and derived documents, so that the next page need not."""
     with current_tasks(context):
         pass
     with suppress(Overloaded, Unavailable):
         add_new(context, leave=BATCH)
-        if _is_ledger_behind(context):
-            context.store.write(partial(fill_ledger, context))
+        if _needs_backfill(context):
+            context.store.write(partial(backfill_batch, context))
 
 
 def reserved_by_node(context: Context) -> Mapping[str, Resources]:

@@ -7,6 +7,8 @@ import msgspec
 
 from ... import rules
 from ...bcdb import Filter, Reader, stored_clock
+from ..derived._borrowers import is_borrower
+from ..derived._updates import needs_backfill
 from ..runtime._context import Context
 from ._lost_nodes import offline_nodes
 
@@ -96,6 +98,8 @@ def payments_for(context: Context, case: rules.Case, bills: Iterable[rules.Bill]
 def _related(context: Context, reader: Reader, case: rules.Case) -> list[rules.Case]:
     """Return the customer's other reservations that may share a volume or a network with one."""
     reservation = case.reservation
+    if reservation.id and not is_borrower(reader, reservation.customer_tid) and not needs_backfill(reader):
+        return []
     data = reservation.data_reservation
     lenders = {gwid.reservation_id for _, _, gwid in rules.iter_foreign_mounts(data)}
     names = [each.name for each in data.networks] + [each.network_id for each in data.kubernetes]

@@ -11,8 +11,8 @@ from ...bcdb import Change, Filter, Transaction
 from ...errors import Overloaded, Unavailable
 from ...rules import Case
 from ..claims._names import NAMES_BY_GATEWAY, migrate_names
+from ..derived._ledger import update_ledger
 from ..runtime._context import Context
-from ..runtime._ledger import update_ledger
 from ..runtime._tasks import REFUNDS
 from ._changes import TERMS_COUNTER, TERMS_VERSION, record_of
 

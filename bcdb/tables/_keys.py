@@ -22,6 +22,7 @@ BACKED_UP = OWN + OWN  # counter: the time of the last backup
 BACKUP_FAILED = OWN * 3  # counter: the time of the last backup that failed
 LAST_COMMIT = OWN + b"\xfe"  # counter: the number of the last commit that changed reservations
 BACKUP_NAME = OWN + b"\xfd"  # counter: a random number that identifies the store in its backups
+LAST_DERIVED = OWN + b"\xfc"  # counter: the last reservation from which the host has derived its documents
 RING = OWN * 4  # the prefix of the rows with the ids that recent commits changed; it sorts after all counters
 
 BY_STATE, BY_NODE, BY_CUSTOMER, BY_EPOCH, BY_DEADLINE, BY_VALUE = (letter.encode() for letter in "sncedv")

@@ -191,6 +191,13 @@ class Reader:
         failed = self._counter(keys.BACKUP_FAILED)
         return failed if failed > self.last_backup() else 0
 
+    def last_derived(self) -> int:
+        """Return the id of `Transaction.note_derived`, or 0.
+
+        It is not exported or copied: another version may change the reservations there, and derive nothing from them.
+        """
+        return self._counter(keys.LAST_DERIVED)
+
     def first_epoch(self) -> int:
         """Return when the first reservation was registered, in Unix time; 0 if there is none."""
         return next((record.epoch for record in self.find()), 0)

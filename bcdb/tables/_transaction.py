@@ -139,6 +139,10 @@ class Transaction(Reader):
             self._view.put(COUNTERS, keys.BACKUP_NAME, keys.ID.pack(number))
         return self._counter(keys.BACKUP_NAME)
 
+    def note_derived(self, reservation_id: int) -> None:
+        """Store up to which reservation the host has derived its documents."""
+        self._view.put(COUNTERS, keys.LAST_DERIVED, keys.ID.pack(reservation_id))
+
     def count(self, state: int, more: int) -> None:
         """Change the number of reservations in a state."""
         key = keys.total(state)

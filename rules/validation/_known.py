@@ -175,6 +175,11 @@ def list_foreign_members(data: Data) -> list[Member]:
     return [member for member in iter_network_members(data) if member.network_id not in own]
 
 
+def borrows(data: Data) -> bool:
+    """Return whether a reservation uses a volume or a network of another one."""
+    return any(iter_foreign_mounts(data)) or bool(list_foreign_members(data))
+
+
 def _check_foreign_volumes(data: Data, others: Mapping[int, Data]) -> Iterator[Problem]:
     """Check that each mounted volume of another reservation exists, and is on the node of its container."""
     for path, container, gwid in iter_foreign_mounts(data):

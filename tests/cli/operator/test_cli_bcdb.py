@@ -32,7 +32,7 @@ def test_an_archive_makes_the_same_store_again(cli, deployed):
     assert (deployed / "all.bcdb").stat().st_mode & 0o777 == 0o600
     assert cli("bcdb", "import", "all.bcdb", "--store", "new", "--json").document == {"entries": count}
     finished = cli("bcdb", "restore", "all.bcdb", "--store", "restored")
-    assert finished.out == "Restored restored, verified: reservations 1, last id 1, documents 9.\n"
+    assert finished.out == "Restored restored, verified: reservations 1, last id 1, documents 8.\n"
     assert cli("bcdb", "copy", "new", "copied", "--json").document["problems"] == []
     for store in ("new", "restored", "copied"):
         assert cli("--store", store, "reservation", "get", "1", "--history", "--json").out == before
@@ -49,7 +49,7 @@ def test_an_archive_goes_through_a_pipe(cli, deployed):
 def test_a_backup_is_made_and_restored(cli, deployed):
     said = cli("bcdb", "backup", "saved").out
     assert said.startswith("Backed up ")
-    assert said.endswith(" bytes to saved, verified: reservations 1, last id 1, documents 9.\n")
+    assert said.endswith(" bytes to saved, verified: reservations 1, last id 1, documents 8.\n")
     document = cli("bcdb", "backup", "small", "--compact", "--no-verify", "--json").document
     assert (document["folder"], document["verified"], document["last_id"]) == ("small", False, 1)
     assert "use bcdb restore for a backup" in cli("bcdb", "import", "small", "--store", "new").err
@@ -151,7 +151,7 @@ def test_the_figures_of_a_store(cli):
         "layout": LAYOUT,
         "reservations": {"deploy": 1},
         "pending": 1,
-        "collections": {"farm": 1, "name_skeleton": 2, "node": 1, "reservation_postings": 1, "user": 4},
+        "collections": {"farm": 1, "name_skeleton": 2, "node": 1, "user": 4},
     }
     assert "total   1" in cli("bcdb", "stats").out
 

@@ -1,7 +1,4 @@
-"""The ledger: the postings of each reservation, and their sums by farm and month (``docs/store.md``, "Layout").
-
-Each change of a reservation updates both in its transaction. A store without a ledger gets one from `fill_ledger`.
-"""
+"""The ledger: the postings of each reservation, and their sums by farm and month (``docs/store.md``, "Layout")."""
 
 import time
 from collections import Counter, defaultdict
@@ -12,9 +9,8 @@ from typing import NamedTuple
 
 import msgspec
 
-from ...bcdb import Filter, Key, Reader, Transaction
+from ...bcdb import Reader, Transaction
 from ...rules import Case, Posting, list_postings
-from ._context import Context
 
 POSTINGS = "reservation_postings"
 """The collection with the postings, by reservation id."""
@@ -23,9 +19,6 @@ MONTHS = "farm_months"
 ALL_TIME = range(2**40)
 """The period without a beginning or an end, in Unix time."""
 
-_PROGRESS: Key = 0  # the document of `POSTINGS` with the next id that `fill_ledger` has to read
-_COMPLETE = b"complete"  # that document at the end
-_FILL_BATCH = 250  # reservations in one transaction
 _READ_BATCH = 50  # documents in one query
 
 Month = tuple[int, int]
@@ -78,31 +71,6 @@ def _add_to_month(transaction: Transaction, posting: Posting, times: int) -> Non
     with localcontext(prec=MAX_PREC):
         totals[group] = Total(*group, total.amount + times * posting.amount, total.postings + times)
     transaction.put_document(MONTHS, key, _encode([each for each in totals.values() if each.postings]))
-
-
-def is_ledger_complete(reader: Reader) -> bool:
-    """Return whether the ledger has all reservations."""
-    return reader.document(POSTINGS, _PROGRESS) == _COMPLETE or not reader.number("reservation")
-
-
-def mark_ledger_complete(transaction: Transaction) -> None:
-    """Store that the ledger has all reservations."""
-    transaction.put_document(POSTINGS, _PROGRESS, _COMPLETE)
-
-
-def fill_ledger(context: Context, transaction: Transaction) -> None:
-    """Add the next batch of reservations to an incomplete ledger."""
-    if is_ledger_complete(transaction):
-        return
-    next_id = int(transaction.document(POSTINGS, _PROGRESS) or 1)
-    records = list(islice(transaction.find(Filter(from_id=next_id)), _FILL_BATCH))
-    for record in records:
-        if case := context.documents.readable(record):
-            update_ledger(transaction, case)
-    if len(records) < _FILL_BATCH:
-        mark_ledger_complete(transaction)
-    else:
-        transaction.put_document(POSTINGS, _PROGRESS, str(records[-1].id + 1).encode())
 
 
 class FarmLedger(NamedTuple):
