@@ -8,7 +8,7 @@ from contextlib import suppress
 from queue import SimpleQueue
 from threading import Lock
 from types import TracebackType
-from typing import TYPE_CHECKING, Any, Protocol
+from typing import TYPE_CHECKING, Any, NamedTuple, Protocol
 
 if TYPE_CHECKING:
     import asyncio
@@ -41,6 +41,15 @@ class BlockingReply(SimpleQueue[tuple[Any, BaseException | None]]):
         self.put((None, (exc_info or sys.exc_info())[1]))
 
 
+_Answers = list[Callable[[], None]]  # each sets the outcome of a future
+
+
+class _Batch(NamedTuple):
+    loop: asyncio.AbstractEventLoop
+    answers: _Answers
+    timer: asyncio.TimerHandle  # passes the answers on if the actor stays busy
+
+
 class AnswerBatches:
     """Passes the answers of a busy actor to an event loop together, and those of an idle one at once.
 
@@ -54,29 +63,37 @@ class AnswerBatches:
     def __init__(self, waiting: Callable[[], int]) -> None:
         self._waiting = waiting
         self._lock = Lock()
-        self._loop: asyncio.AbstractEventLoop | None = None  # that of the latest batch
-        self._batch: list[Callable[[], None]] = []
+        self._batch: _Batch | None = None  # the one that takes answers
+
+    def expect(self, loop: asyncio.AbstractEventLoop) -> None:
+        """Open a batch if the actor is busy. The loop calls this, so the actor need not wake it to set the timer."""
+        with self._lock:
+            is_open = self._batch is not None and self._batch.loop is loop
+            if self._waiting() and not is_open:
+                answers: _Answers = []
+                self._batch = _Batch(loop, answers, loop.call_later(_MAX_DELAY, self._flush, answers))
 
     def deliver(self, loop: asyncio.AbstractEventLoop, settle: Callable[[], None]) -> None:
         """Let a loop call ``settle``, from any thread. Raises `RuntimeError` if the loop has closed."""
         with self._lock:
-            is_first = loop is not self._loop or not self._batch
-            if is_first:
-                self._loop = loop
-                self._batch = []
             batch = self._batch
-            batch.append(settle)
-        if not self._waiting():
-            loop.call_soon_threadsafe(self._flush, batch)
-        elif is_first:
-            loop.call_soon_threadsafe(loop.call_later, _MAX_DELAY, self._flush, batch)
+            answers = batch.answers if batch and batch.loop is loop else None
+            if answers is not None:
+                answers.append(settle)
+        if answers is None:
+            loop.call_soon_threadsafe(settle)
+        elif not self._waiting():
+            loop.call_soon_threadsafe(self._flush, answers)
 
-    def _flush(self, batch: list[Callable[[], None]]) -> None:
+    def _flush(self, answers: _Answers) -> None:
+        """Close a batch, and pass on its answers. Doing so again has no effect."""
         with self._lock:
-            taken = batch.copy()
-            batch.clear()
-        for settle in taken:
+            if self._batch and self._batch.answers is answers:
+                self._batch.timer.cancel()
+                self._batch = None
+        for settle in answers:
             settle()
+        answers.clear()
 
 
 class AsyncReply:
@@ -85,6 +102,7 @@ class AsyncReply:
     def __init__(self, future: asyncio.Future[Any], batches: AnswerBatches | None = None) -> None:
         self._future = future
         self._batches = batches or AnswerBatches(waiting=lambda: 0)
+        self._batches.expect(future.get_loop())
 
     def set(self, value: object = None) -> None:
         """Answer with a value."""
