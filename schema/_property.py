@@ -1,6 +1,5 @@
 """Parses the properties of a schema, and reads values with parts: lists and free data."""
 
-import copy
 import json
 import keyword
 import math
@@ -10,7 +9,7 @@ from dataclasses import dataclass
 from functools import lru_cache
 from typing import NamedTuple
 
-from msgspec import UNSET
+from msgspec import UNSET, to_builtins
 
 from ..errors import Problem
 from ._conversion import MAXIMUM_DEPTH, Conversion, Refusal, Value, brief, checked_text, field_name, near_miss, shown
@@ -70,7 +69,7 @@ class FreeKind(Kind):
     """``dict``: an object with string keys; ``json``: any JSON value except a string, which is parsed as JSON."""
 
     def __init__(self, name: str, basis: type) -> None:
-        super().__init__(name, hooked_type(name, basis, self._decoded), {}, default=_parse, shows=_copy_data)
+        super().__init__(name, hooked_type(name, basis, self._decoded), {}, default=_parse, shows=to_builtins)
         self._basis = basis
 
     def _decoded(self, value: object) -> Value:
@@ -93,10 +92,6 @@ class FreeKind(Kind):
 def _has_only_strings(value: object) -> bool:
     """Return whether free data is an object of strings. That is the common case, such as an environment."""
     return isinstance(value, dict) and {str}.issuperset(map(type, (*value, *value.values())))
-
-
-def _copy_data(value: Value) -> Value:
-    return dict(value) if _has_only_strings(value) else copy.deepcopy(value)
 
 
 def _parse(text: str) -> Value:

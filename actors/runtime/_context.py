@@ -172,12 +172,18 @@ class Context:
 
     def farm_of(self, node_id: str) -> int:
         """Return the id of a node's farm; 0 if the directory does not know the node."""
-        return next((node.farm_id for node in _found(self.directory.get_node, (node_id,)).values()), 0)
+        try:
+            return self.directory.get_node(node_id).farm_id
+        except NotFound:
+            return 0
 
     def account_of(self, farm_id: int, farmer_tid: int) -> str | None:
         """Return where a farm is paid now; None if it is gone, or belongs to another farmer."""
-        farm: Any = _found(self.directory.get_farm, (farm_id,)).get(farm_id)
-        if farm is None or farm.threebot_id != farmer_tid or not hasattr(farm, "wallet_addresses"):
+        try:
+            farm: Any = self.directory.get_farm(farm_id)
+        except NotFound:
+            return None
+        if farm.threebot_id != farmer_tid or not hasattr(farm, "wallet_addresses"):
             return None
         return str(next(iter(farm.wallet_addresses), ""))
 

@@ -59,8 +59,9 @@ def _ran_before_clock(context: Context, reader: Reader, reservation: rules.Reser
 
 def _running_nodes(case: rules.Case) -> set[str]:
     """Return the nodes that have to run something of a reservation now."""
-    farmers = case.running_farmers() if case.state is rules.NextAction.deploy else ()
-    return set[str]().union(*map(case.nodes_of, farmers)) - case.lost_nodes()
+    if case.state is not rules.NextAction.deploy:
+        return set()
+    return {node_id for farmer in case.running_farmers() for node_id in case.nodes_of(farmer)} - case.lost_nodes()
 
 
 class _Accounts:

@@ -43,10 +43,12 @@ def added_prices(case: Case, until: int = 0) -> tuple[Price, ...]:
 
     Without ``until``, return the price of the latest request, as it was then, at the farmers who have not answered it.
     """
+    if not until and not case.terms.requests:
+        return ()
     farmers = tuple(case.running_farmers())
     without = tuple(case.lost_nodes())
     shares: Mapping[str, Share] = compute_current_shares(case) if until else {}
-    if not until and case.terms.requests:
+    if not until:
         farmers = quorum(case, Purpose.extend_paid).missing
         request = case.terms.requests[-1]
         until = request.until

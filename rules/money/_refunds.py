@@ -203,6 +203,8 @@ def _iter_debts(case: Case) -> Iterator[tuple[Bill, Split]]:
 def _may_have_debts(case: Case) -> bool:
     """Return whether anything has happened that can cause a refund. This spares most reservations their bills."""
     terms = case.terms
+    if not (case.reservation.signatures_farmer or terms.paid or terms.changes):  # nothing was paid
+        return False
     if terms.lost or terms.gone or any(answer.is_late for answer in terms.paid):
         return True
     if terms.stopped and (terms.paid or terms.changes):

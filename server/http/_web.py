@@ -197,7 +197,7 @@ def http_app(state: ServerState) -> Starlette:
         return await (show_missing(request) if is_page else on_error(request, error))
 
     events = ("GET", BASE + EVENTS.path, Streams(state).answer)
-    specs = [*monitoring, *call_routes(state), *docs_routes(state), *session_routes(state), events]  # tried in order
+    specs = [*call_routes(state), *monitoring, *docs_routes(state), *session_routes(state), events]  # tried in order
     return _application(state, [*routes(specs), *legacy_routes(state), *dashboard_routes(site)], {404: on_missing})
 
 
