@@ -63,7 +63,7 @@ _FROM_2 = """
 """Layout 2 had a table for the numbers of reservations in each state, columns for queues, and counters that are 0."""
 
 _UPGRADES = {2: _FROM_2, 3: "", 4: "", 5: "", 6: "", 7: "", 8: "", 9: ""}
-"""The migration from each earlier layout. From 3 on, the tables are the same, but reservations lack some fields."""
+"""The migration from each earlier layout. From 3 on, the tables are the same, but hold less."""
 
 _HAS_LAYOUT = """
     SELECT count(*) FROM information_schema.tables

@@ -1,7 +1,9 @@
 """Containers that use disks and networks of other orders: both sides are warned before something is lost."""
 
 import pytest
+from support.revisions import App
 
+from workloadmanager.actors import catch_up, forget_reserved_resources
 from workloadmanager.rules import format_gwid
 
 
@@ -9,7 +11,7 @@ from workloadmanager.rules import format_gwid
 def lender(new_world):
     """An order with a disk and a network on the first node, which runs for an hour. Nothing writes to the disk."""
     data = new_world.every_kind()
-    data["containers"][0]["volumes"] = []
+    data["containers"][0] |= {"volumes": [], "interactive": False}
     return new_world.bring("deploy", data)
 
 
@@ -61,6 +63,29 @@ def test_a_reservation_says_what_ends_before_it(new_world, lender):
         f"container {lasting.id}-1 uses volume {lender.id}-3, which is deleted",
         f"container {lasting.id}-1 uses network {network_of(lender)}, which is deleted",
     ]
+
+
+def test_a_lender_is_warned_of_a_mount_that_a_revision_adds(new_world, lender):
+    app = App(new_world)
+    assert new_world.status(lender).warnings == []
+    app.change(app.edited(4, volumes=[{"volume_id": format_gwid(lender.id, 3), "mountpoint": "/shared"}]))
+    assert new_world.status(lender).warnings == [f"container {app.id}-4 (web) uses its volume {lender.id}-3"]
+
+
+def test_a_lender_is_warned_before_and_after_a_server_has_rebuilt_its_documents(new_world, lender):
+    one = using(new_world, lender, volumes=[])
+    expected = [f"container {one.id}-1 uses its network {network_of(lender)}"]
+    new_world.manager.store.write(forget_reserved_resources)
+    assert new_world.status(lender).warnings == expected
+    catch_up(new_world.manager._runtime.context)
+    assert new_world.status(lender).warnings == expected
+
+
+def test_no_other_reservation_is_read_if_the_customer_never_borrowed(new_world, lender, decoded):
+    new_world.register(new_world.order(description=f"mentions {network_of(lender)}"))
+    decoded.clear()
+    assert new_world.status(lender).warnings == []
+    assert decoded == [lender.id]
 
 
 def test_lists_have_no_warnings(new_world, lender):

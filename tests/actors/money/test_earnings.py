@@ -1,10 +1,14 @@
 """What farms have earned, by month and by payment."""
 
+import io
+
 import pytest
 from support.money import DAY, disks, second_node, set_prices
 from support.world import OPERATOR, STRANGER, node, user
 
+import workloadmanager
 from workloadmanager.actors import catch_up, forget_reserved_resources
+from workloadmanager.bcdb import copy_store
 from workloadmanager.errors import PermissionDenied, Unavailable
 
 
@@ -141,3 +145,26 @@ def test_earnings_that_have_to_be_rebuilt_can_be_read_while_the_disk_is_full(new
     with monkeypatch.context() as patch:
         patch.setattr(new_world.manager.store, "write", refuse)
         assert new_world.call("farms_earnings", farm_id=1) == before
+
+
+def test_an_import_corrects_what_an_earlier_version_did_not_post(new_world, monkeypatch):
+    order = pay_one_euro(new_world)
+    with monkeypatch.context() as patch:
+        patch.setattr("workloadmanager.actors.derived._updates.update_ledger", lambda *_: None)
+        new_world.call("sign_delete", caller=OPERATOR, reservation_id=order.id)
+        pay_one_euro(new_world)
+    archive = io.BytesIO()
+    new_world.manager.store.export(archive)
+    with workloadmanager.start(":memory:", clock=new_world.clock, packages=None) as manager:
+        manager.store.load(io.BytesIO(archive.getvalue()))
+        assert [(each.received, each.owed) for each in manager.farms_earnings(farm_id=1).months] == [("2.00", "1.00")]
+
+
+def test_a_second_copy_has_the_earnings_even_if_its_source_was_just_rebuilt(new_world):
+    source = new_world.manager.store
+    with workloadmanager.start(":memory:", clock=new_world.clock, packages=None) as manager:
+        for received in ("1.00", "2.00"):
+            pay_one_euro(new_world)
+            source.write(forget_reserved_resources)
+            copy_store(source, manager.store)
+            assert [each.received for each in manager.farms_earnings(farm_id=1).months] == [received]

@@ -1,4 +1,4 @@
-"""What the tests of money share."""
+"""What the tests of the actors share."""
 
 import pytest
 
