@@ -21,7 +21,7 @@ from .runtime._access import (
 from .runtime._call import CallActor
 from .transactions._changes import METADATA, record_of
 from .transactions._reading import Page, check_numbers, reading
-from .transactions._status import Statuses, warnings_for
+from .transactions._status import Statuses
 
 
 class ReservationGet(CallActor):
@@ -81,7 +81,7 @@ class ReservationGet(CallActor):
             more["metadata"] = notes.decode() if notes and sees_secrets(self._caller, case) else ""
         if status:
             readable = with_visible_results(self._caller, case)
-            more["status"] = Statuses(context).of(readable, until, warnings_for(context, readable), deleted_by)
+            more["status"] = Statuses(context).of(readable, until, deleted_by, with_warnings=True)
         if not more:
             return visible.reservation
         schema = context.registry.get(larger_reply(self._call.name, {"history": history, "status": status}))

@@ -94,19 +94,21 @@ class NodeLookups:
 
         A poll is stored only every ten minutes; later ones are only in the server's metrics.
         """
-        found = self._store.get_documents({"node": node_ids, AVAILABILITY.collection: node_ids})
-        nodes = summaries_of(found["node"])
-        offers = AVAILABILITY.among(found[AVAILABILITY.collection].items())
-        return {key: max(nodes[key].updated, each.seen) for key, each in offers.items() if each.seen and key in nodes}
+        _, polls = self._read_polls(node_ids)
+        return polls
 
     def last_seen(self, node_ids: Collection[str], /) -> Mapping[str, int]:
         """Return the result of `last_polls`, and the last report of nodes that have only reported their capacity."""
-        seen = dict(self.last_polls(node_ids))
-        others = self._store.get_documents({"node": [node_id for node_id in node_ids if node_id not in seen]})
-        for node_id, node in summaries_of(others["node"]).items():
-            if _has_capacity(node):
-                seen[str(node_id)] = node.updated
-        return seen
+        nodes, polls = self._read_polls(node_ids)
+        return {str(node_id): node.updated for node_id, node in nodes.items() if _has_capacity(node)} | polls
+
+    def _read_polls(self, node_ids: Collection[str]) -> tuple[dict[Key, EntrySummary], dict[str, int]]:
+        """Return some nodes, and the result of `last_polls` for them."""
+        found = self._store.get_documents({"node": node_ids, AVAILABILITY.collection: node_ids})
+        nodes = summaries_of(found["node"])
+        offers = AVAILABILITY.among(found[AVAILABILITY.collection].items())
+        polls = {key: max(nodes[key].updated, each.seen) for key, each in offers.items() if each.seen and key in nodes}
+        return nodes, polls
 
     def _with_farms(
         self, node_ids: Collection[str], of_farms: Collection[str], others: Mapping[str, Iterable[Key]]

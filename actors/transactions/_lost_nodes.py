@@ -18,8 +18,6 @@ def offline_nodes(context: Context, node_ids: Collection[str]) -> dict[str, int]
 
     A node that was never seen is not among them.
     """
-    if not node_ids:
-        return {}
     now = context.clock()
     polled = context.meters.polls.times
     suspects = [node_id for node_id in node_ids if not is_online(polled.get(node_id, 0), now)]

@@ -1,6 +1,6 @@
 """The status of reservations, which calls add to their reply on request."""
 
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from typing import TypeVar
 
 import msgspec
@@ -28,18 +28,21 @@ class _OfReplies(rules.Wording):
         return f"the farmer {self._context.name_of(tid)}"
 
 
-def warnings_for(context: Context, case: rules.Case, wording: rules.Wording | None = None) -> list[str]:
+def warnings_for(context: Context, case: rules.Case, wording: rules.Wording) -> list[str]:
     """Return the warnings of a reservation, which need not be stored yet."""
+    return _list_warnings(context, case, wording, offline_nodes(context, _running_nodes(case)))
+
+
+def _list_warnings(context: Context, case: rules.Case, wording: rules.Wording, offline: Mapping[str, int]) -> list[str]:
+    """Return the same, given its `offline_nodes`."""
     if case.state > rules.NextAction.deploy:
         return []
     reservation = case.reservation
-    wording = wording or _OfReplies(context)
     interactive = {each.node_id for each in reservation.data_reservation.containers if each.interactive}
     nodes = context.availability_of(interactive) if interactive else {}
     with context.store.read() as reader:
         others = _related(context, reader, case)
         ran_before = _ran_before_clock(context, reader, reservation)
-    offline = offline_nodes(context, _running_nodes(case))
     names = context.names_of(offline) if offline else {}
     offline = {wording.node(node_id, names.get(node_id, "")): seen for node_id, seen in offline.items()}
     now = context.deadline_time() if case.terms.backups else 0
@@ -128,22 +131,24 @@ class Statuses:
         )
         self._accounts = _Accounts(context)
         self._names: dict[int, str] = {}
-        self._offline: dict[str, bool] = {}
+        self._checked_nodes: set[str] = set()
+        self._offline: dict[str, int] = {}
 
     def _find_name(self, tid: int) -> str:
         if tid not in self._names:
             self._names[tid] = self._context.name_of(tid)
         return self._names[tid]
 
-    def _is_offline(self, node_id: str) -> bool:
-        if node_id not in self._offline:
-            self._offline[node_id] = bool(offline_nodes(self._context, (node_id,)))
-        return self._offline[node_id]
+    def _find_offline(self, node_ids: set[str]) -> dict[str, int]:
+        if unchecked := node_ids - self._checked_nodes:
+            self._offline |= offline_nodes(self._context, unchecked)
+            self._checked_nodes |= unchecked
+        return {node_id: self._offline[node_id] for node_id in node_ids if node_id in self._offline}
 
-    def of(self, case: rules.Case, until: int = 0, warnings: Sequence[str] = (), deleted_by: str = "") -> object:
+    def of(self, case: rules.Case, until: int = 0, deleted_by: str = "", *, with_warnings: bool = False) -> object:
         """Return the status of a reservation. ``until`` and ``deleted_by`` are as `reservation_get` takes them."""
         settled = rules.as_deleted(case, self._now, by_operator=deleted_by == "operator") if deleted_by else case
-        offline = set(filter(self._is_offline, _running_nodes(case)))
+        offline = self._find_offline(_running_nodes(case))
         statuses = rules.statuses_of(case, offline)
         workloads = [msgspec.convert(each, self._new_workload, from_attributes=True) for each in statuses]
         tasks = [
@@ -169,7 +174,7 @@ class Statuses:
             name=case.terms.name,
             revision=case.revision,
             waiting=case.proposal.number if case.proposal else 0,
-            warnings=list(warnings),
+            warnings=_list_warnings(self._context, case, _OfReplies(self._context), offline) if with_warnings else [],
             refunds=[self._new_refund(**msgspec.structs.asdict(each)) for each in rules.refunds_of(settled)],
             payments=[self._new_payment(**msgspec.to_builtins(each)) for each in payments],
             replaces=case.terms.replaces,

@@ -213,7 +213,7 @@ def _may_have_debts(case: Case) -> bool:
         return True
     if any(_is_ended_by_operator(case, farmer) for farmer in terms.stopped):
         return True
-    return not quorum(case, Purpose.farmer).reached
+    return case.is_over and not quorum(case, Purpose.farmer).reached
 
 
 def _parse_amount(amount: str, price: Price) -> int:
