@@ -9,7 +9,7 @@ from typing import NamedTuple
 
 import msgspec
 
-from ...bcdb import Reader, Transaction
+from ...bcdb import Reader, Record, Transaction
 from ...rules import Case, Posting, list_postings
 
 POSTINGS = "reservation_postings"
@@ -20,6 +20,7 @@ ALL_TIME = range(2**40)
 """The period without a beginning or an end, in Unix time."""
 
 _READ_BATCH = 50  # documents in one query
+_LISTED = 1  # the only value in the indexes of `POSTINGS`
 
 Month = tuple[int, int]
 """A year and a month, in UTC."""
@@ -50,9 +51,7 @@ def update_ledger(transaction: Transaction, case: Case) -> None:
     after = list_postings(case)
     if after == before:
         return
-    indexed = {_name_farm_index(posting.farm_id): 1 for posting in after}
-    indexed |= {_name_credit_index(each.farm_id, each.farmer_tid): 1 for each in after if each.column == "credit"}
-    transaction.put_document(POSTINGS, reservation_id, _encode(after), indexed=indexed)
+    transaction.put_document(POSTINGS, reservation_id, _encode(after), indexed=_build_index_values(after))
     difference = Counter(after)
     difference.subtract(before)
     for posting, times in difference.items():
@@ -65,7 +64,8 @@ def _add_to_month(transaction: Transaction, posting: Posting, times: int) -> Non
     year, month = _get_month(posting.time)
     key = f"{posting.farm_id}-{year}-{month:02}"
     stored = transaction.document(MONTHS, key)
-    totals = {(each.farmer_tid, each.currency, each.column): each for each in _decode_totals(stored or _encode([]))}
+    earlier = _decode_totals(stored) if stored else []
+    totals = {(each.farmer_tid, each.currency, each.column): each for each in earlier}
     group = posting.farmer_tid, posting.currency, posting.column
     total = totals.get(group, Total(*group, Decimal(0), 0))
     with localcontext(prec=MAX_PREC):
@@ -86,7 +86,7 @@ class FarmLedger(NamedTuple):
         last = _get_month(period.stop - 1)
         outside = _get_month(period.start - 1), _get_month(period.stop)
         months = {month: totals for month, totals in self._iter_months() if first <= month <= last}
-        if months.keys().isdisjoint(outside):
+        if months.keys().isdisjoint(outside):  # they all count whole
             return months
         months = defaultdict(list)
         for _, postings in self._iter_postings(period):
@@ -94,15 +94,19 @@ class FarmLedger(NamedTuple):
                 months[_get_month(each.time)].append(Total(each.farmer_tid, each.currency, each.column, each.amount, 1))
         return months
 
-    def find_ids(self, period: range, from_id: int) -> Iterator[int]:
+    def find_records(self, period: range, from_id: int) -> Iterator[Record]:
         """Yield the reservations with a payment in a period, in the order of their ids."""
-        for reservation_id, postings in self._iter_postings(period, from_id):
-            if any(posting.column in ("received", "credit") for posting in postings):
-                yield reservation_id
+        ids = (
+            reservation_id
+            for reservation_id, postings in self._iter_postings(period, from_id)
+            if any(posting.column in ("received", "credit") for posting in postings)
+        )
+        while batch := list(islice(ids, _READ_BATCH)):
+            yield from self.reader.get_each(batch)
 
     def find_ids_on_credit(self) -> Iterator[int]:
         """Yield the reservations with a payment that the farmer has yet to confirm, in the order of their ids."""
-        return map(int, self.reader.lookup(POSTINGS, _name_credit_index(self.farm_id, self.farmer_tid), 1))
+        return map(int, self.reader.lookup(POSTINGS, _name_credit_index(self.farm_id, self.farmer_tid), _LISTED))
 
     def includes(self, farm_id: int, farmer_tid: int) -> bool:
         """Return whether a payment to a farm and a farmer belongs here."""
@@ -117,15 +121,22 @@ class FarmLedger(NamedTuple):
 
     def _iter_postings(self, period: range, from_id: int = 0) -> Iterator[tuple[int, list[Posting]]]:
         """Yield the id of each reservation of the farm, with its postings in a period."""
-        ids = self.reader.lookup(POSTINGS, _name_farm_index(self.farm_id), 1, after=max(from_id - 1, 0))
+        ids = self.reader.lookup(POSTINGS, _name_farm_index(self.farm_id), _LISTED, after=max(from_id - 1, 0))
         while batch := list(islice(ids, _READ_BATCH)):
             for key, stored in self.reader.get_documents(POSTINGS, batch).items():
                 postings = [posting for posting in _decode_postings(stored) if posting.time in period]
                 yield int(key), [posting for posting in postings if self.includes(posting.farm_id, posting.farmer_tid)]
 
 
+def _build_index_values(postings: list[Posting]) -> dict[str, int]:
+    """Each farm has its own indexes: a reservation can pay several farms, but has only one value in an index."""
+    names = [_name_farm_index(posting.farm_id) for posting in postings]
+    on_credit = [posting for posting in postings if posting.column == "credit" and posting.amount]
+    names += [_name_credit_index(posting.farm_id, posting.farmer_tid) for posting in on_credit]
+    return dict.fromkeys(names, _LISTED)
+
+
 def _name_farm_index(farm_id: int) -> str:
-    """Each farm has its own index: a reservation can pay several farms, but has only one value in an index."""
     return f"farm-{farm_id}"
 
 

@@ -102,7 +102,8 @@ def payments_for(context: Context, case: rules.Case, bills: Iterable[rules.Bill]
 def _related(context: Context, reader: Reader, case: rules.Case) -> list[rules.Case]:
     """Return the customer's other reservations that may share a volume or a network with one."""
     reservation = case.reservation
-    if reservation.id and not is_borrower(reader, reservation.customer_tid) and not needs_backfill(reader):
+    is_derived = bool(reservation.id) and not needs_backfill(reader)  # a dry run has no id, and is not stored
+    if is_derived and not is_borrower(reader, reservation.customer_tid):
         return []
     data = reservation.data_reservation
     lenders = {gwid.reservation_id for _, _, gwid in rules.iter_foreign_mounts(data)}

@@ -75,9 +75,7 @@ def _change_for(context: Context, case: Case) -> Change[None] | None:
         added["rates"] = rules.recover_rates(case, known.tariffs)
         farms = {node_id: tariff.farm_id for node_id, tariff in known.tariffs.items()}
         for price in terms.prices:
-            if (
-                price.farm_id not in farms.values()
-            ):  # its nodes may have left it, and its reservations are listed by nodes
+            if price.farm_id not in farms.values():  # its nodes may have left it, and its lists go by nodes
                 former += [(price.farm_id, node_id) for node_id in case.nodes_of(price.farmer_tid)]
     if not added and not (case.is_over and rules.refunds_of(case)):
         return None

@@ -56,8 +56,7 @@ class FarmsEarnings(EntryCall):
         now = context.deadline_time()
         name_of = cache(context.name_of)
         rows = list[object]()
-        records = ledger.reader.get_each(ledger.find_ids(period, cursor))
-        for record in page.filled_from(records):
+        for record in page.filled_from(ledger.find_records(period, cursor)):
             case = context.documents.readable(record)
             if case is None:
                 continue

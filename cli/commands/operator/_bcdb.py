@@ -49,7 +49,7 @@ def check(session: Session) -> None:
 
 @command("bcdb rebuild")
 def rebuild(session: Session) -> None:
-    """Rebuild all indexes, the reserved capacity of nodes and the earnings of farms, in one transaction."""
+    """Rebuild all indexes in one transaction. Reserved capacity and earnings are rebuilt at their next use."""
     with session.store() as store, show_progress(session, "Rebuilding") as progress:
         count = store.rebuild(progress)
         store.write(actors.forget_reserved_resources)
