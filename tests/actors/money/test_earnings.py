@@ -61,7 +61,7 @@ def test_earnings_read_only_the_reservations_that_they_list(new_world, decoded):
     assert decoded == [first.id]
 
 
-def test_earnings_are_right_after_the_store_has_forgotten_its_last_changes(new_world):
+def test_earnings_stay_right_when_the_indexes_are_rebuilt(new_world):
     new_world.bring("deploy", disks(new_world, {new_world.north: 10}))
     assert months(new_world)[0][:3] == ("2027-01", 1, "1.00")
     new_world.bring("deploy", disks(new_world, {new_world.north: 10}))
