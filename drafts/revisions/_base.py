@@ -74,9 +74,12 @@ class Version:
         return cls(number, text, to_dict(data), options, *beside)
 
     def of(self, kind: str) -> dict[int, Entry]:
-        """Return the workloads of a list, each with its options, by id."""
-        workloads = {each["workload_id"]: each for each in self.data[kind]}
-        return {number: Entry(each, self.options.get(number, {})) for number, each in workloads.items()}
+        """Return the workloads of a list by id. Each has options, if only its ``workload_id``."""
+        entries = {}
+        for fields in self.data[kind]:
+            number = fields["workload_id"]
+            entries[number] = Entry(fields, self.options.get(number, {"workload_id": number}))
+        return entries
 
     @property
     def services(self) -> dict[int, Entry]:

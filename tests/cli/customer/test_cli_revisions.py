@@ -152,3 +152,14 @@ def test_a_deletion_of_data_that_waits_is_neither_replaced_nor_taken_back_by_the
     shop.up("order.yaml --delete-data data", 3)
     assert "Nothing differs from revision 3" in shop.up("order.yaml", 3).out
     assert "remove volume data" in shop.run("reservation sign change 1 --key bob").out
+
+
+def test_an_app_whose_workloads_have_no_names_is_rolled_back(shop):
+    container = "{flist: 'nginx:1', volumes: [{volume_id: '-2', mountpoint: /data}], workload_id: 1}"
+    shop.write(f"containers: [{container}]\nvolumes: [{{workload_id: 2, size: 1 GiB}}]\n", "order.yaml")
+    shop.up("order.yaml")
+    shop.edit("nginx:1", "nginx:2", "order.yaml")
+    shop.up("order.yaml")
+    shop.run("reservation rollback 1 --yes")
+    assert shop.runs["1-1"]["flist"].endswith("nginx:1")
+    assert "options" not in shop.text()
