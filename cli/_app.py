@@ -31,6 +31,7 @@ from ._command import (
     Misuse,
     shared_by,
 )
+from ._file_option import make_file_option
 from ._lazy import bcdb
 from ._text import error_lines, json_text, shell_argument
 
@@ -107,7 +108,7 @@ def application() -> Group:
         if option.opts[0] in OLD_OPTIONS:
             option.help = "An old form of the command completion."
             option.rich_help_panel = OLD_NAMES
-    program.params += shared_by("")
+    program.params += [make_file_option(program.params), *shared_by("")]
     program.commands |= {word: partial(_load, word) for words in ROLES.values() for word in words}
     return cast("Group", program)
 

@@ -16,6 +16,7 @@ from typer.core import TyperCommand, TyperGroup
 from typer.main import get_command
 
 from ..errors import WorkloadManagerError
+from ._file_option import READS_COMPOSE, find_file_conflict, make_file_option
 from ._session import LOCAL, REMOTE, Session
 from ._text import Column, Style, on_screen, paint, table
 
@@ -181,6 +182,8 @@ def command(words: str, *examples: str, shared: tuple[str, ...] | None = None) -
         def make() -> Any:  # noqa: ANN401 - typer's type has no public name
             made = _typer_command(function, name=name, cls=Command, epilog=epilog)
             made.help = f"{SUMMARIES[words]}\n\n{made.help}" if words in SUMMARIES else made.help
+            if words in READS_COMPOSE:
+                made.params.append(make_file_option(made.params))
             made.params += [each for each in options if each.name != "as_csv" or name in LISTS]
             return made
 
@@ -319,7 +322,7 @@ class Command(_Common, TyperCommand):
     def invoke(self, ctx: Any) -> None:  # noqa: ANN401 - as above
         """Run the function, unless the shared options contradict each other."""
         try:
-            if problem := _format_conflict(ctx) or _target_conflict(ctx):
+            if problem := _format_conflict(ctx) or _target_conflict(ctx) or find_file_conflict(ctx):
                 ctx.fail(problem)
             super().invoke(ctx)
             ctx.update_login()

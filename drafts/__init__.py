@@ -100,6 +100,8 @@ from .compose import (
     read_pasted,
     reservation_name,
 )
+from .compose import ComposeFiles as ComposeFiles
+from .compose import find_compose_files as find_compose_files
 from .compose import is_password_name as is_password_name
 from .finishing._images import Logins, check_images
 from .finishing._kept import append_copies as append_copies

@@ -6,7 +6,7 @@ Where a key is read
     _environment    environment, env_file
     _mounts         volumes, tmpfs, configs, secrets; _volume_names names the volumes
     _links          depends_on, links, networks, container_name, hostname
-    _image_keys     image, build; _dockerfile says where a built image has its code
+    _image_keys     image, build, pull_policy
     _load           name, profiles, x-workloadmanager; it calls all the others, so begin there
     _publish_key    x-workloadmanager.publish, and --publish
 Shared by these
@@ -14,6 +14,7 @@ Shared by these
     _reader         typed access to values; collects errors and notes
     _interpolation  ``${NAME}``, and files such as ``.env``
     _folder         the files beside the Compose file
+    _selection      which Compose files a folder has; ``COMPOSE_FILE``
     _project        the result: `Project`, `Service`, `Volume`
     _spec           what a project orders
     _pitfalls       notes on heaps, on ports that cannot be public, and on the folder of PostgreSQL
@@ -27,6 +28,8 @@ from ._load import is_compose, read_compose, reservation_name
 from ._pasted import Pasted, read_pasted
 from ._project import Build as Build
 from ._project import Choices, Deployed, Project, Reading, Service, Volume
+from ._selection import ComposeFiles as ComposeFiles
+from ._selection import find_compose_files as find_compose_files
 from ._spec import read_project_spec
 
 __all__ = ["Choices", "Deployed", "Folder", "Project", "Reading", "Service", "Volume"]

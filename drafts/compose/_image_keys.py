@@ -7,10 +7,10 @@ from dataclasses import replace
 
 from ...errors import InputError
 from ...schema import brief
+from ..building._dockerfile import Dockerfile
 from ..building._names import name_repository
 from ..inputs._requirements import image_address
 from . import _keys as keys
-from ._dockerfile import has_code_at
 from ._folder import joined
 from ._project import Build, Reading, Service
 from ._reader import Reader
@@ -120,7 +120,7 @@ def is_built_in(reader: Reader, service: Service, source: str, target: str) -> b
         if reader.folder.kind(name) == "file":
             content = reader.folder.read(name, MAX_FILE_SIZE).content
             reader.spend(build.part, len(content))
-            return has_code_at(content.decode("utf-8-sig", "replace"), build.target, target)
+            return Dockerfile(content).read_stage(build.target).has_code_at(target)
     return False
 
 

@@ -4,7 +4,7 @@ import re
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import replace
-from pathlib import PurePath
+from pathlib import Path, PurePath
 from unicodedata import normalize
 
 from ...amounts import millicores_in, size_in
@@ -24,6 +24,7 @@ from ._pitfalls import note_pitfalls
 from ._project import Choices, Deployed, Project, Service, Volume
 from ._publish_key import read_names
 from ._reader import MAX_PROBLEMS, PROJECT_NAME, LimitExceeded, Reader
+from ._selection import read_dotenv
 from ._service_keys import read_settings, set_memory, set_millicores
 from ._tree import Part, merged, read_tree
 
@@ -31,6 +32,7 @@ _EXTENSION = "x-workloadmanager"
 _MAX_WORKLOADS = Settings().maximum_workloads - 1  # beside the network
 _MAX_SERVICES = 253  # the addresses that a network has on one node
 _MAX_VOLUME_SIZE = 2**20  # GiB
+_CONTENT = re.compile(r"^[ \t]*[^\s#]", re.MULTILINE)  # a line that is not empty, and no comment
 _SERVICES = re.compile(r"""^["']?(?:services|include)["']?[ \t]*:""", re.MULTILINE)
 
 
@@ -59,6 +61,8 @@ def read_compose(
     may_keep: bool = False,
     folder_name: str = "",
     find_deployed: Callable[[str], Deployed] | None = None,
+    overlays: Sequence[tuple[str, str]] = (),
+    outer_env: Path | None = None,
 ) -> Project:
     """Read a Compose file (``docs/compose.md``).
 
@@ -73,11 +77,18 @@ def read_compose(
             refused here, but is listed in the project's ``readings`` with its error.
         folder_name: what the project is named after if nothing else names it.
         find_deployed: returns what the reservation with some name has already.
+        overlays: further Compose files, each as its name and its content. They are merged into it in their order.
+        outer_env: another folder, whose ``.env`` wins over that of the project.
 
     Raises:
         InputError: with all validation errors, each with its line.
     """
     reader = Reader(read_tree(text, source), folder or folder_of({}), environ or {}, may_keep=may_keep)
+    for name, content in overlays:
+        _merge_file(reader, name, content)
+    if outer_env:
+        reader.dotenv = read_dotenv(outer_env, environ or {})
+        reader.project.files.append(str(outer_env.absolute() / ".env"))
     return read_with(
         reader,
         choices or Choices(),
@@ -132,18 +143,24 @@ def _read_files(reader: Reader, *, merges_override: bool) -> None:
         raise whole.error(f"is not a Compose file, which has its containers under services{advice}")
     with reader.at(whole):
         if folder.kind(".env") == "file":  # a folder of this name is a virtual environment of Python
+            outer = dict(reader.dotenv)
             reader.read_variables(".env", reader.dotenv)
-    if "COMPOSE_FILE" in reader.dotenv:
-        reader.note(Part(None, "COMPOSE_FILE", ".env"), f"is ignored: only {whole.source} is ordered")
-    if PurePath(whole.source).name in COMPOSE_FILES:
+            reader.dotenv |= outer
+    if PurePath(whole.source).name in COMPOSE_FILES and not reader.has_overlays:
         with reader.at(whole):
             name = next((each for each in OVERRIDE_FILES if folder.kind(each) == "file"), None)
             if name and not merges_override:
                 reader.note(whole, f"{name} is not merged into it: as in Docker, that happens only if no file is named")
-            elif name and re.search(r"(?m)^[ \t]*[^\s#]", text := reader.text_file(name)):
-                override = read_tree(text, name)
-                reader.top = merged(reader.top, replace(override, content=override.fields()))
+            elif name and _CONTENT.search(text := reader.text_file(name)):
+                _merge_file(reader, name, text)
                 reader.note(whole, f"{name} is merged into it; to leave that out, name the file: up {whole.source}")
+
+
+def _merge_file(reader: Reader, name: str, text: str) -> None:
+    reader.has_overlays = True
+    if _CONTENT.search(text):
+        overlay = read_tree(text, name)
+        reader.top = merged(reader.top, replace(overlay, content=overlay.fields()))
 
 
 def _read_project(reader: Reader, choices: Choices) -> None:

@@ -46,6 +46,7 @@ class Reader:
         advice: how messages about variables end.
         name: the name of the project, once it is known; it can be that of the folder.
         deployed: what its reservation has already.
+        has_overlays: whether further files are merged into ``top``.
     """
 
     def __init__(self, top: Part, folder: Folder, shell: Mapping[str, str], *, may_keep: bool) -> None:
@@ -61,6 +62,7 @@ class Reader:
         self.advice = Advice()
         self.name = ""
         self.deployed = Deployed()
+        self.has_overlays = False
         self._total_length = 0
 
     @contextmanager

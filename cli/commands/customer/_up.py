@@ -65,6 +65,7 @@ PROFILE = "Also run the services of this profile; can be repeated. By default th
     "compose.yaml --for 90d --memory db=2GiB --volume-size data=20GiB",
     "--registry ghcr.io/alice --publish web",
     "--image web=ghcr.io/alice/shop:2 --yes",
+    "-f compose.yaml -f compose.prod.yaml",
     "order.yaml --dry-run",
 )
 def up(
@@ -108,7 +109,7 @@ def up(
     """
     choices = _read_sizes(image, cpu, memory, volume_size)
     choices = replace(choices, name=name, profiles=profile or (), publish=publish or (), registry=registry)
-    opened = open_file(file)
+    opened = open_file(session, file)
     if check:
         check_file(session, opened, choices, build=build)
         return

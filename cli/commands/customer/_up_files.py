@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import os
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable, Mapping, Sequence
 from pathlib import Path
 from time import time
 from typing import TYPE_CHECKING, Annotated, NamedTuple
@@ -12,6 +12,7 @@ from typer import Argument, Option
 
 from ....errors import InputError, NotFound, Problem, printable
 from ....words import count
+from ..._file_option import get_files
 from ..._files import STANDARD, read_text
 from ..._lazy import drafts
 from ..._session import Session
@@ -35,12 +36,14 @@ class File(NamedTuple):
     text: str
     path: Path | None  # None for stdin
     is_found: bool = False  # whether nobody named it
+    overlays: Sequence[tuple[str, str]] = ()  # the name and the content of each Compose file to merge into it
+    outer_env: Path | None = None  # as in `drafts.ComposeFiles`
 
     def project(
         self, choices: drafts.Choices, owner: Owner | None = None, variables: Mapping[str, str] = os.environ
     ) -> drafts.Project | None:
         """Return what a Compose file says; None for an order file. Without ``owner``, no reservation is looked at."""
-        if not drafts.is_compose(self.text, self.source):
+        if not self.overlays and not drafts.is_compose(self.text, self.source):
             self._refuse_choices(choices)
             return None
         return drafts.read_compose(
@@ -53,6 +56,8 @@ class File(NamedTuple):
             may_keep=owner is not None,
             folder_name=self.folder.resolve().name,
             find_deployed=owner.find_deployed if owner else None,
+            overlays=self.overlays,
+            outer_env=self.outer_env,
         )
 
     def _refuse_choices(self, choices: drafts.Choices) -> None:
@@ -97,25 +102,46 @@ class Owner(NamedTuple):
         return drafts.find_deployed(self.session.manager, self.find_customer().tid, name)
 
 
-def open_file(typed: str) -> File:
-    """Read a file, or the Compose file of a folder. By default it is that of this folder, or of the nearest above."""
-    if typed == STANDARD:
-        return File("stdin", read_text(typed), None)
-    if typed and not Path(typed).is_dir():
-        if not os.path.lexists(typed):
-            raise NotFound(f"there is no file {printable(typed)}")
-        return File(typed, read_text(typed), Path(typed))
-    path = drafts.compose_file_in(Path(typed)) if typed else _find_nearest_file()
-    if path is None:
+def open_file(session: Session, typed: str) -> File:
+    """Read a file, or those of ``-f``, or the Compose files of a folder: by default this one, or the nearest above."""
+    if names := get_files(session):
+        if typed:
+            raise InputError(f"takes one file; to merge {printable(typed)} too, put -f before it", path="--file")
+        return _read_files(names)
+    if typed == STANDARD or (typed and not Path(typed).is_dir()):
+        return _read_file(typed)
+    found = _find_files(typed)
+    if found is None:
         where = f"in {printable(typed)}" if typed else "in this folder or above it"
         error = NotFound(f"there is no compose.yaml {where}; write one, or name a Compose file or an order file")
         error.add_note("This one runs a web server: services: {web: {image: nginx}}")
         raise error
-    return File(str(path), read_text(str(path)), path, is_found=True)
+    file = _read_files([str(path) for path in found.paths])
+    return file._replace(is_found=found.is_default, outer_env=found.outer_env)
 
 
-def _find_nearest_file() -> Path | None:
-    return next(filter(None, map(drafts.compose_file_in, [Path(), *Path.cwd().parents])), None)
+def _read_files(names: Sequence[str]) -> File:
+    first, *others = map(_read_file, names)
+    return first._replace(overlays=[(file.source, file.text) for file in others])
+
+
+def _read_file(name: str) -> File:
+    if name == STANDARD:
+        return File("stdin", read_text(name), None)
+    if not os.path.lexists(name):
+        raise NotFound(f"there is no file {printable(name)}")
+    return File(name, read_text(name), Path(name))
+
+
+def _find_files(typed_folder: str) -> drafts.ComposeFiles | None:
+    """Return the Compose files of a folder, or else the nearest ones. A typed folder wins over the shell's choice."""
+    if typed_folder:
+        variables = {name: text for name, text in os.environ.items() if name != "COMPOSE_FILE"}
+        return drafts.find_compose_files(Path(typed_folder), variables)
+    for folder in (Path(), *Path.cwd().parents):
+        if found := drafts.find_compose_files(folder, os.environ):
+            return found
+    return None
 
 
 def ask_for_passwords(file: File, choices: drafts.Choices, owner: Owner, *, may_ask: bool) -> drafts.Project | None:
@@ -133,7 +159,9 @@ def ask_for_passwords(file: File, choices: drafts.Choices, owner: Owner, *, may_
 
 def list_services_here(owner: Owner) -> list[str]:
     """Return the services of the nearest Compose file, in lower case; none if there is no such file."""
-    project = open_file("").project(drafts.Choices(), owner) if _find_nearest_file() else None
+    if not (get_files(owner.session) or _find_files("")):
+        return []
+    project = open_file(owner.session, "").project(drafts.Choices(), owner)
     return [service.lower() for service in project.services] if project else []
 
 
@@ -141,7 +169,7 @@ def open_app(session: Session, owner: Owner, file: str, name: str) -> drafts.App
     """Return the app of a file, for a command that orders nothing of it. With a name, no file is needed."""
     if name and not file:
         return drafts.App(session.manager, drafts.Project(), "", 0, drafts.Sources(), name, "")
-    opened = open_file(file)
+    opened = open_file(session, file)
     try:
         project = opened.project(drafts.Choices(name=name), owner)
     except InputError as error:
@@ -219,4 +247,5 @@ def _say_project(session: Session, file: File, project: drafts.Project) -> None:
     if project.shell_variables:
         session.note(f"It reads these variables of your shell: {', '.join(project.shell_variables)}.")
     parts = f"{count(len(project.services), 'service')} and {count(len(project.volumes), 'volume')}"
-    session.note(f"{file.source} can be ordered: {parts}.")
+    sources = " with ".join([file.source, *(source for source, _ in file.overlays)])
+    session.note(f"{sources} can be ordered: {parts}.")

@@ -1,0 +1,93 @@
+"""Reads from a Dockerfile which files of its context it uses, and where its image has them."""
+
+import posixpath
+import re
+from collections.abc import Iterator
+from fnmatch import fnmatchcase
+from typing import NamedTuple
+
+_MAX_INSTRUCTIONS = 1000
+
+
+class Stage(NamedTuple):
+    """The paths of one stage. They can contain variables."""
+
+    workdir: str = "/"
+    code: tuple[str, ...] = ()  # the folders to which it copies the whole context
+    destinations: tuple[str, ...] = ()  # of all its copies
+
+    def has_code_at(self, folder: str) -> bool:
+        """Return whether it has the code in a folder. A path with a variable, as ``$APP_HOME``, counts as that one."""
+        return any(path == folder or "$" in path for path in self.code)
+
+
+class Dockerfile:
+    """The instructions of a Dockerfile. Variables are not expanded, and base images are not known."""
+
+    def __init__(self, content: bytes) -> None:
+        text = content.decode("utf-8-sig", "replace")
+        text = re.sub(r"(?m)^[ \t]*#.*\n", "", text)
+        self._lines = re.sub(r"\\\r?\n", " ", text).splitlines()[:_MAX_INSTRUCTIONS]
+
+    def read_stage(self, target: str) -> Stage:
+        """Return the stage ``target``, or else the last one."""
+        stages = {"": Stage()}
+        name = ""
+        for verb, flags, words in self._read_instructions():
+            stage = stages[name]
+            if verb == "FROM":
+                name = words[-1].lower() if len(words) > 1 else str(len(stages) - 1)
+                stages[name] = stages.get(words[0].lower(), Stage())
+            elif verb == "WORKDIR":
+                stages[name] = stage._replace(workdir=_join(stage.workdir, words[0]))
+            elif verb in ("COPY", "ADD"):
+                destination = _join(stage.workdir, words[-1])
+                code = stages.get(flags["--from"].lower(), Stage()).code if "--from" in flags else (".",)
+                if any(posixpath.normpath(source) in code for source in words[:-1]):
+                    stage = stage._replace(code=(*stage.code, destination))
+                stages[name] = stage._replace(destinations=(*stage.destinations, destination))
+        return stages.get(target.lower() or name, Stage())
+
+    @property
+    def has_bind_mounts(self) -> bool:
+        """Whether a ``RUN`` mounts files of the context, or of another stage."""
+        return any(self._read_bind_mounts())
+
+    def names(self, name: str) -> bool:
+        """Return whether it copies or mounts a file of the context by that very name."""
+        return name in self._list_sources()
+
+    def may_read(self, name: str) -> bool:
+        """Return whether it copies or mounts a path of the context, a folder around it, or something in it."""
+        return any(
+            source == "" or "$" in source or all(map(fnmatchcase, name.split("/"), source.split("/")))
+            for source in self._list_sources()
+        )
+
+    def _list_sources(self) -> list[str]:
+        """Return the paths and patterns that any stage reads from the context. An empty one is all of it."""
+        mounts = [mount for mount in self._read_bind_mounts() if "from" not in mount]
+        sources = [mount.get("source") or mount.get("src", "") for mount in mounts]
+        for verb, flags, words in self._read_instructions():
+            if verb in ("COPY", "ADD") and "--from" not in flags:
+                sources += words[:-1]
+        return [_join("/", source).lstrip("/") for source in sources]
+
+    def _read_bind_mounts(self) -> Iterator[dict[str, str]]:
+        """Yield the options of each bind mount. That is the default type."""
+        for text in re.findall(r"\s--mount=(\S+)", "\n".join(self._lines)):
+            options = dict(re.findall(r"""(\w+)=["']?([^,"']*)""", text))
+            if options.get("type", "bind") == "bind":
+                yield options
+
+    def _read_instructions(self) -> Iterator[tuple[str, dict[str, str], list[str]]]:
+        """Yield the verb, the flags and the other words of each instruction that has such words."""
+        for line in self._lines:
+            verb, *rest = re.findall(r'[^\s\[\]",]+', line) or [""]
+            flags = dict(word.split("=", 1) for word in rest if word.startswith("--") and "=" in word)
+            if words := [word for word in rest if not word.startswith("--")]:
+                yield verb.upper(), flags, words
+
+
+def _join(folder: str, path: str) -> str:
+    return posixpath.normpath(posixpath.join(folder, path))

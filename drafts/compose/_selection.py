@@ -1,0 +1,73 @@
+"""Finds the Compose files of a project if the command line names none: by ``COMPOSE_FILE``, or by their usual names."""
+
+import os
+from collections.abc import Mapping, Sequence
+from pathlib import Path
+from typing import NamedTuple
+
+from ...errors import InputError, printable
+from ._folder import compose_file_in, folder_at
+from ._interpolation import Value
+from ._reader import LimitExceeded, Reader
+from ._tree import Part
+
+COMPOSE_FILE = "COMPOSE_FILE"
+_SEPARATOR = "COMPOSE_PATH_SEPARATOR"
+
+
+class ComposeFiles(NamedTuple):
+    """The files of a project. The folder of the first is the project's, and the others are merged into it."""
+
+    paths: Sequence[Path]
+    is_default: bool  # whether nothing names them, so that the override file counts
+    outer_env: Path | None = None  # the folder whose ``.env`` was read for them, unless that is the project's
+
+
+def find_compose_files(folder: Path, environ: Mapping[str, str]) -> ComposeFiles | None:
+    """Return the files that ``COMPOSE_FILE`` names in the shell or in the ``.env`` of a folder, or else its own file.
+
+    Raises:
+        InputError: a named file is missing, or ``.env`` names one outside its folder.
+    """
+    dotenv = {}
+    if _may_name_files(folder / ".env", environ):
+        dotenv = read_dotenv(folder, environ)
+    variables = {name: value.text for name, value in dotenv.items()} | dict(environ)
+    listed = variables.get(COMPOSE_FILE, "")
+    separator = variables.get(_SEPARATOR) or os.pathsep
+    paths = [folder / name.strip() for name in listed.split(separator) if name.strip()]
+    if not paths:
+        path = compose_file_in(folder)
+        return ComposeFiles([path], is_default=True) if path else None
+    variable = Part(None, COMPOSE_FILE)
+    if COMPOSE_FILE not in environ:
+        variable = Part(None, COMPOSE_FILE, str(folder / ".env"))
+    for path in paths:
+        name = printable(str(path))
+        if not path.is_file():
+            raise variable.error(f'there is no file {name}; separate several files with "{printable(separator)}"')
+        if variable.source and not path.resolve().is_relative_to(folder.resolve()):
+            raise variable.error(f"{name} is outside the folder of this .env; name the files with -f")
+    if dotenv and paths[0].parent.resolve() != folder.resolve():
+        return ComposeFiles(paths, is_default=False, outer_env=folder)
+    return ComposeFiles(paths, is_default=False)
+
+
+def read_dotenv(folder: Path, environ: Mapping[str, str]) -> dict[str, Value]:
+    """Return the variables of the ``.env`` in a folder."""
+    reader = Reader(Part(None), folder_at(folder), environ, may_keep=False)
+    try:
+        reader.read_variables(".env", reader.dotenv)
+    except LimitExceeded as error:
+        raise InputError.of(error.args) from None
+    InputError.raise_if_any(reader.problems)
+    return reader.dotenv
+
+
+def _may_name_files(env_file: Path, environ: Mapping[str, str]) -> bool:
+    """Return whether a ``.env`` concerns the choice of files. Another one may belong to any program."""
+    if not (env_file.is_file() and os.access(env_file, os.R_OK)):
+        return False
+    if environ.get(COMPOSE_FILE):
+        return True
+    return COMPOSE_FILE.encode() in env_file.read_bytes().replace(b"\0", b"")  # also in UTF-16
