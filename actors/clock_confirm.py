@@ -4,12 +4,13 @@ from ..rules import LIVE
 from ..words import count, date
 from .runtime._call import CallActor
 from .runtime._context import Context
+from .transactions._outages import postpone_grace_periods
 
 
 class ClockConfirm(CallActor):
     """Confirm that the clock is right after it jumped, or after the manager was off for more than an hour.
 
-    From then on, deadlines follow the clock again, so reservations can end at once.
+    From then on, deadlines follow the clock again, so reservations can end at once. No grace period gets shorter.
 
     Errors: ``permission`` for everybody but the operator.
 
@@ -25,6 +26,8 @@ class ClockConfirm(CallActor):
         keeper = self._context.timekeeper
         if keeper is None:  # the clock of the host is always right
             return self._output.new(gap=0)
+        _, skipped = keeper.look()
+        postpone_grace_periods(self._context, skipped, str(self._caller))
         return keeper.confirm(lambda gap: self._output.new(gap=gap))
 
 

@@ -110,6 +110,7 @@ from .lifecycle._events import (
     RevisionAnswered,
     WorkloadDeleted,
 )
+from .lifecycle._events import ClockConfirmed as ClockConfirmed
 from .lifecycle._handout import SECRET_FIELDS, envelope, hand_out, turn_of, without_secrets
 from .lifecycle._revising import get_changes as get_changes
 from .lifecycle._revising import remove_workloads as remove_workloads

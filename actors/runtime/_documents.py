@@ -181,10 +181,14 @@ class Documents:
 
     def read_name(self, record: Record) -> str:
         """Return the name of a reservation, without decoding its data; empty if it has none, or is damaged."""
+        return self.read_terms(record).name
+
+    def read_terms(self, record: Record) -> Terms:
+        """Return the terms of a reservation, without decoding its data; empty ones if it is damaged."""
         try:
-            return _decode(record.body).terms.name
+            return _decode(record.body).terms
         except (msgspec.MsgspecError, UnicodeDecodeError):
-            return ""
+            return Terms()
 
     def all_run(self, record: Record) -> bool:
         """Return whether a reservation is in deploy with all workloads ok, none full and nothing pending.

@@ -8,6 +8,7 @@ deadline that has passed is an event too, and is applied before any read.
 import logging
 from collections.abc import Callable
 from concurrent.futures import Future
+from contextlib import suppress
 from functools import partial
 from typing import TypeVar
 
@@ -114,6 +115,18 @@ def change_one(context: Context, reservation_id: int, event: Event, cause: Cause
         return step.case
     claim(context, transaction, event, before, step.case, cause.deadline_time)
     return _write(context, transaction, step, cause, before=before)
+
+
+def change_each(context: Context, reservation_ids: list[int], event: Event, cause: Cause) -> None:
+    """Apply an event to many reservations, in batches. Skip those that refuse it, or are damaged."""
+
+    def change(batch: list[int], transaction: Transaction) -> None:
+        for reservation_id in batch:
+            with suppress(Conflict, Internal):
+                change_one(context, reservation_id, event, cause, transaction)
+
+    for batch in in_parts(reservation_ids):
+        context.store.write(partial(change, batch))
 
 
 def current_case(context: Context, transaction: Transaction, record: Record, now: int) -> Case:

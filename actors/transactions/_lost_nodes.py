@@ -2,13 +2,12 @@
 
 from collections.abc import Collection
 from contextlib import suppress
-from functools import partial
 
 from ...bcdb import Filter, Transaction
-from ...errors import Conflict, Internal, Overloaded, Unavailable
+from ...errors import Overloaded, Unavailable
 from ...rules import OPEN, NodeFound, NodeLost, is_online
 from ..runtime._context import Context
-from ._changes import Cause, change_one, in_parts
+from ._changes import Cause, change_each
 
 LOST = "node_lost"  # the collection with an empty document for each node that is marked as lost
 
@@ -58,11 +57,4 @@ def _apply_to_reservations(context: Context, event: NodeLost | NodeFound, call: 
     cause = Cause(call, who, context.clock(), context.deadline_time())
     with context.store.read() as reader:
         found = list(reader.find_ids(Filter(node_id=event.node_id, states=OPEN)))
-
-    def change(reservation_ids: list[int], transaction: Transaction) -> None:
-        for reservation_id in reservation_ids:
-            with suppress(Conflict, Internal):  # it has just ended, or is damaged
-                change_one(context, reservation_id, event, cause, transaction)
-
-    for part in in_parts(found):
-        context.store.write(partial(change, part))
+    change_each(context, found, event, cause)

@@ -5,6 +5,8 @@ The first lines of the docstrings are printed on the page ``docs/states.md``.
 
 from ..hosting._plan import plan_of
 from ..reservation._case import Case, Step, with_fields
+from ..reservation._enums import Purpose
+from ..reservation._quorum import quorum
 from . import _events as events
 
 
@@ -19,7 +21,16 @@ def mark_lost(case: Case, event: events.NodeLost, now: int) -> Step:
     plan = plan_of(case, case.proposal) if case.proposal else ()
     if any(event.node_id in difference.node_ids for difference in plan):
         case = with_fields(case, proposal=None)  # the revision can never take effect
+    if _awaits_deletion(case, event.node_id):
+        case = case.agreed_on(gone={event.node_id: since, **case.terms.gone})
     return Step(case.agreed_on(lost={**case.terms.lost, event.node_id: (since, len(case.terms.paid))}))
+
+
+def _awaits_deletion(case: Case, node_id: str) -> bool:
+    """Return whether a node has not carried out the deletion that was signed. It may have been dead by then."""
+    if not quorum(case, Purpose.delete).reached:
+        return False
+    return any(placement.node_id == node_id for placement in case.not_yet_deleted())
 
 
 def mark_found(case: Case, event: events.NodeFound, _now: int) -> Step:

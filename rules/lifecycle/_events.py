@@ -176,6 +176,13 @@ class DeadlinePassed(Event, frozen=True):
     name = "deadline"
 
 
+class ClockConfirmed(Event, frozen=True):
+    """The operator confirmed the clock after an outage, so the time of deadlines skips ``gap`` seconds."""
+
+    name = "clock_confirm"
+    gap: int
+
+
 def compute_price_time(event: Event, now: int, lag: int) -> int:
     """Return the time of a signature on the clock that prices use.
 

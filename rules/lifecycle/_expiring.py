@@ -8,6 +8,7 @@ from collections.abc import Collection
 from ..reservation._case import ANSWER_TIME, Case, Step, with_fields
 from ..reservation._enums import Purpose, WorkloadKind
 from ..reservation._quorum import quorum
+from . import _events as events
 from ._ending import stop_farmers
 
 # Times, each for the nodes of one farmer, in Unix time
@@ -25,7 +26,8 @@ def compute_stop_time(case: Case, farmer: int) -> int:
 
 def compute_deletion_time(case: Case, farmer: int) -> int:
     """Return when the workloads are deleted."""
-    return max(compute_stop_time(case, farmer) + case.grace_of(farmer), case.terms.kept.get(farmer, 0))
+    grace_begins = compute_stop_time(case, farmer) + case.terms.grace_delays.get(farmer, 0)
+    return max(grace_begins + case.grace_of(farmer), case.terms.kept.get(farmer, 0))
 
 
 # Conditions
@@ -46,11 +48,17 @@ def is_kept_longer(case: Case, _event: object, _now: int) -> bool:
     return bool(case.terms.grace and _find_postponed_deletions(case))
 
 
+def is_in_grace(case: Case, _event: object, _now: int) -> bool:
+    """A part of the reservation is in its grace period."""
+    return bool(case.terms.suspended)
+
+
 # Effects
 
 
 def expire_workloads(case: Case, _event: object, now: int) -> Step:
     """Queue the deletion of the workloads at that farmer; until a grace period is over, only suspend the containers."""
+    case = _count_grace_from_now(case, now)
     deleted = stop_farmers(case, _list_due_deletions(case, now), now)
     expired = _list_due_suspensions(deleted.case, now)
     if not expired:
@@ -63,12 +71,31 @@ def resume_containers(case: Case, _event: object, now: int) -> Step:
     """Queue those containers to run again."""
     extended = _list_due_resumptions(case, now)
     others = tuple([farmer for farmer in case.terms.suspended if farmer not in extended])
-    return _queue_containers(case.agreed_on(suspended=others), extended)
+    delays = {farmer: seconds for farmer, seconds in case.terms.grace_delays.items() if farmer not in extended}
+    return _queue_containers(case.agreed_on(suspended=others, grace_delays=delays), extended)
 
 
 def record_deletion_time(case: Case, _event: object, _now: int) -> Step:
     """Record that time, so that a decline cannot delete the data sooner."""
     return Step(case.agreed_on(kept={**case.terms.kept, **_find_postponed_deletions(case)}))
+
+
+def postpone_deletion(case: Case, event: events.ClockConfirmed, _now: int) -> Step:
+    """Postpone the end of the grace period by the time that deadlines skip."""
+    delays = dict(case.terms.grace_delays)
+    kept = dict(case.terms.kept)
+    for farmer in case.terms.suspended:
+        delays[farmer] = delays.get(farmer, 0) + event.gap
+        kept[farmer] = compute_deletion_time(case, farmer) + event.gap
+    return Step(case.agreed_on(grace_delays=delays, kept=kept))
+
+
+def _count_grace_from_now(case: Case, now: int) -> Case:
+    """Return a case in which the parts that are due to be suspended have their whole grace period ahead."""
+    if not case.terms.grace:
+        return case
+    delays = {farmer: now - compute_stop_time(case, farmer) for farmer in _list_due_suspensions(case, now)}
+    return case.agreed_on(grace_delays={**case.terms.grace_delays, **delays})
 
 
 def _find_postponed_deletions(case: Case) -> dict[int, int]:

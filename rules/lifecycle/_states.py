@@ -274,6 +274,7 @@ _LINES: tuple[tuple[tuple[NextAction | None, ...], str, Condition, NextAction | 
     ((deploy,),        "at once",             expiry.is_extended,        SAME,    expiry.resume_containers),
     ((deploy,),        "at once",             expiry.is_kept_longer,     SAME,    expiry.record_deletion_time),
     ((deploy,),        "at once",             backups.has_new_period,    SAME,    backups.restart_periods),
+    ((deploy,),        "clock_confirm",       expiry.is_in_grace,        SAME,    expiry.postpone_deletion),
     ((deploy,),        "deadline",            expiry.has_time_expired,   SAME,    expiry.expire_workloads),
 )
 # fmt: on

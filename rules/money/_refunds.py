@@ -19,6 +19,7 @@ from ._bills import MAX_WAIT, Bill, PaymentState, Period, list_bills
 from ._prices import count_decimals
 
 _WAITED = "the added capacity waited for signatures"
+_GIVEN_UP = "a node was given up"
 
 
 class Refund(msgspec.Struct, frozen=True):
@@ -49,6 +50,14 @@ class _Weights(NamedTuple):
     forfeited: int
     remaining: int
     reasons: tuple[str, ...]  # why something is owed
+
+
+class _End(NamedTuple):
+    """How a period ends on one node. The time between its two moments is forfeited."""
+
+    runs_until: int
+    owed_from: int
+    reason: str  # why the rest is owed
 
 
 def refunds_of(case: Case) -> tuple[Refund, ...]:
@@ -116,15 +125,15 @@ def _weigh_parts(case: Case, period: Period, rates: Mapping[str, int], now: int)
         owed += sum(rates.values()) * (begins - period.begins)
         reasons.append(_WAITED)
     for node_id, rate in sorted(rates.items()):
-        end, reason = _find_end_on_node(case, period, node_id)
+        end, owed_from, reason = _find_end_on_node(case, period, node_id)
         end = min(max(end, begins), period.ends)
+        owed_from = min(max(owed_from, begins), period.ends)
         if period.farmer not in case.terms.stopped and node_id not in case.lost_nodes():
             ran_until = begins if is_waiting else min(max(now, begins), end)
             remaining += rate * (end - ran_until)
-        if not reason:
-            forfeited += rate * (period.ends - end)
-        elif end < period.ends:
-            owed += rate * (period.ends - end)
+        forfeited += rate * (owed_from - end)
+        if owed_from < period.ends:
+            owed += rate * (period.ends - owed_from)
             reasons.append(reason)
     return _Weights(owed, forfeited, remaining, tuple(dict.fromkeys(reasons)))
 
@@ -147,21 +156,24 @@ def _sum_repayments(case: Case, bill: Bill) -> tuple[int, int]:
     return settled, waived
 
 
-def _find_end_on_node(case: Case, period: Period, node_id: str) -> tuple[int, str]:
-    """Return when a period ends on a node, and why the farmer owes the rest. No reason means it is forfeited."""
+def _find_end_on_node(case: Case, period: Period, node_id: str) -> _End:
+    """Return when a period ends on a node, and from when the farmer owes the rest of it."""
     terms = case.terms
     stopped = terms.stopped.get(period.farmer, period.ends)
-    if node_id in terms.gone:
-        return terms.gone[node_id], "a node was given up"
+    gone_since = terms.gone.get(node_id)
+    if gone_since is not None and not (stopped < gone_since and quorum(case, Purpose.delete).reached):
+        return _End(gone_since, gone_since, _GIVEN_UP)
     if node_id in terms.lost:
         lost_since, _ = terms.lost[node_id]
         if lost_since < stopped:
-            return lost_since, "a node was given up"
+            return _End(lost_since, lost_since, _GIVEN_UP)
     if _is_ended_by_operator(case, period.farmer):
-        return stopped, "the operator deleted it"
+        return _End(stopped, stopped, "the operator deleted it")
     if period.number and stopped <= period.begins:
-        return stopped, "it ended before the added time began"
-    return stopped, ""
+        return _End(stopped, stopped, "it ended before the added time began")
+    if gone_since is not None:  # its signers deleted it before the dead node was marked as lost
+        return _End(stopped, gone_since, _GIVEN_UP)
+    return _End(stopped, period.ends, "")
 
 
 def _is_ended_by_operator(case: Case, farmer: int) -> bool:

@@ -166,3 +166,4 @@ class Terms(msgspec.Struct, frozen=True, array_like=True):
     kept: Mapping[int, int] = {}  # until when its data was promised while an extension waited, by farmer
     replaces: int = 0  # the reservation that it was moved or restored from
     backups: BackupRecord | None = None  # None if it never had any
+    grace_delays: Mapping[int, int] = {}  # the seconds by which outages have postponed a deletion, by farmer

@@ -5,6 +5,7 @@ from contextlib import ExitStack
 from datetime import UTC, datetime
 
 import pytest
+from support.revisions import App
 from support.world import Clock, World
 
 import workloadmanager
@@ -91,6 +92,24 @@ def test_a_confirmed_clock_counts_again(grid):
         assert manager.clock_confirm().gap // 3600 in (32 * 24 - 1, 32 * 24)
         assert grid.state(manager) == "delete"
         assert manager.reservations_attention().clock == ""
+
+
+@pytest.mark.parametrize(("last_day", "days_left"), [(29, 7), (30, 7), (32, 5)])
+def test_an_outage_uses_up_no_grace_period(tmp_path, monkeypatch, last_day, days_left):
+    """The app ends on day 30, and the server is off from its last day until day 50."""
+    began = int(time.time())
+    with World(path=str(tmp_path / "store"), clock=Clock(began)) as world:
+        app = App(world, grace=True)
+        world.clock.now += min(last_day, 30) * DAY
+        app.work()
+    monkeypatch.setattr(time, "time", lambda: began + last_day * DAY)
+    with workloadmanager.start(world.path, packages=None) as manager:
+        manager.clock_confirm()
+    monkeypatch.setattr(time, "time", lambda: began + 50 * DAY)
+    with workloadmanager.start(world.path, packages=None) as manager:
+        assert manager.clock_confirm().gap == (50 - last_day) * DAY
+        status = manager.reservation_get(reservation_id=app.id, status=True).status
+        assert status.kept_until == began + (50 + days_left) * DAY
 
 
 def test_commands_name_a_jump_and_confirm_the_clock(grid, capsys):

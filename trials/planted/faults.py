@@ -172,8 +172,8 @@ FAULTS = {
         ),
         "what the operator deletes counts as given up by its customer": Fault(
             "rules/money/_refunds.py",
-            'return stopped, "the operator deleted it"',
-            'return stopped, ""',
+            'return _End(stopped, stopped, "the operator deleted it")',
+            'return _End(stopped, period.ends, "")',
             A_YEAR,
             "AssertionError: forfeited of order",
         ),
@@ -256,8 +256,8 @@ FAULTS = {
         ),
         "an extension does not tell the node to resume": Fault(
             "rules/lifecycle/_expiring.py",
-            "_queue_containers(case.agreed_on(suspended=others), extended)",
-            "Step(case.agreed_on(suspended=others))",
+            "_queue_containers(case.agreed_on(suspended=others, grace_delays=delays), extended)",
+            "Step(case.agreed_on(suspended=others, grace_delays=delays))",
             A_YEAR,
             "is paid for, and stays stopped",
         ),

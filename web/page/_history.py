@@ -30,6 +30,7 @@ _DID = {
     "payment_returned": "has a payment back",
     "nodes_remove": "marked a machine as lost",
     "workloads_list": "came back after it was marked as lost",
+    "clock_confirm": "confirmed the clock after an outage, so its data is kept longer",
     HOLD_RELEASED: "passed, so this unpaid order no longer holds room, names and ports",
     SUSPENDED: "passed, so it stopped, and kept its data",
     ASSUMED: "had a day to remove a part, and never reports that",

@@ -27,8 +27,11 @@ def list_queue(app):
 
 
 def expire(app, days_ago=0):
-    app.world.clock.now = app.status().ends + days_ago * DAY
+    app.world.clock.now = app.status().ends
     app.work()
+    for _ in range(days_ago):
+        app.world.clock.now += DAY
+        app.work()
 
 
 def ask(app, days):
@@ -76,6 +79,17 @@ def test_an_extension_counts_from_the_old_end_and_starts_it_once_it_is_paid(new_
     assert books(new_world, app.reservation)[1] == {"ran": "0.10", "remaining": "0.90"}
     new_world.clock.now = app.status().ends
     assert list_queue(app) == {3: "suspend", 4: "suspend"}
+
+
+def test_it_counts_from_the_suspension_however_late_that_comes(new_world, app):
+    new_world.clock.now = app.status().ends + 20 * DAY
+    assert list_queue(app) == {3: "suspend", 4: "suspend"}
+    assert app.status().kept_until == new_world.clock.now + 7 * DAY
+    ask(app, 60)
+    assert app.status().kept_until == new_world.clock.now + 10 * DAY
+    confirm(app)
+    expire(app)
+    assert app.status().kept_until == new_world.clock.now + 7 * DAY
 
 
 def test_a_rule_of_its_farmer_starts_it_at_once(new_world, app):

@@ -131,12 +131,14 @@ def test_the_last_poll_of_a_node_is_known_after_a_restart(tmp_path):
     assert (seen[own.named.node_id], seen[own.north.node_id]) == (polled_at, polled_at - 2 * DAY)
 
 
-def test_a_node_that_is_lost_after_the_deletion_was_signed_owes_nothing(new_world, on_both):
+def test_a_node_that_is_lost_before_it_has_carried_out_the_deletion_owes_the_rest(new_world, on_both):
     deleting = new_world.bring("deploy", on_both())
     new_world.sign(deleting, "delete", new_world.bob, new_world.carol)
     new_world.clock.now += 1
     lose(new_world, new_world.north)
-    assert lost(new_world, deleting) == (["lost", "pending"], [])
+    status = new_world.status(deleting)
+    assert [workload.status for workload in status.workloads] == ["lost", "pending"]
+    assert [refund.farmer_tid for refund in status.refunds] == [new_world.frank.tid]
 
 
 def test_money_that_is_back_for_a_reservation_that_never_ran_leaves_nodes_in_peace(new_world):

@@ -114,9 +114,28 @@ def test_what_is_owed_for_a_lost_node_stays_owed_once_the_customer_has_deleted(n
     assert books(new_world, running) == [{"ran": "16.00", "forfeited": "4.00", "owed": "10.00"}]
 
 
-def test_a_node_that_is_lost_after_the_deletion_owes_nothing_though_the_clock_was_set_back(new_world, running, west):
+def test_a_customer_who_deletes_before_a_dead_node_is_marked_as_lost_gets_the_same_refund(new_world, running, west):
+    after(new_world, 12)
+    new_world.sign(running, "delete", new_world.bob, new_world.carol)
+    new_world.gone(f"{running.id}-1", new_world.north)
+    after(new_world, 3)
+    lose(new_world, west)
+    assert books(new_world, running) == [{"ran": "12.00", "forfeited": "8.00", "owed": "10.00"}]
+    assert {actor.does for actor in new_world.call("reservations_attention").actors} == {"refund", "payment_returned"}
+
+
+def test_a_node_that_is_lost_after_the_operator_has_deleted_does_not_lower_the_refund(new_world, running, west):
+    after(new_world, 12)
+    delete_as_operator(new_world, running)
+    after(new_world, 3)
+    lose(new_world, west)
+    assert owed(new_world, running) == ["18.00 EUR"]
+
+
+def test_a_node_that_is_lost_after_it_has_deleted_owes_nothing_though_the_clock_was_set_back(new_world, running, west):
     after(new_world, 3)
     new_world.sign(running, "delete", new_world.bob, new_world.carol)
+    new_world.gone(f"{running.id}-2", west)
     after(new_world, -1)
     lose(new_world, west)
     assert owed(new_world, running) == []

@@ -29,6 +29,12 @@ def owed(one):
     return {key: seconds for key, seconds in found.items() if seconds}
 
 
+def is_deletion_signed(one):
+    """Return whether enough signers have asked for the deletion."""
+    request = one.terms.delete
+    return len(one.delete) >= (request.needed if request.signers else 1)
+
+
 def _unused(one, payment):
     tid, number, begins = payment
     if begins is None:
@@ -42,7 +48,8 @@ def _owed_from(one, payment, node, ends):
     """Return from when the farmer owes the time on a node; the end if she owes nothing."""
     stopped = dict(one.stopped).get(payment.tid)
     lost = dict(one.final) if stopped is not None else dict(one.lost) | dict(one.final)
-    if node in lost:
+    if node in lost and not is_deletion_signed(one):
         return lost[node]
     has_not_begun = stopped is not None and payment.number and stopped <= payment.begins
-    return stopped if payment.tid in one.cut_off or has_not_begun else ends
+    cut = stopped if payment.tid in one.cut_off or has_not_begun else ends
+    return min(cut, lost.get(node, ends))

@@ -16,7 +16,7 @@ from histories.model.orders import (
     Retries,
     Returns,
 )
-from histories.model.owing import owed, refunds, settle
+from histories.model.owing import is_deletion_signed, owed, refunds, settle
 
 DISKS = ("volumes", "zdbs")
 """The kinds of workloads with data, which a new attempt deletes."""
@@ -113,8 +113,7 @@ def happens(one, event, now, longest):
     if isinstance(event, Retries):
         return "workload_retry", _retry(one, event)
     if isinstance(event, Loses):
-        lost = one.lost | {(event.node, now)}
-        return "node_lost", replace(one, lost=lost, state="invalid" if one.state in BEFORE_DEPLOY else one.state)
+        return "node_lost", _lose(one, event.node, now)
     if isinstance(event, Finds):
         return "node_found", _find(one, event.node)
     if isinstance(event, Accepts):
@@ -123,6 +122,17 @@ def happens(one, event, now, longest):
         return "payment_returned", _return(one, event, now)
     act = {"extend": _extend, "extend-paid": _pay, "decline": _decline}[event.purpose]
     return f"sign_{event.purpose.replace('-', '_')}", act(one, event, now, longest)
+
+
+def _lose(one, node, now):
+    """Give a node up. If it has not carried out a deletion yet, its refund is due as if that came later."""
+    after = replace(one, lost=one.lost | {(node, now)})
+    if one.state in BEFORE_DEPLOY:
+        return replace(after, state="invalid")
+    if is_deletion_signed(one) and any(place.node == node for place in one.left):
+        since = max(now, dict(one.stopped)[one.terms.farmer_at(node)])  # the clock can be set back
+        return replace(after, final=frozenset(({node: since} | dict(one.final)).items()))
+    return after
 
 
 def _find(one, node):

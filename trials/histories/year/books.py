@@ -131,6 +131,7 @@ class Order:
     stops: dict[int, tuple[int, str]] = field(default_factory=dict)  # when each part was stopped, and by whom
     lost: dict[str, int] = field(default_factory=dict)  # since when each node is given up
     dropped: set[str] = field(default_factory=set)  # those of them for which the money is back
+    lost_later: dict[str, int] = field(default_factory=dict)  # those given up before they deleted what was signed
     deleting: set[int] = field(default_factory=set)  # who signed the deletion
     tried: set[str] = field(default_factory=set)  # the workloads that are deleted to try them again
     handed: dict[int, int] = field(default_factory=dict)  # the revision of each workload that its node was told to run
@@ -239,16 +240,20 @@ class Order:
             when = min(max(when, begins), bill.ends)
             ran = begins if is_waiting else min(max(now, begins), when) if self.is_live(node) else when
             seconds = {"ran": ran - begins, "remaining": when - ran, "owed": begins - bill.begins, "forfeited": 0}
-            spans.append(seconds | {rest: seconds[rest] + bill.ends - when})
+            lost = self.lost.get(node, self.lost_later.get(node, bill.ends))
+            lost = min(max(lost, when), bill.ends)
+            seconds[rest] += lost - when
+            seconds["owed"] += bill.ends - lost
+            spans.append(seconds)
         return bill.divide(spans)
 
     def _cut(self, bill, node):
         """Return when the time of a bill ends on a node, and what the rest of it is."""
         if bill.is_late or bill.is_void or self.state == "invalid":
             return bill.begins, "owed"
-        if node in self.lost:
-            return self.lost[node], "owed"
         when, who = self.stops.get(bill.farmer, (0, "nobody"))
+        if node in self.lost and not (who == "customer" and when < self.lost[node]):
+            return self.lost[node], "owed"
         if who == "customer":
             return when, "owed" if bill.number and when <= bill.begins else "forfeited"
         return when if who == "operator" else bill.ends, "owed"
@@ -362,6 +367,7 @@ class Order:
         """Note the deadlines that have come."""
         if self.state == "waiting" and now >= self.data.expiration_provisioning:
             self.state = "invalid"
+        self.grace.count_from(now)
         self._stop([tid for tid in self.running if now >= self.grace.compute_deletion_time(tid)], now, "deadline")
         self.grace.suspend_parts(now)
         self.grace.keep_promises()

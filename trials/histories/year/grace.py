@@ -23,7 +23,8 @@ class Grace:
     given: int = 0  # the seconds that its farms gave when it was ordered
     expired: set[int] = field(default_factory=set)  # the farmers whose part was suspended, and not resumed
     reported: dict[str, bool] = field(default_factory=dict)  # whether the last result of a workload says suspended
-    promised: dict[int, int] = field(default_factory=dict)  # the latest time of deletion that each part has had
+    promised: dict[int, int] = field(default_factory=dict)  # the time before which each part is not deleted
+    delays: dict[int, int] = field(default_factory=dict)  # the seconds that do not count, as nobody could act
     begun: int = 0  # how often a grace period has begun
 
     @property
@@ -38,12 +39,26 @@ class Grace:
 
     def compute_deletion_time(self, farmer):
         """Return when the part of a farmer loses its data."""
-        return max(self.order.stops_at(farmer) + self.compute_length(farmer), self.promised.get(farmer, 0))
+        begins = self.order.stops_at(farmer) + self.delays.get(farmer, 0)
+        return max(begins + self.compute_length(farmer), self.promised.get(farmer, 0))
+
+    def count_from(self, now):
+        """Note that the parts which expire now get their whole grace period, however late that is."""
+        for farmer in set(self.order.running) - self.expired:
+            if self.given and now >= self.order.stops_at(farmer):
+                self.delays[farmer] = now - self.order.stops_at(farmer)
+
+    def skip(self, seconds):
+        """Note that deadlines skip some time, which uses up no grace."""
+        for farmer in self.suspended:
+            self.promised[farmer] = self.compute_deletion_time(farmer) + seconds
+            self.delays[farmer] += seconds
 
     def keep_promises(self):
-        """Note the present times of deletion, which never come closer."""
+        """Note the times of deletion while a farmer is awaited. They stand, whatever she answers."""
         if self.given:
-            self.promised = {farmer: self.compute_deletion_time(farmer) for farmer in self.order.running}
+            awaited = set(self.order.awaited) & set(self.order.running)
+            self.promised |= {farmer: self.compute_deletion_time(farmer) for farmer in awaited}
 
     def covers_node(self, node):
         """Return whether the workloads on a node are in their grace period."""
@@ -70,4 +85,6 @@ class Grace:
         """Note the suspended parts that are paid beyond a time, and return their farmers."""
         paid = {farmer for farmer in self.suspended if self.order.ends[farmer] > now}
         self.expired -= paid
+        for farmer in paid:
+            del self.delays[farmer]
         return paid

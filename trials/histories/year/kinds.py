@@ -3,6 +3,7 @@
 ROWS = {
     ("deploy", "reservation_change", "deploy"),
     ("deploy", "sign_change", "deploy"),
+    ("deploy", "clock_confirm", "deploy"),
     ("deploy", "at once", "deploy"),
     *((state, "sign_change_paid", state) for state in ("deploy", "delete", "deleted")),
 }

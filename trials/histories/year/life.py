@@ -225,7 +225,13 @@ class Year(People, Changing):
             return
         machine = self.random.choice(working)
         machine.is_up, machine.is_lost, machine.is_scrap = False, True, self.happens(0.25)
+        undeleted = self._list_undeleted(machine)
         self.world.call("nodes_remove", node_id=machine.node_id, lost=True)
+        for order in undeleted:
+            when, who = order.stops[machine.farm.farmer.tid]
+            if who == "customer":
+                order.lost_later.setdefault(machine.node_id, max(self.now, when))
+                self.audit.order(order)
         for order in self._on(machine):
             self.met[f"a node is given up for what {'runs' if order.running else 'waits'}"] += 1
             order.lose(machine.node_id, self.now)
@@ -286,7 +292,12 @@ class Year(People, Changing):
 
     def confirm_the_clock(self):
         """Tell the manager that its clock is right."""
-        self.world.call("clock_confirm")
+        self.pass_time()
+        gap = self.world.call("clock_confirm").gap
+        for order in self.orders.values():
+            if gap > 0 and order.grace.suspended:
+                order.grace.skip(gap)
+                self.met["clock_confirm in deploy"] += 1
         self.keeper.look()  # it looks every few seconds
         self.times.lag = 0
         self.times.note()
@@ -295,8 +306,9 @@ class Year(People, Changing):
         """Wake everybody up, and let all orders end. Nothing is left to do then, and nothing is owed."""
         self.times.ahead, self.asleep = 0, {}
         self.confirm_the_clock()
-        self.times.now += 2 * YEAR
-        self.pass_time()
+        for _ in ("suspension", "deletion"):
+            self.times.now += 2 * YEAR
+            self.pass_time()
         machines = [each for each in (*self.machines.values(), self.anchor) if not each.is_scrap]
         for machine in machines * 8:
             machine.poll()
@@ -356,6 +368,15 @@ class Year(People, Changing):
 
     def _on(self, machine):
         return [each for each in self.orders.values() if machine.node_id in each.shares and each.is_open]
+
+    def _list_undeleted(self, machine):
+        """Return the orders that are being deleted, and still wait for a machine."""
+        reservations = self.world.call("reservation_list", node_id=machine.node_id, state="delete").reservations
+        return [
+            self.orders[reservation.id]
+            for reservation in reservations
+            if any(task.who == machine.node_id for task in self.world.status(reservation).tasks)
+        ]
 
     def _follow_the_clock(self):
         """Let the manager doubt its clock, as it does with that of the system."""
