@@ -12,6 +12,10 @@ from ._clock import Timekeeper, stored_clock
 from ._files import is_database, is_folder, processes_of, store_exists, without_password
 from ._lmdb_open import LAYOUT, MAP_SIZE
 from ._open import open_store
+from ._restored import confirm_restore as confirm_restore  # "as" marks what is only for the other folders
+from ._restored import mark_restored as mark_restored
+from ._restored import read_restored_id as read_restored_id
+from ._restored import read_unconfirmed_id as read_unconfirmed_id
 from ._store import Store
 from .tables._check import is_index_problem as is_index_problem  # only for the command line
 from .tables._reader import Reader

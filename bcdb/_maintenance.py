@@ -19,6 +19,7 @@ from ._files import DATA_FILE, is_database, locked, made_beside, made_inside, re
 from ._lmdb import LmdbView
 from ._lmdb_open import LAYOUT, UPGRADABLE, closed_store, open_exclusively, opened, upgrade_tables
 from ._open import import_postgres, open_store
+from ._restored import mark_restored
 from ._store import Store
 from .tables._archive import CounterEntry, DocumentEntry, Entry, KeyedEntry, PendingEntry, ReservationEntry, store_entry
 from .tables._check import check_tables
@@ -93,7 +94,8 @@ def keeping_layout(path: str | Path) -> Iterator[Readable]:
 def restore_store(source: str | Path, target: str | Path, progress: Progress | None = None) -> Contents:
     """Make a new store from a backup or an archive, and check it.
 
-    It never overwrites a store. Restore into a new folder, stop the server, and swap the folders.
+    It never overwrites a store. Restore into a new folder, stop the server, and swap the folders. The new store
+    skips the ids that may have been assigned since the backup (``docs/recovery.md``).
     """
     require_folder(source)
     source = Path(source)
@@ -114,6 +116,7 @@ def restore_store(source: str | Path, target: str | Path, progress: Progress | N
                 with stream:
                     store.load(stream, progress)
             refuse_problems(store.check(progress))
+            store.write(mark_restored)
         return read_copy(folder, checks=False)[1]
 
 

@@ -196,10 +196,8 @@ class Machine:
 
     def set_aside(self, workload: Workload) -> None:
         """Remove a workload whose id now belongs to another reservation. Its data stays on disk, unused."""
-        if str(workload.type) in ("container", "network"):
-            self.delete(workload)
-        else:
-            self._remove(workload, self._unmount)
+        work = {"network": self._delete_network, "container": self._set_container_aside}
+        self._remove(workload, work.get(str(workload.type), self._unmount))
 
     def stop_for_restores(self) -> None:
         """Stop the containers that a restore waits for. Call it after each round."""
@@ -306,10 +304,17 @@ class Machine:
             self._side_tasks.forget(side_task)
 
     def _delete_container(self, task: Task) -> None:
+        self._cancel_side_task(task)
+        self._lifecycle.delete(task)
+
+    def _set_container_aside(self, task: Task) -> None:
+        self._cancel_side_task(task)
+        self._lifecycle.set_aside(task)
+
+    def _cancel_side_task(self, task: Task) -> None:
         if side_task := self._side_tasks.get(task.workload.name):
             side_task.cancel()
             task.wait_until(lambda: side_task.is_finished)
-        self._lifecycle.delete(task)
 
     def _wait_for_containers(self, task: Task) -> None:
         """Wait for the customer's pending deletions of containers, which can still use a network or a volume."""

@@ -191,7 +191,8 @@ def _add_some(context: Context, transaction: Transaction) -> bool:
         return False
     if not added:
         forget_reserved_resources(transaction, [RESERVED, _EARLIER_RESERVED])  # those of an earlier version
-    last = min(added + BATCH, newest)
+    next_id = next(transaction.find_ids(Filter(from_id=added + 1)), newest)  # a restore skips many ids
+    last = min(next_id + BATCH - 1, newest)
     sums = defaultdict[str, Reserved](Reserved)
     for record in transaction.find(Filter(states=OPEN, from_id=added + 1, to_id=last)):
         if case := context.documents.readable(record):

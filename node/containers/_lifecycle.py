@@ -15,7 +15,7 @@ from typing import Protocol
 from ...rules import WorkloadOptions, append_log_lines, unseal_options
 from ..network._networks import NetworkManager
 from ..system._logs import Logs
-from ..system._loop_disks import mount_disk, remove_folder
+from ..system._loop_disks import mount_disk, remove_folder, unmount_below
 from ..system._podman import ContainerState, Podman, PodmanHangs
 from ..system._tasks import KeyedSemaphore, Task
 from ..system._workload import Image, LocalWorkload, Record
@@ -158,14 +158,22 @@ class ContainerLifecycle:
 
     def delete(self, task: Task) -> None:
         """Stop a container, and delete its root file system, its logs, and its image unless others use it."""
-        workload = task.workload
+        self._take_down(task)
+        remove_folder(task.workload.folder)
+        self.images.release(task.workload)
+        self.legacy.clean_up()
+
+    def set_aside(self, task: Task) -> None:
+        """Stop a container for good. Its disk stays with all that it wrote, and so does the image below that."""
+        self._take_down(task)
+        unmount_below(task.workload.folder)
+        self.images.release(task.workload)
+
+    def _take_down(self, task: Task) -> None:
         self.dependencies.wait_for_dependents(task)
         self.stop(task)
-        self.networks.remove_public_address(workload.name)
-        self.logs.remove(workload.gwid)
-        remove_folder(workload.folder)
-        self.images.release(workload)
-        self.legacy.clean_up()
+        self.networks.remove_public_address(task.workload.name)
+        self.logs.remove(task.workload.gwid)
 
     def _look_up(self, task: Task) -> tuple[Record, ContainerState]:
         workload = task.workload

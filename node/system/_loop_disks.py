@@ -108,10 +108,15 @@ def measure_fill(mountpoint: Path) -> Fill:
 
 def remove_folder(folder: Path, *, lazy: bool = False) -> None:
     """Unmount everything below a folder, and delete it recursively. Idempotent."""
-    for mountpoint in _mounts_in(folder):
-        unmount(mountpoint, lazy=lazy)
+    unmount_below(folder, lazy=lazy)
     with suppress(FileNotFoundError):
         shutil.rmtree(folder)
+
+
+def unmount_below(folder: Path, *, lazy: bool = False) -> None:
+    """Unmount everything at and below a folder. Idempotent."""
+    for mountpoint in _mounts_in(folder):
+        unmount(mountpoint, lazy=lazy)
 
 
 def unmount(mountpoint: Path, *, lazy: bool = False) -> None:

@@ -194,7 +194,7 @@ def test_two_backups_do_not_meet_at_one_place(tmp_path, filled):
 
 @pytest.mark.parametrize("source", ["backup", "archive"])
 def test_what_was_saved_becomes_a_store(saved, source):
-    """It holds the same, is for its owner alone, and goes on with the next id; what was saved stays as it is."""
+    """It holds the same, is for its owner alone, and skips many ids; what was saved stays as it is."""
     before = {path: path.read_bytes() for path in (saved / "backup").iterdir()}
     contents = restore_store(saved / source, saved / "restored")
     assert (contents.reservations, contents.last_id, contents.documents) == (40, 40, 3)
@@ -205,7 +205,7 @@ def test_what_was_saved_becomes_a_store(saved, source):
         assert [found.id for found in reader.find()] == list(range(1, 41))
         assert list(reader.pending("node-1")) == [(1, 1)]
         assert list(reader.lookup("user", "name", "user 2")) == [2]
-        assert store.write(lambda transaction: transaction.next_number("reservation")) == 41
+        assert store.write(lambda transaction: transaction.next_number("reservation")) > 10_040
     assert {path: path.read_bytes() for path in (saved / "backup").iterdir()} == before
 
 
@@ -286,3 +286,16 @@ def test_what_is_interrupted_leaves_nothing(saved, filled, work):
     assert names(saved) == ["archive", "backup", "store", "target"]
     assert names(target) == ["precious"]
     assert filled.write(count) == 1
+
+
+@pytest.mark.parametrize("counter", ["user", "farm", "reservation"])
+def test_each_restore_of_a_backup_goes_on_with_other_ids(saved, counter):
+    next_ids = set()
+    for name in ("first", "second", "third"):
+        restore_store(saved / "backup", saved / name)
+        with open_store(saved / name) as store:
+            next_ids.add(store.write(lambda transaction: transaction.next_number(counter)))
+    assert len(next_ids) > 1
+    assert min(next_ids) > 1000
+    if counter == "user":  # nodes derive the UIDs of a customer from this remainder
+        assert all(1000 < tid % 32_767 <= 3000 for tid in next_ids)

@@ -85,11 +85,22 @@ def prepare_store(folder, random):
         (folder / "expected").write_bytes(contents(store))
 
 
-def holds_what_it_held(folder, name="store"):
+def holds_what_it_held(folder):
     """Check that a store is consistent, and has the expected content."""
-    with open_store(folder / name) as store:
+    with open_store(folder / "store") as store:
         assert store.check() == []
         assert contents(store) == (folder / "expected").read_bytes()
+
+
+def is_restored(folder):
+    """Check that the restored store has the expected content, with its ids moved ahead."""
+    with open_store(folder / "restored") as store, store.read() as reader, open_store(":memory:") as expected:
+        assert store.check() == []
+        assert reader.number("reservation") > 10_000
+        counters = {name: reader.number(name) for name in ("user", "farm", "reservation", "restored_up_to")}
+        expected.load(io.BytesIO((folder / "expected").read_bytes()))
+        expected.write(lambda transaction: [transaction.raise_number(*counter) for counter in counters.items()])
+        assert contents(store) == contents(expected)
 
 
 def prepare_archive(folder, random):
@@ -151,7 +162,7 @@ def verify_backup(folder, steps):
     holds_what_it_held(folder)
     _make_again(folder / "backup", lambda: backup(folder, None), steps)
     restore_store(folder / "backup", folder / "restored")
-    holds_what_it_held(folder, "restored")
+    is_restored(folder)
 
 
 def prepare_backup(folder, random):
@@ -167,7 +178,7 @@ def restore(folder, _):
 def verify_restored(folder, steps):
     """A folder with the name of the store is complete. The next restore removes leftovers."""
     _make_again(folder / "restored", lambda: restore(folder, None), steps)
-    holds_what_it_held(folder, "restored")
+    is_restored(folder)
 
 
 def _make_again(made, make, steps):
