@@ -40,6 +40,7 @@ def offer_everything(manager: Manager, node_id: str, gateway: str = "", **offer:
         "hostname",
         rules.GRACE_FEATURE,
         rules.BACKUP_FEATURE,
+        rules.RECOVERY_FEATURE,
     ]
     with suppress(NotFound):  # a server without offers
         if gateway:

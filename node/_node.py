@@ -14,7 +14,7 @@ from .. import signing
 from ..client import NodeAgent, Round, Workload, ssh_protocol
 from ..errors import NotFound, PermissionDenied, in_words
 from ..models.manager import Manager
-from ..rules import BACKUP_FEATURE
+from ..rules import BACKUP_FEATURE, RECOVERY_FEATURE
 from ._machine import Machine, Options
 from .backups._app import App
 from .containers._images import ARCHITECTURE
@@ -28,7 +28,7 @@ from .trust._verify import Trust
 
 logger = logging.getLogger(__name__)
 
-FEATURES = ("options", "networks", "change", "stop", "mounts", "hostname", "grace", BACKUP_FEATURE)
+FEATURES = ("options", "networks", "change", "stop", "mounts", "hostname", "grace", BACKUP_FEATURE, RECOVERY_FEATURE)
 """The features that this node supports (``docs/directory.md``)."""
 
 _REPORT_INTERVAL = 600.0  # seconds; a node that sends no report counts as offline

@@ -132,6 +132,7 @@ from .money._prices import Tariff, names_by_node, prices_of
 from .money._prices import recover_rates as recover_rates  # for the actors alone
 from .money._refunds import Refund, refunds_of
 from .reservation._backups import BACKUP_FEATURE as BACKUP_FEATURE
+from .reservation._backups import RECOVERY_FEATURE as RECOVERY_FEATURE
 from .reservation._backups import GOOD_TAG as GOOD_TAG
 from .reservation._backups import MANIFEST_PATH as MANIFEST_PATH
 from .reservation._backups import MAX_LISTED_SNAPSHOTS as MAX_LISTED_SNAPSHOTS

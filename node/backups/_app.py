@@ -113,6 +113,8 @@ class App:
         state = self.state
         if state.is_new and (state.overwrite or state.refused >= state.restored):
             return f"waiting for its data, whose restore has failed: {state.refusal}"
+        if state.overwrite and not state.overwrite.way_back:
+            return f"its volumes are partly restored, so it needs another restore: {state.refusal}"
         if state.overwrite and not self.revision.backup_id:
             return "a restore was cut short; turn backups on again, to get the earlier data back"
         if state.overwrite:
@@ -122,7 +124,9 @@ class App:
     @property
     def is_stuck(self) -> bool:
         """Whether there is an `obstacle` whose end is not in sight."""
-        is_undoing = self.revision.backup_id and not (self.state.is_new or self.state.undo_failure)
+        state = self.state
+        has_way_back = state.overwrite and state.overwrite.way_back
+        is_undoing = self.revision.backup_id and has_way_back and not state.undo_failure
         return bool(self.obstacle) and not self.pending and not is_undoing
 
     def is_used_by(self, workload: LocalWorkload) -> bool:

@@ -16,13 +16,14 @@ LOCKED = 11
 _MEANINGS = {
     INCOMPLETE: "some files cannot be read",
     NO_REPOSITORY: "there is no repository at this URL",
-    LOCKED: "another program has locked the repository",
+    LOCKED: "another restic has locked the repository; if that has died, its lock ends within half an hour",
     12: "the password does not open the repository",
     127: "its image has no restic",
-    137: "restic was killed, probably because it ran out of memory",
+    137: "restic was killed, probably because it ran out of memory; up --backup-memory gives it more",
 }
 _CAUSES = {
     r"\(40[13]\)|Access Denied|Access Key|signature we calculated": "the repository's server refuses the login",
+    r"token has expired|ExpiredToken": "the session token has expired; give up --backup a new login",
     r"x509:|tls:": "the certificate of the repository's server is not accepted",
     r"\((507|413)\)|Insufficient Storage|[Qq]uota|minimum free": "the repository is full",
     r"dial tcp|connection reset|i/o timeout|\(50[234]\)": "the repository cannot be reached",

@@ -1,5 +1,6 @@
 """Opens, prunes and checks the repository of an app."""
 
+import math
 import time
 from typing import Annotated
 
@@ -17,7 +18,7 @@ DRAFT_TAG = "draft"
 
 _OPEN_TIMEOUT = 20.0  # seconds
 _INIT_TIMEOUT = 60.0
-_KEEP = ("--keep-within", "2d", "--keep-daily", 7, "--keep-weekly", 4)
+_DAYS_PER_WEEK = 7
 _CHECKED_PARTS = 20
 
 
@@ -54,6 +55,12 @@ def open_repository(app: App, restic: Restic) -> None:
         app.record(rest=None)
 
 
+def ensure_repository(app: App, restic: Restic) -> None:
+    """Open the repository, unless the app has done so before."""
+    if not app.get_history(restic.access.url).config_id:
+        open_repository(app, restic)
+
+
 def update_list(app: App, restic: Restic, watch: Watch) -> None:
     """Take the snapshots off the list that the repository no longer has."""
     output = restic.run("snapshots", "--json", "--no-lock", "--tag", GOOD_TAG, watch=watch)
@@ -62,13 +69,27 @@ def update_list(app: App, restic: Restic, watch: Watch) -> None:
     app.record_history(restic.access.url, snapshots=tuple(each for each in listed if each.id in present))
 
 
-def maintain(app: App, restic: Restic, watch: Watch) -> None:
+def maintain(app: App, restic: Restic, keep_days: int, watch: Watch) -> None:
     """Remove drafts and old snapshots, and read a part of the data: the same one again, until it passes."""
     url = restic.access.url
-    restic.run("forget", "--quiet", "--tag", DRAFT_TAG, "--unsafe-allow-remove-all", watch=watch)
-    restic.run("forget", "--quiet", "--tag", GOOD_TAG, "--group-by", "host", *_KEEP, watch=watch)
-    update_list(app, restic, watch)
-    restic.run("prune", "--quiet", watch=watch)
+    if not app.get_history(url).is_append_only:
+        restic.run("forget", "--quiet", "--tag", DRAFT_TAG, "--unsafe-allow-remove-all", watch=watch)
+        restic.run("forget", "--quiet", "--tag", GOOD_TAG, "--group-by", "host", *_build_policy(keep_days), watch=watch)
+        update_list(app, restic, watch)
+        restic.run("prune", "--quiet", watch=watch)
     checks = app.get_history(url).checks
     restic.run("check", "--quiet", f"--read-data-subset={checks % _CHECKED_PARTS + 1}/{_CHECKED_PARTS}", watch=watch)
     app.record_history(url, damage="", maintained=time.time(), checks=checks + 1)
+
+
+def _build_policy(keep_days: int) -> tuple[object, ...]:
+    """Return the arguments of ``restic forget`` that leave a snapshot of at least this age.
+
+    restic keeps the last snapshot of each day or week. The present one may have just begun, and the oldest counts only
+    with its end, so it takes two more.
+    """
+    recent = ("--keep-within", "2d")
+    if keep_days <= _DAYS_PER_WEEK:
+        return *recent, "--keep-daily", keep_days + 2
+    weeks = math.ceil(keep_days / _DAYS_PER_WEEK)
+    return *recent, "--keep-daily", _DAYS_PER_WEEK, "--keep-weekly", weeks + 2

@@ -26,6 +26,7 @@ Watch = Callable[[], None]
 _MARKER = "WORKLOADMANAGER_BACKUP=1"
 _WATCH_INTERVAL = 0.05  # seconds
 _EXIT_TIME = 1.0  # seconds for restic to remove its lock
+_UNLOCK_ATTEMPTS = 2  # in a new container, the first ``unlock`` can have the very process id that a stale lock names
 _MAX_OUTPUT = 2**24  # bytes
 _MAX_ERRORS = 2**14
 _MAX_VARIABLES = 60_000  # bytes; they fit into a pipe
@@ -40,18 +41,20 @@ class Restic:
     access: Access
 
     def run(self, *argv: object, watch: Watch = lambda: None, patience: int = 10) -> bytes:
-        """Run a command, and return its output or raise `ResticError`. Stale locks are removed.
+        """Run a command, and return its output or raise `ResticError`. 
+
+        Only stale locks are removed, as the customer's own restic may hold one. A lock is stale after half an hour, or
+        at once if it has the host name of this container, and its process is gone.
 
         restic retries for a quarter of an hour. This gives up when it would wait ``patience`` seconds for one retry.
         """
-        try:
-            return self._run(argv, watch, patience)
-        except ResticError as error:
-            if error.status != LOCKED:
-                raise
-            # A repository has one writer. But its customer may be repairing it, so such a lock has to be stale.
-            unlock = ("unlock",) if "locked exclusively" in error.errors else ("unlock", "--remove-all")
-        self._run(unlock, watch, patience)
+        for _ in range(_UNLOCK_ATTEMPTS):
+            try:
+                return self._run(argv, watch, patience)
+            except ResticError as error:
+                if error.status != LOCKED:
+                    raise
+            self._run(("unlock",), watch, patience)
         return self._run(argv, watch, patience)
 
     def _run(self, argv: tuple[object, ...], watch: Watch, patience: int) -> bytes:

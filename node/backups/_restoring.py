@@ -2,22 +2,19 @@
 
 import re
 from collections.abc import Collection
-from contextlib import suppress
 from dataclasses import dataclass
 
 import msgspec
 
 from ...rules import GOOD_TAG, SOURCE_PREFIX, VOLUMES_FOLDER, Restore
-from ..containers._volume_copy import empty_folder
-from ..containers._volume_populate import open_folder
 from ._app import App
 from ._failures import Interrupted, ResticError, describe_error
-from ._freeze import sync_disks
 from ._pausing import stop_users
-from ._repository import limit_time
+from ._repository import ensure_repository, limit_time
 from ._restic import Restic, read_messages
 from ._snapshots import Snapshots
 from ._state import Overwrite, read_access
+from ._writing import empty_volumes, write_volumes
 
 _LIST_TIMEOUT = 120.0  # seconds; restic loads the whole index
 
@@ -50,12 +47,17 @@ class Restoring:
         folders = _list_folders(source, restore.snapshot)
         task.set("pending", f"{progress}: stopping the app")
         stop_users(app, task, container.lifecycle)
-        task.set("pending", f"{progress}: saving the present data")
-        earlier = app.state.overwrite or Overwrite({}, self._save_present(), self._own.access)
+        earlier = app.state.overwrite
+        if earlier is None:
+            way_back = ""
+            if not (app.state.is_new or restore.discard_present):
+                task.set("pending", f"{progress}: saving the present data")
+                way_back = self._save_present()
+            earlier = Overwrite({}, way_back, self._own.access)
         written = {name: container.volume_ids[name] for name in folders}
         app.record(overwrite=msgspec.structs.replace(earlier, volumes={**written, **earlier.volumes}))
         task.set("pending", f"{progress}: writing the volumes")
-        _write(source, restore.snapshot, folders)
+        write_volumes(source, restore.snapshot, folders)
         self._write_back(earlier, [name for name, gwid in earlier.volumes.items() if gwid not in written.values()])
         is_new = app.state.is_new and restore.preload
         app.record(restored=restore.number, is_new=is_new, overwrite=None, undo_failure="", before=None, rest=None)
@@ -79,12 +81,18 @@ class Restoring:
             self._app.record(overwrite=None, undo_failure="", before=None)
 
     def _save_present(self) -> str:
-        """Return the id of a snapshot of the stopped app; none for a new one."""
+        """Return the id of a new snapshot of the stopped app."""
         app = self._app
-        while not app.state.is_new:
-            with suppress(Interrupted):
-                return Snapshots(app, self._own).take_stopped(app.state.before or app.build_manifest(), lambda: None).id
-        return ""
+        manifest = app.state.before or app.build_manifest()
+        while True:
+            try:
+                ensure_repository(app, self._own)
+                return Snapshots(app, self._own).take_stopped(manifest, lambda: None).id
+            except Interrupted:
+                continue
+            except ResticError as error:
+                advice = "to restore without a way back, give --discard-present"
+                raise RuntimeError(f"the present data cannot be saved first: {error}; {advice}") from error
 
     def _write_back(self, overwrite: Overwrite, folders: Collection[str]) -> None:
         container = self._own.container
@@ -94,9 +102,9 @@ class Restoring:
                 raise RuntimeError(f"volume {overwrite.volumes[name]} has to be mounted at {VOLUMES_FOLDER}/{name}")
         if overwrite.way_back:
             is_own = overwrite.access.url == self._own.access.url  # whose login can be newer
-            _write(self._own if is_own else Restic(container, overwrite.access), overwrite.way_back, mounted)
+            write_volumes(self._own if is_own else Restic(container, overwrite.access), overwrite.way_back, mounted)
         else:
-            _empty(self._own, mounted)
+            empty_volumes(container.disks[name] for name in mounted)
 
 
 def _list_folders(restic: Restic, snapshot: str) -> set[str]:
@@ -115,27 +123,3 @@ def _list_folders(restic: Restic, snapshot: str) -> set[str]:
     if paths and not folders:
         raise RuntimeError(f"snapshot {snapshot[:8]} has none of the volumes of this app")
     return folders
-
-
-def _write(restic: Restic, snapshot: str, folders: Collection[str]) -> None:
-    """Make some volumes equal to their folders in a snapshot, durably."""
-    if not folders:
-        return
-    argv = ["restore", "--quiet", "--no-lock", "--delete", "--overwrite", "always"]
-    argv += ["--target", VOLUMES_FOLDER, f"{snapshot}:{VOLUMES_FOLDER}"]
-    for name in folders:
-        argv += ["--include", re.sub(r"([\\*?\[])", r"\\\1", f"/{name}")]
-    try:
-        restic.run(*argv)
-    except ResticError as error:
-        if not re.search("no space left on device|directory not empty|permission denied", error.errors):
-            raise
-        _empty(restic, folders)  # restic deletes only after it has written
-        restic.run(*argv, "--sparse")
-    sync_disks([restic.container.disks[name] for name in folders])
-
-
-def _empty(restic: Restic, folders: Collection[str]) -> None:
-    for name in folders:
-        with open_folder(restic.container.disks[name], "/") as folder:
-            empty_folder(folder)

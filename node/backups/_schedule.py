@@ -83,7 +83,8 @@ class Schedule:
     def is_maintenance_due(self) -> bool:
         if self.obstacle or self._workload.is_suspended or not self.maintenance_backoff.is_over:
             return False
-        return not 0 <= time.time() - self._app.get_history(self._backup.to).maintained < DAY
+        history = self._app.get_history(self._backup.to)
+        return bool(history.config_id) and not 0 <= time.time() - history.maintained < DAY
 
     def note_success(self) -> None:
         self._failed_rest = None

@@ -15,7 +15,7 @@ from ._apps import Apps
 from ._container import BackupContainer
 from ._failures import Interrupted, describe_error
 from ._pausing import await_users
-from ._repository import maintain, open_repository, update_list
+from ._repository import ensure_repository, maintain, open_repository, update_list
 from ._restic import Restic
 from ._restoring import Restoring
 from ._schedule import MAX_UNPAID, Backoff, Schedule
@@ -100,13 +100,21 @@ class _Service:
         self._container.start()
         if restore and restore.number == app.state.restored == self._workload.revision:
             return  # the agent has ended just after the restore
-        is_move = restore and restore == app.pending and app.state.is_new and app.get_history(self._backup.to).config_id
-        if not is_move:  # the first step of a move has opened it, and the app is down during the last
+        if not self._can_open_later():
             self._task.set("pending", "opening its repository")
             open_repository(app, self._restic)
         if restore and restore == app.pending:
             self._restoring.carry_out(restore)
             await_users(app, self._task)
+
+    def _can_open_later(self) -> bool:
+        """Return whether a restore comes first. One from another repository must not wait for the app's own."""
+        restore = self._workload.options.restore
+        if not (restore and restore.source and restore == self._app.pending):
+            return False
+        if restore.preload:  # the original still serves, so this is the time to find a wrong login
+            return bool(self._app.get_history(self._backup.to).config_id)
+        return True
 
     def _check_container(self) -> None:
         if not (self._workload.is_suspended or Path(f"/proc/{self._task.pid}/ns/net").exists()):
@@ -140,6 +148,7 @@ class _Service:
         settled = rest[0] if rest else app.settled
         try:
             with self._running():
+                ensure_repository(app, self._restic)
                 snapshot = self._take_at_rest(tasks) if rest else self._take_running()
         except _FAILURES as error:
             self._task.raise_if_cancelled()
@@ -175,7 +184,7 @@ class _Service:
 
     def _maintain(self) -> None:
         try:
-            maintain(self._app, self._restic, self._give_way)
+            maintain(self._app, self._restic, self._backup.keep_days, self._give_way)
         except _FAILURES as error:
             self._task.raise_if_cancelled()
             self._schedule.maintenance_backoff.extend()

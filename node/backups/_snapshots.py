@@ -21,10 +21,11 @@ from ._container import LATCH
 from ._failures import INCOMPLETE, Interrupted, ResticError
 from ._freeze import Freeze, sync_disks
 from ._repository import DRAFT_TAG, Id, update_list
-from ._restic import Restic, Watch, read_message
+from ._restic import Restic, Watch, read_message, read_messages
 
 _CLOCK_MARGIN = 0.1  # seconds by which the times of files can lag
 _MAX_RECORDED = 4096  # more than the snapshots of two days
+_SEARCHED = 100  # snapshots; a new one is not the latest if the clock was set back
 
 
 class _Summary(msgspec.Struct):
@@ -34,6 +35,15 @@ class _Summary(msgspec.Struct):
 
 class _Tagged(msgspec.Struct):
     new_snapshot_id: Id
+
+
+class _TagSummary(msgspec.Struct):
+    changed_snapshots: int
+
+
+class _Listed(msgspec.Struct):
+    id: Id
+    original: str = ""  # the id that it had before it was tagged
 
 
 @dataclass(frozen=True, slots=True)
@@ -125,13 +135,30 @@ class Snapshots:
             raise
 
     def _approve(self, summary: _Summary, facts: Snapshot, watch: Watch) -> Snapshot:
-        output = self._restic.run("tag", "--json", "--set", GOOD_TAG, summary.snapshot_id, watch=watch)
-        tagged = read_message(output, _Tagged)
-        snapshot = msgspec.structs.replace(facts, id=tagged.new_snapshot_id, size=summary.total_bytes_processed)
+        snapshot_id = self._tag_as_good(summary.snapshot_id, watch)
+        snapshot = msgspec.structs.replace(facts, id=snapshot_id, size=summary.total_bytes_processed)
         url = self._restic.access.url
         snapshots = (*self._app.get_history(url).snapshots, snapshot)
         self._app.record_history(url, snapshots=snapshots[-_MAX_RECORDED:], last=snapshot.time, failure="")
         return snapshot
+
+    def _tag_as_good(self, draft_id: str, watch: Watch) -> str:
+        """Return the id that a draft has with its new tag.
+
+        restic saves a copy, and deletes the draft. If an append-only server refuses that, restic names no copy.
+        """
+        restic = self._restic
+        output = restic.run("tag", "--json", "--set", GOOD_TAG, draft_id, watch=watch)
+        if tagged := read_messages(output, _Tagged):
+            self._app.record_history(restic.access.url, is_append_only=False)
+            return tagged[-1].new_snapshot_id
+        read_message(output, _TagSummary)  # an older restic prints none
+        output = restic.run("snapshots", "--json", "--no-lock", "--tag", GOOD_TAG, "--latest", _SEARCHED, watch=watch)
+        for listed in read_message(output, list[_Listed]):
+            if listed.original == draft_id:
+                self._app.record_history(restic.access.url, is_append_only=True)
+                return listed.id
+        raise RuntimeError(f"the repository has not saved the tag {GOOD_TAG} of the snapshot")
 
     def _check_whole(self) -> None:
         """Raise if the node is copying data into a volume, or was interrupted at that."""

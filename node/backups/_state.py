@@ -29,13 +29,14 @@ class History(msgspec.Struct, frozen=True, omit_defaults=True):
     maintained: float = 0  # when they last passed, in Unix time
     checks: int = 0  # how many have passed
     settled: int = 0  # the latest revision that had settled at a snapshot
+    is_append_only: bool = False  # whether its server refused to delete the draft of the latest snapshot
 
 
 class Overwrite(msgspec.Struct, frozen=True):
     """A restore has begun to write, so the volumes are neither what they were nor what they should be."""
 
     volumes: Mapping[str, str]  # the global ids of those volumes, by their folders in a snapshot
-    way_back: str  # the snapshot of what they had; empty for a new app
+    way_back: str  # the snapshot of what they had; empty for a new app, and if that was discarded
     access: Access  # to the repository of that snapshot
 
 

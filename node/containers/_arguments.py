@@ -19,6 +19,9 @@ from ..system._workload import UIDS_PER_CUSTOMER, Image, LocalWorkload
 
 _MAX_PROCESSES = 4096
 _SHARES_PER_CORE = 1024
+_BACKUP_BURST = 4
+"""restic holds all names of a folder in memory. For that, it may use this multiple of what its container reserves."""
+_KILLED_FIRST = 1000  # if the machine runs out of memory
 _DEFAULT_PATH = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
 _SYSCTLS = ("net.ipv4.ip_unprivileged_port_start=0", f"net.ipv4.ping_group_range=0 {UIDS_PER_CUSTOMER - 1}")
 """As under Docker, any user can bind port 80 and ping."""
@@ -36,7 +39,11 @@ def limit_arguments(workload: LocalWorkload) -> Iterator[object]:
     # It may use whole cores while the machine is idle. Under contention, the CPU shares decide.
     shares = _SHARES_PER_CORE * (workload.options.millicores / 1000 or resources.cpu)
     yield from ("--cpus", resources.cpu, "--cpu-shares", min(round(shares), 2**18), "--pids-limit", _MAX_PROCESSES)
-    yield from ("--memory", f"{resources.memory}m", "--memory-swap", f"{resources.memory}m")
+    memory = resources.memory
+    if workload.options.backup:
+        memory *= _BACKUP_BURST
+        yield from ("--oom-score-adj", _KILLED_FIRST)
+    yield from ("--memory", f"{memory}m", "--memory-swap", f"{memory}m")
     yield from isolation_arguments(workload)
     for sysctl in _SYSCTLS:
         yield from ("--sysctl", sysctl)

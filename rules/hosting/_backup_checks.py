@@ -10,7 +10,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from ...errors import Problem
 from ...schema import brief
 from ...words import DAY
-from ..reservation._backups import BACKUP_FEATURE, SNAPSHOT_ID, VOLUMES_FOLDER
+from ..reservation._backups import BACKUP_FEATURE, DEFAULT_KEEP_DAYS, RECOVERY_FEATURE, SNAPSHOT_ID, VOLUMES_FOLDER
 from ..reservation._case import WorkloadRef
 from ..reservation._enums import WorkloadKind
 from ..reservation._formats import is_port, read_local_id, read_path
@@ -20,6 +20,8 @@ from ._offers import AVAILABLE, Availability
 _MIN_PERIOD = 60
 _MAX_PERIOD = 7 * DAY
 _MAX_PAUSE = 600
+_MIN_KEEP_DAYS = 2
+_MAX_KEEP_DAYS = 3660
 _MAX_URL = 1024
 _REPOSITORY = re.compile(
     r"(?:rest:https?://|s3:(?:https?://)?)"
@@ -54,16 +56,35 @@ def check_backups(options: Options, by_id: Mapping[int, WorkloadRef], revision: 
 
 
 def check_other_nodes(workloads: Sequence[WorkloadRef], nodes: Mapping[str, Availability]) -> Iterator[Problem]:
-    """Check the gateways of an app with backups. Each verifies the whole text, and refuses options that it lacks."""
+    """Check the nodes of an app with backups. Each verifies the whole text, and refuses options that it lacks."""
     hosts = {node_id for ref in workloads if ref.is_backup for node_id in ref.node_ids}
     if not hosts:
         return
+    yield from _check_recovery_support(workloads, nodes)
     for ref in workloads:
         for index, node_id in enumerate(ref.node_ids):
             features = nodes.get(node_id, AVAILABLE).features
             if node_id not in hosts and "options" in features and BACKUP_FEATURE not in features:
                 advice = "its farmer has to upgrade it, or choose another gateway"
                 yield Problem(f"node {node_id!r} takes no part of an app with backups; {advice}", ref.node_path(index))
+
+
+def _check_recovery_support(workloads: Sequence[WorkloadRef], nodes: Mapping[str, Availability]) -> Iterator[Problem]:
+    """Check that all nodes have `RECOVERY_FEATURE`, if the backup container has an option that needs it."""
+    used = []
+    for options in (ref.options for ref in workloads if ref.options):
+        if options.backup and options.backup.keep_days != DEFAULT_KEEP_DAYS:
+            used.append("keep_days")
+        if options.restore and options.restore.discard_present:
+            used.append("discard_present")
+    if not used:
+        return
+    paths = {node_id: ref.node_path(index) for ref in workloads for index, node_id in enumerate(ref.node_ids)}
+    for node_id, path in paths.items():
+        features = nodes.get(node_id, AVAILABLE).features
+        if BACKUP_FEATURE in features and RECOVERY_FEATURE not in features:
+            advice = "its farmer has to upgrade it, or choose another node"
+            yield Problem(f"node {node_id!r} does not support {' and '.join(used)}; {advice}", path)
 
 
 def check_repository(url: str, path: str) -> Iterator[Problem]:
@@ -83,6 +104,8 @@ def _check_backup(backup: Backup, path: str) -> Iterator[Problem]:
         yield Problem(f"must be {_MIN_PERIOD} seconds to {_MAX_PERIOD // DAY} days", f"{path}.every")
     if not 1 <= backup.max_pause <= _MAX_PAUSE:
         yield Problem(f"must be 1 to {_MAX_PAUSE} seconds", f"{path}.max_pause")
+    if not _MIN_KEEP_DAYS <= backup.keep_days <= _MAX_KEEP_DAYS:
+        yield Problem(f"must be {_MIN_KEEP_DAYS} days to 10 years", f"{path}.keep_days")
 
 
 def _check_nodes(backup: WorkloadRef, by_id: Mapping[int, WorkloadRef], path: str) -> Iterator[Problem]:

@@ -6,6 +6,7 @@ from collections.abc import Iterator, Sequence
 from ...errors import printable
 from ...schema import brief
 from ...words import count, duration
+from ..reservation._backups import DEFAULT_KEEP_DAYS
 from ..reservation._options import Backup, File, Healthcheck, Restore, WorkloadOptions
 from ..reservation._resources import cores_of
 
@@ -79,13 +80,18 @@ def _label_backups(options: WorkloadOptions) -> Iterator[tuple[str, str]]:
 def describe_backup(backup: Backup) -> str:
     """Return where a backup container sends the data, and how often."""
     pause = f"pausing writes for up to {backup.max_pause:g} s"
-    return f"sends a copy of all volumes to {backup.to} every {duration(backup.every)}, {pause}"
+    text = f"sends a copy of all volumes to {backup.to} every {duration(backup.every)}, {pause}"
+    if backup.keep_days != DEFAULT_KEEP_DAYS:
+        text += f", and keeps snapshots for {backup.keep_days} days"
+    return text
 
 
 def describe_restore(restore: Restore) -> str:
     """Return what a restore does to the data."""
     source = f" from {restore.source}" if restore.source else ""
     purpose = ", to prepare a move" if restore.preload else ""
+    if restore.discard_present:
+        purpose += ", WITHOUT SAVING THE PRESENT DATA"
     return f"REPLACES THE DATA of all volumes with snapshot {restore.snapshot[:_SHORT_ID]}{source}{purpose}"
 
 

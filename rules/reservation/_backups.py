@@ -11,6 +11,9 @@ import msgspec
 BACKUP_FEATURE = "backup"
 """The feature of a node that takes snapshots and restores them."""
 
+RECOVERY_FEATURE = "recovery"
+"""The feature of a node that verifies what it restores, and knows ``keep_days`` and ``discard_present``."""
+
 VOLUMES_FOLDER = "/volumes"
 """Each volume is a folder in this one, in the backup container and in its snapshots."""
 
@@ -24,6 +27,8 @@ SOURCE_PREFIX = "FROM_"
 """What precedes the variables of the repository to restore from, as in ``FROM_RESTIC_PASSWORD``."""
 
 MAX_LISTED_SNAPSHOTS = 64
+
+DEFAULT_KEEP_DAYS = 30
 
 SNAPSHOT_ID = re.compile(r"[0-9a-f]{64}")
 

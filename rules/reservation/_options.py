@@ -8,7 +8,7 @@ from typing import Any, Literal
 
 import msgspec
 
-from ._backups import BACKUP_FEATURE
+from ._backups import BACKUP_FEATURE, DEFAULT_KEEP_DAYS
 
 OPTIONS_PATH = "data_reservation.options"  # the path of errors, also for options in the signed text
 
@@ -50,6 +50,7 @@ class Backup(_Part, frozen=True):
     to: str  # the URL of the repository, without a login
     every: int = 3600  # seconds
     max_pause: float = 30  # seconds for which the volumes can be frozen
+    keep_days: int = DEFAULT_KEEP_DAYS  # how far the snapshots reach back, at least
 
 
 class Restore(_Part, frozen=True):
@@ -59,6 +60,7 @@ class Restore(_Part, frozen=True):
     number: int  # the revision that first asked for it; a node never carries out this or a lower one again
     source: str = ""  # the URL of its repository, if that is not ``backup.to``; see `SOURCE_PREFIX`
     preload: bool = False  # a move has only begun: the app stays stopped, and is not backed up
+    discard_present: bool = False  # no snapshot is taken first, so the present data is lost for good
 
 
 class WorkloadOptions(_Part, frozen=True):

@@ -1,11 +1,13 @@
 """Backups under faults: the app goes on running, its volumes thaw, and only whole snapshots are good."""
 
+import subprocess
 from base64 import b64encode
 from datetime import UTC, datetime, timedelta
 
 import pytest
 from support.machines.backed_up import BACKUP, ROWS, WRITER, Writer, prepare_grid
 from support.machines.hosts import run
+from support.machines.repositories import LOGIN, PASSWORD
 from support.waiting import until
 
 from workloadmanager.client import ssh_protocol
@@ -66,21 +68,47 @@ def test_a_crash_in_any_step_of_a_backup_leaves_the_app_running_and_its_snapshot
 
 
 @pytest.mark.long
-def test_the_daily_work_keeps_two_days_and_then_daily_and_weekly_snapshots(app):
-    def list_times():
-        return {each["time"][:19] for each in app.grid.store.snapshots(app.name, "--tag", "good")}
-
-    noon = datetime.now(UTC).replace(hour=12, minute=0, second=0)
-    hours = (24, 25, 96, 97, 240, 480, 720, 960, 1200, 1440)
-    times = {age: noon - timedelta(hours=age) for age in hours}
-    for time in times.values():
+@pytest.mark.parametrize(("settings", "days"), [({}, 30), ({"keep_days": 3}, 3)])
+def test_the_daily_work_thins_snapshots_out_and_reaches_back_as_far_as_she_has_asked(app, settings, days):
+    if settings:
+        set_backup(app, **settings)
+    now = datetime.now(UTC)
+    for hours in (25, *range(24, 8 * 24, 24), *range(8 * 24, 60 * 24, 3 * 24)):
+        time = now - timedelta(hours=hours)
         app.restic("backup", "--host", "app", "--tag", "good", "--time", f"{time:%F %T}", "/etc/passwd")
+    do_daily_work(app)
+    times = [datetime.fromisoformat(each["time"]) for each in app.grid.store.snapshots(app.name, "--tag", "good")]
+    ages = {(now - time) // timedelta(hours=1) for time in times}
+    assert {24, 25, 48, 72, 96} <= ages
+    assert days <= max(ages) / 24 <= days * 1.5
+    assert len([age for age in ages if age > 7 * 24]) <= 6
+
+
+def do_daily_work(app):
     with app.holding("check") as wait:
         with app.editing_record() as record:
             record["histories"][app.url]["maintained"] -= 86_400
         wait()
-    kept = list_times()
-    assert [age for age, time in times.items() if f"{time:%FT%T}" in kept] == [24, 25, 96, 240, 480, 720, 960]
+
+
+def test_an_append_only_server_takes_backups_and_gives_them_back(app):
+    with app.grid.store.running_with("--append-only"):
+        app.inside("echo saved > /rows/note")
+        snapshot = app.back_up()
+        app.inside("echo later > /rows/note")
+        app.run(options=app.restoring(snapshot))
+        assert app.starts() == ["1:new", "1:saved"]
+        do_daily_work(app)
+        assert "failure" not in app.report()
+
+
+@pytest.mark.long
+def test_a_folder_whose_names_need_more_memory_than_is_reserved_is_backed_up(app):
+    app.run({BACKUP: {"capacity": {"cpu": 1, "memory": 192}}}, {BACKUP: {"backup": {"to": app.url, "max_pause": 600}}})
+    folder = app.disk(ROWS)
+    for number in range(60_000):
+        (folder / f"{number:0250}").hardlink_to(folder / "note")
+    assert len(app.list_files(app.back_up())) > 60_000
 
 
 @pytest.mark.long
@@ -159,17 +187,11 @@ def test_an_app_stays_ok_through_a_reboot_while_its_repository_is_away_and_backu
 
 @pytest.mark.long
 def test_a_full_repository_is_reported_and_keeps_its_snapshots(app):
-    store = app.grid.store
     app.inside("head -c 20000000 /dev/urandom > /rows/large")
-    store.stop()
-    store.start("--max-size", "10000000")
-    try:
+    with app.grid.store.running_with("--max-size", "10000000"):
         with pytest.raises(Conflict, match="the repository is full"):
             app.back_up()
         assert app.list_good() == {app.first["id"]}
-    finally:
-        store.stop()
-        store.start()
     app.back_up()
 
 
@@ -186,11 +208,27 @@ def test_a_repository_that_is_gone_is_not_initialised_again(app):
 @pytest.mark.long
 def test_backups_go_on_after_a_stale_lock_and_after_the_last_snapshot_was_deleted(app):
     app.restic("forget", app.first["id"])
-    dying = ("backup", "--stdin-from-command", "--", "sh", "-c", "kill -9 $PPID")
-    app.grid.store.restic(app.name, *dying, check=False)
+    variables = {**LOGIN, "RESTIC_PASSWORD": PASSWORD, "RESTIC_REPOSITORY": app.url}
+    exports = " ".join(f"{name}={value}" for name, value in variables.items())
+    dying = "restic --no-cache backup --stdin-from-command -- sh -c 'kill -9 $PPID'"
+    app.grid.inside(app.reservation, BACKUP, f"{exports} {dying} || true")
     assert app.restic("list", "locks", "--no-lock")
+    app.run(options={BACKUP: {"attempt": 1}})
     snapshot = app.back_up()
-    until(lambda: app.snapshots() == [snapshot], "the new list")
+    until(lambda: snapshot in app.snapshots() and app.first not in app.snapshots(), "the new list")
+
+
+@pytest.mark.long
+def test_the_lock_of_her_own_restic_stays_and_backups_go_on_after_it(app):
+    store = app.grid.store
+    command = ("restic", "--no-cache", "--repo", store.folder / app.name, "backup", "--stdin")
+    with store.host.start("env", f"RESTIC_PASSWORD={PASSWORD}", *command, stdin=subprocess.PIPE) as own:
+        lock = until(lambda: app.restic("list", "locks", "--no-lock"), "her lock")
+        with pytest.raises(Conflict, match="another restic has locked"):
+            app.back_up()
+        assert lock in app.restic("list", "locks", "--no-lock")
+        own.communicate(b"her own data")
+    assert app.back_up()["id"] in app.list_good()
 
 
 @pytest.mark.long

@@ -47,6 +47,33 @@ def test_a_restore_in_place_saves_the_present_starts_only_the_new_version_and_is
     assert app.starts() == ["1:new", "2:new", "2:newest"]
 
 
+def test_hard_links_and_holes_come_back_as_they_were_saved(app):
+    describe = "cd /rows; md5sum linked link changed deleted emptied; stat -c %h linked"
+    app.inside("cd /rows; head -c 12000000 /dev/urandom > linked; ln linked link")
+    app.inside("cd /rows; for name in changed deleted emptied; do truncate -s 60M $name; echo end >> $name; done")
+    saved = app.inside(describe)
+    snapshot = app.back_up()
+    app.inside("cd /rows; echo more >> linked; echo more | dd of=changed conv=notrunc; rm deleted; : > emptied")
+    app.run(options=app.restoring(snapshot))
+    assert app.inside(describe) == saved
+    assert int(app.inside("du -sm /rows").split()[0]) < 20
+
+
+def test_a_full_repository_gives_its_snapshots_back_in_place_and_to_a_new_app(app):
+    with app.grid.store.running_with("--max-size", "1"):
+        app.run(options=app.restoring(app.first))
+        assert "the repository is full" in app.message(BACKUP)
+        assert "--discard-present" in app.message(BACKUP)
+        until(lambda: app.starts() == ["1:new", "1:later"], "the start with the present data")
+        app.run(options=app.restoring(app.first, discard_present=True))
+        assert app.starts() == ["1:new", "1:new"]
+        copy = Writer(app.grid, restore={"snapshot": app.first["id"], "number": 1, "source": app.url})
+        app.grid.wait(copy.reservation)
+        assert copy.starts() == ["1:new", "1:new"]
+    with copy:
+        assert copy.back_up()["id"] in copy.list_good()
+
+
 def test_a_snapshot_that_is_missing_or_not_good_leaves_the_app_running_in_its_version(app):
     draft = app.grid.store.snapshots(app.name, "--tag", "draft")[0]
     for snapshot, reason in ((MISSING, "the repository has no snapshot 55555555"), (draft, "lacks the tag good")):
@@ -172,3 +199,13 @@ def test_an_app_whose_present_data_cannot_come_back_stays_down_and_says_why(app,
         app.run(options=app.restoring(app.first))
     app.wait()
     assert app.starts() == ["1:new", "1:present" if way_out == "repair" else "1:new"]
+
+
+@pytest.mark.long
+def test_an_app_stays_down_after_half_a_restore_without_a_way_back_until_another_one_succeeds(app):
+    app.sign(options=app.restoring(take_damaged_snapshot(app), discard_present=True))
+    until(lambda: "needs another restore" in app.state_of(WRITER)[1], "the reason")
+    assert (app.state_of(WRITER)[0], app.starts()) == ("error", ["1:new"])
+    app.run(options=app.restoring(app.first))
+    app.wait()
+    assert app.starts() == ["1:new", "1:new"]

@@ -3,6 +3,7 @@
 import json
 import shutil
 from base64 import b64encode
+from contextlib import contextmanager
 from hashlib import sha1
 
 from ..waiting import TIMEOUT, until
@@ -52,6 +53,17 @@ class RestServer:
         """End the server."""
         self._process.kill()
         self._process.wait(TIMEOUT)
+
+    @contextmanager
+    def running_with(self, *options):
+        """Let the server have some options for a while."""
+        self.stop()
+        self.start(*options)
+        try:
+            yield
+        finally:
+            self.stop()
+            self.start()
 
     def url(self, name):
         """The URL of a repository."""
