@@ -25,6 +25,7 @@ SCHEMAS = {
     "StatusWorkload": "tfgrid.workloads.status.workload.1",
     "StatusSite": "tfgrid.workloads.status.site.1",
     "StatusBackup": "tfgrid.workloads.status.backup.1",
+    "StatusRepository": "tfgrid.workloads.status.repository.1",
     "StatusSnapshot": "tfgrid.workloads.status.snapshot.1",
     "StatusTask": "tfgrid.workloads.status.task.1",
     "StatusPrice": "tfgrid.workloads.status.price.1",

@@ -142,6 +142,11 @@ class StatusBackup(Protocol):
     restored: int
     preloading: bool
     snapshots: list[StatusSnapshot]
+    earlier: list[StatusRepository]
+
+class StatusRepository(Protocol):
+    repository: str
+    snapshots: list[StatusSnapshot]
 
 class StatusSnapshot(Protocol):
     snapshot_id: str

@@ -89,6 +89,7 @@ from .lifecycle._accept_rules import ACCEPTED_AS_FREE as ACCEPTED_AS_FREE
 from .lifecycle._accept_rules import add_acceptance as add_acceptance
 from .lifecycle._accept_rules import decide_acceptance as decide_acceptance  # for the actors alone
 from .lifecycle._accept_rules import sum_free_resources as sum_free_resources
+from .lifecycle._backing_up import describe_long_pause as describe_long_pause
 from .lifecycle._backing_up import is_routine_report as is_routine_report
 from .lifecycle._engine import apply, as_deleted, can_sign, open_case, still_needed, with_signature
 from .lifecycle._events import (
@@ -132,10 +133,11 @@ from .money._prices import Tariff, names_by_node, prices_of
 from .money._prices import recover_rates as recover_rates  # for the actors alone
 from .money._refunds import Refund, refunds_of
 from .reservation._backups import BACKUP_FEATURE as BACKUP_FEATURE
-from .reservation._backups import RECOVERY_FEATURE as RECOVERY_FEATURE
+from .reservation._backups import DEFAULT_KEEP_DAYS as DEFAULT_KEEP_DAYS
 from .reservation._backups import GOOD_TAG as GOOD_TAG
 from .reservation._backups import MANIFEST_PATH as MANIFEST_PATH
 from .reservation._backups import MAX_LISTED_SNAPSHOTS as MAX_LISTED_SNAPSHOTS
+from .reservation._backups import RECOVERY_FEATURE as RECOVERY_FEATURE
 from .reservation._backups import SOURCE_PREFIX as SOURCE_PREFIX
 from .reservation._backups import VOLUMES_FOLDER as VOLUMES_FOLDER
 from .reservation._backups import BackupReport as BackupReport

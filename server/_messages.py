@@ -16,6 +16,7 @@ from ..rules import (
     Proposal,
     Task,
     build_backup_status,
+    describe_long_pause,
     full_volumes,
     get_changes,
     is_free,
@@ -78,7 +79,7 @@ def task_part(context: Context, case: Case, task: Task) -> Part:
             f"Disk {label_of(case, number)}: nine tenths of its {used_up} are used."
             for number, used_up in full_volumes(case).items()
         ]
-    if task.does == "check_backups":
+    if task.does in ("check_backups", "allow_pause"):
         details += _describe_backups(context, case)
     if case.proposal and (task.does in OF_REVISION or (task.does == "pay" and case.growth)):
         details += _plan(case, case.proposal)
@@ -100,11 +101,13 @@ def task_part(context: Context, case: Case, task: Task) -> Part:
 
 
 def _describe_backups(context: Context, case: Case) -> Iterator[str]:
-    """Yield when the last backup was taken, and why the latest one failed."""
+    """Yield when the last backup was taken, why the latest one failed, and if its pause nears the limit."""
     backup = build_backup_status(case, context.deadline_time())
     yield f"Last backup: {date(backup.last)}" if backup.last else "It has no backup yet."
     if backup.failure:
         yield f"Its machine says: {backup.failure}"
+    if long_pause := describe_long_pause(case):
+        yield f"Its machine says that {long_pause}."
 
 
 def _add_export(part: Part, case: Case) -> Part:

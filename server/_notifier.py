@@ -69,7 +69,9 @@ _OFFLINE_DELAY = HOUR  # from the last poll of a node to the messages about it; 
 _START_DELAY = 600  # seconds after a start of the server in which nodes can poll again
 _ANSWERS = ("sign_extend", "sign_extend_paid")
 
-_CATEGORY_OF = {"end": "ends"} | dict.fromkeys(("look", "free_space", "check_backups", OFFLINE, OUTAGE), "fails")
+_CATEGORY_OF = {"end": "ends"} | dict.fromkeys(
+    ("look", "free_space", "check_backups", "allow_pause", OFFLINE, OUTAGE), "fails"
+)
 """The category of each task in a user's preferences; the default is ``waits``."""
 
 

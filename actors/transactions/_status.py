@@ -186,12 +186,13 @@ class Statuses:
 
     def _build_backup(self, case: rules.Case) -> object:
         backup = rules.build_backup_status(case, self._now)
-        listed = backup.snapshots if self._with_snapshots else ()
-        snapshots = [msgspec.structs.asdict(snapshot) for snapshot in listed]
-        for fields in snapshots:
-            fields["snapshot_id"] = fields.pop("id")
-        new = self._context.registry.get("tfgrid.workloads.status.backup.1").type
-        return msgspec.convert(msgspec.structs.asdict(backup) | {"snapshots": snapshots}, new)
+        if not self._with_snapshots:
+            backup = rules.with_fields(backup, snapshots=(), earlier=())
+        fields = msgspec.to_builtins(backup)
+        for repository in (fields, *fields["earlier"]):
+            for snapshot in repository["snapshots"]:
+                snapshot["snapshot_id"] = snapshot.pop("id")
+        return msgspec.convert(fields, self._context.registry.get("tfgrid.workloads.status.backup.1").type)
 
     def _sites(self, case: rules.Case, statuses: Sequence[rules.WorkloadStatus]) -> list[object]:
         nodes = self._context.availability_of({each.node_id for each in case.terms.sites})

@@ -21,7 +21,14 @@ if TYPE_CHECKING:
 OLD_KEY = "The key that you had when the backup was taken, if you have replaced it since."
 OldKey = Annotated[str, Option("--old-key", metavar="KEY", help=OLD_KEY)]
 
-_FLAGS = {"to": "--backup", "every": "--backup-every", "max_pause": "--max-pause", "image": "--backup-image"}
+_FLAGS = {
+    "to": "--backup",
+    "every": "--backup-every",
+    "max_pause": "--max-pause",
+    "keep": "--backup-keep",
+    "memory": "--backup-memory",
+    "image": "--backup-image",
+}
 _CERTIFICATE = "RESTIC_CACERT"
 _MAX_CERTIFICATE = 32 * 1024
 
@@ -50,6 +57,11 @@ def read_certificate() -> bytes:
     if len(content) > _MAX_CERTIFICATE or b"BEGIN CERTIFICATE" not in content:
         raise InputError(f"{printable(name)} is no PEM file of up to 32 KiB with a certificate", path=_CERTIFICATE)
     return content
+
+
+def open_url(url: str, key: signing.Key) -> drafts.Repository:
+    """Return the repository with a URL. Its password is derived from the key, unless restic's variable has one."""
+    return drafts.read_repository_url(url, key, os.environ, read_certificate())
 
 
 def list_keys(session: Session, customer: drafts.Customer, old_key: str) -> list[signing.Key]:

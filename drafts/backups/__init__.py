@@ -6,11 +6,14 @@
     _choice      what ``up --backup`` and ``x-workloadmanager`` ask for
     _checks      what backups refuse, leave out, or warn of
     _revisions   `set_backups` and `restore_in_place`
-    _snapshots   finds a snapshot, and the signed text that belongs to it
+    _line        the reservations of one app, of which one runs at a time
+    _snapshots   the snapshots that the server knows; `_restic` asks the repository itself
+    _originals   the signed text that belongs to a snapshot
+    _source      the snapshot that a restore takes
     _copy        the same app on another node
     _moving      the revisions of a move
 
-Only `_choice` and the last three need the customer's private key. Secrets come back through the field ``kept``:
+Only `_choice` and the last four need the customer's private key. Secrets come back through the field ``kept``:
 a form gets the copies from `make_draft` or `ProjectDraft.make`, and adds them to its text with `append_copies`. An edit
 passes those of `make_copies` as `Edits.kept`.
 """

@@ -2,14 +2,20 @@
 
 from collections.abc import Iterator
 from contextlib import suppress
+from pathlib import PurePosixPath
 
 from ...errors import Conflict, NotFound, printable
 from ...models.documents import Reservation
 from ...models.manager import Manager
-from ...rules import VOLUMES_FOLDER, options_in, parse_gwid, report_of
+from ...models.replies import ReservationWithStatus
+from ...rules import RECOVERY_FEATURE, VOLUMES_FOLDER, options_in, parse_gwid, report_of
 from ...words import DAY, date, duration
+from ..finishing._images import ImageSettings
 from ..finishing._kept import has_copy, iter_boxes
-from ..revisions._base import Version
+from ..finishing._sources import Sources
+from ..placement._nodes import features_of
+from ..revisions._base import Version, read_present
+from ._repository import SESSION_TOKEN
 from ._store import Store, find_store_of
 
 NO_BACKUPS = "No backups: its data has one copy, on its node. --backup STORE adds them."
@@ -32,6 +38,8 @@ def review_backups(manager: Manager, reservation: Reservation, version: Version,
             f"Warning: only its node can read the secrets of {', '.join(lacking)}, so it cannot be restored elsewhere. "
             "Give them once more."
         )
+    if SESSION_TOKEN in container.fields["secret_environment"]:
+        lines.append(f"Warning: backups fail once {SESSION_TOKEN} expires. A login without one needs no renewal.")
     if store := find_store_of(manager, tid, backup.to):
         check_apart(store, container.fields["node_id"])
         lines += _warn_of_store(manager, store, container.fields["node_id"], ends)
@@ -42,8 +50,10 @@ def compare_folders(target: Version, source: Version) -> list[str]:
     """Return warnings about the volumes that only one of two apps has. Raise `Conflict` if they share none."""
     own = _list_folders(target)
     saved = _list_folders(source)
-    if target.backup and set(own).isdisjoint(saved):
-        raise Conflict(f"the snapshot has the volumes {', '.join(saved)}, and this app has none with such a name")
+    if target.backup and saved and set(own).isdisjoint(saved):
+        error = Conflict(f"the snapshot has the volumes {', '.join(saved)}, and this app has none with such a name")
+        error.add_note("Add such a volume with up, or restore the snapshot as a new app, with --name.")
+        raise error
     kept = [f"Warning: the snapshot has no volume {name}, so that stays as it is." for name in own if name not in saved]
     return kept + [f"Warning: this app has no volume {name}, so that is left out." for name in saved if name not in own]
 
@@ -83,6 +93,49 @@ def list_loose_folders(reservation: Reservation, version: Version) -> dict[str, 
             if folders := [folder for folder in report_of(result).image_volumes if folder not in mounted]:
                 found[service.options.get("name", result.workload_id)] = printable(" and ".join(folders))
     return found
+
+
+def warn_of_empty_folders(manager: Manager, copy: Version, original_id: int, sources: Sources) -> list[str]:
+    """Return a warning for each service of a copy whose image keeps data in a folder that no snapshot has.
+
+    The node of the original has reported these folders. For an app that is gone, only the registry knows them.
+    """
+    found = {}
+    if original_id:
+        original = read_present(manager, original_id, None)
+        found = list_loose_folders(original.reply.reservation, original.current)
+    images = ImageSettings(manager, sources.logins, asks=sources.asks_registries)
+    for number, (fields, options) in copy.services.items():
+        mountpoints = [mount["mountpoint"] for mount in fields["volumes"]]
+        declared = sorted(images.find_folders(fields) or ())
+        if folders := [
+            folder for folder in declared if not any(map(PurePosixPath(folder).is_relative_to, mountpoints))
+        ]:
+            found[options.get("name", f"container {number}")] = printable(" and ".join(folders))
+    return [
+        f"Warning: the data of {service} in {folders} is on no volume and in no snapshot, so it starts empty."
+        for service, folders in found.items()
+    ]
+
+
+def warn_of_old_node(manager: Manager, version: Version) -> list[str]:
+    """Return a warning if the node of an app can damage the files that it restores over."""
+    if version.backup is None or RECOVERY_FEATURE in features_of(manager, version.backup.fields["node_id"]):
+        return []
+    return ["Warning: until its farmer upgrades it, its node can damage files with several hard links in a restore."]
+
+
+def describe_replaced(old: ReservationWithStatus) -> list[str]:
+    """Return the lines of a plan that say how long a replaced reservation keeps its data."""
+    status = old.status
+    label = f"Reservation {old.reservation.id}"
+    if status.expired:
+        return [
+            f"{label} has expired, and its data is deleted at {date(status.kept_until)}, also if the new one still "
+            "waits for a payment then. Its snapshots stay, and restore --node can finish with the last one."
+        ]
+    deleted_at = status.ends + status.grace
+    return [f"{label} will be stopped, and keeps its data until you delete it, at most until {date(deleted_at)}."]
 
 
 def _list_left_out(reservation: Reservation, version: Version) -> Iterator[str]:

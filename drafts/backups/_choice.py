@@ -48,7 +48,7 @@ class BackupChoice:
         present = read_present(manager, reservation_id, customer) if reservation_id else None
         version = (present.waiting or present.current) if present else None
         container = version.backup if version else None
-        backups = Backups(None, settings.every, settings.max_pause, settings.image)
+        backups = Backups(None, settings.every, settings.max_pause, settings.image, settings.keep_days, settings.memory)
         if not settings.to:
             if container is None:
                 raise InputError("is needed for the other settings of backups: name a store or a URL", path="--backup")

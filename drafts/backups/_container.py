@@ -9,7 +9,7 @@ from itertools import chain, count
 from ...errors import InputError
 from ...models.documents import Data
 from ...models.manager import Manager
-from ...rules import SOURCE_PREFIX, VOLUMES_FOLDER, workloads_of
+from ...rules import DEFAULT_KEEP_DAYS, SOURCE_PREFIX, VOLUMES_FOLDER, workloads_of
 from ...signing import Key
 from ..finishing._kept import Kept, open_copy
 from ..finishing._secret_digests import Entry
@@ -35,6 +35,8 @@ class Backups:
     every: int = 0  # seconds
     max_pause: float = 0  # seconds
     image: str = ""  # its full address
+    keep_days: int = 0
+    memory: int = 0  # MiB
 
     def apply(self, old: Entry | None, seal: Seal = str) -> Entry:
         """Return the backup container with these settings. A new one has no id, node, address or mounts yet."""
@@ -46,6 +48,12 @@ class Backups:
             container.options["backup"]["every"] = self.every
         if self.max_pause:
             container.options["backup"]["max_pause"] = self.max_pause
+        if self.keep_days == DEFAULT_KEEP_DAYS:
+            container.options["backup"].pop("keep_days", None)  # older nodes refuse the field, whatever its value
+        elif self.keep_days:
+            container.options["backup"]["keep_days"] = self.keep_days
+        if self.memory:
+            container.fields["capacity"]["memory"] = self.memory
         if self.image:
             container.fields["flist"] = self.image
         return container

@@ -23,8 +23,8 @@ from ..revisions._base import Version
 from ..revisions._matching import FIXED_KINDS
 from ..revisions._rollback import pin_image
 from ._container import Backups, write_login
+from ._originals import Original
 from ._repository import Repository
-from ._snapshots import Original
 
 SIGNERS = ("signing_request_provision", "signing_request_delete")
 
@@ -69,6 +69,7 @@ class Copy:
         if old := self.original.version.backup:
             digest = self.original.images.get(old.fields["workload_id"], "")
             container.fields["flist"] = backups.image or pin_image(old.fields["flist"], digest)
+            container.fields["capacity"] = deepcopy(old.fields["capacity"])
             container.fields["volumes"] = self._copy_mounts(old)
             container.options["backup"] = old.options["backup"] | container.options["backup"]
         container.options["restore"] = msgspec.to_builtins(restore)
@@ -83,7 +84,9 @@ class Copy:
         volumes = {f"-{old}": f"-{new}" for old, new in self._ids.items()}
         mounts = container.fields["volumes"]
         if foreign := [mount["volume_id"] for mount in mounts if mount["volume_id"] not in volumes]:
-            raise Conflict(f"the app mounts volume {foreign[0]} of another reservation, which is not copied")
+            error = Conflict(f"the app mounts volume {foreign[0]} of another reservation, which is not copied")
+            error.add_note("Order it without that mount with up --name --backup, and get its data with restore --from.")
+            raise error
         return [mount | {"volume_id": volumes[mount["volume_id"]]} for mount in mounts]
 
     def _copy_container(self, index: int, service: Entry) -> WorkloadSpec:

@@ -3,16 +3,13 @@
 from collections.abc import Collection
 
 from ...errors import Conflict, InputError
-from ...models.documents import Reservation
 from ...models.manager import Manager
-from ...models.replies import ReservationWithStatus
-from ...rules import LIVE, Restore, read_resumed
-from .._identity import list_reservations
+from ...rules import Restore, read_resumed
 from .._plan import Plan, Running, plan
 from ..finishing._kept import KEPT, make_copies, open_copy
 from ..finishing._sources import Sources
 from ..inputs._types import Fields
-from ..revisions._base import Customer, Present, read_present
+from ..revisions._base import Customer, Present
 from ..revisions._data import HIDE_DATA
 from ..revisions._edits import RESUME, copy_current
 from ..revisions._matching import FIXED_KINDS
@@ -24,18 +21,17 @@ from ._repository import Repository
 from ._revisions import retry_services, write_restore
 
 
-def find_successor(manager: Manager, reservation: Reservation) -> ReservationWithStatus | None:
-    """Return the live and signed reservation that replaces one."""
-    for other, status in list_reservations(manager, reservation.customer_tid).entries:
-        if status.replaces == reservation.id and other.next_action in LIVE and other.customer_signature:
-            return manager.reservation_get(reservation_id=other.id, status=True, current=True)
-    return None
-
-
 def check_movable(old: Present, agreed: Collection[str]) -> None:
     """Refuse an app that would not arrive whole. ``agreed`` names the services whose loose data can stay behind."""
     if any(old.current.data[kind] for kind in FIXED_KINDS):
-        raise Conflict(f"reservation {old.id} has a 0-db or a Kubernetes machine, whose data cannot move")
+        error = Conflict(
+            f"reservation {old.id} has a 0-db or a Kubernetes machine, whose data cannot move",
+            next_step=f"restore {old.id} --node NODE",
+        )
+        error.add_note(
+            "A restore takes its containers and volumes along. Stop the app first, so that no write is lost."
+        )
+        raise error
     if old.waiting and not read_resumed(old.waiting.text):
         message = f"revision {old.waiting.number} of reservation {old.id} waits; move once that runs, or take it back"
         raise Conflict(message, next_step=f"reservation get {old.id}")
@@ -47,19 +43,6 @@ def check_movable(old: Present, agreed: Collection[str]) -> None:
         if service.lower() not in names:
             advice = f"mount a volume there with up, or give {HIDE_DATA} {service}"
             raise Conflict(f"the data of {service} in {folders} is on no volume, and would stay behind; {advice}")
-
-
-def check_sole_writer(manager: Manager, present: Present) -> None:
-    """Refuse to start an app whose twin runs, or may start: the writes of one of them would be lost."""
-    status = present.reply.status
-    if status.backup.preloading:
-        message = f"reservation {present.id} lacks the last writes of {status.replaces}; finish the move"
-        raise Conflict(message, next_step=f"move {status.replaces} --node NODE")
-    successor = find_successor(manager, present.reply.reservation) if status.backup.repository else None
-    if successor:
-        new = read_present(manager, successor.reservation.id, None)
-        if any(version.stopped != version.services.keys() for version in (new.current, new.waiting) if version):
-            raise Conflict(f"reservation {new.id} replaces {present.id}; stop that first", next_step=f"stop {new.id}")
 
 
 def list_active(old: Present) -> set[int]:
@@ -75,6 +58,11 @@ def stop_replaced(manager: Manager, old: Present, now: int) -> Change:
     data = _run_only(old, ())
     data[RESUME] = sorted(list_active(old))
     return propose(manager, old, data, (), now)
+
+
+def start_replaced(manager: Manager, old: Present, now: int) -> Change:
+    """Build the revision that starts what `stop_replaced` has stopped, after a move has failed."""
+    return propose(manager, old, _run_only(old, list_active(old)), (), now)
 
 
 def align_copy(manager: Manager, new: Present, customer: Customer, copy: Copy, now: int) -> Change:

@@ -17,6 +17,7 @@ REST_USER = "RESTIC_REST_USERNAME"
 REST_PASSWORD = "RESTIC_REST_PASSWORD"  # noqa: S105
 CERTIFICATE = "RESTIC_CACERT"
 S3_KEYS = ("AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY")
+SESSION_TOKEN = "AWS_SESSION_TOKEN"  # noqa: S105 - the name of a variable
 
 LOGIN_VARIABLES = {"rest": (REST_USER, REST_PASSWORD), "s3": S3_KEYS}
 _REGION = "AWS_DEFAULT_REGION"
@@ -98,8 +99,11 @@ def read_destination(text: str, variables: Mapping[str, str], certificate: bytes
         login = {user: unquote(found["user"]), password: unquote(found["password"])}
     if len(login) == 1:
         raise InputError(f"needs both {user} and {password}, but only {min(login)} is set")
-    if kind == "s3" and login and variables.get(_REGION):
-        login[_REGION] = variables[_REGION].strip()
+    if kind == "s3" and login:
+        further = [_REGION]
+        if login[user] == variables.get(user, "").strip():  # a token belongs to one key
+            further.append(SESSION_TOKEN)
+        login |= {name: variables[name].strip() for name in further if variables.get(name, "").strip()}
     origin = f"{found['scheme'] or 'https://'}{found['host']}".lower()
     return Destination(f"{kind}:{origin}{found['path']}", login, certificate)
 

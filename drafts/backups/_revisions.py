@@ -1,25 +1,29 @@
 """The revisions that turn backups on or off, that restore a snapshot, and that follow a change of key."""
 
+from collections.abc import Iterator
+from contextlib import contextmanager
 from copy import deepcopy
 from dataclasses import replace
 
 import msgspec
 
-from ...errors import Conflict
+from ...errors import Conflict, InputError
 from ...models.manager import Manager
 from ...models.replies import StatusSnapshot
-from ...rules import SOURCE_PREFIX, Restore
+from ...rules import SOURCE_PREFIX, Restore, with_fields
 from ...signing import Key
 from ..finishing._kept import KEPT, iter_boxes, make_copies, open_copy
 from ..inputs._types import Fields
 from ..revisions._base import Customer, Present, Version
 from ..revisions._data import add_data_plan
 from ..revisions._edits import copy_current, seal_for
-from ..revisions._propose import Change, propose
+from ..revisions._propose import DELETE_DATA, Change, propose
 from ..revisions._rollback import has_changed_since, roll_back_data
-from ._checks import review_backups
+from ._checks import compare_folders, review_backups, warn_of_old_node
 from ._container import Backups, add_to_revision, carry_over, write_login
 from ._repository import Repository
+from ._snapshots import list_own_points
+from ._source import RestoreSource
 
 
 class _Sealer:
@@ -69,7 +73,10 @@ def write_restore(
     """Return the data of a revision with a restore. ``source`` opens its repository, if that is another one."""
     container = deepcopy(present.current.backup)
     if container is None:
-        raise Conflict(f"reservation {present.id} has no backups now; turn them on first, or restore it as a new app")
+        message = f"reservation {present.id} has no backups now; turn them on first, or restore it as a new app"
+        error = Conflict(message, next_step="up --backup STORE")
+        error.add_note(f"That takes a new snapshot, so name this one then: --at {restore.snapshot[:8]}")
+        raise error
     sealer = _Sealer(manager, present, customer)
     container.options["restore"] = msgspec.to_builtins(restore)
     if source:
@@ -110,27 +117,87 @@ def restore_in_place(
     *,
     source: Repository | None = None,
     data_only: bool = False,
+    discard_present: bool = False,
 ) -> Change:
     """Build the revision that restores a snapshot, with the images, sizes and secrets that the containers had then.
 
-    The containers stay as they are with ``data_only``, and with the ``source`` of another reservation's snapshot.
+    ``source`` opens its repository, if that is not the present one. The containers stay as they are with ``data_only``,
+    and for the snapshot of another reservation. With ``discard_present``, the node takes no snapshot first.
     """
-    if present.reply.status.backup.preloading:
-        raise Conflict(
-            f"reservation {present.id} waits for the end of a move", next_step=f"reservation get {present.id}"
-        )
+    status = present.reply.status
+    if status.backup.preloading:
+        message = f"reservation {present.id} waits for the end of a move"
+        raise Conflict(message, next_step=f"move {status.replaces} --node NODE")
+    restore = Restore(snapshot.snapshot_id, present.next, source.url if source else "", discard_present=discard_present)
     waiting = present.waiting.restore if present.waiting else None
-    if waiting and waiting != present.current.restore and waiting.snapshot == snapshot.snapshot_id:
+    if waiting and waiting != present.current.restore and with_fields(waiting, number=restore.number) == restore:
         return Change(present)
+    is_foreign = source is not None and all(point.url != source.url for point in list_own_points(present.reply))
     data = copy_current(present)
     remarks = list[str]()
-    if not (data_only or source) and has_changed_since(manager, present, snapshot.revision):
-        data, remarks = roll_back_data(manager, present, customer, snapshot.revision, now)
-        retry_services(present, data)
-    restore = Restore(snapshot.snapshot_id, present.next, source.url if source else "")
-    change = propose(manager, present, write_restore(manager, present, customer, data, restore, source), (), now)
+    if not (data_only or is_foreign) and has_changed_since(manager, present, snapshot.revision):
+        data, remarks = _roll_back(manager, present, customer, snapshot, now)
+    elif data_only and not is_foreign and snapshot.revision:
+        (saved,) = manager.reservation_revisions(reservation_id=present.id, number=snapshot.revision).revisions
+        remarks = compare_folders(present.current, Version.read(manager, saved.json))
+    with _advising_data_only(present, snapshot):
+        change = propose(manager, present, write_restore(manager, present, customer, data, restore, source), (), now)
     change = add_data_plan(manager, change, lambda _container: None, is_from_file=False)
-    return replace(change, remarks=[*change.remarks, *remarks])
+    return replace(change, remarks=[*change.remarks, *remarks, *warn_of_old_node(manager, present.current)])
+
+
+def _roll_back(
+    manager: Manager, present: Present, customer: Customer | None, snapshot: StatusSnapshot, now: int
+) -> tuple[Fields, list[str]]:
+    """Return the current data with the services that a snapshot was taken of, and warnings."""
+    try:
+        data, remarks = roll_back_data(manager, present, customer, snapshot.revision, now)
+    except Conflict as error:  # they mount a volume that is deleted
+        advice = "add a volume with that name again, and then restore only the data"
+        raise Conflict(f"{error.message}; {advice}", next_step=_write_data_only(present, snapshot)) from error
+    retry_services(present, data)
+    return data, remarks
+
+
+@contextmanager
+def _advising_data_only(present: Present, snapshot: StatusSnapshot) -> Iterator[None]:
+    """Reword the refusal to remove a service with data. A restore deletes none, so it has no flag for that."""
+    try:
+        yield
+    except InputError as error:
+        if all(problem.path != DELETE_DATA for problem in error.problems):
+            raise
+        message = f"revision {snapshot.revision} lacks a service that keeps data now; restore only the data"
+        raise Conflict(message, next_step=_write_data_only(present, snapshot)) from error
+
+
+def _write_data_only(present: Present, snapshot: StatusSnapshot) -> str:
+    return f"restore {present.id} --at {snapshot.snapshot_id[:8]} --data-only"
+
+
+def restore_from(
+    present: Present, customer: Customer, source: RestoreSource, now: int, *, data_only: bool, discard_present: bool
+) -> Change:
+    """Build the revision of `restore_in_place` for a snapshot of any reservation or repository."""
+    point = source.point
+    container = present.current.backup
+    is_own = point.reservation_id == present.id
+    is_at_hand = is_own and container is not None and container.options["backup"]["to"] == point.url
+    remarks = []
+    if not is_own:
+        remarks += compare_folders(present.current, source.original.version)
+        remarks.append("Its images and settings stay as they are. If the data needs others, deploy those with up.")
+    change = restore_in_place(
+        source.manager,
+        present,
+        customer,
+        point.snapshot,
+        now,
+        source=None if is_at_hand else source.repository,
+        data_only=data_only or not is_own,
+        discard_present=discard_present,
+    )
+    return replace(change, remarks=[*change.remarks, *remarks, *source.describe(now)])
 
 
 def renew_copies(manager: Manager, present: Present, old: Key, public_key: str, now: int) -> Change:

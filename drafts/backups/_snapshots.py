@@ -1,27 +1,18 @@
-"""Finds the snapshots of an app, and the signed text that belongs to one."""
+"""Lists the snapshots that the server knows of an app, and chooses one."""
 
 import re
-from collections.abc import Mapping, Sequence
-from dataclasses import dataclass, field, replace
+from collections.abc import Iterator, Sequence
 from datetime import UTC, datetime
 from typing import NamedTuple
 
 from ...amounts import duration_in, moment_in
-from ...errors import Conflict, InputError, NotFound, PermissionDenied, printable
+from ...errors import InputError, NotFound, PermissionDenied, printable
 from ...models.manager import Manager
-from ...models.replies import ReservationWithStatus, Revision, StatusSnapshot
-from ...rules import Manifest
-from ...signing import Key
+from ...models.replies import ReservationWithStatus, StatusSnapshot
 from ...words import DAY, moment
 from .._identity import rank_namesake
-from ..finishing._kept import Kept, open_copy
-from ..revisions._base import Customer, Version, is_signed_by
-from ..revisions._rollback import read_digests
-from ._container import read_repository
-from ._repository import Repository
-from ._store import find_store_of
-
-_OLD_KEY = "if you have replaced your key since, add --old-key KEY"
+from ._line import list_line
+from ._store import list_stores
 
 
 class Point(NamedTuple):
@@ -30,26 +21,6 @@ class Point(NamedTuple):
     snapshot: StatusSnapshot
     url: str  # of its repository
     reservation_id: int  # 0 if the repository itself has listed it
-
-
-@dataclass(frozen=True)
-class Original:
-    """An app as its customer signed it. Her signature is verified: a forged text could send her secrets anywhere."""
-
-    version: Version
-    images: Mapping[int, str]  # the digests that ran, by workload id
-    kept: Kept
-    keys: Sequence[Key] = field(repr=False)
-    is_from_here: bool = True  # whether this server has it, and so knows its co-signers
-
-    def unseal(self, box: str, service: str) -> str:
-        """Return what is sealed to the node for a service, or raise `Conflict`."""
-        text = open_copy(self.kept, box, self.keys)
-        if text is None:
-            error = Conflict(f"only its node can read the secrets of {service}; {_OLD_KEY}")
-            error.add_note("Else order the app again with up --backup, and get its data with restore --from.")
-            raise error
-        return text
 
 
 def find_app(manager: Manager, tid: int, name: str) -> ReservationWithStatus:
@@ -69,30 +40,62 @@ def find_app(manager: Manager, tid: int, name: str) -> ReservationWithStatus:
 
 
 def list_points(manager: Manager, app: ReservationWithStatus) -> list[Point]:
-    """Return the snapshots of the reservations that an app replaces, and then its own. The last is the latest."""
+    """Return the snapshots of all reservations and repositories of an app. The last has the newest data."""
+    line = [member for member in list_line(manager, app) if member.status.backup.snapshots]
+    dated = list[tuple[int, Point]]()
+    for index, member in enumerate(line):
+        replacements = [successor.reservation.epoch for successor in line[index + 1 :]]
+        dated += _date_points(manager, member, replacements)
+    points = [point for _, point in sorted(dated, key=lambda entry: entry[0])]
+    for store in list_stores(manager, app.reservation.customer_tid):
+        existing = store.repositories
+        points = [point for point in points if point.url in existing or not store.destination.has(point.url)]
+    return points
+
+
+def list_own_points(app: ReservationWithStatus) -> list[Point]:
+    """Return the snapshots of one reservation in all its repositories, the oldest first."""
     backup = app.status.backup
-    own = [Point(snapshot, backup.repository, app.reservation.id) for snapshot in backup.snapshots]
-    store = find_store_of(manager, app.reservation.customer_tid, backup.repository) if own else None
-    if store and backup.repository not in store.repositories:  # she has deleted it
-        own = []
-    if not 0 < app.status.replaces < app.reservation.id:
-        return own
-    try:
-        replaced = manager.reservation_get(reservation_id=app.status.replaces, status=True)
-    except NotFound:  # the operator has archived it
-        return own
-    return [*list_points(manager, replaced), *own]
+    lists = [(earlier.repository, earlier.snapshots) for earlier in backup.earlier]
+    lists.append((backup.repository, backup.snapshots))
+    return [Point(snapshot, url, app.reservation.id) for url, snapshots in lists for snapshot in snapshots]
+
+
+def _date_points(
+    manager: Manager, member: ReservationWithStatus, replacements: Sequence[int]
+) -> Iterator[tuple[int, Point]]:
+    """Yield each snapshot of a reservation with the time of its data. ``replacements`` says when it got successors.
+
+    A stopped app goes on taking snapshots of old data. So does one whose dead node returns, until it hears of its stop.
+    """
+    signed_at = {}
+    if replacements:
+        history = manager.reservation_revisions(reservation_id=member.reservation.id)
+        signed_at = {revision.number: revision.epoch for revision in history.revisions}
+    data_time = 0
+    for point in list_own_points(member):
+        snapshot = point.snapshot
+        replaced_at = max((epoch for epoch in replacements if epoch <= snapshot.time), default=0)
+        if replaced_at:
+            has_new_data = not snapshot.stopped and signed_at.get(snapshot.revision, 0) > replaced_at
+        else:
+            has_new_data = not snapshot.stopped or not data_time
+        if has_new_data:
+            data_time = snapshot.time
+        yield data_time, point
 
 
 def choose_point(points: Sequence[Point], at: str, now: int) -> Point:
     """Return the snapshot whose id begins with ``at``, or the last one up to that time; by default the latest."""
+    if not points:
+        raise NotFound("there is no snapshot to restore; --from takes one of another app")
     at = at.strip().lower()
     if at in ("", "latest"):
         return points[-1]
     if re.fullmatch("[0-9a-f]{8,64}", at):
         matching = [point for point in points if point.snapshot.snapshot_id.startswith(at)]
         if not matching:
-            raise NotFound(f"there is no snapshot {at}", path="--at")
+            raise NotFound(f"there is no snapshot {at}", path="--at", next_step="backup list")
         return matching[-1]
     limit = _read_time(at, now)
     earlier = [point for point in points if point.snapshot.time <= limit]
@@ -120,70 +123,3 @@ def _read_time(text: str, now: int) -> int:
 def _read_iso_time(text: str) -> int:
     read = datetime.fromisoformat(text.upper())
     return int(read.replace(tzinfo=read.tzinfo or UTC).timestamp())
-
-
-def read_original(manager: Manager, tid: int, keys: Sequence[Key], reservation_id: int, number: int) -> Original:
-    """Return a revision at the server. The current one stands in if it orders the same, as after a change of key."""
-    (revision,) = manager.reservation_revisions(reservation_id=reservation_id, number=number).revisions
-    (current,) = manager.reservation_revisions(reservation_id=reservation_id, current=True).revisions
-    wanted = Version.read(manager, revision.json, number)
-    signed = [each for each in (revision, current) if _is_own(tid, keys, reservation_id, each)]
-    versions = [Version.read(manager, each.json, each.number) for each in signed]
-    if not versions or versions[0].orders() != wanted.orders():
-        raise PermissionDenied(f"revision {number} of reservation {reservation_id} lacks your signature; {_OLD_KEY}")
-    original = Original(versions[0], read_digests(revision), versions[0].kept | versions[-1].kept, keys)
-    if revision.outcome == "reverted":
-        history = manager.reservation_revisions(reservation_id=reservation_id).revisions
-        for service in original.version.services.keys() - original.images.keys():
-            if ran := [each.number for each in history if each.number < number and service in read_digests(each)]:
-                original = _go_back(original, read_original(manager, tid, keys, reservation_id, max(ran)), service)
-    return original
-
-
-def _go_back(original: Original, earlier: Original, service: int) -> Original:
-    """Return an app with the earlier version of a service, which its node ran when the signed one had failed."""
-    version = original.version
-    fields, options = earlier.version.services[service]
-    names = {entry.get("name") for entry in version.options.values()}
-    needed = {name: condition for name, condition in options.get("depends_on", {}).items() if name in names}
-    containers = [fields if each["workload_id"] == service else each for each in version.data["containers"]]
-    data = version.data | {"containers": containers}
-    version = replace(version, data=data, options=version.options | {service: options | {"depends_on": needed}})
-    images = {**original.images, service: earlier.images[service]}
-    return replace(original, version=version, images=images, kept=earlier.kept | original.kept)
-
-
-def read_manifest(manager: Manager, keys: Sequence[Key], manifest: Manifest) -> Original:
-    """Return the app that a snapshot describes."""
-    fields = {"number": manifest.revision, "json": manifest.json, "signature": manifest.signature}
-    revision: Revision = manager.registry.get("tfgrid.workloads.revision.1").convert(fields)
-    if not _is_own(manifest.customer_tid, keys, manifest.reservation_id, revision):
-        raise PermissionDenied(f"the app in this snapshot lacks your signature; {_OLD_KEY}")
-    version = Version.read(manager, manifest.json, manifest.revision)
-    try:
-        known = manager.reservation_revisions(reservation_id=manifest.reservation_id, number=manifest.revision)
-    except (NotFound, PermissionDenied):
-        return Original(version, manifest.images, version.kept, keys, is_from_here=False)
-    return Original(version, manifest.images, version.kept, keys, known.revisions[0].json == manifest.json)
-
-
-def _is_own(tid: int, keys: Sequence[Key], reservation_id: int, revision: Revision) -> bool:
-    return any(is_signed_by(Customer(tid, key), reservation_id, revision) for key in keys)
-
-
-def find_repository(manager: Manager, keys: Sequence[Key], reservation_id: int) -> Repository:
-    """Return the repository of a reservation's snapshots, with the last login that it had for it."""
-    reply = manager.reservation_get(reservation_id=reservation_id, status=True)
-    backup = reply.status.backup
-    if not backup.repository:
-        raise NotFound(f"reservation {reservation_id} has no backups", next_step="up --backup STORE")
-    numbers = [reply.status.revision, *(snapshot.revision for snapshot in backup.snapshots[-1:])]
-    if any(each.reverted for each in reply.status.workloads if each.workload_id == backup.workload_id):
-        numbers.reverse()  # the new login may be why it has failed
-    for number in numbers:
-        original = read_original(manager, reply.reservation.customer_tid, keys, reservation_id, number)
-        container = original.version.backup
-        repository = read_repository(container, original.kept, keys) if container else None
-        if repository and repository.url == backup.repository:
-            return repository
-    raise PermissionDenied(f"this key does not open {backup.repository}; {_OLD_KEY}")

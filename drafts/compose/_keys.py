@@ -37,7 +37,7 @@ TOP = _keys(
     "services volumes networks configs secrets name version",
     refused={_FLATTEN: "include", "nodes serve no models; run one as a service": "models"},
 )
-BACKUP = _keys("to every max_pause image")
+BACKUP = _keys("to every max_pause keep memory image")
 X_WORKLOADMANAGER = _keys(
     "backup name for farm node gateway publish images cpu memory volume_size registry skip_mounts"
 )

@@ -1,8 +1,9 @@
 """Reads the settings of backups, as flags and ``x-workloadmanager`` have them (``docs/backups.md``)."""
 
+import math
 from dataclasses import dataclass, field, replace
 
-from ...amounts import duration_in, seconds_in, truth_in
+from ...amounts import duration_in, seconds_in, size_in, truth_in
 from ...errors import InputError, printable
 from ...words import DAY, HOUR
 from ._requirements import image_address
@@ -18,6 +19,8 @@ class BackupSettings:
     every: int = 0  # seconds
     max_pause: float = 0  # seconds
     image: str = ""  # its full address
+    keep_days: int = 0
+    memory: int = 0  # MiB
 
     @property
     def is_off(self) -> bool:
@@ -34,9 +37,20 @@ class BackupSettings:
                 return replace(self, every=_PERIODS.get(text.lower()) or round(_read_seconds(text, "1h, 15min")))
             case "max_pause":
                 return replace(self, max_pause=_read_seconds(text, "30s, 2min"))
+            case "keep":
+                return replace(self, keep_days=_read_days(text))
+            case "memory":
+                return replace(self, memory=size_in(text, "MiB"))
             case "image":
                 return replace(self, image=image_address(text))
         return replace(self, to=text)
+
+
+def _read_days(text: str) -> int:
+    seconds = duration_in(text) or 0
+    if seconds < DAY:
+        raise InputError(f'"{printable(text)}" is not a duration of some days; examples: 90d, "6 months"')
+    return math.ceil(seconds / DAY)
 
 
 def _read_seconds(text: str, examples: str) -> float:

@@ -14,6 +14,7 @@ from ...rules import DataChange, SiteStatus, format_gwid
 from ...schema import near_miss
 from ...signing import sign
 from ..backups._container import follow_app
+from ..backups._line import warn_of_successor
 from ..finishing._kept import KEPT, select_copies
 from ..finishing._node_support import advise_of_old_server
 from ..finishing._secret_digests import Entry
@@ -100,7 +101,7 @@ def propose(manager: Manager, present: Present, data: Fields, deleted: Collectio
         asked = {*deleted, *present.waiting.delete_data}
         if _version(manager, _text(present, data, lacking, asked, now)).orders() == present.waiting.orders():
             return Change(present)
-    remarks = list(_kept(present, lacking.keys() - deleted))
+    remarks = [*_kept(present, lacking.keys() - deleted), *warn_of_successor(manager, present)]
     if not present.is_own:
         remarks.append(NOT_OWN.format(present.id))
     try:

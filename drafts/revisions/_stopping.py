@@ -5,6 +5,7 @@ from collections.abc import Collection, Iterable
 from ...errors import Conflict, NotFound, printable
 from ...models.manager import Manager
 from ...rules import format_gwid, image_form, parse_gwid
+from ..backups._line import check_sole_writer
 from ._base import Present
 from ._edits import Edit, Edits, edit
 from ._propose import Change, label_of
@@ -77,7 +78,12 @@ def _refuse_reverted(present: Present, numbers: Collection[int]) -> None:
 
 
 def start_containers(manager: Manager, present: Present, numbers: Collection[int], now: int) -> Change:
-    """Build the revision that starts some containers. One whose last start has failed gets a new attempt."""
+    """Build the revision that starts some containers. One whose last start has failed gets a new attempt.
+
+    Raises:
+        Conflict: another reservation of the same app is not stopped.
+    """
+    check_sole_writer(manager, present)
     edits = {number: Edit(stopped=False) for number in _list_differing(present, numbers, stopped=False)}
     for workload in present.reply.status.workloads:
         number = parse_gwid(workload.workload_id).workload_id

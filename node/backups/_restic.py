@@ -41,7 +41,7 @@ class Restic:
     access: Access
 
     def run(self, *argv: object, watch: Watch = lambda: None, patience: int = 10) -> bytes:
-        """Run a command, and return its output or raise `ResticError`. 
+        """Run a command, and return its output or raise `ResticError`.
 
         Only stale locks are removed, as the customer's own restic may hold one. A lock is stale after half an hour, or
         at once if it has the host name of this container, and its process is gone.

@@ -3,7 +3,7 @@
 The first lines of the docstrings of conditions and effects are printed on the page ``docs/states.md``.
 """
 
-from ..reservation._backups import BackupRecord, BackupReport, Snapshot
+from ..reservation._backups import BackupRecord, BackupReport, EarlierRepository, Snapshot
 from ..reservation._case import Case, Step, with_fields
 from ..reservation._enums import NextAction, ResultState
 from ..reservation._formats import format_gwid
@@ -12,6 +12,9 @@ from . import _events as events
 
 _OVERDUE_PERIODS = 3
 _LATE_PERIODS = 2  # fewer, so that the history has each report that ends a task
+_MAX_EARLIER_REPOSITORIES = 8
+_LONG_PAUSE = 2 / 3  # of the limit
+_WATCHED_PAUSES = 16  # snapshots; with only the last one, the warning would come and go
 
 
 def has_new_period(case: Case, _event: object, _now: int) -> bool:
@@ -53,6 +56,21 @@ def is_backup_overdue(case: Case, now: int) -> bool:
     return 0 < compute_overdue_time(case) <= now
 
 
+def describe_long_pause(case: Case) -> str:
+    """Return that a recent backup has paused writes for nearly as long as it may; empty if none has."""
+    record = case.terms.backups
+    if record is None or not record.period:
+        return ""
+    options = case.backup_options
+    if options is None or options.backup is None:
+        return ""
+    limit = options.backup.max_pause
+    pause = max((snapshot.pause for snapshot in record.snapshots[-_WATCHED_PAUSES:]), default=0)
+    if pause < _LONG_PAUSE * limit:
+        return ""
+    return f"a recent backup has paused writes for {pause:.1f} s, and one that needs more than {limit:g} s fails"
+
+
 def keep_report(case: Case, event: events.ResultReported, now: int) -> Case:
     """Return a case with the `BackupReport` of a result, if that is about its own backups."""
     options = case.backup_options
@@ -69,12 +87,20 @@ def keep_report(case: Case, event: events.ResultReported, now: int) -> Case:
     clock = event.epoch or now
     snapshots = _list_snapshots(report, record, case.revision, clock)
     if snapshots:  # a node that cannot reach the repository may list none
+        record = with_fields(record, earlier=_list_earlier(record, report.repository))
         last = snapshots[-1].time
         counted_from = max(record.counted_from, now - (clock - last))
         record = with_fields(
             record, repository=report.repository, snapshots=snapshots, last=last, counted_from=counted_from
         )
     return case.agreed_on(backups=with_fields(record, repository=record.repository or report.repository))
+
+
+def _list_earlier(record: BackupRecord, url: str) -> tuple[EarlierRepository, ...]:
+    """Return the repositories with snapshots that an app has had before the one with some URL."""
+    known = (*record.earlier, EarlierRepository(record.repository, record.snapshots))
+    others = [entry for entry in known if entry.snapshots and entry.repository != url]
+    return tuple(others[-_MAX_EARLIER_REPOSITORIES:])
 
 
 def _list_snapshots(report: BackupReport, record: BackupRecord, revision: int, clock: int) -> tuple[Snapshot, ...]:
@@ -98,6 +124,8 @@ def is_routine_report(before: Case, after: Case, event: events.Event, now: int) 
     if was_late and new.counted_from != old.counted_from:
         return False
     if (bool(old.last), bool(old.failure), old.restored) != (bool(new.last), bool(new.failure), new.restored):
+        return False
+    if bool(describe_long_pause(before)) != bool(describe_long_pause(after)):
         return False
     return _is_container_unchanged(before, event)
 

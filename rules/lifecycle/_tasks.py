@@ -10,7 +10,7 @@ from ..reservation._case import Case
 from ..reservation._enums import NextAction, Purpose
 from ..reservation._quorum import quorum
 from ..reservation._reports import full_volumes, reverted
-from ._backing_up import compute_overdue_time
+from ._backing_up import compute_overdue_time, describe_long_pause
 from ._states import next_deadline, next_stop
 
 SIGNING = {NextAction.create: Purpose.customer, NextAction.sign: Purpose.provision, NextAction.pay: Purpose.farmer}
@@ -31,7 +31,7 @@ class Task(msgspec.Struct, frozen=True):
     """The next action of a person or a node on a reservation."""
 
     who: str  # the threebot id of a person, or the id of a node
-    does: str  # the call that is waited for; or ``look``, ``free_space``, ``check_backups``, ``refund`` or ``end``
+    does: str  # the call that is waited for; or another task, such as ``look``, ``refund`` or ``end``
     until: int  # when the reservation becomes invalid, in Unix time; 0 for never
     urgent_from: int  # the time from which the reservation is urgent; 0 for at once
     done: int = 0  # how many people have signed so far, or how many workloads were reported
@@ -71,6 +71,8 @@ def tasks_of(case: Case, since: Callable[[], int] = lambda: 0, *, now: int = 0) 
         overdue = compute_overdue_time(case)
         if 0 < overdue <= now:
             tasks.append(Task(customer, "check_backups", until=0, urgent_from=overdue, begins=overdue))
+        if describe_long_pause(case):
+            tasks.append(Task(customer, "allow_pause", until=0, urgent_from=0))
     for refund in refunds_of(case):
         tasks.append(Task(customer, "payment_returned", until=0, urgent_from=0))
         tasks.append(Task(str(refund.farmer_tid), "refund", until=0, urgent_from=0))

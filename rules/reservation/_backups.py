@@ -54,6 +54,13 @@ class BackupReport(msgspec.Struct, frozen=True, omit_defaults=True):
     restored: int = 0  # the highest ``restore.number`` that has succeeded
 
 
+class EarlierRepository(msgspec.Struct, frozen=True):
+    """A repository that an app no longer writes to, with the last list of its snapshots."""
+
+    repository: str
+    snapshots: tuple[Snapshot, ...]
+
+
 class BackupRecord(msgspec.Struct, frozen=True, array_like=True):
     """What the server keeps of the reports. It outlives the backup container and its results."""
 
@@ -64,6 +71,7 @@ class BackupRecord(msgspec.Struct, frozen=True, array_like=True):
     snapshots: tuple[Snapshot, ...] = ()
     failure: str = ""
     restored: int = 0
+    earlier: tuple[EarlierRepository, ...] = ()  # the oldest first
 
 
 class Manifest(msgspec.Struct, frozen=True):

@@ -174,7 +174,8 @@ def _is_possible(snapshot: Snapshot) -> bool:
 def _hide_backups(case: Case) -> Case:
     """Return a case without the repository, the snapshots and the failure of its backups."""
     if case.terms.backups:
-        case = case.agreed_on(backups=with_fields(case.terms.backups, repository="", snapshots=(), failure=""))
+        record = with_fields(case.terms.backups, repository="", snapshots=(), failure="", earlier=())
+        case = case.agreed_on(backups=record)
     if shown := case.backup_options:
         hidden = with_fields(shown, backup=with_fields(shown.backup, to=""))
         case = with_fields(case, options=tuple([hidden if entry is shown else entry for entry in case.options]))

@@ -5,7 +5,7 @@ import msgspec
 from ...models.replies import StatusBackup
 from ...words import time_left
 from ..lifecycle._backing_up import is_backup_overdue
-from ..reservation._backups import BackupRecord, Snapshot
+from ..reservation._backups import BackupRecord, EarlierRepository, Snapshot
 from ..reservation._case import Case, with_fields
 
 _JUST_NOW = 120  # seconds
@@ -23,13 +23,18 @@ class BackupStatus(msgspec.Struct, frozen=True):
     restored: int = 0
     preloading: bool = False
     snapshots: tuple[Snapshot, ...] = ()
+    earlier: tuple[EarlierRepository, ...] = ()
 
 
 def build_backup_status(case: Case, now: int) -> BackupStatus:
     """Return the status of a reservation's backups. The snapshots stay listed when it has ended, or they are off."""
     record = case.terms.backups or BackupRecord()
     kept = BackupStatus(
-        repository=record.repository, last=record.last, restored=record.restored, snapshots=record.snapshots
+        repository=record.repository,
+        last=record.last,
+        restored=record.restored,
+        snapshots=record.snapshots,
+        earlier=record.earlier,
     )
     options = case.backup_options
     if options is None or options.backup is None:

@@ -7,6 +7,7 @@ from ...schema import brief
 from ...words import moment
 from ..hosting._data_plan import list_folders_without_volume
 from ..hosting._offers import AVAILABLE, Availability
+from ..lifecycle._backing_up import describe_long_pause
 from ..reservation._case import Case, is_deletion
 from ..reservation._enums import NextAction
 from ..reservation._formats import Gwid, format_gwid, read_gwid, read_local_id
@@ -108,13 +109,15 @@ def _warn_of_full_volumes(case: Case, wording: Wording) -> Iterator[str]:
 
 
 def _warn_of_backups(case: Case, now: int, wording: Wording) -> Iterator[str]:
-    """Yield a warning if the backup is overdue, and one if the latest has failed."""
+    """Yield a warning if the backup is overdue, if the latest has failed, and if its pause nears the limit."""
     backup = build_backup_status(case, now)
     if backup.overdue:
         last = f"the last good one is from {wording.time(backup.last)}" if backup.last else "there is no good one yet"
         yield f"its backup is overdue: {last}"
     if backup.failure:
         yield f"its latest backup failed: {backup.failure}"
+    if long_pause := describe_long_pause(case):
+        yield f"{long_pause}; allow a longer pause, with up --max-pause or in the settings of its backups"
 
 
 def _warn_of_shared_volumes(case: Case, others: Sequence[Case], wording: Wording) -> Iterator[str]:

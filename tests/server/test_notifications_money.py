@@ -1,7 +1,7 @@
 """Nobody hears of a deletion by surprise, and a message about money has what one needs at the bank."""
 
 import pytest
-from support.backups import BackedUpApp
+from support.backups import BackedUpApp, make_snapshot
 from support.money import DAY, disks, set_prices
 from support.notifying import GRID, NotifiedWorld, check
 from support.receivers import serving_mail
@@ -228,3 +228,18 @@ def test_she_hears_once_that_her_backup_is_overdue_and_again_only_after_a_good_o
         (text,) = texts
         assert "Order 1: Its backup is overdue\nLast backup: 2027-01-15" in text
         assert "no space at hour 3" in text
+
+
+def test_she_hears_once_that_the_pause_of_her_backups_nears_its_limit(grid, notify):
+    grid.subscribe(grid.alice, about=["fails"])
+    app = BackedUpApp(grid)
+    snapshots = []
+    texts = []
+    for pause in (19, 21, 5, 22):
+        grid.clock.now += 60
+        snapshots.append(make_snapshot(grid.clock.now, pause=pause))
+        app.report(snapshots=snapshots)
+        texts += notify()
+    (text,) = texts
+    assert "Order 1: Allow its backups a longer pause" in text
+    assert "paused writes for 21.0 s, and one that needs more than 30 s fails" in text

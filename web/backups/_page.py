@@ -43,6 +43,8 @@ def backups_page(page: PageRequest) -> PageData:
         "snapshots": _list_snapshots(backup.snapshots),
         "chosen": given.get("snapshot", ""),
         "data_only": bool(given.get("data-only")),
+        "discard_present": bool(given.get("discard-present")),
+        "earlier": _describe_earlier(page, case, backup) if is_own else None,
         "problem": problem,
         "may_change": is_own and case.state is NextAction.deploy and not (case.has_expired or backup.preloading),
         "may_restore": is_own and bool(backup.snapshots) and not obstacle,
@@ -90,25 +92,34 @@ def _build_command(page: PageRequest, case: Case, obstacle: str) -> PageData:
     return page.command(f"restore {name or reservation.id} {where}", reservation.customer_tid)
 
 
+def _describe_earlier(page: PageRequest, case: Case, backup: BackupStatus) -> PageData | None:
+    """Return the command that lists the snapshots in an app's other repositories, which only her key opens."""
+    if not (backup.earlier or case.terms.replaces):
+        return None
+    return page.command(f"backup list {case.reservation.id}", case.reservation.customer_tid)
+
+
 def _review_restore(page: PageRequest, backup: BackupStatus, given: QueryParams) -> PageData:
     manager, present = changeable(page)
     if obstacle := _explain_no_restore(page, page.case, backup):
         raise Conflict(obstacle.removesuffix("."))
-    typed = {name: given.get(name, "") for name in ("snapshot", "data-only")}
+    typed = {name: given.get(name, "") for name in ("snapshot", "data-only", "discard-present")}
     listed = {snapshot.snapshot_id: snapshot for snapshot in present.reply.status.backup.snapshots}
     snapshot = listed.get(typed["snapshot"])
     if snapshot is None:
         raise InputError("choose one of these backups")
-    try:
-        change = drafts.restore_in_place(manager, present, None, snapshot, page.now, data_only=bool(typed["data-only"]))
-    except InputError as error:
-        if any(problem.path == drafts.DELETE_DATA for problem in error.problems):
-            message = f"version {snapshot.revision} lacks a service that keeps data now; restore only the data"
-            raise Conflict(message) from error
-        raise
+    change = drafts.restore_in_place(
+        manager,
+        present,
+        None,
+        snapshot,
+        page.now,
+        data_only=bool(typed["data-only"]),
+        discard_present=bool(typed["discard-present"]),
+    )
     if not change.text:
         raise Conflict("the version that waits for signatures restores this backup already")
-    return own_review(page, change, "Restore", [*typed.items()])
+    return own_review(page, change, "Restore", [*typed.items()], remarks=[*map(in_page_words, change.remarks)])
 
 
 def _review_turning_off(page: PageRequest) -> PageData:

@@ -25,6 +25,7 @@ _SAME = "same"  # these two are values of the field ``place``, beside the ids of
 _OWN_SERVER = "url"
 _PERIODS = (15 * 60, HOUR, 6 * HOUR, DAY)
 _PAUSES = (10, 30, 120, 600)
+_KEEP_DAYS = (7, 30, 90, 365)
 _CREDENTIAL = re.compile(r"[0-9a-f]{64}")
 _REPOSITORY_NAME = re.compile(r"[a-z0-9][a-z0-9-]{0,62}")
 
@@ -49,6 +50,7 @@ def setup_page(page: PageRequest) -> PageData:
         "admitted": form.stores.get(page.request.query_params.get("place", "")),
         "periods": [(seconds, f"every {span(seconds)}") for seconds in sorted({*_PERIODS, form.settings.every})],
         "pauses": [(seconds, count_seconds(seconds)) for seconds in sorted({*_PAUSES, int(form.settings.max_pause)})],
+        "retentions": [(days, f"{days} days") for days in sorted({*_KEEP_DAYS, form.settings.keep_days})],
         "repository": drafts.name_repository(page.case.terms.name),
         "signer": {"name": page.person(tid), "key": page.key(tid)},
         **page.command("backup store vault --size 50GiB", tid),
@@ -77,6 +79,7 @@ class _SetupForm:
             "place": _SAME if self.settings.to else next(iter(self.stores), _OWN_SERVER),
             "every": str(self.settings.every),
             "pause": str(int(self.settings.max_pause)),
+            "keep": str(self.settings.keep_days),
         }
         given = page.form or page.request.query_params
         self.values = {name: given.get(name, default) for name, default in defaults.items()}
@@ -89,7 +92,12 @@ class _SetupForm:
         page = self._page
         store = self.stores.get(self.values["place"])
         repository = None if self.values["place"] == _SAME else self._make_repository(store)
-        backups = Backups(repository, page.number("every", self._posted), page.number("pause", self._posted))
+        backups = Backups(
+            repository,
+            page.number("every", self._posted),
+            page.number("pause", self._posted),
+            keep_days=page.number("keep", self._posted),
+        )
         change = drafts.set_backups(self._manager, self._present, backups, page.now)
         if not change.text:
             raise Conflict("nothing differs, so there is nothing to sign")
@@ -107,7 +115,7 @@ class _SetupForm:
         page = self._page
         present = drafts.read_present(self._manager, store.reservation.id, None)
         change = drafts.admit(self._manager, present, repository, page.now)
-        chosen = urlencode({name: self.values[name] for name in ("place", "every", "pause")})
+        chosen = urlencode({name: self.values[name] for name in ("place", "every", "pause", "keep")})
         app = line_of(page.case)
         return own_review(
             page.with_case(store.reservation.id),

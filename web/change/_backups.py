@@ -23,8 +23,10 @@ def describe_effects(case: Case, proposal: Proposal) -> Iterator[str]:
     """Yield what happens to the backups and the data of an app, once everybody has signed a revision."""
     before = case.backup_options
     after = _find_backup_options(proposal)
-    if _find_restore(case, proposal):
-        if before and not case.is_preloading:
+    if restore := _find_restore(case, proposal):
+        if restore.discard_present:
+            yield "No backup of the present data is taken first, so it is lost for good."
+        elif before and not case.is_preloading:
             yield "Its machine first takes one more backup, of the present data."
         yield "Its services are stopped while the data is restored. That takes longer the more data there is."
     if before and not after:
@@ -32,6 +34,7 @@ def describe_effects(case: Case, proposal: Proposal) -> Iterator[str]:
     elif after and after.backup and (before is None or before.backup != after.backup):
         pause = count_seconds(after.backup.max_pause)
         yield f"A copy of its disks leaves its machine with each backup. Meanwhile, writes wait for up to {pause}."
+        yield f"Backups are kept for {after.backup.keep_days} days."
 
 
 def _find_backup_options(proposal: Proposal) -> WorkloadOptions | None:

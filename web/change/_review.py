@@ -16,6 +16,7 @@ from ..page._labels import line_of, title_of
 from ..page._money import amount_of, describe_total, extension_price, once_accepted, payments_in
 from ..page._sign_summary import signing
 from ..page._site import PageData, PageRequest, Redirect, sign_path
+from ..page._twins import describe_twin, find_namesakes
 from ..page._whereabouts import warn_of_relays
 from ._backups import describe_effects, describe_replacement
 from ._diff import Change, Row, changes_in, describe_resources, losses_of, name_of, plan_data, what_stays
@@ -66,7 +67,7 @@ def own_review(
         **review,
         "question": f"{verb} {subject}?",
         "lead": f"From version {case.revision} to version {number}{like}. Nothing changes before everybody has signed.",
-        "remarks": [*replaces, *remarks, *privacy],
+        "remarks": [*_name_twin(page), *replaces, *remarks, *privacy],
         "afterwards": list(_afterwards(case, proposal, is_rollback=bool(back_to))),
         "button": "Sign, and replace the data" if review["replacement"] else button,
         "typed": typed,
@@ -225,6 +226,13 @@ def _added_resources(page: PageRequest, growth: Growth, farmer: int) -> Iterator
             rows = [Row("room", after=describe_resources(Resources.of(share.resources), share.names), note="added")]
             rows += [Row("public at", after=f"https://{name}", note="added") for name in names]
             yield Change("node", f"Machine {page.node(node_id)}", "", rows)
+
+
+def _name_twin(page: PageRequest) -> list[str]:
+    """Return a remark if a move or a restore has left a second app with the same name."""
+    case = page.case
+    twin = describe_twin(case, find_namesakes(page, case)) if case.terms.backups else ""
+    return [f"{twin}. This change is only for order {case.reservation.id}."] if twin else []
 
 
 def _remarks(page: PageRequest, purpose: Purpose, number: int) -> list[str]:

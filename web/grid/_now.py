@@ -90,6 +90,10 @@ def _otherwise(page: PageRequest, actor: AttentionActor, invalid: str) -> str:
 _DOES = {
     "look": ("has a {} that {}", ""),
     "check_backups": ("has a backup that is overdue", "has overdue backups in {} reservations"),
+    "allow_pause": (
+        "has a backup that needs a longer pause",
+        "has backups that need a longer pause in {} reservations",
+    ),
     "free_space": ("has a volume that is nearly full", "has nearly full volumes in {} reservations"),
     "sign_customer": ("has to sign a reservation", "has to sign {} reservations"),
     "sign_provision": ("is asked to agree to a reservation", "is asked to agree to {} reservations"),
@@ -120,7 +124,16 @@ _FREE = {
     ),
 }
 """The same for free reservations. The third form is for a mix of free and paid ones."""
-_WITHOUT_MONEY = ("sign_customer", "sign_provision", "sign_extend", "sign_change", "end", "free_space", "check_backups")
+_WITHOUT_MONEY = (
+    "sign_customer",
+    "sign_provision",
+    "sign_extend",
+    "sign_change",
+    "end",
+    "free_space",
+    "check_backups",
+    "allow_pause",
+)
 _FOR_NODES = {
     "nodes_approve": ("has to approve a node", "has to approve {} nodes"),
     "node_offline": ("has an offline node with running orders", "has {} offline nodes with running orders"),

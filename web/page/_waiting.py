@@ -22,6 +22,7 @@ TASK_LABELS = {
     "pay": ("pay", "Pay {farmers}", "Pay…"),
     "look": ("container", "Look at what failed", "View…"),
     "check_backups": ("volume", "Its backup is overdue", "View…"),
+    "allow_pause": ("volume", "Allow its backups a longer pause", "Change…"),
     "free_space": ("volume", "A disk is nearly full: make it larger, or delete files", "View…"),
     "end": ("clock", "Extend it, or copy your data", "Extend…"),
     "sign_extend": ("person", "Agree that {customer} uses it longer", "Agree…"),
@@ -105,6 +106,7 @@ def _apps(page: PageRequest, actor: AttentionActor, tid: int) -> Iterator[Task]:
             "look": _failure,
             "free_space": _full_disk,
             "check_backups": _overdue_backup,
+            "allow_pause": _long_pause,
             "outage": _outage,
             "end": _end,
             "pay": _payment,
@@ -142,6 +144,12 @@ def _overdue_backup(page: PageRequest, case: Case) -> Task:
     last = rules.describe_last_backup(rules.build_backup_status(case, page.deadline_time), page.now)
     path = f"/reservations/{case.reservation.id}/backups"
     return Task("volume", f"The backup of {line_of(case)} is overdue", as_sentence(last), "View…", path)
+
+
+def _long_pause(_page: PageRequest, case: Case) -> Task:
+    note = as_sentence(rules.describe_long_pause(case))
+    path = f"/reservations/{case.reservation.id}/backups/setup"
+    return Task("volume", f"The backups of {line_of(case)} need a longer pause", note, "Change…", path)
 
 
 def _outage(page: PageRequest, case: Case) -> Task:

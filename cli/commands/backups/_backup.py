@@ -17,7 +17,7 @@ from ..._command import Timeout, command
 from ..._lazy import client, drafts, rules
 from ..._session import Session
 from ..._text import Column
-from ...reservations._backups import OldKey, list_keys, say_last_backup
+from ...reservations._backups import OldKey, list_keys, open_url, say_last_backup
 from ...reservations._changing import DryRun, Run, Yes, confirm
 from ...reservations._customer import OwnKey
 from ...reservations._ordering import Duration, Farm, check_placement, read_duration, read_requirements, show_order
@@ -26,7 +26,6 @@ from ...reservations._waiting import poll_until, say_warnings
 from ..customer._up_files import Owner, open_app
 from ..customer._workload_target import Target
 from ..customer._workload_tools import run_tool
-from . import _restic
 
 if TYPE_CHECKING:
     from ....models.replies import ReservationWithStatus
@@ -93,7 +92,7 @@ def list_snapshots(session: Session, app: AppOrUrl = "", *, key: OwnKey = "", ol
     """List the snapshots of an app, also of one that is gone; or the repositories of a store."""
     owner = Owner(session, key)
     if drafts.is_url(app):
-        _say_points(session, _restic.list_points(session, _find_repository(owner, app, old_key)))
+        _say_points(session, drafts.fetch_points(session.manager, _find_repository(owner, app, old_key)))
         return
     reply = find_app(owner, app)
     if drafts.is_store(reply.reservation, reply.status):
@@ -232,13 +231,16 @@ def delete_repository(
         present = drafts.read_present(manager, store.reservation.id, run.customer)
         eviction = drafts.evict(manager, present, repository.name, int(time()))
     run.remark([f"All snapshots in {repository.url} are deleted for good."])
+    if not drafts.is_url(app):
+        others = {point.url for point in drafts.list_points(manager, find_app(owner, app))} - {repository.url}
+        run.remark(f"Its other snapshots stay, until: backup delete {url}" for url in sorted(others))
     if run.ends_here():
         return
     confirm(session, "Delete them?", yes=yes)
     if eviction:
         run.wait(run.send_beside(eviction))
     else:
-        _restic.delete_snapshots(repository)
+        drafts.delete_snapshots(repository)
     session.say({"outcome": "deleted", "repository": repository.url}, "They are deleted.")
 
 
@@ -259,8 +261,8 @@ def _refuse_if_used(run: Run, url: str) -> None:
 def _find_repository(owner: Owner, typed: str, old_key: str) -> drafts.Repository:
     session = owner.session
     if drafts.is_url(typed) and (old_key or owner.key):  # so it needs no server
-        return _restic.open_url(typed, [session.key(old_key or owner.key)])
+        return open_url(typed, session.key(old_key or owner.key))
     keys = list_keys(session, owner.find_customer(), old_key)
     if drafts.is_url(typed):
-        return _restic.open_url(typed, keys)
+        return open_url(typed, keys[-1])
     return drafts.find_repository(session.manager, keys, find_app(owner, typed).reservation.id)

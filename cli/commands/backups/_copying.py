@@ -56,6 +56,7 @@ class CopyOrder:
     restore: rules.Restore
     source: drafts.Repository
     replaced: ReservationWithStatus | None = None
+    original_id: int  # the reservation that the snapshot was taken of; 0 if the server does not know it
     remarks: Sequence[str] = ()
 
     def place(self, run: Run, home: NewHome, question: str) -> ReservationWithStatus | None:
@@ -70,7 +71,7 @@ class CopyOrder:
         run.remark(self.remarks)
         old = self.replaced
         if old and old.reservation.next_action in rules.LIVE:
-            run.remark([f"Reservation {old.reservation.id} will be stopped, and keeps its data until you delete it."])
+            run.remark(drafts.describe_replaced(old))
             run.remark(f"If you delete it today: {line}" for line in after_deletion(session, old, "signers"))
         if run.ends_here():
             return None
@@ -99,13 +100,22 @@ class CopyOrder:
         order = app.first(run.customer, seconds, take_over=self._list_own_names(), backup=container)
         if store:
             drafts.check_apart(store, list_hosts(order.dry_run.reservation.data_reservation)[0])
-        return add_backup_remarks(run, order)
+        version = drafts.Version.read(manager, order.dry_run.reservation.json)
+        warnings = drafts.warn_of_empty_folders(manager, version, self.original_id, sources)
+        if self.restore.preload:
+            warnings += drafts.warn_of_old_node(manager, version)
+        return add_backup_remarks(run, replace(order, remarks=[*order.remarks, *warnings]))
 
     def _list_own_names(self) -> list[str]:
         """Return the public names that it may take. Those of an app that is over may belong to another one now."""
         old = self.replaced
         is_live = old and old.reservation.next_action in rules.LIVE
         return [site.name for site in old.status.sites] if old and is_live else []
+
+
+def name_copy(old: ReservationWithStatus) -> str:
+    """Return the name of the reservation that replaces one, which may have none."""
+    return old.status.name or f"app-{old.reservation.id}"
 
 
 def _withdraw_unsigned(run: Run, name: str) -> None:

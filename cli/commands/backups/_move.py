@@ -37,6 +37,7 @@ from ._copying import (
     describe_dead_node,
     finish,
     list_own_workloads,
+    name_copy,
 )
 
 if TYPE_CHECKING:
@@ -126,11 +127,12 @@ class _Move:
             remarks.append("Warning: the app is down while its co-signers sign the start of the new reservation.")
         source = self._find_source()
         order = CopyOrder(
-            name=old.current.name or f"app-{old.id}",
+            name=name_copy(old.reply),
             copy=copy,
             restore=rules.Restore(snapshot, 1, source.url, preload=True),
             source=source,
             replaced=old.reply,
+            original_id=old.id,
             remarks=remarks,
         )
         return order.place(self.run, home, "Move it?")
@@ -258,8 +260,8 @@ class _Move:
     def _start_again(self, error: Exception) -> None:
         """Start what the move has stopped, and say so in the error that ends it."""
         old = self._read(self.old_id)
-        if old.runs and not old.reply.status.expired and (active := drafts.list_active(old)):
-            self.run.send(drafts.start_containers(self.run.session.manager, old, active, int(time())))
+        if old.runs and not old.reply.status.expired and drafts.list_active(old):
+            self.run.send(drafts.start_replaced(self.run.session.manager, old, int(time())))
             error.add_note(f"Nothing has moved, and the start of reservation {old.id} is signed.")
 
     def _read_movable(self) -> drafts.Present:
@@ -318,4 +320,6 @@ def _refuse_failing(session: Session, app: ReservationWithStatus) -> None:
         raise Conflict(message, next_step=f"restore {reservation_id} --node NODE")
     if failure := app.status.backup.failure:
         message = f"the backup of reservation {reservation_id} has failed: {failure}"
-        raise Conflict(message, next_step=f"backup now {reservation_id}")
+        error = Conflict(message, next_step=f"backup now {reservation_id}")
+        error.add_note("If its repository is full or gone, name another one with up --backup, and move it then.")
+        raise error

@@ -12,16 +12,14 @@ from typing import TYPE_CHECKING, Annotated
 from typer import Option
 
 from ....errors import Conflict, InputError, NotFound
-from ....words import moment, time_left
 from ..._command import Timeout, command
 from ..._lazy import drafts, rules, signing
 from ..._session import Session
-from ...reservations._backups import OldKey, list_keys, read_choice
+from ...reservations._backups import OldKey, list_keys, open_url, read_choice
 from ...reservations._changing import DryRun, HideData, Run, Yes, confirm
 from ...reservations._customer import OwnKey
 from ...reservations._ordering import is_placed, list_hosts, read_duration, read_requirements
 from ..customer._up_files import Owner
-from . import _restic
 from ._backup import AppName, find_app, name_app
 from ._copying import (
     CopyOrder,
@@ -34,6 +32,7 @@ from ._copying import (
     describe_dead_node,
     finish,
     list_own_workloads,
+    name_copy,
 )
 
 if TYPE_CHECKING:
@@ -43,6 +42,7 @@ AT = 'A snapshot, or the last one up to a time in UTC, as "2026-12-24 18:00" or 
 FROM = "Take the snapshot from another app, or from the URL of a repository; a URL needs restic on this computer."
 NAME = "Restore into a new app with this name. It has no public names, and is stopped."
 DATA_ONLY = "In place: keep the present images and settings."
+DISCARD_PRESENT = "In place: take no snapshot of the present data first, for example because the repository is full."
 
 
 @command("restore", "", 'choir --at "3h ago"', "choir --name copy", "choir --node south")
@@ -56,6 +56,7 @@ def restore(
     farm: NewFarm = "",
     source: Annotated[str, Option("--from", metavar="APP|URL", help=FROM)] = "",
     data_only: Annotated[bool, Option("--data-only", help=DATA_ONLY)] = False,
+    discard_present: Annotated[bool, Option("--discard-present", help=DISCARD_PRESENT)] = False,
     hide_data: HideData = None,
     duration: NewDuration = "",
     gateway: NewGateway = "",
@@ -76,7 +77,7 @@ def restore(
     requirements = read_requirements(session, {"farm": farm, "node": node, "gateway": gateway}, no_access=False)
     home = NewHome(requirements, read_duration(duration), read_choice({"to": backup}))
     app = name_app(owner, app)
-    chosen = _Source(owner, source or app, at, list_keys(session, run.customer, old_key))
+    chosen = _Choice(run, source or app, at, list_keys(session, run.customer, old_key))
     target = None
     with suppress(NotFound):  # then `chosen` says so, unless --from names another one
         target = find_app(owner, app)
@@ -84,64 +85,46 @@ def restore(
     if live and not name and not home.is_named:
         if duration or gateway or backup:
             raise InputError("--for, --gateway and --backup are for a new reservation; add --name, --node or --farm")
-        _restore_in_place(run, live, chosen, hide_data or (), data_only=data_only)
+        _restore_in_place(run, live, chosen, hide_data or (), data_only=data_only, discard_present=discard_present)
     elif data_only or hide_data:
         raise InputError("--data-only and --hide-data are for a restore in place")
+    elif discard_present:
+        raise InputError("--discard-present is for a restore in place")
     elif name:
-        _restore_as_copy(run, name.strip().lower(), chosen, home)
+        _restore_as_copy(run, name.strip().lower(), chosen.source, home)
     elif target and (ordered := _find_ordered(session, target, home)):
         _resume(run, ordered, chosen)
     else:
-        _replace(run, (target and target.status.name) or app, target, chosen, home)
+        _replace(run, name_copy(target) if target else app, target, chosen.source, home)
 
 
 @dataclass
-class _Source:
-    """The snapshot that the flags mean. Each part is looked up at its first use."""
+class _Choice:
+    """The flags that choose a snapshot. A restore that only resumes does not look it up."""
 
-    owner: Owner
+    run: Run
     typed: str  # an app, or a URL
     at: str
     keys: Sequence[signing.Key]
 
     @cached_property
-    def point(self) -> drafts.Point:
-        session = self.owner.session
+    def source(self) -> drafts.RestoreSource:
+        manager = self.run.session.manager
+        tid = self.run.customer.tid
         if drafts.is_url(self.typed):
-            points = _restic.list_points(session, self.repository)
-        else:
-            points = drafts.list_points(session.manager, find_app(self.owner, self.typed))
-        if not points:
-            raise NotFound("there is no snapshot to restore; --from takes one of another app")
-        return drafts.choose_point(points, self.at, int(time()))
-
-    @cached_property
-    def repository(self) -> drafts.Repository:
-        if drafts.is_url(self.typed):
-            return _restic.open_url(self.typed, self.keys)
-        return drafts.find_repository(self.owner.session.manager, self.keys, self.point.reservation_id)
-
-    @cached_property
-    def original(self) -> drafts.Original:
-        manager = self.owner.session.manager
-        snapshot, _, reservation_id = self.point
-        tid = self.owner.find_customer().tid
-        if reservation_id:
-            return drafts.read_original(manager, tid, self.keys, reservation_id, snapshot.revision)
-        return drafts.read_manifest(manager, self.keys, _restic.read_manifest(self.repository, snapshot.snapshot_id))
-
-    @property
-    def first_restore(self) -> rules.Restore:
-        return rules.Restore(self.point.snapshot.snapshot_id, 1, self.point.url)
-
-    def describe(self) -> str:
-        snapshot = self.point.snapshot
-        age = time_left(int(time()) - snapshot.time)
-        return f"It gets snapshot {snapshot.snapshot_id[:8]} of {moment(snapshot.time)}, which lacks the last {age}."
+            repository = open_url(self.typed, self.keys[-1])
+            return drafts.RestoreSource.from_repository(manager, tid, self.keys, repository, self.at, int(time()))
+        return drafts.RestoreSource.from_app(manager, tid, self.keys, self.typed, self.at, int(time()))
 
 
 def _restore_in_place(
-    run: Run, app: ReservationWithStatus, chosen: _Source, hide_data: Sequence[str], *, data_only: bool
+    run: Run,
+    app: ReservationWithStatus,
+    chosen: _Choice,
+    hide_data: Sequence[str],
+    *,
+    data_only: bool,
+    discard_present: bool,
 ) -> None:
     session = run.session
     reservation_id = app.reservation.id
@@ -154,15 +137,14 @@ def _restore_in_place(
         if not run.ends_here(reservation_id):
             finish(run, run.wait(app, only=list_own_workloads(app)))
         return
-    point = chosen.point
-    source = None if point.reservation_id == reservation_id else chosen.repository
-    if source:
-        run.remark(drafts.compare_folders(present.current, chosen.original.version))
-    change = drafts.restore_in_place(
-        session.manager, present, run.customer, point.snapshot, int(time()), source=source, data_only=data_only
+    change = drafts.restore_from(
+        present, run.customer, chosen.source, int(time()), data_only=data_only, discard_present=discard_present
     )
     run.show(change)
-    run.remark([chosen.describe(), "The app stops meanwhile. Its node first takes a snapshot of the present."])
+    if discard_present:
+        run.remark(["The app stops meanwhile. Its present data is deleted for good."])
+    else:
+        run.remark(["The app stops meanwhile. Its node first takes a snapshot of the present."])
     if run.ends_here(reservation_id):
         return
     drafts.check_hidden_data(change, hide_data)
@@ -177,18 +159,30 @@ def _is_restoring(app: ReservationWithStatus, restore: rules.Restore) -> bool:
     return backup.restored < restore.number and backup.workload_id in busy
 
 
-def _restore_as_copy(run: Run, name: str, chosen: _Source, home: NewHome) -> None:
-    copy = drafts.Copy(chosen.original, stopped=chosen.original.version.services.keys())
-    remarks = [chosen.describe(), "It has the secrets of the original, so it stays stopped until you start it."]
-    order = CopyOrder(name=name, copy=copy, restore=chosen.first_restore, source=chosen.repository, remarks=remarks)
+def _restore_as_copy(run: Run, name: str, source: drafts.RestoreSource, home: NewHome) -> None:
+    copy = drafts.Copy(source.original, stopped=source.original.version.services.keys())
+    remarks = [
+        *source.describe(int(time())),
+        "It has the secrets of the original, so it stays stopped until you start it.",
+    ]
+    order = CopyOrder(
+        name=name,
+        copy=copy,
+        restore=source.first_restore,
+        source=source.repository,
+        original_id=source.point.reservation_id,
+        remarks=remarks,
+    )
     if reply := order.place(run, home, "Order it?"):
         finish(run, run.wait(reply, only=list_own_workloads(reply)))
 
 
-def _replace(run: Run, name: str, old: ReservationWithStatus | None, chosen: _Source, home: NewHome) -> None:
+def _replace(
+    run: Run, name: str, old: ReservationWithStatus | None, source: drafts.RestoreSource, home: NewHome
+) -> None:
     manager = run.session.manager
-    version = chosen.original.version
-    remarks = [chosen.describe()]
+    version = source.original.version
+    remarks = source.describe(int(time()))
     dead = list[str]()
     if old and old.reservation.next_action in rules.LIVE:
         dead = list_hosts(old.reservation.data_reservation)
@@ -197,9 +191,10 @@ def _replace(run: Run, name: str, old: ReservationWithStatus | None, chosen: _So
     stopped = () if version.stopped == version.services.keys() else version.stopped
     order = CopyOrder(
         name=name,
-        copy=drafts.Copy(chosen.original, stopped, sites),
-        restore=chosen.first_restore,
-        source=chosen.repository,
+        copy=drafts.Copy(source.original, stopped, sites),
+        restore=source.first_restore,
+        source=source.repository,
+        original_id=source.point.reservation_id,
         replaced=old,
         remarks=[*warnings, *remarks],
     )
@@ -215,20 +210,20 @@ def _find_ordered(session: Session, app: ReservationWithStatus, home: NewHome) -
     return latest if is_placed(session, latest.reservation, home.requirements) else None
 
 
-def _end_move(run: Run, copy: ReservationWithStatus, chosen: _Source) -> None:
+def _end_move(run: Run, copy: ReservationWithStatus, source: drafts.RestoreSource) -> None:
     """Start the copy of a move with a snapshot, as the old app can no longer give its last one."""
     manager = run.session.manager
     old = drafts.read_present(manager, copy.status.replaces, run.customer)
     new = drafts.read_present(manager, copy.reservation.id, run.customer)
     if not new.runs:
         run.wait(copy)
-    snapshot = chosen.point.snapshot.snapshot_id
-    change = drafts.cut_over(manager, old, new, run.customer, chosen.repository, snapshot, int(time()))
+    snapshot = source.point.snapshot.snapshot_id
+    change = drafts.cut_over(manager, old, new, run.customer, source.repository, snapshot, int(time()))
     run.show(change)
     run.remark(
         [
-            *drafts.compare_folders(new.current, chosen.original.version),
-            chosen.describe(),
+            *drafts.compare_folders(new.current, source.original.version),
+            *source.describe(int(time())),
             *_warn_if_alive(run, old.reply),
         ]
     )
@@ -243,14 +238,14 @@ def _warn_if_alive(run: Run, old: ReservationWithStatus) -> list[str]:
     return ["Warning: its node does not count as offline yet. If it still works, move loses nothing."]
 
 
-def _resume(run: Run, app: ReservationWithStatus, chosen: _Source) -> None:
+def _resume(run: Run, app: ReservationWithStatus, chosen: _Choice) -> None:
     """Go on with a restore or a move that has ordered its reservation already."""
     if app.status.backup.preloading:
-        _end_move(run, app, chosen)
+        _end_move(run, app, chosen.source)
         return
     reservation_id = app.reservation.id
     ordered = drafts.read_present(run.session.manager, reservation_id, run.customer).current.restore
-    is_same = ordered and (not chosen.at or ordered.snapshot == chosen.point.snapshot.snapshot_id)
+    is_same = ordered and (not chosen.at or ordered.snapshot == chosen.source.point.snapshot.snapshot_id)
     if not (is_same and app.status.revision == 1):
         message = f"reservation {reservation_id} is there already; to restore it in place, name no node and no farm"
         raise Conflict(message, next_step=f"restore {reservation_id}")
@@ -262,7 +257,8 @@ def _resume(run: Run, app: ReservationWithStatus, chosen: _Source) -> None:
 def _take_over(run: Run, new: ReservationWithStatus) -> None:
     """Stop the replaced app, which its node finds if it ever returns, and wait for the new one."""
     manager = run.session.manager
-    old = drafts.read_present(manager, new.status.replaces, run.customer) if new.status.replaces else None
-    if old and old.runs and run.send_beside(drafts.stop_replaced(manager, old, int(time()))).status.waiting:
-        run.remark([f"The stop of reservation {old.id} waits for its co-signers."])
+    for replaced in drafts.list_ancestors(manager, new)[:-1]:
+        old = drafts.read_present(manager, replaced.reservation.id, run.customer)
+        if old.runs and run.send_beside(drafts.stop_replaced(manager, old, int(time()))).status.waiting:
+            run.remark([f"The stop of reservation {old.id} waits for its co-signers."])
     finish(run, run.wait(new, only=list_own_workloads(new)))

@@ -60,7 +60,6 @@ def start(
     selection = select_services(Owner(session, key), services or (), name)
     customer, present = open_reservation(session, key, selection.reservation_id)
     numbers = drafts.find_containers(present, selection.services, with_dependencies=True)
-    drafts.check_sole_writer(session.manager, present)
     change = drafts.start_containers(session.manager, present, numbers, int(time()))
     _carry_out(Run(session, customer, yes, dry_run, timeout), change, numbers)
 

@@ -94,6 +94,8 @@ def up(
     backup: Annotated[str, Option(metavar="STORE|URL|none", help=BACKUP)] = "",
     backup_every: Annotated[str, Option(metavar="TIME", help="The time between two backups; at first 1h.")] = "",
     max_pause: Annotated[str, Option(metavar="TIME", help="How long a backup may pause writes; at first 30s.")] = "",
+    backup_keep: Annotated[str, Option(metavar="TIME", help="How far snapshots reach back; by default 30d.")] = "",
+    backup_memory: Annotated[str, Option(metavar="SIZE", help="The memory for backups; by default 512MiB.")] = "",
     backup_image: Annotated[str, Option(metavar="IMAGE", help="Another image than restic/restic:0.18.0.")] = "",
     pull: Annotated[bool, Option("--pull", help=PULL)] = False,
     delete_data: DeleteData = None,
@@ -123,6 +125,7 @@ def up(
     builds = Builds(project, opened.folder, sources, build, pull) if project and project.list_built() else None
     run = Run(session, owner.find_customer(app.customer_tid), yes, dry_run, timeout)
     typed = {"to": backup, "every": backup_every, "max_pause": max_pause, "image": backup_image}
+    typed |= {"keep": backup_keep, "memory": backup_memory}
     backups = read_choice(typed, project.backup if project else None)
     flags = _Flags(delete_data or (), hide_data or (), unpublish or (), _web_names(take_over), pull, bool(duration))
     steps = _Steps(backups, builds, None if no_access else partial(keep_access, run, access))

@@ -29,6 +29,7 @@ DOES = {
     "workload_deleted": "delete workloads",
     "look": "look at a workload that failed",
     "check_backups": "find out why a backup is overdue",
+    "allow_pause": "allow backups a longer pause",
     "free_space": "enlarge a volume that is nearly full, or delete files",
     "outage": "ask the farmer about an offline node",
     "sign_extend": "agree to an extension",

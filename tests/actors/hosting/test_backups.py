@@ -241,3 +241,13 @@ def test_the_status_has_the_last_restore_that_has_succeeded(app, start):
     app.report(start, restored=3)
     app.report(start)
     assert app.status().backup.restored == 3
+
+
+def test_the_snapshots_of_an_earlier_repository_stay_listed_for_the_parties(app, start):
+    app.report(start - HOUR)
+    app.change(app.with_options(backup={"to": f"{REPOSITORY}-other"}))
+    app.report(start, repository=f"{REPOSITORY}-other")
+    (earlier,) = app.status().backup.earlier
+    assert (earlier.repository, [snapshot.time for snapshot in earlier.snapshots]) == (REPOSITORY, [start - HOUR])
+    seen = app.world.call("reservation_get", reservation_id=app.id, status=True, caller=user(app.world.mallory))
+    assert seen.status.backup.earlier == []

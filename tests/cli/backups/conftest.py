@@ -5,6 +5,7 @@
 
 import hashlib
 import json
+import re
 import shlex
 import threading
 import time
@@ -36,7 +37,7 @@ services:
     volumes: [rows:/rows]
 volumes: {files: , rows: }
 """
-FEATURES = ["options", "change", "stop", "mounts", "hostname", "grace", "backup"]
+FEATURES = ["options", "change", "stop", "mounts", "hostname", "grace", "backup", "recovery"]
 DIGEST = f"sha256:{'5' * 64}"
 
 
@@ -66,7 +67,7 @@ class Node:
         )
 
     def offer(self, features, **more):
-        kinds = ["container", "volume", "network"]
+        kinds = ["container", "volume", "network", "zdb"]
         self.grid.manager.nodes_offer(
             node_id=self.key.node_id, kinds=kinds, images=["docker"], features=features, **more
         )
@@ -94,7 +95,7 @@ class Node:
         content = workload.content
         if str(workload.type) == "network":
             return {"urls": [f"https://{route.name}" for route in routes_in(content)]}
-        if str(workload.type) == "volume":
+        if str(workload.type) in ("volume", "zdb"):
             return None
         options = options_in(content)
         number = content["reservation_id"]
@@ -205,6 +206,16 @@ class Grid:
     def sign(self, line, status=0):
         return self.ask(f"{line} --yes" if line.startswith("down") else f"{line} --yes --timeout 20", status)
 
+    def follow(self, refusal, node="south"):
+        """Run the command that a refusal names as the next step, and return what that prints."""
+        line = re.findall(r"Next: workloadmanager (.*)", refusal)[-1]
+        line = line.replace("NODE", node).replace("STORE", "vault").replace(" --key alice", "")
+        if line.startswith(("reservation get", "node list")):
+            return self.run(line)
+        if line.startswith(("ps", "backup list")):
+            return self.ask(line)
+        return self.sign(line)
+
     def edit(self, old, new):
         file = self.folder / "compose.yaml"
         assert old in file.read_text()
@@ -236,8 +247,9 @@ def grid(keys, cli, monkeypatch, clock):
     (folder / "compose.yaml").write_text(COMPOSE)
     (folder / "web.conf").write_text("listen 80")
     monkeypatch.chdir(folder)
+    monkeypatch.setenv("PATH", str(folder))  # a restic of this computer would look for these repositories
     monkeypatch.setenv("PASSWORD", "open sesame")
-    for name in ("AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY", "RESTIC_CACERT"):
+    for name in ("AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY", "AWS_SESSION_TOKEN", "RESTIC_CACERT"):
         monkeypatch.delenv(name, raising=False)
     monkeypatch.setattr("workloadmanager.cli.reservations._waiting.POLL_INTERVAL", 0.02)
     gedis = Gedis(listen="tcp://127.0.0.1:0", secrets={"operator": SECRET})

@@ -132,6 +132,9 @@ def test_bad_input_is_refused_with_its_cause_and_without_its_password(grid):
         f"--backup {BUCKET}": "AWS_ACCESS_KEY_ID",
         "--backup vault --backup-every often": "--backup-every",
         "--backup vault --backup-every 5s": "must be 60 seconds to 7 days",
+        "--backup vault --backup-keep forever": "--backup-keep",
+        "--backup vault --backup-keep 1d": "must be 2 days to 10 years",
+        "--backup vault --backup-memory 2": "has no unit",
         "--backup-every 1h": "name a store or a URL",
     }
     for options, cause in causes.items():
@@ -204,3 +207,31 @@ def test_a_new_key_opens_the_backups_with_their_old_password(choir, monkeypatch)
     assert choir.run("backup password --key fresh") == printed
     choir.run("restore --node south --key fresh --yes --timeout 20")
     assert choir.south.variables(3, "db") == {"PASSWORD": "open sesame"}
+
+
+def test_retention_and_memory_are_set_stay_and_go_along_with_a_move(choir):
+    assert "keeps snapshots for 90 days" in choir.sign("up --backup-keep '90 Days' --backup-memory 1G")
+    assert "Nothing differs" in choir.sign("up")
+    choir.sign("move --node south")
+    assert choir.south.options(3, "backup").backup.keep_days == 90
+    assert choir.south.apps[3]["backup"]["capacity"]["memory"] == 1024
+    choir.edit("services:", "x-workloadmanager: {backup: {keep: 30d}}\nservices:")
+    choir.sign("up")
+    assert choir.south.options(3, "backup").backup.keep_days == 30
+
+
+@pytest.mark.parametrize("name", ["north", "gate"])
+def test_a_retention_is_refused_if_the_node_or_the_gateway_does_not_know_it(choir, name):
+    getattr(choir, name).offer(FEATURES[:-1], **({"gateway": "gw.example"} if name == "gate" else {}))
+    assert "does not support keep_days" in choir.sign("up --backup-keep 90d", status=1)
+    assert "Nothing differs" in choir.sign("up --backup-keep 30d")
+
+
+def test_a_session_token_goes_along_with_its_key(grid, monkeypatch):
+    login = {"AWS_ACCESS_KEY_ID": "id", "AWS_SECRET_ACCESS_KEY": "secret", "AWS_SESSION_TOKEN": "for an hour"}
+    for name, value in login.items():
+        monkeypatch.setenv(name, value)
+    assert "once AWS_SESSION_TOKEN expires" in grid.sign(f"up --node north --backup {BUCKET}")
+    assert login.items() <= grid.north.variables(2, "backup").items()
+    grid.sign(f"up --backup {BUCKET.replace('//', '//other:key@')}")
+    assert "AWS_SESSION_TOKEN" not in grid.north.variables(2, "backup")

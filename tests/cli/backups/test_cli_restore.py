@@ -162,3 +162,29 @@ def test_a_text_without_the_signature_of_her_keys_is_not_restored(choir):
     printed = choir.run("restore --node south --key fresh --old-key alice --yes --timeout 20")
     assert "is not signed with this key" in printed
     assert choir.south.variables(3, "db") == {"PASSWORD": "open sesame"}
+
+
+def test_the_plan_names_a_folder_that_comes_back_empty(grid):
+    grid.north.loose["web"] = ["/uploads"]
+    grid.sign("up --node north --backup vault")
+    grid.await_snapshot(2)
+    assert "web in /uploads is on no volume and in no snapshot" in grid.ask("restore --node south --dry-run")
+
+
+def test_the_plan_warns_of_a_node_that_does_not_verify_what_it_restores(choir):
+    lines = ("restore --dry-run", "move --node south --dry-run")
+    assert not any("hard links" in choir.ask(line) for line in lines)
+    for node in (choir.north, choir.south):
+        node.offer(FEATURES[:-1])
+    assert all("hard links" in choir.ask(line) for line in lines)
+
+
+def test_the_plan_says_if_the_repository_cannot_be_asked_for_later_snapshots(choir):
+    assert "may have later snapshots" in choir.ask("restore --dry-run")
+
+
+def test_the_present_data_is_discarded_only_by_the_restore_that_asks_for_it(choir):
+    assert "WITHOUT SAVING THE PRESENT DATA" in choir.sign("restore --discard-present")
+    assert choir.north.options(2, "backup").restore.discard_present
+    choir.sign("restore")
+    assert not choir.north.options(2, "backup").restore.discard_present

@@ -173,3 +173,14 @@ def test_a_bucket_takes_backups_and_a_wrong_key_is_found_by_up(alice):
     alice.change_computer()
     alice.sign("restore notes --node south")
     assert read_note(alice) == "kept secret"
+
+
+def test_a_restore_takes_a_snapshot_that_only_the_repository_knows(alice, url):
+    alice.sign(f"up --node north --backup {url}")
+    exports = save_note(alice)
+    alice.north.destroy()
+    run_restic(alice, exports, "tag --add renamed latest --tag good")  # the snapshot gets another id
+    (latest,) = json.loads(run_restic(alice, exports, "snapshots --json --tag renamed"))
+    assert latest["short_id"] not in alice.type("backup list")
+    alice.sign("restore --node south")
+    assert read_note(alice) == "kept secret"

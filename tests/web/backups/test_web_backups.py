@@ -204,3 +204,40 @@ def test_a_changed_password_has_her_copy_also_after_going_back_to_the_form(new_w
     form = submit(f"{APP}/change", inputs(review) | {"do": "change"})
     sign_review(choir, submit(f"{APP}/change", inputs(form)))
     assert read_own_copies(new_world, choir.history(current=True).revisions[0].json) >= {"second", "plain"}
+
+
+def test_a_pause_near_its_limit_is_a_task_until_she_allows_a_longer_one(new_world, app, submit):
+    app.report(snapshots=[make_snapshot(new_world.clock.now, pause=25)])
+    assert "need a longer pause" in submit("/apps")
+    assert SETUP in submit("/apps").links
+    assert "--max-pause" in " ".join(app.status().warnings)
+    sign_review(app, submit(SETUP, {"place": "same"}, pause="120"))
+    assert "need a longer pause" not in submit("/apps")
+    assert "--max-pause" not in " ".join(app.status().warnings)
+
+
+def test_she_chooses_how_long_backups_are_kept(app, submit):
+    assert "kept for 30 days" in submit(BACKUPS)
+    sign_review(app, submit(SETUP, {"place": "same"}, keep="90"))
+    assert "kept for 90 days" in submit(BACKUPS)
+
+
+def test_the_review_says_if_a_restore_discards_the_present_data(app, snapshot, submit):
+    page = submit(BACKUPS, {"snapshot": snapshot, "discard-present": "yes"})
+    assert "so it is lost for good" in page
+    sign_review(app, page)
+    assert app.draft()["options"][3]["restore"]["discard_present"]
+
+
+def test_the_page_leads_to_the_snapshots_of_an_earlier_repository(new_world, app, submit):
+    app.change(app.with_options(backup={"to": f"{REPOSITORY}-other"}))
+    app.report(new_world.clock.now, repository=f"{REPOSITORY}-other")
+    assert "backup list 1" in submit(BACKUPS)
+
+
+def test_a_replaced_app_does_not_start_beside_its_successor_and_its_reviews_name_that(new_world, app, submit):
+    app.change(app.with_options(stopped=True))
+    app.work()
+    new_world.bring("deploy", new_world.order(name="app", replaces=app.id))
+    assert "2 replaces 1; stop that first" in submit(f"{APP}/services?do=start", status=409)
+    assert "Order 1 was replaced by order 2" in submit(SETUP, {"place": "same"}, every="900")

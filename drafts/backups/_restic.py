@@ -1,25 +1,22 @@
-"""Runs restic on this computer, to read a repository by its URL, or to empty one that is in no store."""
-
-from __future__ import annotations
+"""Runs restic on this computer, to read a repository, or to empty one that is in no store."""
 
 import os
+import re
 import shutil
 import subprocess
-from collections.abc import Sequence
 from datetime import datetime
 from tempfile import NamedTemporaryFile
-from typing import TYPE_CHECKING
 
 import msgspec
 
-from ....errors import Unavailable, printable
-from ..._lazy import drafts, rules, signing
-from ..._session import Session
-from ...reservations._backups import read_certificate
+from ...errors import Conflict, Unavailable, printable
+from ...models.manager import Manager
+from ...models.replies import StatusSnapshot
+from ...rules import GOOD_TAG, MANIFEST_PATH, Manifest
+from ._repository import Repository
+from ._snapshots import Point
 
-if TYPE_CHECKING:
-    from ....models.replies import StatusSnapshot
-
+_BACKUP_HOSTNAME = re.compile(r"backup(-[0-9]+)?|workload-[0-9]+-[0-9]+")
 _READ_TIMEOUT = 60  # seconds; by itself, restic tries for a quarter of an hour
 
 
@@ -35,47 +32,60 @@ class _Listed(msgspec.Struct):
     summary: _Summary = msgspec.field(default_factory=_Summary)
 
 
-def open_url(url: str, keys: Sequence[signing.Key]) -> drafts.Repository:
-    """Return the repository with a URL. Its password is derived from the last key, unless restic's variable has one."""
-    return drafts.read_repository_url(url, keys[-1], os.environ, read_certificate())
+class _Lock(msgspec.Struct):
+    hostname: str = ""
 
 
-def list_points(session: Session, repository: drafts.Repository) -> list[drafts.Point]:
+def fetch_points(manager: Manager, repository: Repository, timeout: int = _READ_TIMEOUT) -> list[Point]:
     """Return the good snapshots of a repository, the oldest first."""
-    model = session.manager.registry.get("tfgrid.workloads.status.snapshot.1")
+    model = manager.registry.get("tfgrid.workloads.status.snapshot.1")
     points = []
-    for listed in _list_snapshots(repository, "--tag", rules.GOOD_TAG):
+    for listed in _list_snapshots(repository, "--tag", GOOD_TAG, timeout=timeout):
         size = listed.summary.total_bytes_processed
         fields = {"snapshot_id": listed.id, "time": int(listed.time.timestamp()), "size": size}
         snapshot: StatusSnapshot = model.convert(fields)
-        points.append(drafts.Point(snapshot, repository.url, 0))
+        points.append(Point(snapshot, repository.url, 0))
     return points
 
 
-def read_manifest(repository: drafts.Repository, snapshot_id: str) -> rules.Manifest:
+def fetch_manifest(repository: Repository, snapshot_id: str) -> Manifest:
     """Return what a snapshot says of its app."""
-    content = _run(repository, "dump", "--no-lock", snapshot_id, rules.MANIFEST_PATH)
+    content = _run(repository, "dump", "--no-lock", snapshot_id, MANIFEST_PATH)
     try:
-        return msgspec.json.decode(content, type=rules.Manifest)
+        return msgspec.json.decode(content, type=Manifest)
     except ValueError as error:
         raise Unavailable(f"snapshot {snapshot_id[:8]} does not describe an app: {error}") from error
 
 
-def delete_snapshots(repository: drafts.Repository) -> None:
+def delete_snapshots(repository: Repository) -> None:
     """Delete all snapshots of a repository, and their data."""
     ids = [listed.id for listed in _list_snapshots(repository)]
-    _run(repository, "unlock", "--remove-all")
+    _unlock(repository)
     if ids:
         _run(repository, "forget", *ids, timeout=None)
     _run(repository, "prune", timeout=None)
 
 
-def _list_snapshots(repository: drafts.Repository, *options: str) -> list[_Listed]:
-    printed = _run(repository, "snapshots", "--no-lock", "--json", *options)
+def _unlock(repository: Repository) -> None:
+    """Remove stale locks, and those of the app's backup container, which is gone. Refuse if another one is left."""
+    _run(repository, "unlock")
+    lock_ids = _run(repository, "list", "locks", "--no-lock").decode().split()
+    for lock_id in lock_ids:
+        lock = msgspec.json.decode(_run(repository, "cat", "lock", "--no-lock", lock_id), type=_Lock)
+        if not _BACKUP_HOSTNAME.fullmatch(lock.hostname):
+            raise Conflict(
+                f"restic on {printable(lock.hostname)} is using {repository.url}; try again when it has ended"
+            )
+    if lock_ids:
+        _run(repository, "unlock", "--remove-all")
+
+
+def _list_snapshots(repository: Repository, *options: str, timeout: int = _READ_TIMEOUT) -> list[_Listed]:
+    printed = _run(repository, "snapshots", "--no-lock", "--json", *options, timeout=timeout)
     return sorted(msgspec.json.decode(printed, type=list[_Listed]), key=lambda listed: listed.time)
 
 
-def _run(repository: drafts.Repository, *arguments: str, timeout: int | None = _READ_TIMEOUT) -> bytes:
+def _run(repository: Repository, *arguments: str, timeout: int | None = _READ_TIMEOUT) -> bytes:
     program = shutil.which("restic")
     if program is None:
         raise Unavailable(f"{repository.url} is opened with restic; install version 0.17 or later on this computer")

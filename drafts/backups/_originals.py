@@ -1,0 +1,107 @@
+"""Reads the signed text that belongs to a snapshot, and from it, the login of a repository."""
+
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass, field, replace
+
+from ...errors import Conflict, NotFound, PermissionDenied
+from ...models.manager import Manager
+from ...models.replies import Revision
+from ...rules import Manifest
+from ...signing import Key
+from ..finishing._kept import Kept, open_copy
+from ..revisions._base import Customer, Version, is_signed_by
+from ..revisions._rollback import read_digests
+from ._container import read_repository
+from ._repository import Repository
+from ._snapshots import list_own_points
+
+_OLD_KEY = "if you have replaced your key since, add --old-key KEY"
+
+
+@dataclass(frozen=True)
+class Original:
+    """An app as its customer signed it. Her signature is verified: a forged text could send her secrets anywhere."""
+
+    version: Version
+    images: Mapping[int, str]  # the digests that ran, by workload id
+    kept: Kept
+    keys: Sequence[Key] = field(repr=False)
+    is_from_here: bool = True  # whether this server has it, and so knows its co-signers
+
+    def unseal(self, box: str, service: str) -> str:
+        """Return what is sealed to the node for a service, or raise `Conflict`."""
+        text = open_copy(self.kept, box, self.keys)
+        if text is None:
+            error = Conflict(f"only its node can read the secrets of {service}; {_OLD_KEY}")
+            error.add_note("Else order the app again with up --backup, and get its data with restore --from.")
+            raise error
+        return text
+
+
+def read_original(manager: Manager, tid: int, keys: Sequence[Key], reservation_id: int, number: int) -> Original:
+    """Return a revision at the server. The current one stands in if it orders the same, as after a change of key."""
+    (revision,) = manager.reservation_revisions(reservation_id=reservation_id, number=number).revisions
+    (current,) = manager.reservation_revisions(reservation_id=reservation_id, current=True).revisions
+    wanted = Version.read(manager, revision.json, number)
+    signed = [each for each in (revision, current) if _is_own(tid, keys, reservation_id, each)]
+    versions = [Version.read(manager, each.json, each.number) for each in signed]
+    if not versions or versions[0].orders() != wanted.orders():
+        raise PermissionDenied(f"revision {number} of reservation {reservation_id} lacks your signature; {_OLD_KEY}")
+    original = Original(versions[0], read_digests(revision), versions[0].kept | versions[-1].kept, keys)
+    if revision.outcome == "reverted":
+        history = manager.reservation_revisions(reservation_id=reservation_id).revisions
+        for service in original.version.services.keys() - original.images.keys():
+            if ran := [each.number for each in history if each.number < number and service in read_digests(each)]:
+                original = _go_back(original, read_original(manager, tid, keys, reservation_id, max(ran)), service)
+    return original
+
+
+def _go_back(original: Original, earlier: Original, service: int) -> Original:
+    """Return an app with the earlier version of a service, which its node ran when the signed one had failed."""
+    version = original.version
+    fields, options = earlier.version.services[service]
+    names = {entry.get("name") for entry in version.options.values()}
+    needed = {name: condition for name, condition in options.get("depends_on", {}).items() if name in names}
+    containers = [fields if each["workload_id"] == service else each for each in version.data["containers"]]
+    data = version.data | {"containers": containers}
+    version = replace(version, data=data, options=version.options | {service: options | {"depends_on": needed}})
+    images = {**original.images, service: earlier.images[service]}
+    return replace(original, version=version, images=images, kept=earlier.kept | original.kept)
+
+
+def read_manifest(manager: Manager, keys: Sequence[Key], manifest: Manifest) -> Original:
+    """Return the app that a snapshot describes."""
+    fields = {"number": manifest.revision, "json": manifest.json, "signature": manifest.signature}
+    revision: Revision = manager.registry.get("tfgrid.workloads.revision.1").convert(fields)
+    if not _is_own(manifest.customer_tid, keys, manifest.reservation_id, revision):
+        raise PermissionDenied(f"the app in this snapshot lacks your signature; {_OLD_KEY}")
+    version = Version.read(manager, manifest.json, manifest.revision)
+    try:
+        known = manager.reservation_revisions(reservation_id=manifest.reservation_id, number=manifest.revision)
+    except (NotFound, PermissionDenied):
+        return Original(version, manifest.images, version.kept, keys, is_from_here=False)
+    return Original(version, manifest.images, version.kept, keys, known.revisions[0].json == manifest.json)
+
+
+def _is_own(tid: int, keys: Sequence[Key], reservation_id: int, revision: Revision) -> bool:
+    return any(is_signed_by(Customer(tid, key), reservation_id, revision) for key in keys)
+
+
+def find_repository(manager: Manager, keys: Sequence[Key], reservation_id: int, url: str = "") -> Repository:
+    """Return a repository of a reservation, with the last login that it had for it. The default is its latest."""
+    reply = manager.reservation_get(reservation_id=reservation_id, status=True)
+    backup = reply.status.backup
+    url = url or backup.repository
+    if not url:
+        raise NotFound(f"reservation {reservation_id} has no backups", next_step="up --backup STORE")
+    revisions = [point.snapshot.revision for point in list_own_points(reply) if point.url == url]
+    numbers = [reply.status.revision, *sorted(set(revisions), reverse=True)]
+    if any(each.reverted for each in reply.status.workloads if each.workload_id == backup.workload_id):
+        numbers.append(numbers.pop(0))  # the new login may be why it has failed
+    for number in numbers:
+        original = read_original(manager, reply.reservation.customer_tid, keys, reservation_id, number)
+        container = original.version.backup
+        repository = read_repository(container, original.kept, keys) if container else None
+        if repository and repository.url == url:
+            return repository
+    raise PermissionDenied(f"this key does not open {url}; {_OLD_KEY}")

@@ -1,0 +1,125 @@
+"""The snapshot that a restore takes. The server may know less than the repository, so both are asked."""
+
+from collections.abc import Sequence
+from dataclasses import dataclass, field
+from functools import cached_property
+from typing import Self
+
+import msgspec
+
+from ...errors import NotFound, PermissionDenied, Unavailable
+from ...models.manager import Manager
+from ...models.replies import ReservationWithStatus
+from ...rules import Restore
+from ...signing import Key
+from ...words import moment, time_left
+from ._line import list_ancestors
+from ._originals import Original, find_repository, read_manifest, read_original
+from ._repository import Repository
+from ._restic import fetch_manifest, fetch_points
+from ._snapshots import Point, choose_point, find_app, list_points
+
+_OPTIONAL_TIMEOUT = 20  # seconds for a repository, if the restore can go on without its answer
+
+
+@dataclass
+class RestoreSource:
+    """A chosen snapshot. Its repository and its signed text are looked up at their first use."""
+
+    manager: Manager
+    tid: int
+    keys: Sequence[Key] = field(repr=False)
+    point: Point
+    warnings: Sequence[str] = ()
+    opened: Repository | None = None  # the repository of the snapshot, if that is known already
+
+    @classmethod
+    def from_repository(
+        cls, manager: Manager, tid: int, keys: Sequence[Key], repository: Repository, at: str, now: int
+    ) -> Self:
+        """Choose among the snapshots of a repository. ``at`` is as for `choose_point`."""
+        point = choose_point(fetch_points(manager, repository), at, now)
+        return cls(manager, tid, keys, point, opened=repository)
+
+    @classmethod
+    def from_app(cls, manager: Manager, tid: int, keys: Sequence[Key], name: str, at: str, now: int) -> Self:
+        """Choose among the snapshots of an app. An id in place of its name leaves later reservations out."""
+        app = find_app(manager, tid, name)
+        points = list_points(manager, app)
+        warnings = []
+        if name.strip().isdecimal() and points:
+            ancestors = {member.reservation.id for member in list_ancestors(manager, app)}
+            newest = points[-1].reservation_id
+            if newest not in ancestors:
+                warnings.append(
+                    f"Warning: reservation {newest} has newer data of this app; --from {newest} takes that."
+                )
+            points = [point for point in points if point.reservation_id in ancestors]
+        owner, url = _find_latest_repository(app, points)
+        repository = None
+        try:
+            if url:
+                repository = find_repository(manager, keys, owner, url)
+                points = _merge(points, url, fetch_points(manager, repository, _OPTIONAL_TIMEOUT))
+        except (Unavailable, PermissionDenied) as error:
+            warnings.append(f"The repository may have later snapshots than the server knows: {error.message}.")
+        try:
+            point = choose_point(points, at, now)
+        except NotFound as error:
+            for warning in warnings:
+                error.add_note(warning)
+            raise
+        if point.reservation_id or repository is None:
+            return cls(manager, tid, keys, point, warnings)
+        source = cls(manager, tid, keys, point, warnings, repository)
+        if source.original.is_from_here:
+            snapshot = msgspec.structs.replace(point.snapshot, revision=source.original.version.number)
+            source.point = Point(snapshot, url, owner)
+        return source
+
+    @cached_property
+    def repository(self) -> Repository:
+        """The repository that has the snapshot."""
+        return self.opened or find_repository(self.manager, self.keys, self.point.reservation_id, self.point.url)
+
+    @cached_property
+    def original(self) -> Original:
+        """The app as it was signed when the snapshot was taken."""
+        snapshot, _, reservation_id = self.point
+        if reservation_id:
+            return read_original(self.manager, self.tid, self.keys, reservation_id, snapshot.revision)
+        return read_manifest(self.manager, self.keys, fetch_manifest(self.repository, snapshot.snapshot_id))
+
+    @property
+    def first_restore(self) -> Restore:
+        """The option with which a new reservation gets the snapshot."""
+        return Restore(self.point.snapshot.snapshot_id, 1, self.point.url)
+
+    def describe(self, now: int) -> list[str]:
+        """Return the lines of a plan about it."""
+        snapshot = self.point.snapshot
+        age = time_left(now - snapshot.time)
+        line = f"It gets snapshot {snapshot.snapshot_id[:8]} of {moment(snapshot.time)}, which lacks the last {age}."
+        return [line, *self.warnings]
+
+
+def _find_latest_repository(app: ReservationWithStatus, points: Sequence[Point]) -> tuple[int, str]:
+    """Return the reservation and the URL of the repository that gets the newest data."""
+    backup = app.status.backup
+    if points and (backup.last or backup.preloading):
+        return points[-1].reservation_id, points[-1].url
+    return app.reservation.id, backup.repository
+
+
+def _merge(known: Sequence[Point], url: str, fetched: Sequence[Point]) -> list[Point]:
+    """Return the server's list, in which the snapshots of one repository are those that it really has."""
+    fetched_ids = {point.snapshot.snapshot_id for point in fetched}
+    known_ids = {point.snapshot.snapshot_id for point in known}
+    unknown = [point for point in fetched if point.snapshot.snapshot_id not in known_ids]
+    merged = []
+    for point in known:
+        while point.url == url and unknown and unknown[0].snapshot.time < point.snapshot.time:
+            merged.append(unknown.pop(0))
+        if point.url != url or point.snapshot.snapshot_id in fetched_ids:
+            merged.append(point)
+    return merged + unknown

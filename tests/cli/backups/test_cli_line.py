@@ -1,0 +1,81 @@
+"""An app is all its reservations and repositories. Its name finds the newest data, and one copy runs at a time."""
+
+import pytest
+from support.waiting import until
+
+OTHER = "rest:https://other.example/alice"
+
+
+@pytest.fixture
+def moved(choir):
+    """The app has moved from reservation 2 to 3, and a minute has passed."""
+    choir.clock.now += 60
+    choir.sign("move --node south")
+    choir.await_snapshot(3)
+    choir.clock.now += 60
+    return choir
+
+
+def stop_with_snapshot(grid, number):
+    grid.sign(f"stop {number}")
+    until(lambda: grid.status(number).backup.snapshots[-1].stopped, "the last snapshot")
+    grid.clock.now += 60
+
+
+def test_the_name_restores_the_data_of_a_deleted_successor_though_the_stopped_app_has_a_later_snapshot(moved):
+    stop_with_snapshot(moved, 3)
+    moved.sign("down")
+    moved.sign("up --backup-every 2h")
+    assert moved.await_snapshot(2).time > moved.status(3).backup.last
+    assert "reservation 3 has newer data" in moved.ask("restore 2 --dry-run")
+    moved.sign("restore choir")
+    moved.sign("start")
+    assert moved.has_all_rows(2)
+
+
+def test_the_old_reservation_has_the_newest_data_again_once_she_has_gone_back_to_it(moved):
+    stop_with_snapshot(moved, 3)
+    moved.sign("start 2")
+    until(lambda: not moved.status(2).backup.snapshots[-1].stopped, "a snapshot of the running app")
+    moved.clock.now += 60
+    moved.sign("up --backup-every 2h")
+    moved.await_snapshot(3)
+    latest = moved.status(2).backup.snapshots[-1].snapshot_id
+    assert f"gets snapshot {latest[:8]}" in moved.ask("restore choir --name copy --dry-run")
+
+
+def test_neither_copy_starts_while_the_other_runs(moved):
+    moved.follow(moved.sign("start 2", status=1))
+    assert "reservation 3 has replaced this one" in moved.sign("start 2")
+    moved.follow(moved.sign("start 3", status=1))
+    moved.sign("start 3")
+    assert (moved.north.list_running(2), moved.south.list_running(3)) == ([], ["db", "web"])
+
+
+def test_the_first_reservation_does_not_start_beside_the_third_when_the_second_is_gone(moved):
+    moved.sign("move --node north")
+    moved.sign("down 3")
+    assert "reservation 4 replaces 2" in moved.sign("start 2", status=1)
+
+
+def test_a_restore_elsewhere_stops_each_earlier_copy(moved):
+    moved.sign("stop 3")
+    moved.sign("start 2")
+    moved.sign("restore --node north")
+    until(lambda: not moved.north.list_running(2), "the stop")
+
+
+def test_the_snapshots_of_an_earlier_repository_are_listed_and_restored_with_their_secrets(choir, monkeypatch):
+    first = choir.await_snapshot(2).snapshot_id[:8]
+    url = choir.status(2).backup.repository
+    monkeypatch.setenv("PASSWORD", "changed")
+    choir.sign(f"up --backup {OTHER}")
+    until(lambda: choir.status(2).backup.repository != url, "a snapshot in the other repository")
+    assert first in choir.ask("backup list")
+    choir.sign(f"restore --at {first}")
+    assert choir.north.options(2, "backup").restore.source == url
+    assert choir.north.variables(2, "db") == {"PASSWORD": "open sesame"}
+    choir.sign("down")
+    assert f"backup delete {url}" in choir.ask("backup delete choir --dry-run")
+    choir.sign(f"backup delete {url}")
+    assert first not in choir.ask("backup list")
