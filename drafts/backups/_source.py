@@ -5,12 +5,10 @@ from dataclasses import dataclass, field
 from functools import cached_property
 from typing import Self
 
-import msgspec
-
 from ...errors import NotFound, PermissionDenied, Unavailable
 from ...models.manager import Manager
 from ...models.replies import ReservationWithStatus
-from ...rules import Restore
+from ...rules import Restore, with_fields
 from ...signing import Key
 from ...words import moment, time_left
 from ._line import list_ancestors
@@ -73,7 +71,7 @@ class RestoreSource:
             return cls(manager, tid, keys, point, warnings)
         source = cls(manager, tid, keys, point, warnings, repository)
         if source.original.is_from_here:
-            snapshot = msgspec.structs.replace(point.snapshot, revision=source.original.version.number)
+            snapshot = with_fields(point.snapshot, revision=source.original.version.number)
             source.point = Point(snapshot, url, owner)
         return source
 

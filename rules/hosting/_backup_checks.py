@@ -56,11 +56,10 @@ def check_backups(options: Options, by_id: Mapping[int, WorkloadRef], revision: 
 
 
 def check_other_nodes(workloads: Sequence[WorkloadRef], nodes: Mapping[str, Availability]) -> Iterator[Problem]:
-    """Check the nodes of an app with backups. Each verifies the whole text, and refuses options that it lacks."""
+    """Check the gateways of an app with backups. Each verifies the whole text, and refuses options that it lacks."""
     hosts = {node_id for ref in workloads if ref.is_backup for node_id in ref.node_ids}
     if not hosts:
         return
-    yield from _check_recovery_support(workloads, nodes)
     for ref in workloads:
         for index, node_id in enumerate(ref.node_ids):
             features = nodes.get(node_id, AVAILABLE).features
@@ -69,7 +68,7 @@ def check_other_nodes(workloads: Sequence[WorkloadRef], nodes: Mapping[str, Avai
                 yield Problem(f"node {node_id!r} takes no part of an app with backups; {advice}", ref.node_path(index))
 
 
-def _check_recovery_support(workloads: Sequence[WorkloadRef], nodes: Mapping[str, Availability]) -> Iterator[Problem]:
+def check_recovery_support(workloads: Sequence[WorkloadRef], nodes: Mapping[str, Availability]) -> Iterator[Problem]:
     """Check that all nodes have `RECOVERY_FEATURE`, if the backup container has an option that needs it."""
     used = []
     for options in (ref.options for ref in workloads if ref.options):

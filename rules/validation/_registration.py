@@ -13,7 +13,7 @@ from ...errors import Problem
 from ...models.documents import Data, Reservation, SigningRequest
 from ...schema import NOT_SET, brief
 from ...words import moment
-from ..hosting._backup_checks import check_backups, check_other_nodes
+from ..hosting._backup_checks import check_backups, check_other_nodes, check_recovery_support
 from ..hosting._grace import GRACE_FEATURE
 from ..hosting._networks import check_networks
 from ..hosting._offers import AVAILABLE, Availability, check_option_support
@@ -54,6 +54,7 @@ def check_registration(
     if known.needs.options:
         problems += check_options(known.needs.options, by_id)
         problems += check_backups(known.needs.options, by_id, revision=1)
+        problems += check_recovery_support(refs, known.availability)
         problems += check_other_nodes(refs, known.availability)
         problems += check_option_support(refs, known.availability)
     if known.hardware:
@@ -90,6 +91,7 @@ def check_revision(case: Case, proposal: Proposal, text: str, known: KnownEntrie
             problems += check_kept_mounts(ref, by_id)
     problems += check_options(known.needs.options, by_id)
     problems += check_backups(known.needs.options, by_id, proposal.number)
+    problems += check_recovery_support(refs, known.availability)
     if case.backup_options is None:
         problems += check_other_nodes(refs, known.availability)
     reachable = [ref for ref in changed if case.lost_nodes().isdisjoint(ref.node_ids)]  # a lost node has no offer

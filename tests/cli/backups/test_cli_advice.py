@@ -138,6 +138,7 @@ def test_an_expired_app_is_restored_in_place_after_its_extension(grid):
     expire(grid)
     refuse(grid, "restore", "extend it first")
     grid.ask("reservation extend 2 --for 30d")
+    grid.ask("reservation extend 2")  # as its farmer
     until(lambda: grid.north.list_running(2), "the start")
     grid.sign("restore")
 

@@ -2,6 +2,7 @@
 
 import pytest
 from support.backups import REPOSITORY, BackedUpApp, make_snapshot
+from support.revisions import container
 
 from ..change.test_web_change import choir, inputs, shown, submit, touched, wrong
 from ..choir import COMPOSE, sign_review
@@ -238,6 +239,7 @@ def test_the_page_leads_to_the_snapshots_of_an_earlier_repository(new_world, app
 def test_a_replaced_app_does_not_start_beside_its_successor_and_its_reviews_name_that(new_world, app, submit):
     app.change(app.with_options(stopped=True))
     app.work()
-    new_world.bring("deploy", new_world.order(name="app", replaces=app.id))
+    service = container(new_world, 1)
+    new_world.bring("deploy", new_world.order(name="app", replaces=app.id, volumes=[], containers=[service]))
     assert "2 replaces 1; stop that first" in submit(f"{APP}/services?do=start", status=409)
     assert "Order 1 was replaced by order 2" in submit(SETUP, {"place": "same"}, every="900")
