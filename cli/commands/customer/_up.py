@@ -109,8 +109,7 @@ def up(
 
     The exit status is 0 if it runs, 1 if it is refused, fails or is reverted, and 3 if others have to sign first.
     """
-    choices = _read_sizes(image, cpu, memory, volume_size)
-    choices = replace(choices, name=name, profiles=profile or (), publish=publish or (), registry=registry)
+    choices = _read_choices(name, profile, publish, registry, image, cpu, memory, volume_size)
     opened = open_file(session, file)
     if check:
         check_file(session, opened, choices, build=build)
@@ -124,22 +123,40 @@ def up(
     app = opened.app(session, project, sources, name)
     builds = Builds(project, opened.folder, sources, build, pull) if project and project.list_built() else None
     run = Run(session, owner.find_customer(app.customer_tid), yes, dry_run, timeout)
-    typed = {"to": backup, "every": backup_every, "max_pause": max_pause, "image": backup_image}
-    typed |= {"keep": backup_keep, "memory": backup_memory}
-    backups = read_choice(typed, project.backup if project else None)
+    backups = _read_backups(project, backup, backup_every, max_pause, backup_keep, backup_memory, backup_image)
     flags = _Flags(delete_data or (), hide_data or (), unpublish or (), _web_names(take_over), pull, bool(duration))
     steps = _Steps(backups, builds, None if no_access else partial(keep_access, run, access))
     with naming_node_options(), naming_option("unpublish", "--unpublish"):
         _order_or_change(run, app, read_duration(options.get("for", "")), requirements, flags, steps)
 
 
-def _read_sizes(images: Several, cpus: Several, memory: Several, volume_sizes: Several) -> drafts.Choices:
+def _read_choices(
+    name: str,
+    profiles: Several,
+    publish: Several,
+    registry: str,
+    images: Several,
+    cpus: Several,
+    memory: Several,
+    volume_sizes: Several,
+) -> drafts.Choices:
     return drafts.Choices(
+        name=name,
+        profiles=profiles or (),
+        publish=publish or (),
+        registry=registry,
         images=by_name("--image", images, "web=nginx:1.27"),
         cpus=by_name("--cpu", cpus, "web=0.5"),
         memory=by_name("--memory", memory, "web=512MiB"),
         volume_sizes=by_name("--volume-size", volume_sizes, "data=10GiB"),
     )
+
+
+def _read_backups(
+    project: drafts.Project | None, to: str, every: str, max_pause: str, keep: str, memory: str, image: str
+) -> drafts.BackupChoice:
+    typed = {"to": to, "every": every, "max_pause": max_pause, "keep": keep, "memory": memory, "image": image}
+    return read_choice(typed, project.backup if project else None)
 
 
 def _merge_defaults(project: drafts.Project | None, typed: dict[str, str]) -> dict[str, str]:
