@@ -73,11 +73,18 @@ class Usage(_Request, frozen=True):
     """Writes a `UsageReport`, as JSON."""
 
 
+class Written(_Request, frozen=True):
+    """Writes a JSON list with examples of the files that a container has written in a folder, and not to a volume."""
+
+    path: bytes
+    ignored: tuple[str, ...] = ()  # the endings of the names of files and folders that do not count
+
+
 class Backup(_Request, frozen=True):
     """In a backup container: takes a snapshot that begins after this request, and writes that `Snapshot` as JSON."""
 
 
-Request = Exec | Run | Logs | Restart | Export | Import | Usage | Backup
+Request = Exec | Run | Logs | Restart | Export | Import | Usage | Written | Backup
 
 
 class Amount(msgspec.Struct, frozen=True):

@@ -92,6 +92,7 @@ from .building._choice import BuildPlan as BuildPlan
 from .building._choice import Host as Host
 from .building._choice import check_builds as check_builds
 from .building._choice import find_host as find_host
+from .building._jobs import provide_image as provide_image
 from .compose import (
     Choices,
     Deployed,
@@ -137,6 +138,8 @@ from .placement._nodes import default_image, farms_with_capacity, is_online
 from .placement._sites import DnsRecord, Route, dns_records, route_of
 from .revisions._base import Customer, Present, data_in, read_present
 from .revisions._base import Version as Version
+from .revisions._code_folders import check_code_folders as check_code_folders
+from .revisions._code_folders import inspect_code_folders as inspect_code_folders
 from .revisions._data import check_hidden_data
 from .revisions._devices import Device, devices_in
 from .revisions._edits import Edit, Edits, add_device, edit, entrance, may_be_sealed, remove_device, seal_for

@@ -1,8 +1,10 @@
 """What a plan of `up` takes over from the running reservation: sealed values, and options that no file can set."""
 
 from ..errors import InputError, Problem
-from ..rules import image_form
+from ..rules import BuildRecord, image_form
 from ._plan import Plan
+from .building._names import read_fingerprint
+from .compose import Project, Service
 from .finishing._sealing import list_plaintexts
 from .finishing._secret_digests import Entry, Keeper, variables_set
 from .inputs._types import Fields
@@ -71,6 +73,34 @@ def carry_over_options(made: Plan, present: Present, *, pull: bool) -> None:
         options |= {name: value for name, value in kept.items() if value}
         if number in present.unsuccessful() and Entry(fields, options).orders() == old.orders():
             options["attempt"] = options.get("attempt", 0) + 1
+
+
+def record_builds(made: Plan, present: Present | None, project: Project | None) -> None:
+    """Add its `BuildRecord` to each container of a Compose project."""
+    if project is None:
+        return
+    containers = {fields["workload_id"]: fields for fields in made.data["containers"]}
+    for options in made.data["options"]:
+        number = options["workload_id"]
+        service = project.services.get(options.get("name", ""))
+        if service and number in containers:
+            new = Entry(containers[number], options)
+            record = _choose_record(service, new, present.versions_of(number) if present else [])
+            if labels := record.as_labels():
+                options["secrets"] = {**new.digests, **labels}
+
+
+def _choose_record(service: Service, new: Entry, versions: list[Entry]) -> BuildRecord:
+    """Return the record of a container. An unchanged one keeps its own, or its node would see another version."""
+    for old in versions:
+        if old.orders() == new.orders():
+            return BuildRecord.read(old.digests)
+    latest = versions[0] if versions else Entry({}, {})
+    folders = tuple(service.code_folders)
+    image = new.fields["flist"]
+    if service.build and read_fingerprint(image) and image != latest.fields.get("flist"):
+        return BuildRecord(folders, tuple(service.build.variables), omits_secrets=True)
+    return BuildRecord.read(latest.digests)._replace(code_folders=folders)
 
 
 def _ran_without_its_hostname(old: Entry, options: Fields) -> bool:

@@ -11,7 +11,7 @@ from ..errors import Conflict, InputError, PermissionDenied
 from ..models.documents import Reservation
 from ..models.manager import Manager
 from ..models.replies import Status
-from ..rules import LIVE, OPEN, format_gwid, program_of
+from ..rules import LIVE, OPEN, BuildRecord, format_gwid, program_of
 from ..schema import brief, to_dict
 from .compose import Deployed
 from .revisions._base import Version
@@ -83,7 +83,8 @@ def read_deployed(version: Version) -> Deployed:
         for name, container in services.items()
     }
     memory = {name: container.fields["capacity"]["memory"] for name, container in services.items()}
-    return Deployed(volumes=volumes, files=files, memory=memory)
+    code_folders = {name: BuildRecord.read(container.digests).code_folders for name, container in services.items()}
+    return Deployed(volumes=volumes, files=files, memory=memory, code_folders=code_folders)
 
 
 class _Service(NamedTuple):

@@ -15,7 +15,7 @@ from ..rules import GRACE_FEATURE, LIVE, OPTION_FEATURES, check_name, sites_of
 from ..schema import to_dict
 from ..signing import sign
 from ..words import DAY, date
-from ._carrying import carry_over_options, keep_secrets
+from ._carrying import carry_over_options, keep_secrets, record_builds
 from ._identity import Listing, check_new_names, describe_mismatch, list_reservations, make_outline, outline_reservation
 from ._plan import Plan, Running, plan, refuse_old_server
 from .backups._container import Backups, add_to_spec
@@ -35,6 +35,7 @@ from .inputs._types import Fields
 from .placement._nodes import can_change
 from .placement._place import choose_node
 from .revisions._base import Customer, Present, Version, read_present
+from .revisions._code_folders import select_workloads
 from .revisions._data import add_data_plan
 from .revisions._matching import FIXED_KINDS
 from .revisions._propose import Change, ids_to_delete, json_of, propose
@@ -136,6 +137,7 @@ class App:
         self._network = network or (folder if self._is_guessed else self.name)
         self._listing = Listing([], has_names=True)
         self._published = set[str]()
+        self._built_for = 0
         if not self.name:
             raise InputError("is needed, as the file has no name, and its folder gives none", path="--name")
 
@@ -202,8 +204,12 @@ class App:
         self._sources = replace(self._sources, requirements=replace(self._sources.requirements, nodes=[node.node_id]))
         return Host(node, {})
 
-    def set_images(self, images: Mapping[str, str], now: int) -> None:
-        """Give services their images. ``now`` is the time after their builds."""
+    def set_images(self, images: Mapping[str, str], now: int, revision: int = 0) -> None:
+        """Give services their images. ``now`` is the time after their builds.
+
+        ``revision`` was the next one when the builds began. If another has got that number since, `revise` refuses.
+        """
+        self._built_for = revision
         self._spec = self._spec.with_images(images)
         self._now = now
 
@@ -253,6 +259,7 @@ class App:
         nodes = sorted({container["node_id"] for container in made.data["containers"]} - {""})
         is_old_node = not self._changes_later(nodes)
         keep_secrets(customer, made, None, only_with_options=is_old_node)
+        record_builds(made, None, self._project)
         return ["Warning: its node cannot change what runs until its farmer upgrades it."] if is_old_node else []
 
     def _check_old_server(self, tid: int) -> None:
@@ -327,12 +334,15 @@ class App:
             has_backups = bool(backups and (backups.repository or present.current.backup))
             kept = keep_secrets(customer, made, present, pull=pull, copies_reused=has_backups)
             carry_over_options(made, present, pull=pull)
+            record_builds(made, present, self._project)
             data = made.data | {kind: present.current.data[kind] for kind in FIXED_KINDS}
             data[KEPT] = make_copies(public_key, made.plaintexts)
             data = write_backups(manager, present, customer, data, backups, self._now)
             staying = {each["workload_id"] for kind in ("containers", "volumes") for each in data[kind]}
             with made.locating():
-                change = propose(manager, present, data, ids_to_delete(present, delete_data, staying), self._now)
+                deleted = ids_to_delete(present, select_workloads(delete_data), staying)
+                change = propose(manager, present, data, deleted, self._now)
+        self._refuse_overtaken(change)
         change = add_data_plan(manager, change, made.images.find_folders, is_from_file=True)
         local = self._remarks(present, kept) if customer else _describe_resealing(made, kept)
         remarks = [*(made.remarks if change.text else ()), *local, *change.remarks]
@@ -340,6 +350,15 @@ class App:
         added = {site.name for site in sites} - {site.name for site in present.latest_sites()}
         remarks += check_new_names(self._listing, added, take_over)
         return replace(change, remarks=remarks, sites=sites)
+
+    def _refuse_overtaken(self, change: Change) -> None:
+        """Refuse the first change after a build if the app has got another one meanwhile, which may have newer code."""
+        present = change.present
+        if self._built_for and self._built_for != present.next and change.text:
+            message = f"reservation {present.id} has got revision {present.next - 1} during this build"
+            advice = "if the code here is the newest, run up again"
+            raise Conflict(f"{message}, so nothing is signed; {advice}", next_step=f"reservation history {present.id}")
+        self._built_for = 0
 
     def _remarks(self, present: Present, kept: list[str]) -> Iterator[str]:
         if kept:

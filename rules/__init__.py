@@ -34,6 +34,7 @@ from ..models.documents import (
 )
 from ..released import Plain, VolumeFact, plainly_right
 from .hosting._backup_checks import check_repository as check_repository
+from .hosting._build_record import BuildRecord as BuildRecord
 from .hosting._data_layout import Move as Move
 from .hosting._data_layout import Place as Place
 from .hosting._data_layout import find_mountpoint as find_mountpoint

@@ -28,7 +28,8 @@ if TYPE_CHECKING:
 
 Yes = Annotated[bool, Option("--yes", "-y", help="Sign without asking.")]
 DryRun = Annotated[bool, Option("--dry-run", help="Only show the plan; sign and store nothing.")]
-DELETE_DATA = "Delete the data of a removed volume or container, by name or id, as db or 7-2; can be repeated."
+DELETE_DATA = """Delete the data of a removed volume or container, as db or 7-2, or what a service has written beside
+its code, as web:/app; can be repeated."""
 DeleteData = Annotated[list[str] | None, Option(metavar="NAME", help=DELETE_DATA)]
 HIDE_DATA = "Go on although data of this service goes out of sight, as the plan says; can be repeated."
 HideData = Annotated[list[str] | None, Option(metavar="SERVICE", help=HIDE_DATA)]

@@ -2,18 +2,24 @@
 
 import json
 import os
+import posixpath
 import re
 import shutil
 import subprocess
-from collections.abc import Callable
+import tarfile
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager, suppress
+from functools import partial
 from pathlib import Path
 from tempfile import TemporaryDirectory
 from typing import NamedTuple
 
 from ...errors import Conflict, InputError, Unavailable, printable
 from ...rules import registry_of
+from ..compose import Service
 from ._context import Context
 from ._names import SCHEME, find_repository, name_image, read_fingerprint
+from ._short_names import write_search_settings
 
 BUILDER = "WORKLOADMANAGER_BUILDER"
 
@@ -35,7 +41,7 @@ Report = Callable[[str], None]
 class Job(NamedTuple):
     """An image to build and to push."""
 
-    service: str
+    service: Service
     context: Context
     repository: str
     architecture: str  # empty for that of this computer, as a simulated node names none
@@ -46,6 +52,14 @@ class Job(NamedTuple):
     def name(self) -> str:
         """The name of the image until it is pushed. Jobs with the same name make the same image."""
         return name_image(self.repository, self.fingerprint)
+
+
+class Built(NamedTuple):
+    """An image on this computer."""
+
+    name: str
+    workdir: str
+    volumes: list[str]  # its ``VOLUME`` folders
 
 
 class Builder:
@@ -82,35 +96,75 @@ class Builder:
             return False
         return True
 
-    def provide(self, job: Job, report: Report, *, pull: bool) -> str:
-        """Build and push an image, and return its address. ``pull`` asks for the newest base images."""
-        output = self._build(job, report, pull=pull)
-        (built,) = json.loads(self._ask(self.program, "image", "inspect", job.name))
-        foreign = {built["Architecture"], *_FOREIGN_BASE.findall(output)} - {job.architecture}
+    def build(self, job: Job, report: Report, *, pull: bool) -> Built:
+        """Build an image from a copy of its files. ``pull`` asks for the newest base images."""
+        with TemporaryDirectory() as files, TemporaryDirectory() as settings:
+            snapshot = job.context.take_snapshot(Path(files), job.architecture)
+            draft = name_image(job.repository, snapshot.fingerprint)
+            arguments = [f"--tag={draft}", f"--file={snapshot.dockerfile}", *self._list_options(job, pull=pull)]
+            variables = write_search_settings(Path(settings)) if self._is_podman else {}
+            output = self._run(job, report, "build", *arguments, str(snapshot.folder), **variables)
+        (image,) = json.loads(self._ask(self.program, "image", "inspect", draft))
+        foreign = {image["Architecture"], *_FOREIGN_BASE.findall(output)} - {job.architecture}
         if job.architecture and foreign:
-            reason = f"{job.service} is built on an image for {min(foreign)}, but its node has {job.architecture}"
+            reason = f"{job.service.name} is built on an image for {min(foreign)}, but its node has {job.architecture}"
             raise Conflict(f"{reason}; use a base image for linux/{job.architecture}")
-        name = name_image(job.repository, job.fingerprint, built["Id"])
-        self._ask(self.program, "tag", job.name, name)
-        self._ask(self.program, "rmi", job.name)
-        digest = self._push(job, name, report)
+        name = name_image(job.repository, snapshot.fingerprint, image["Id"])
+        self._ask(self.program, "tag", draft, name)
+        self._ask(self.program, "rmi", draft)
+        config = image.get("Config") or {}
+        volumes = [posixpath.normpath(f"/{path.lstrip('/')}") for path in config.get("Volumes") or ()]
+        return Built(name, config.get("WorkingDir") or "/", volumes)
+
+    def _list_options(self, job: Job, *, pull: bool) -> list[str]:
+        build = job.context.build
+        options = [f"--build-arg={name}={value}" for name, value in build.args.items()]
+        options += _name_platform(job.architecture)
+        if build.target:
+            options.append(f"--target={build.target}")
+        if self._is_podman:
+            options.append("--format=docker")  # the OCI format drops HEALTHCHECK and SHELL
+        if pull or build.pull:
+            options.append("--pull=always" if self._is_podman else "--pull")
+        misses_edits = self._is_podman and job.context.instructions.has_bind_mounts  # its cache ignores their files
+        if build.no_cache or misses_edits:
+            options.append("--no-cache")
+        return options
+
+    @contextmanager
+    def open_image(self, built: Built) -> Iterator[Callable[[str], bool]]:
+        """Yield a function that tells whether an image has files in a folder. Its container is never started."""
+        options = ["--network=none", "--entrypoint=none"]
+        if self._is_podman:
+            options.append("--image-volume=ignore")  # unlike docker, it fills these volumes only at the start
+        container = self._ask(self.program, "create", *options, built.name, timeout=None).strip()
+        try:
+            yield partial(self._has_files, container)
+        finally:
+            self._ask(self.program, "rm", "--force", "--volumes", container, timeout=None)
+
+    def _has_files(self, container: str, folder: str) -> bool:
+        with (
+            subprocess.Popen(  # noqa: S603 - no shell
+                [self.program, "cp", f"{container}:{folder}", "-"],
+                stdin=subprocess.DEVNULL,
+                stdout=subprocess.PIPE,
+                stderr=subprocess.DEVNULL,
+                env=self._environment,
+            ) as process,
+            suppress(tarfile.ReadError),  # there is no such folder
+            tarfile.open(fileobj=process.stdout, mode="r|") as archive,
+        ):
+            return sum(member.size for member in archive) > 0
+        return False
+
+    def push(self, job: Job, built: Built, report: Report) -> str:
+        """Push an image, and return its address."""
+        digest = self._push(job, built.name, report)
         is_same = find_repository(job.running) == job.repository and job.running.endswith(f"@{digest}")
         if is_same and read_fingerprint(job.running):  # a file has changed that the Dockerfile does not copy
             return job.running
-        return f"{SCHEME}{name}@{digest}"
-
-    def _build(self, job: Job, report: Report, *, pull: bool) -> str:
-        build = job.context.build
-        arguments = ["build", f"--tag={job.name}", f"--file={job.context.dockerfile}"]
-        arguments += [f"--build-arg={name}={value}" for name, value in build.args.items()]
-        arguments += _name_platform(job.architecture)
-        if build.target:
-            arguments.append(f"--target={build.target}")
-        if self._is_podman:
-            arguments.append("--format=docker")  # the OCI format drops HEALTHCHECK and SHELL
-        if pull:
-            arguments.append("--pull=always" if self._is_podman else "--pull")
-        return self._run(job, report, *arguments, str(job.context.folder))
+        return f"{SCHEME}{built.name}@{digest}"
 
     def _push(self, job: Job, name: str, report: Report) -> str:
         """Push an image, and return the digest that it has at the registry."""
@@ -121,10 +175,10 @@ class Builder:
                 return file.read_text(encoding="ascii").strip()
         found = _DIGEST.search(self._run(job, report, "push", name))
         if found is None:
-            raise Unavailable(f"docker does not tell the digest of {name}; give --image {job.service}={name}")
+            raise Unavailable(f"docker does not tell the digest of {name}; give --image {job.service.name}={name}")
         return found[1]
 
-    def _run(self, job: Job, report: Report, verb: str, *arguments: str) -> str:
+    def _run(self, job: Job, report: Report, verb: str, *arguments: str, **variables: str) -> str:
         """Run a build or a push, report its output as it comes, and return it."""
         lines = list[str]()
         with subprocess.Popen(  # noqa: S603 - no shell
@@ -132,7 +186,7 @@ class Builder:
             stdin=subprocess.DEVNULL,
             stdout=subprocess.PIPE,
             stderr=subprocess.STDOUT,
-            env=self._environment,
+            env=self._environment | variables,
             errors="replace",
         ) as process:
             for line in filter(None, map(_strip_line, process.stdout or ())):
@@ -142,9 +196,11 @@ class Builder:
         if process.returncode:
             reasons = [line for line in lines if line.lower().startswith("error")] or lines
             reason = reasons[-1] if reasons else f"{self.program} ended with status {process.returncode}"
-            error = Conflict(f"the {verb} of {job.service} has failed, so nothing is signed: {printable(reason)}")
+            error = Conflict(f"the {verb} of {job.service.name} has failed, so nothing is signed: {printable(reason)}")
             if verb == "push" and _DENIED.search(output):
                 error.add_note(f"Log in, with a token that can push: {self.program} login {registry_of(job.name)}")
+            if "short-name" in reason:
+                error.add_note("Name the registry of each base image, as in FROM docker.io/library/nginx:1.27")
             if "exec format error" in output.lower():
                 error.add_note(f"Its node has {job.architecture}. Other computers need qemu-user-static to build that.")
             raise error

@@ -8,7 +8,8 @@ from typing import NamedTuple
 from ...errors import InputError, Problem, Unavailable
 from ...models.manager import Manager
 from ...models.replies import FoundNode
-from ...rules import may_pull_from, registry_of
+from ...rules import BuildRecord, may_pull_from, registry_of
+from ...schema import brief
 from ..compose import Build, Project, Service
 from ..finishing._images import ask_about
 from ..finishing._sources import Sources
@@ -25,15 +26,19 @@ class Host(NamedTuple):
     node: FoundNode
     images: Mapping[str, str]  # by service, in lower case
     is_signed: bool = True  # whether the customer has signed these; a server must not choose where her code goes
+    records: Mapping[str, BuildRecord] = {}  # of these images
+    next_revision: int = 0  # 0 for a new app
 
 
 def find_host(manager: Manager, present: Present) -> Host:
     """Return where a reservation runs, and the images of its latest revision."""
     containers = present.latest("containers").values()
-    images = {container.options.get("name", "").lower(): container.fields["flist"] for container in containers}
+    services = {container.options.get("name", "").lower(): container for container in containers}
+    images = {name: container.fields["flist"] for name, container in services.items()}
+    records = {name: BuildRecord.read(container.digests) for name, container in services.items()}
     node_ids = [container.fields["node_id"] for container in containers]
     node_ids += [workload.node_id for workload in present.reply.status.workloads]
-    return Host(find_node(manager, node_ids[0]), images, present.is_own)
+    return Host(find_node(manager, node_ids[0]), images, present.is_own, records, present.next)
 
 
 class BuildPlan:
@@ -71,13 +76,14 @@ class BuildPlan:
     def _choose(self, service: Service, build: Build) -> str:
         running = self._host.images.get(service.name.lower(), "")
         repository = self._choose_repository(service, build, running)
-        if not (self._builds_all or read_fingerprint(running)) and self._can_pull(service.image, running):
+        needs_build = self._builds_all or build.is_required or read_fingerprint(running)
+        if not needs_build and self._can_pull(service.image, running):
             published = service.image.removeprefix(SCHEME)
             self.remarks.append(f"{service.name} runs {published}, and not the code here; to build it, give --build.")
             return service.image
         if repository:
-            return self._plan_job(service.name, build, repository, running)
-        if not running or self._builds_all or read_fingerprint(running):
+            return self._plan_job(service, build, repository, running)
+        if needs_build or not running:
             raise InputError.of([self._explain_lack(service.name, build)])
         self.remarks.append(f"{service.name} keeps its image; to build the code here, give --registry.")
         return running
@@ -112,20 +118,24 @@ class BuildPlan:
                 return Builder().can_pull(image, node.architecture)
         return bool(find_repository(image))
 
-    def _plan_job(self, service: str, build: Build, repository: str, running: str) -> str:
+    def _plan_job(self, service: Service, build: Build, repository: str, running: str) -> str:
         node = self._host.node
         registry = registry_of(repository)
         if not may_pull_from(registry, node.registries):
             reason = f"node {node.name or node.node_id} does not pull from {registry}, which is a local address"
             raise build.part.error(f"{reason}; name a registry on the internet with --registry")
-        context = Context(build, self._folder)
+        record = self._host.records.get(service.name.lower(), BuildRecord())
+        _require_variables(build, record)
+        context = Context(build, self._folder, self._project.secret_files)
         fingerprint = context.compute_fingerprint(node.architecture)
         is_unchanged = (find_repository(running), read_fingerprint(running)) == (repository, fingerprint)
         if is_unchanged and self._host.is_signed and not self._builds_unchanged:
             return running
+        if read_fingerprint(running) and not record.omits_secrets:
+            _require_choice_of_secrets(context)
         job = Job(service, context, repository, node.architecture, fingerprint, running)
         self.jobs.append(job)
-        self.remarks += map(str, _list_notes(context))
+        self.remarks += map(str, _list_notes(context, self._project))
         return f"{SCHEME}{job.name}"
 
 
@@ -134,22 +144,48 @@ def check_builds(project: Project, folder: Path, *, build: bool) -> list[Problem
     notes = list[Problem]()
     problems = list[Problem]()
     for service in project.services.values():
-        if service.build and (build or not find_repository(service.image)):
+        if service.build and (build or service.build.is_required or not find_repository(service.image)):
             try:
-                notes += _list_notes(Context(service.build, folder))
+                notes += _list_notes(Context(service.build, folder, project.secret_files), project)
             except InputError as error:
                 problems += error.problems
     InputError.raise_if_any(dict.fromkeys(problems))
     return list(dict.fromkeys(notes))
 
 
-def _list_notes(context: Context) -> list[Problem]:
+def _require_variables(build: Build, record: BuildRecord) -> None:
+    """Refuse a build on a computer that lacks a variable with which the running image was built."""
+    if missing := [name for name in build.unset_variables if name in record.variables]:
+        reason = f"the running image was built with {', '.join(missing)}, which this computer lacks"
+        raise build.part.error(f"{reason}; set each in .env or in the shell, if only to nothing: {missing[0]}=")
+
+
+def _require_choice_of_secrets(context: Context) -> None:
+    """Refuse to take files out of an image that was built with them, as its program may read them."""
+    if names := _list_withheld(context):
+        reason = f"the running image may contain the secrets in {', '.join(names)}"
+        ways = f"add each to .dockerignore, or if the build or the program reads it, add a line such as !{names[0]}"
+        raise context.build.part.error(f"{reason}; {ways}")
+
+
+def _list_withheld(context: Context) -> list[str]:
+    """Return the files with secrets that the Dockerfile would have copied."""
+    return sorted(filter(context.instructions.may_read, context.omitted))
+
+
+def _list_notes(context: Context, project: Project) -> list[Problem]:
     """Return what a customer has to know before an image is built and pushed."""
     build = context.build
     notes = list(build.notes)
     if build.shell_variables:
         names = ", ".join(build.shell_variables)
         notes.append(build.part.problem(f"whoever can pull the image may read these variables of your shell: {names}"))
-    if context.has(".env"):
-        notes.append(build.part.problem("its Dockerfile can copy .env into the image; add that to .dockerignore"))
+    if withheld := _list_withheld(context):
+        advice = f"if the build or the program reads one, add a line such as !{withheld[0]} to .dockerignore"
+        notes.append(build.part.problem(f"these secrets stay out of the image: {', '.join(withheld)}; {advice}"))
+    if exposed := context.list_exposed([*project.files, str(context.folder / ".env")]):
+        names = brief(", ".join(exposed), 200)
+        notes.append(
+            build.part.problem(f"its Dockerfile can copy {names} into the image; add secrets to .dockerignore")
+        )
     return notes

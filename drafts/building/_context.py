@@ -5,25 +5,32 @@ import json
 import os
 import posixpath
 import re
+import shutil
 import stat
-from collections.abc import Iterator
+from collections.abc import Collection, Iterable, Iterator
+from contextlib import suppress
+from functools import cached_property
 from pathlib import Path, PurePosixPath
 from typing import NamedTuple
 
-from ...errors import InputError
+from ...errors import InputError, Unavailable
 from ...schema import brief
 from ..compose import Build
+from ._dockerfile import Dockerfile
+from ._key_files import is_key_file
 from ._names import FINGERPRINT_DIGITS
 
 _DOCKERFILES = ("Dockerfile", "dockerfile", "Containerfile")
 _PATTERN_PIECE = re.compile(r"\*\*/?|\[[^\]]+\]|\\?.")
 _WILDCARDS = {"**/": "(?:.*/)?", "**": "(?:.*/)?", "*": "[^/]*", "?": "[^/]"}
+_GIT = ".git"
 _MODE_BITS = 0o755  # the others depend on the umask of a clone
 
 
 class _Rule(NamedTuple):
     pattern: re.Pattern[str]  # matches a path, and all below it
     is_exception: bool
+    text: str
 
 
 class _IgnoreFile:
@@ -38,6 +45,10 @@ class _IgnoreFile:
         last = next((rule for rule in reversed(self._rules) if rule.pattern.fullmatch(name)), None)
         return last is not None and not last.is_exception
 
+    def asks_for(self, name: str) -> bool:
+        """Return whether an exception has the very name of a file."""
+        return any(rule.is_exception and rule.text == name for rule in self._rules)
+
 
 def _read_rule(line: str, file: Path) -> _Rule:
     pattern = posixpath.normpath(line.removeprefix("!").strip()).lstrip("/")
@@ -45,7 +56,7 @@ def _read_rule(line: str, file: Path) -> _Rule:
         pattern = "**/*".join(pattern.rsplit("**", 1))  # as in dist/** and **.log, it is also a part of a name
     expression = "".join(map(_translate, _PATTERN_PIECE.findall(pattern)))
     try:
-        return _Rule(re.compile(f"{expression}(?:/.*)?", re.DOTALL), line.startswith("!"))
+        return _Rule(re.compile(f"{expression}(?:/.*)?", re.DOTALL), line.startswith("!"), pattern)
     except re.error as error:
         raise InputError(f'"{brief(line)}" in {file.name} is not a valid pattern') from error
 
@@ -56,22 +67,35 @@ def _translate(piece: str) -> str:
     return _WILDCARDS.get(piece) or re.escape(piece[-1])
 
 
+class Snapshot(NamedTuple):
+    """A copy of the files of a build, which no edit reaches."""
+
+    folder: Path
+    dockerfile: Path
+    fingerprint: str
+
+
 class Context:
     """The folder of a build, with its Dockerfile. ``project`` is the folder of the Compose file.
+
+    ``secret_files`` are as in `Project`.
 
     Raises:
         InputError: the build is invalid, or its folder or Dockerfile is missing or outside the repository.
     """
 
-    def __init__(self, build: Build, project: Path) -> None:
+    def __init__(self, build: Build, project: Path, secret_files: Collection[str]) -> None:
         InputError.raise_if_any(build.problems)
         self.build = build
+        self._project = project
+        self._secret_files = secret_files
         try:
             self._top = _find_top(project.resolve())
             self.folder = self._resolve(project, build.context)
             if not self.folder.is_dir():
                 raise InputError(f"there is no folder {brief(build.context)}")
             self.dockerfile = self._find_dockerfile()
+            self.instructions = Dockerfile(self.dockerfile.read_bytes())
             beside = Path(f"{self.dockerfile}.dockerignore")
             self._settings = [beside, self.folder / ".dockerignore", self.folder / ".containerignore"]
             self._ignore_files = [_IgnoreFile(path) for path in self._settings if path.is_file()]
@@ -94,26 +118,85 @@ class Context:
         missing = posixpath.normpath(posixpath.join(self.build.context, names[0]))
         raise InputError(f"there is no file {brief(missing)}; write it, or name another one with dockerfile")
 
-    def has(self, name: str) -> bool:
-        """Return whether the build can copy a file."""
-        return (self.folder / name).is_file() and not self._ignores(name)
+    @cached_property
+    def omitted(self) -> set[str]:
+        """The files with secrets that the builder does not get, as neither Dockerfile nor ignore file names them."""
+        secrets = set(self._find_inside(self._secret_files))
+        secrets.update(name for name in self._walk({_GIT}) if is_key_file(self.folder, name))
+        return {name for name in secrets if not self._is_asked_for(name)}
+
+    def list_exposed(self, files: Iterable[str]) -> list[str]:
+        """Return those of some files of the project that the Dockerfile can copy, and that no exception allows."""
+        names = set(self._find_inside(files)) - self.omitted
+        return sorted(name for name in names if self.instructions.may_read(name) and not self._has_exception(name))
+
+    def _find_inside(self, files: Iterable[str]) -> Iterator[str]:
+        """Yield the names that some files of the project have in the context, unless they are ignored."""
+        for file in filter(Path.is_file, map(self._project.joinpath, files)):
+            path = file.resolve()
+            if path.is_relative_to(self.folder):
+                name = path.relative_to(self.folder).as_posix()
+                if not self._ignores(name):
+                    yield name
+
+    def _is_asked_for(self, name: str) -> bool:
+        return self.instructions.names(name) or self._has_exception(name)
+
+    def _has_exception(self, name: str) -> bool:
+        return any(file.asks_for(name) for file in self._ignore_files)
 
     def compute_fingerprint(self, architecture: str) -> str:
         """Return a digest of all that goes into the image, except for what the build downloads, and ``.git``."""
-        settings = [_describe(path.resolve()) for path in (self.dockerfile, *self._settings)]
-        files = {name: _describe(self.folder / name) for name in self._walk()}
+        files = {name: _describe(self.folder / name) for name in self._list_files({_GIT})}
+        return self._digest(architecture, [self.dockerfile, *self._settings], files)
+
+    def take_snapshot(self, empty_folder: Path, architecture: str) -> Snapshot:
+        """Copy the files of the build to a folder. The fingerprint is that of the copy, whatever changes meanwhile."""
+        top = empty_folder / self._top.name
+        folder = top / self.folder.relative_to(self._top)
+        settings = {path: top / path.relative_to(self._top) for path in (self.dockerfile, *self._settings)}
+        names = self._list_files(())
+        try:
+            for name in sorted(names, reverse=True):  # a folder gets its mode after its files
+                self._copy_entry(name, folder)
+            files = {name: _describe(folder / name) for name in names if _GIT not in name.split("/")}
+            for path, copy in settings.items():
+                if path.is_file() and not copy.is_file():  # it is ignored, outside the context, or a link to such
+                    copy.unlink(missing_ok=True)
+                    _copy(path.resolve(), copy)
+            _copy(self.folder, folder)
+        except OSError as error:
+            message = f"the files of the build cannot be copied to {empty_folder.parent}: {error.strerror}"
+            raise Unavailable(f"{message}; add large ones to .dockerignore, or set TMPDIR to another folder") from error
+        return Snapshot(folder, settings[self.dockerfile], self._digest(architecture, settings.values(), files))
+
+    def _copy_entry(self, name: str, folder: Path) -> None:
+        source = self.folder / name
+        if source.is_symlink() or os.access(source, os.R_OK):
+            _copy(source, folder / name)
+        elif source.exists() and self.instructions.may_read(name):
+            raise self.build.part.error(f"{brief(name, 200)} cannot be read; add it to .dockerignore")
+
+    def _digest(self, architecture: str, setting_files: Iterable[Path], files: dict[str, str]) -> str:
+        settings = [_describe(path.resolve()) for path in setting_files]
         text = json.dumps([architecture, self.build.target, self.build.args, settings, files], sort_keys=True)
         return hashlib.sha256(text.encode()).hexdigest()[:FINGERPRINT_DIGITS]
+
+    def _list_files(self, skipped: Collection[str]) -> set[str]:
+        """Return the files and folders of the build. A folder that has only omitted files is in no other clone."""
+        names = set(self._walk(skipped)) - self.omitted
+        emptied = set(map(posixpath.dirname, self.omitted)) - set(map(posixpath.dirname, names))
+        return names - emptied
 
     def _ignores(self, name: str) -> bool:
         """Docker and podman prefer different ignore files. So a file counts unless all of them leave it out."""
         return bool(self._ignore_files) and all(file.ignores(name) for file in self._ignore_files)
 
-    def _walk(self) -> Iterator[str]:
+    def _walk(self, skipped: Collection[str]) -> Iterator[str]:
         has_exceptions = any(file.has_exceptions for file in self._ignore_files)
         for parent, folders, files in os.walk(self.folder):
             inside = PurePosixPath(parent).relative_to(self.folder)
-            entries = {*folders, *files} - {".git"}
+            entries = {*folders, *files} - {*skipped}
             kept = {entry for entry in entries if not self._ignores(str(inside / entry))}
             yield from (str(inside / entry) for entry in kept)
             entered = entries if has_exceptions else kept
@@ -130,12 +213,29 @@ def _find_top(project: Path) -> Path:
     return project
 
 
+def _copy(source: Path, target: Path) -> None:
+    """Copy a file, a link, a pipe, or a folder without its content. Skip one that has just been deleted."""
+    with suppress(FileNotFoundError):
+        mode = source.lstat().st_mode
+        target.parent.mkdir(parents=True, exist_ok=True)
+        if stat.S_ISDIR(mode):
+            target.mkdir(exist_ok=True)
+            shutil.copystat(source, target)
+        elif stat.S_ISFIFO(mode):
+            os.mkfifo(target)
+            shutil.copystat(source, target)
+        elif stat.S_ISREG(mode) or stat.S_ISLNK(mode):
+            shutil.copy2(source, target, follow_symlinks=False)
+
+
 def _describe(path: Path) -> str:
     """Return what a copy of a file keeps. It is empty for an unreadable one, which a build may well not need."""
     try:
         mode = path.lstat().st_mode
         if stat.S_ISLNK(mode):
             return f"link to {path.readlink()}"
+        if stat.S_ISSOCK(mode) or not os.access(path, os.R_OK):
+            return ""
         if not stat.S_ISREG(mode):
             return f"{mode & _MODE_BITS:o}"
         with path.open("rb") as stream:

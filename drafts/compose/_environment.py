@@ -88,6 +88,7 @@ def _of_file(reader: Reader, service: Service, part: Part, known: dict[str, Valu
             reader.project.readings.append(reading)
             reader.note(part, f"is left out: {brief(written)} {where}")
         return {}
+    reader.project.secret_files.append(name)
     before = dict(known)
     alone = reader.read_variables(name, known, is_raw=bool(form))
     own: dict[str, _Entry] = {each: (part, None) for each in alone if each not in known}

@@ -30,6 +30,16 @@ def read_builds(reader: Reader) -> None:
     for service in services:
         if not service.build and (image := _get_written_image(service)):
             service.build = by_image.get(image)
+        _read_pull_policy(reader, service)
+
+
+def _read_pull_policy(reader: Reader, service: Service) -> None:
+    part = service.part.get("pull_policy")
+    with reader.at(part):
+        if service.build and reader.text(part) in ("build", "never"):
+            service.build.is_required = True
+        elif part.content:
+            reader.note(part, "is ignored: an image is pulled when it changes, or with up --pull")
 
 
 def _get_written_image(service: Service) -> str:
@@ -50,7 +60,14 @@ def _read_build(reader: Reader, service: Service) -> Build:
         if _URL.match(build.context):
             own.refuse(table["context"], "is a URL; clone that repository into the project, and name its folder")
         build.args = _read_args(own, part.get("args"))
+        build.no_cache = own.truth(part.get("no_cache"))
+        build.pull = own.truth(part.get("pull"))
     own.note_unset()
+    values = {name: own.variable(name) for name in own.uses}
+    build.variables = [name for name, value in values.items() if value and value.text]
+    build.unset_variables = [name for name, value in values.items() if value is None]
+    if defaults := [name for name in build.unset_variables if name not in own.empty]:
+        own.note(part, f"takes the defaults for these variables, which are not set: {', '.join(defaults)}")
     variables = sorted(set(own.project.shell_variables))
     return replace(build, problems=own.problems, notes=own.project.notes, shell_variables=variables)
 
@@ -121,7 +138,7 @@ def is_built_in(reader: Reader, service: Service, source: str, target: str) -> b
             content = reader.folder.read(name, MAX_FILE_SIZE).content
             reader.spend(build.part, len(content))
             return Dockerfile(content).read_stage(build.target).has_code_at(target)
-    return False
+    return target in reader.deployed.code_folders.get(service.name, ())  # a pasted file has no Dockerfile
 
 
 def advise_on_code(service: Service, written: str) -> str:

@@ -44,7 +44,8 @@ X_WORKLOADMANAGER = _keys(
 SERVICE = _keys(
     """image build command entrypoint environment env_file ports expose volumes configs secrets depends_on restart
     healthcheck container_name hostname links networks user working_dir tmpfs shm_size init deploy cpus mem_limit
-    profiles scale cap_add security_opt network_mode platform privileged ipc stop_grace_period stop_signal""",
+    profiles scale cap_add security_opt network_mode platform privileged ipc stop_grace_period stop_signal
+    pull_policy""",
     ignored={
         SET_BY_NODE: """logging ulimits pids_limit dns dns_opt dns_search memswap_limit
         mem_reservation mem_swappiness oom_score_adj oom_kill_disable cpu_shares cpu_count cpu_percent cpu_period
@@ -52,7 +53,6 @@ SERVICE = _keys(
         UNREAD: "labels label_file annotations tty stdin_open develop attach domainname",
         "the container keeps the default capabilities and a writable root": "read_only cap_drop",
         "containers know only the names of services": "extra_hosts",
-        "an image is pulled when it changes, or with up --pull": "pull_policy",
     },
     refused={
         SHARED: """devices gpus pid uts cgroup cgroup_parent userns_mode runtime sysctls group_add device_cgroup_rules
@@ -65,11 +65,10 @@ SERVICE = _keys(
     },
 )
 BUILD = _keys(
-    "context dockerfile target args",
+    "context dockerfile target args no_cache pull",
     ignored={
         "the image is built for its node, and gets a tag of its own": "platforms tags",
-        "up --pull builds with the newest base images": "pull",
-        "the build runs with the defaults of docker or podman": """cache_from cache_to no_cache no_cache_filter labels
+        "the build runs with the defaults of docker or podman": """cache_from cache_to no_cache_filter labels
         network extra_hosts shm_size ulimits isolation provenance sbom""",
     },
     refused={

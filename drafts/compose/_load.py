@@ -126,6 +126,8 @@ def read_with(
     project.notes = _in_order(project.notes, source)
     project.shell_variables = sorted({*project.shell_variables})
     project.files = list(dict.fromkeys(project.files))
+    if any(reader.dotenv.keys() & reading.given.keys() for reading in project.readings):
+        project.secret_files += [name for name in project.files if PurePath(name).name == ".env"]
     return project
 
 

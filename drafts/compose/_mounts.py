@@ -87,6 +87,8 @@ class Mounts:
             elif self._hides_code(service, target, mount, left_out):
                 left_out.add(target)
                 self._reader.note(mount.part, "is left out, as the built image has this code: keep data on a volume")
+                if not (mount.is_volume or mount.is_read_only):
+                    service.code_folders.append(target)
         return left_out
 
     def _hides_code(self, service: Service, target: str, mount: _Mount, left_out: set[str]) -> bool:
@@ -322,6 +324,8 @@ class Mounts:
             if local is None or self._reader.folder.kind(local) != "file":
                 return self._missing(service, given["file"], written, target)
             self._copy(service, local, [""], target)
+            if key == "secrets":
+                self._reader.project.secret_files.append(local)
         else:
             self._write(service, about, target)
         service.copies[target] = f"{key}.{name}"

@@ -48,6 +48,7 @@ class Deployed:
     volumes: Collection[str] = ()  # their names
     files: Mapping[str, Collection[str]] = field(default_factory=dict)  # the paths of its copies, by service
     memory: Mapping[str, int] = field(default_factory=dict)  # MiB, by service
+    code_folders: Mapping[str, Collection[str]] = field(default_factory=dict)  # as in `Service`, by service
 
 
 @dataclass(frozen=True)
@@ -76,6 +77,11 @@ class Build:
     shell_variables: Sequence[str] = ()  # the names of those that it reads
     notes: Sequence[Problem] = ()
     problems: Sequence[Problem] = ()  # why it cannot be built
+    variables: Sequence[str] = ()  # the names of those that give it a value
+    unset_variables: Sequence[str] = ()  # the names of those that it reads, and that this computer lacks
+    no_cache: bool = False
+    pull: bool = False  # whether it takes the newest base images
+    is_required: bool = False  # whether ``pull_policy`` forbids a published image in its place
 
     def describe_missing_registry(self, service: str) -> Problem:
         """Return the error for an image that has nowhere to go."""
@@ -106,6 +112,7 @@ class Service:
     settings: dict[str, Any] = field(default_factory=dict, repr=False)  # further fields of `WorkloadOptions`
     outline: dict[str, Any] = field(default_factory=dict)  # those of them that read variables, as they are written
     build: Build | None = None  # None also if ``--image`` takes its place
+    code_folders: list[str] = field(default_factory=list)  # the writable mounts of its code, which are left out
 
     def container(self) -> dict[str, Any]:
         """Return its fields in the model, with plaintext secrets. Empty values stay public: podman refuses them."""
@@ -175,6 +182,7 @@ class Project:
     backup: BackupSettings = field(default_factory=BackupSettings)  # of ``x-workloadmanager``
     registry: str = ""  # with its namespace; built images go there
     unset_passwords: list[str] = field(default_factory=list)  # the variables that its new services would lack
+    secret_files: list[str] = field(default_factory=list)  # those of ``files`` with sealed variables or ``secrets``
 
     def list_built(self) -> list[str]:
         """Return the names of the services that have a build."""

@@ -19,6 +19,7 @@ from ..inputs._defaults import DATA, complete
 from ..inputs._types import Fields
 from ..placement._sites import keep
 from ._base import Customer, Present, Version, is_signed_by
+from ._code_folders import select_workloads
 from ._data import add_data_plan
 from ._propose import NOT_OWN, Change, ids_to_delete, propose
 from ._sites import sites_after
@@ -49,7 +50,7 @@ def rollback(
     staying = {workload["workload_id"] for kind in ("containers", "volumes") for workload in data[kind]}
     sources = sources or Sources()
     images = ImageSettings(manager, sources.logins, asks=sources.asks_registries)
-    change = propose(manager, present, data, ids_to_delete(present, delete_data, staying), now)
+    change = propose(manager, present, data, ids_to_delete(present, select_workloads(delete_data), staying), now)
     change = add_data_plan(manager, change, images.find_folders, is_from_file=False)
     return number, replace(change, remarks=[*change.remarks, *remarks], sites=sites_after(manager, change))
 

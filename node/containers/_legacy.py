@@ -17,7 +17,7 @@ from ._volume_populate import open_folder
 
 _HOLDER_FILES = ("/run/.containerenv", "/run/podman-init", "/etc/hosts", "/etc/hostname", "/etc/resolv.conf")
 """Upper layers of version 0.2 have metacopy entries for these files. Their data was in the image's holder container."""
-_METACOPY = "trusted.overlay.metacopy"  # marks a file of which only the owner or the mode is in the upper layer
+METACOPY = "trusted.overlay.metacopy"  # marks a file of which only the owner or the mode is in the upper layer
 
 
 class LegacyContainers:
@@ -49,7 +49,7 @@ class LegacyContainers:
                 os.unlink(path.name, dir_fd=folder)
         for parent, _, names in () if has_same_image else os.walk(disk / "changes"):
             for path in (Path(parent, name) for name in names):
-                if _METACOPY in os.listxattr(path, follow_symlinks=False):  # it has the size of another image's file
+                if METACOPY in os.listxattr(path, follow_symlinks=False):  # it has the size of another image's file
                     path.unlink()
 
     def clean_up(self) -> None:

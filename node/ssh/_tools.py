@@ -26,6 +26,7 @@ from ._messages import Answer
 from ._ports import marked
 from ._usage import usage_of
 from ._work import Work
+from ._written import list_written
 
 _SHELL = ("sh", "-c", "command -v bash >/dev/null && exec bash; exec sh")
 _CONNECT_TIMEOUT = 10.0  # seconds
@@ -73,13 +74,16 @@ class Tools:
                 self._import(work, task, _folder_in(request.path), stops=request.stop)
             case protocol.Usage():
                 work.write(msgspec.json.encode(usage_of(task, self._inside.volumes_of(task.workload), work.wait)))
+            case protocol.Written():
+                files = list_written(task.workload, _folder_in(request.path), request.ignored, work.wait)
+                work.write(msgspec.json.encode(files))
             case protocol.Backup():
                 work.write(msgspec.json.encode(self._back_up(work, task)))
         return 0
 
     def _protect_backups(self, task: Task, request: protocol.Request) -> None:
         """Refuse the tools that could write behind the back of a snapshot, or use half-restored data."""
-        if isinstance(request, protocol.Logs | protocol.Usage | protocol.Backup):
+        if isinstance(request, protocol.Logs | protocol.Usage | protocol.Written | protocol.Backup):
             return
         if task.workload.options.backup and not isinstance(request, protocol.Restart):
             raise Conflict(f"{self.gwid} only takes backups; name another container")

@@ -16,7 +16,9 @@ from ..reservation._case import WorkloadRef
 from ..reservation._formats import format_gwid, read_local_id
 from ..reservation._options import ContainerReport, WorkloadOptions
 from ..reservation._reports import report_of
+from ._build_record import BuildRecord
 from ._data_layout import find_mountpoint, is_within, list_moves, locate
+from ._plan import is_replaced
 from ._registries import program_of
 
 _POSTGRES = re.compile(r"docker://docker\.io/library/postgres:(?:([0-9]+)|latest|alpine).*")
@@ -32,7 +34,7 @@ _LOGINS = (
 )
 """The databases that read passwords only at their first start: the program, how to change one, and the variables."""
 
-Fate = Literal["moved", "at risk", "unmounted", "abandoned", "deleted"]
+Fate = Literal["moved", "at risk", "unmounted", "abandoned", "deleted", "discarded"]
 Inspected = Mapping[int, Collection[str]]
 """The ``VOLUME`` folders of new images by workload id, as far as registries have told them."""
 
@@ -41,7 +43,8 @@ class DataChange(NamedTuple):
     """What becomes of the data in one folder of a container.
 
     It is ``unmounted`` if the revision takes its volume away, and ``abandoned`` if the new image looks elsewhere. Both
-    leave it out of sight. It is ``at risk`` if it is not known where the new image looks.
+    leave it out of sight. It is ``at risk`` if it is not known where the new image looks. It is ``discarded`` if it
+    lies beside the code of a built image, where the app may or may not have written any.
     """
 
     workload_id: int
@@ -172,6 +175,7 @@ def plan_data(revising: Revising, inspected: Inspected | None = None) -> list[Da
     """Return every folder whose data a revision moves, leaves out of sight, or deletes with its container."""
     changes = list[DataChange]()
     for container in revising.list_containers():
+        changes += _plan_code_folders(container)
         if container.new is None:
             changes += _plan_removal(revising, container, inspected or {})
             continue
@@ -195,6 +199,16 @@ def list_known_folders(image: str) -> list[str] | None:
 def _find_folders(new: WorkloadRef, inspected: Inspected) -> Collection[str] | None:
     """Return the ``VOLUME`` folders of a container's new image; None if they are not known."""
     return inspected.get(new.workload_id, list_known_folders(new.container.flist))
+
+
+def _plan_code_folders(container: _Container) -> Iterator[DataChange]:
+    """Yield the folders of a replaced container in which Docker would have kept its files, by a mount of the code."""
+    labels = {label for ref in (container.old, container.new) if ref for label in _get_options(ref).secrets}
+    if container.new and not is_replaced(container.old, container.new):
+        return
+    for path in sorted(BuildRecord.read(labels).code_folders):
+        if not find_mountpoint([*container.mounts, *container.report.image_volumes], path):
+            yield container.describe(path, "discarded", "is lost with its container, if the app has written any there")
 
 
 def _plan_removal(revising: Revising, container: _Container, inspected: Inspected) -> Iterator[DataChange]:

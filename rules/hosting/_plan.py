@@ -14,6 +14,7 @@ from ..reservation._formats import format_gwid, read_local_id
 from ..reservation._options import Restore, WorkloadOptions
 from ..reservation._reports import report_of, reverted
 from ..reservation._resources import compute_resources
+from ._build_record import BuildRecord
 from ._networks import iter_network_members
 from ._option_labels import describe_backup, describe_restore
 from ._sites import Route, Routes, build_routes
@@ -143,6 +144,11 @@ def _compare_versions(old: WorkloadRef, new: WorkloadRef, old_routes: Routes, ne
     return Difference(workload_id, new.kind.name, _get_name(new), "change", tuple(fields), "; ".join(details), nodes)
 
 
+def is_replaced(old: WorkloadRef, new: WorkloadRef) -> bool:
+    """Return whether the next version of a container gets a new root file system. A stop or a start keeps it."""
+    return bool(set(_list_changed_keys(_flatten_fields(old), _flatten_fields(new))) - {"stopped"})
+
+
 def _list_changed_keys(before: Mapping[str, object], after: Mapping[str, object]) -> list[str]:
     """Return the keys whose values differ between two mappings, in their order. A missing value counts as None."""
     return [key for key in {**before, **after} if before.get(key) != after.get(key)]
@@ -199,7 +205,8 @@ def _list_changed_secrets(old: WorkloadRef, new: WorkloadRef) -> list[str]:
     """Return the names of the sealed options whose digests differ."""
     before = old.options.secrets if old.options else {}
     after = new.options.secrets if new.options else {}
-    names = _list_changed_keys(before, after)
+    of_build = BuildRecord.read([*before, *after]).as_labels()
+    names = [name for name in _list_changed_keys(before, after) if name not in of_build]
     variables = {name for ref in (old, new) for name in getattr(ref.workload, "secret_environment", ())}
     return [brief(name, 60) for name in names if name.removeprefix("environment.") not in variables]
 

@@ -102,3 +102,9 @@ def test_a_source_folder_that_is_too_large_to_copy_gets_a_way_round_that_works()
 def test_a_mistyped_mount_to_skip_gets_a_note():
     (note,) = project_of(compose("{image: shop}", "x-workloadmanager: {skip_mounts: ./scr}")).notes
     assert note.path == "x-workloadmanager.skip_mounts"
+
+
+def test_without_its_dockerfile_a_mount_of_the_code_stays_left_out():
+    deployed = Deployed(code_folders={"web": ["/app"]})
+    web = read_web("{build: ., volumes: ['.:/app']}", find_deployed=lambda _: deployed)
+    assert (web.volumes, web.code_folders) == ({}, ["/app"])

@@ -188,3 +188,42 @@ def test_an_image_is_built_for_the_architecture_of_its_node(farm):
     board.write({"Dockerfile": "FROM scratch\nCOPY index.html /\n"})
     image = json.loads(board.up(f"{options} --json", 3))["built"]["web"].partition("@")[0]
     assert board.computer.run("podman", "inspect", "--format", "{{.Architecture}}", image) == "riscv64"
+
+
+def test_uploads_beside_the_code_stop_a_deploy_until_she_has_moved_them_to_a_volume(farm):
+    compose = "services: {web: {build: ., volumes: ['.:/srv']}}"
+    files = {"compose.yaml": compose, "Dockerfile": "FROM busybox:1\nCOPY . /srv\n", "index.html": "first"}
+    album = Clone(farm, farm.laptop, "album", files)
+    album.up(f"--registry {FAR}.5:5000/alice")
+    album.type("exec web -- sh -c 'cd /srv; mkdir __pycache__; date > __pycache__/a; ln -s /etc link; chown 7 index*'")
+    album.write({"index.html": "second"})
+    assert "is lost" not in album.up()
+
+    album.type("exec web -- sh -c 'cd /srv; mkdir -p media/may; echo hers | tee db.sqlite3 media/may/a media/may/b'")
+    album.type("stop --yes")
+    album.write({"index.html": "third"})
+    assert "such as db.sqlite3, media/may/a." in album.up(status=1)
+    album.type("workload export album/web /srv/media ../media.tar")
+    album.write({"compose.yaml": compose.replace("'.:/srv'", "'.:/srv', './media:/srv/media'")})
+    assert "has files in" not in album.up("--delete-data web:/srv --volume-size media=1GiB")
+    album.type("start --yes")
+    album.type("workload import album/web /srv/media ../media.tar")
+    album.up("--memory web=128MiB")
+    assert album.type("exec web -- cat /srv/media/may/a /srv/index.html") == "hers\nthird"
+    album.type("down --yes")
+
+
+def test_neither_a_volume_nor_the_cache_keeps_old_code_unnoticed(farm):
+    farm.registry.push("library/base:1", busybox({"/srv/index.html": "published", "/static/site.css": "p {}"}))
+    compose = "services: {web: {build: ., volumes: ['static:/static']}}\nvolumes: {static: }"
+    files = {"compose.yaml": compose, "Dockerfile": "FROM base:1\nCOPY . /srv\nVOLUME /srv\n", "index.html": "first"}
+    blog = Clone(farm, farm.laptop, "blog", files)
+    options = f"--registry {FAR}.5:5000/alice --volume-size static=1GiB"
+    assert "web has its code in the VOLUME /srv" in blog.up(options, 1)
+    blog.write({"Dockerfile": "FROM base:1\nRUN --mount=type=bind,target=/src cp /src/index.html /srv/\n"})
+    assert "The image of web has files in /static" in blog.up(options)
+    blog.write({"index.html": "second"})
+    blog.up()
+    assert blog.read_page() == "second"
+    assert blog.computer.run("podman", "ps", "--all", "--quiet") == ""
+    blog.type("down --yes")

@@ -244,7 +244,8 @@ def plan_data(case: Case, proposal: Proposal, folders: Sequence[rules.DataChange
     revising = rules.Revising(case.reservation, before, rules.workloads_of(proposal.data, proposal.options))
     folders = folders or rules.plan_data(revising)
     hidden = [in_disk_words(printable(str(folder))) for folder in folders if folder.is_hidden]
-    remarks = [in_disk_words(printable(str(folder))) for folder in folders if folder.fate in ("moved", "at risk")]
+    noted = [folder for folder in folders if folder.fate in ("moved", "at risk", "discarded")]
+    remarks = [in_disk_words(printable(str(folder))) for folder in noted]
     return hidden, [*remarks, *rules.warn_of_passwords(revising)]
 
 

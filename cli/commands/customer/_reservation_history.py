@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
+from functools import partial
 from pathlib import Path
 from time import time
 from typing import TYPE_CHECKING, Annotated
@@ -19,6 +20,7 @@ from ...reservations._customer import OwnKey, find_reservation_id, open_reservat
 from ...reservations._money import total_of
 from ...reservations._order_file import sources_for
 from ...reservations._revision_signing import revisions_of
+from ._workload_tools import list_written
 
 if TYPE_CHECKING:
     from ....models.replies import Revision
@@ -77,6 +79,7 @@ def rollback(
     number, change = drafts.rollback(
         session.manager, present, customer, int(time()), to=to, delete_data=delete_data or (), sources=sources
     )
+    change = drafts.inspect_code_folders(change, partial(list_written, session, key))
     run = Run(session, customer, yes, dry_run, timeout)
     run.show(change, f", with the containers of revision {number}")
     if change.text:
@@ -86,6 +89,7 @@ def rollback(
     if run.ends_here(present.id):
         return
     drafts.check_hidden_data(change, hide_data or ())
+    drafts.check_code_folders(change, delete_data or ())
     if change.text or run.own_tasks(present.reply):
         confirm(session, "Sign it?", yes=yes)
     run.finish(run.wait(run.send(change)))

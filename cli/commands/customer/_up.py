@@ -40,6 +40,7 @@ from ...reservations._sites import Gateway, naming_node_options
 from ...reservations._waiting import POLL_INTERVAL
 from ._up_builds import Builds
 from ._up_files import FileName, Name, Owner, ask_for_passwords, by_name, check_file, note_text, open_file
+from ._workload_tools import list_written
 
 if TYPE_CHECKING:
     from ....models.documents import Reservation
@@ -125,7 +126,7 @@ def up(
     run = Run(session, owner.find_customer(app.customer_tid), yes, dry_run, timeout)
     backups = _read_backups(project, backup, backup_every, max_pause, backup_keep, backup_memory, backup_image)
     flags = _Flags(delete_data or (), hide_data or (), unpublish or (), _web_names(take_over), pull, bool(duration))
-    steps = _Steps(backups, builds, None if no_access else partial(keep_access, run, access))
+    steps = _Steps(backups, builds, owner, None if no_access else partial(keep_access, run, access))
     with naming_node_options(), naming_option("unpublish", "--unpublish"):
         _order_or_change(run, app, read_duration(options.get("for", "")), requirements, flags, steps)
 
@@ -181,6 +182,7 @@ class _Steps(NamedTuple):
 
     backups: drafts.BackupChoice
     builds: Builds | None
+    owner: Owner  # who asks the node about files beside the code
     connect: Callable[[Reservation], None] | None  # writes the file that connects this computer to its network
 
 
@@ -254,10 +256,12 @@ def _change(run: Run, app: drafts.App, reservation_id: int, flags: _Flags, steps
         steps.builds.provide(run, app, drafts.find_host(manager, present))
     revise = partial(app.revise, run.customer, reservation_id, delete_data=flags.delete_data, take_over=flags.take_over)
     change = drafts.add_review(manager, revise(unpublish=flags.unpublish, pull=flags.pull, backups=backups))
+    change = drafts.inspect_code_folders(change, partial(list_written, run.session, steps.owner.key))
     run.show(change)
     if run.ends_here(change.present.id):
         return
     drafts.check_hidden_data(change, flags.hide_data)
+    drafts.check_code_folders(change, flags.delete_data)
     if change.text or change.postponed or run.own_tasks(change.present.reply):
         confirm(run.session, "Sign it?", yes=run.yes)
     admit(run, admission)

@@ -26,24 +26,28 @@ class Builds(NamedTuple):
         plan = drafts.BuildPlan(self.project, self.folder, host, self.sources, build=self.build, pull=self.pull)
         run.remark(dict.fromkeys(plan.remarks))
         for job in plan.jobs:
-            run.session.note(f"To build: {job.service}, from {job.context.folder}, for {job.repository}", "")
+            run.session.note(f"To build: {job.service.name}, from {job.context.folder}, for {job.repository}", "")
         built = self._run_jobs(run, plan.jobs) if plan.jobs and not run.dry_run else {}
         images = plan.images | built
-        run.document["built"] = {job.service: images[job.service].removeprefix("docker://") for job in plan.jobs}
-        app.set_images(images, int(time()))
+        services = [job.service.name for job in plan.jobs]
+        run.document["built"] = {service: images[service].removeprefix("docker://") for service in services}
+        app.set_images(images, int(time()), host.next_revision)
 
     def _run_jobs(self, run: Run, jobs: list[drafts.Job]) -> dict[str, str]:
         """Build and push each image once, and return the addresses by service."""
         session = run.session
         builder = drafts.Builder()
         confirm(session, f"Build with {builder.program}, and push?", yes=run.yes)
-        pushed = dict[str, str]()
-        for job in jobs:
-            if job.name not in pushed:
-                start = monotonic()
-                pushed[job.name] = builder.provide(job, partial(_show_line, session, job.service), pull=self.pull)
-                session.note(f"{job.service} is built and pushed, after {monotonic() - start:.0f} s.", "")
-        return {job.service: pushed[job.name] for job in jobs}
+        images = dict[str, str]()
+        for name in dict.fromkeys(job.name for job in jobs):
+            sharing = [job for job in jobs if job.name == name]
+            service = sharing[0].service.name
+            start = monotonic()
+            pushed = drafts.provide_image(builder, sharing, partial(_show_line, session, service), pull=self.pull)
+            session.note(f"{service} is built and pushed, after {monotonic() - start:.0f} s.", "")
+            run.remark(pushed.remarks)
+            images |= {job.service.name: pushed.address for job in sharing}
+        return images
 
 
 def _show_line(session: Session, service: str, line: str) -> None:

@@ -7,7 +7,7 @@ import re
 import sys
 from collections.abc import Iterator
 from contextlib import contextmanager
-from typing import Annotated
+from typing import Annotated, TypeVar
 
 from typer import Argument, Option
 
@@ -28,6 +28,7 @@ from ._workload_streams import (
 )
 from ._workload_target import Gwid, Target
 
+Answer = TypeVar("Answer")
 Folder = Annotated[str, Argument(metavar="FOLDER", help="The folder in the container, as /data.")]
 PORTS = "A port of this computer and one of the container, as 8080:80. One number is both; 0:80 takes a free port."
 MAX_PORT = 65_535
@@ -119,13 +120,8 @@ def usage(session: Session, gwid: Gwid, *, key: OwnKey = "") -> None:
     """Show what a container uses of its cores, its memory, and the space and files of its volumes."""
     import msgspec  # slow to load
 
-    text = bytearray()
     with open_connection(session, gwid, key) as connection:
-        run_tool(connection, client.ssh_protocol.Usage(), lambda data: text.extend(data[: MAX_REPORT - len(text)]))
-    try:
-        report = msgspec.json.decode(text, type=client.ssh_protocol.UsageReport)
-    except msgspec.DecodeError as error:
-        raise Unavailable(f"the answer of the node cannot be read: {error}") from error
+        report = _ask_node(connection, client.ssh_protocol.Usage(), client.ssh_protocol.UsageReport)
     sizes = {"memory": report.memory} | {f"disk {mountpoint}": amount for mountpoint, amount in report.disks.items()}
     rows = [("cores", f"{report.cores.used:.2f}", f"{report.cores.limit:g}", report.cores)]
     rows += [(name, _size(amount.used), _size(amount.limit), amount) for name, amount in sizes.items()]
@@ -140,6 +136,25 @@ def usage(session: Session, gwid: Gwid, *, key: OwnKey = "") -> None:
     session.result({"workload_id": connection.gwid, **msgspec.to_builtins(report)}, table(columns, rows))
     if not report.running:
         session.note(f"{connection.gwid} does not run.")
+
+
+def list_written(session: Session, key: str, gwid: str, folder: str, ignored: tuple[str, ...]) -> list[str]:
+    """Return examples of the files that a container has written in a folder, and not to a volume."""
+    request = client.ssh_protocol.Written(os.fsencode(folder), ignored)
+    with advising_of_older_node("ask its farmer to upgrade it"), Target(session, gwid, key).connect() as connection:
+        return [name.decode(errors="replace") for name in _ask_node(connection, request, list[bytes])]
+
+
+def _ask_node(connection: client.SshConnection, request: client.ssh_protocol.Request, kind: type[Answer]) -> Answer:
+    """Run a tool that answers with JSON."""
+    import msgspec  # slow to load
+
+    text = bytearray()
+    run_tool(connection, request, lambda data: text.extend(data[: MAX_REPORT - len(text)]))
+    try:
+        return msgspec.json.decode(text, type=kind)
+    except msgspec.DecodeError as error:
+        raise Unavailable(f"the answer of the node cannot be read: {error}") from error
 
 
 def _size(amount: float) -> str:

@@ -131,3 +131,36 @@ def test_a_context_above_the_file_is_taken_within_a_repository_that_is_not_the_h
 
 def test_a_registry_that_the_node_cannot_use_is_refused_before_the_build(shop):
     assert "node north does not pull from localhost:5000" in shop.up("--registry localhost:5000", 1).err
+
+
+def test_a_pull_policy_can_ask_for_her_code_in_place_of_the_published_image(shop):
+    shop.edit("build: .", "build: ., image: registry.example/team/shop")
+    assert "and not the code here" in shop.up().out
+    shop.edit("build: .", "build: ., pull_policy: build")
+    assert plan(shop, "")["web"].startswith("registry.example/team/shop:build-")
+
+
+def test_files_beside_the_code_need_her_word_if_the_node_cannot_say_that_there_are_none(shop):
+    shop.edit("build: .", "build: ., volumes: ['.:/srv']")
+    shop.up("--image web=shop:1")
+    shop.run("stop --yes --key alice")
+    shop.run("start --yes --key alice")
+    refused = shop.up("--image web=shop:2", 1)
+    assert "The data of web in /srv is lost" in refused.out
+    assert "give --delete-data web:/srv" in refused.err
+    shop.up("--image web=shop:2 --delete-data web:/other", 1)
+    shop.up("--image web=shop:2 --delete-data web:/srv/")
+    assert "give --delete-data web:/srv" in shop.run("reservation rollback 1 --yes", 1).err
+    shop.run("reservation rollback 1 --yes --delete-data web:/srv")
+    shop.edit("services:", "x-workloadmanager: {skip_mounts: [.]}\nservices:")
+    shop.up("--image web=shop:3 --delete-data web:/srv")
+    assert "is lost" not in shop.up("--image web=shop:4").out
+
+
+def test_a_container_that_stays_keeps_its_options_although_its_file_now_mounts_the_code(shop):
+    shop.up("--image web=shop:1")
+    before = shop.text()["options"]
+    shop.write("services: {web: {build: ., volumes: ['.:/srv']}, cache: {image: redis}}")
+    shop.up("--image web=shop:1")
+    assert before[0] in shop.text()["options"]
+    assert "web:/srv" in shop.up("--image web=shop:2", 1).err

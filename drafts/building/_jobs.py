@@ -1,0 +1,60 @@
+"""Builds an image, checks whether volumes would hide its files from its services, and pushes it."""
+
+from collections.abc import Callable, Iterator, Sequence
+from typing import NamedTuple
+
+from ...errors import Conflict
+from ...rules import find_mountpoint
+from ...schema import brief
+from ._builder import Builder, Built, Job, Report
+
+
+class Pushed(NamedTuple):
+    """An image at its registry."""
+
+    address: str
+    remarks: list[str]  # notes for the customer
+
+
+def provide_image(builder: Builder, jobs: Sequence[Job], report: Report, *, pull: bool) -> Pushed:
+    """Build and push the image of some jobs with the same name. ``pull`` asks for the newest base images.
+
+    Raises:
+        Conflict: the build or the push has failed, or the code is in a ``VOLUME`` folder.
+    """
+    built = builder.build(jobs[0], report, pull=pull)
+    remarks = list[str]()
+    if built.volumes or any(job.service.volumes for job in jobs):
+        with builder.open_image(built) as has_files:
+            for job in jobs:
+                remarks += _check_volumes(job, built, has_files)
+    return Pushed(builder.push(jobs[0], built, report), remarks)
+
+
+def _check_volumes(job: Job, built: Built, has_files: Callable[[str], bool]) -> Iterator[str]:
+    """Yield a note for each folder that keeps the files of the first build. Refuse a ``VOLUME`` with the code."""
+    service = job.service
+    tmpfs = [entry.partition(":")[0] for entry in service.settings.get("tmpfs", ())]
+    unmounted = [folder for folder in built.volumes if not find_mountpoint([*service.volumes, *tmpfs], folder)]
+    for folder in filter(has_files, [*unmounted, *service.volumes]):
+        path = brief(folder, 200)
+        if folder in unmounted and _has_code(job, built, folder):
+            error = Conflict(f"{service.name} has its code in the VOLUME {path}, which would keep the first version")
+            error.add_note("Remove that VOLUME from the Dockerfile. If a base image has it, copy the code elsewhere.")
+            error.add_note(f"If these files are data, mount a volume at {path}.")
+            raise error
+        yield (
+            f"The image of {service.name} has files in {path}. As in Docker, the volume there gets them only while it "
+            "is empty; to update them with each build, copy them there when the container starts."
+        )
+
+
+def _has_code(job: Job, built: Built, folder: str) -> bool:
+    """Return whether the Dockerfile copies the whole context into a folder, or any file if the program works there."""
+    stage = job.context.instructions.read_stage(job.context.build.target)
+    paths = [*stage.code, *job.service.code_folders]
+    if find_mountpoint([folder], built.workdir):
+        paths += stage.destinations
+    if any("$" in path for path in paths):  # as $APP_HOME, which is usually the working folder
+        paths.append(built.workdir)
+    return any(find_mountpoint([folder], path) for path in paths)

@@ -1,0 +1,64 @@
+"""Protects the files that an app has written beside its code (``docs/build.md``, "Data beside the code").
+
+Under Docker, a mount such as ``.:/app`` keeps them. `up` leaves that mount out, so they go with their container.
+"""
+
+from collections.abc import Callable, Iterable, Sequence
+from dataclasses import replace
+from shlex import quote
+
+from ...errors import Conflict, WorkloadManagerError, printable
+from ...rules import DataChange, format_gwid
+from ...schema import brief
+from ._propose import DELETE_DATA, Change
+
+_NO_DATA = ("__pycache__", "node_modules", ".venv", ".next", ".nuxt", ".cache", ".pyc", ".pid")
+
+ListWritten = Callable[[str, str, tuple[str, ...]], Sequence[str]]
+"""Asks a node what a container has written. It takes the global id, a folder, and the endings of names to ignore."""
+
+
+def select_workloads(delete_data: Iterable[str]) -> list[str]:
+    """Return the entries that name a whole workload, and not ``SERVICE:FOLDER``."""
+    return [text for text in delete_data if ":/" not in text]
+
+
+def inspect_code_folders(change: Change, list_written: ListWritten) -> Change:
+    """Return a change that names the files which are lost, and omits the code folders that have none."""
+    data = []
+    for folder in change.data:
+        if folder.fate != "discarded":
+            data.append(folder)
+        elif reason := _describe_loss(change, folder, list_written):
+            data.append(folder._replace(reason=reason))
+    return replace(change, data=data)
+
+
+def _describe_loss(change: Change, folder: DataChange, list_written: ListWritten) -> str:
+    try:
+        files = list_written(format_gwid(change.present.id, folder.workload_id), folder.path, _NO_DATA)
+    except WorkloadManagerError as error:
+        return f"{folder.reason}. That is not known, because {error.message}"
+    if not files:
+        return ""
+    return f"is lost with its container. The app has written files there, such as {brief(', '.join(files), 400)}"
+
+
+def check_code_folders(change: Change, delete_data: Iterable[str]) -> None:
+    """Raise `Conflict` if a change discards a code folder that ``delete_data`` does not name as ``SERVICE:FOLDER``."""
+    agreed = {text.strip().rstrip("/").lower() for text in delete_data}
+    discarded = [f"{folder.service}:{folder.path}" for folder in change.data if folder.fate == "discarded"]
+    missing = [label for label in discarded if label.lower() not in agreed]
+    if not missing:
+        return
+    flags = " ".join(f"{DELETE_DATA} {quote(label)}" for label in missing)
+    message = f"what the app has written to {' and '.join(missing)} would be lost, so nothing is signed"
+    error = Conflict(printable(f"{message}; to go on without it, give {flags}"))
+    error.add_note(
+        "To keep a folder: save it with workload export, mount a volume there, run up with that flag, "
+        "and put it back with workload import."
+    )
+    error.add_note(
+        "If the app never keeps data there, also list that mount, as in x-workloadmanager: {skip_mounts: [.]}"
+    )
+    raise error

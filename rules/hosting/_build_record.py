@@ -1,0 +1,35 @@
+"""What `up` notes about the build of a container, for later revisions from any computer (``docs/build.md``).
+
+The facts are labels in the option ``secrets``, which every server and node takes, and which plans do not compare.
+"""
+
+from collections.abc import Collection
+from typing import NamedTuple, Self
+
+_CODE = "build.code."
+_VARIABLE = "build.variable."
+_OMITS_SECRETS = "build.omits_secrets"
+_NO_DIGEST = "".zfill(32)
+
+
+class BuildRecord(NamedTuple):
+    """The facts about one container."""
+
+    code_folders: tuple[str, ...] = ()  # where its Compose file mounts the code; these mounts are left out
+    variables: tuple[str, ...] = ()  # the names of those that gave a value to its build
+    omits_secrets: bool = False  # whether files with secrets were kept out of its build
+
+    @classmethod
+    def read(cls, labels: Collection[str]) -> Self:
+        """Read it from the option ``secrets``."""
+        folders = tuple(label.removeprefix(_CODE) for label in labels if label.startswith(_CODE))
+        variables = tuple(label.removeprefix(_VARIABLE) for label in labels if label.startswith(_VARIABLE))
+        return cls(folders, variables, _OMITS_SECRETS in labels)
+
+    def as_labels(self) -> dict[str, str]:
+        """Return its entries for the option ``secrets``."""
+        labels = [f"{_CODE}{folder}" for folder in self.code_folders]
+        labels += [f"{_VARIABLE}{name}" for name in self.variables]
+        if self.omits_secrets:
+            labels.append(_OMITS_SECRETS)
+        return dict.fromkeys(labels, _NO_DIGEST)
