@@ -56,7 +56,7 @@ nodes: install  ## run the tests with real nodes, as root
 	$(TEST) -n $(MORE_WORKERS) -m "node and not long" $(ARGUMENTS)
 
 sweeps: install  ## run the tests that go through many cases
-	$(TEST) -m sweep $(ARGUMENTS)
+	$(TEST) -m "sweep and not long" $(ARGUMENTS)
 
 trials: install  ## run the trials for a short time: crashes, random calls, data, planted faults, fuzzing
 	$(TEST) -n $(MORE_WORKERS) -m "not long" trials $(ARGUMENTS)
@@ -64,7 +64,7 @@ trials: install  ## run the trials for a short time: crashes, random calls, data
 
 long: long-tests explore crash data soak failover fuzz mutants  ## run all trials for hours, to find rare faults
 
-long-tests: install  ## run the tests that take too long for CI: large applications and limits of nodes, axe on every page
+long-tests: install  ## run the tests that take too long for CI: large applications and limits of nodes, axe on every page, each command in each state
 	$(TEST) -n $(MORE_WORKERS) -m long $(ARGUMENTS)
 
 explore: install  ## test the properties with new random examples, and more of them

@@ -1,0 +1,99 @@
+"""No command of a customer ends in an internal error, wherever the app comes from, and whatever its state is."""
+
+import re
+
+import pytest
+from hypothesis import example, given, settings
+from hypothesis import strategies as st
+
+from workloadmanager.cli._command import ROLES  # no doorway: the tree is the command line's own
+
+from ..test_cli_docs import VERBS
+from .situations import CASES, open_situation
+
+INTERNAL = re.compile("internal error|a fault in the package")
+SIGN = "--yes --timeout 10"
+ARGUMENTS = {
+    "ps": ["", "{id}", "{id} --json"],
+    "logs": ["{id}"],
+    "exec": ["{gwid} true"],
+    "run": ["{gwid} true"],
+    "restart": ["{id}"],
+    "stop": [f"{{id}} {SIGN}"],
+    "start": [f"{{id}} {SIGN}"],
+    "up": [
+        f"--name choir --pull {SIGN}",
+        f"choir.yaml --name choir --backup vault {SIGN}",
+        "--backup none --dry-run --json",
+        "built.yaml --name choir --registry registry.example --dry-run",
+    ],
+    "down": ["--dry-run", "{id} --yes"],
+    "backup list": ["", "{id} --json", "vault"],
+    "backup now": ["{id}"],
+    "backup password": ["{id}"],
+    "backup store": ["vault --size 20GiB --dry-run", f"choir {SIGN}"],
+    "backup delete": [f"{{id}} {SIGN}"],
+    "restore": [SIGN, f"{{id}} --data-only {SIGN}", f"{{id}} --name copy {SIGN}", f"{{id}} --node south {SIGN}"],
+    "move": [f"{{id}} --node south {SIGN}", f"--node north {SIGN}"],
+    "reservation get": ["{id} --history"],
+    "reservation list": [""],
+    "reservation history": ["{id}"],
+    "reservation watch": ["{id} --until running --timeout 2"],
+    "reservation new": ["new.yaml --container redis:7 --yes"],
+    "reservation register": ["choir.yaml --sign-with alice --dry-run"],
+    "reservation sign": ["customer {id}", "provision {id}", "change {id}", "change-paid {id}"],
+    "reservation rollback": [f"{{id}} {SIGN}", f"{{id}} --to 1 {SIGN}"],
+    "reservation extend": ["{id} --for 30d"],
+    "reservation decline": ["{id} --reason full"],
+    "reservation returned": ["{id} --from farmer"],
+    "reservation delete": ["{id} --yes"],
+    "workload list": [""],
+    "workload get": ["{gwid}"],
+    "workload export": ["{gwid} /data out.tar"],
+    "workload import": ["{gwid} /data files.tar"],
+    "workload usage": ["{gwid}"],
+    "workload forward": ["{gwid} 0:80"],
+    "workload retry": ["{gwid} --delete-data"],
+    "workload result": ["{gwid} --state ok --key alice"],
+    "workload deleted": ["{gwid}"],
+    "attention": [""],
+}
+LINES = [f"{command} {arguments}" for command, variants in ARGUMENTS.items() for arguments in variants]
+
+
+def find_fault(situation, line):
+    """Return the output of a command that ends in an internal error, here or at the server, or is not understood."""
+    finished = situation.type(line)
+    is_internal = INTERNAL.search(finished.out + finished.err)
+    if is_internal or finished.status not in (0, 1, 3):
+        return f"{line}: {finished.out}{finished.err}"
+    return ""
+
+
+def test_these_tests_know_each_command_for_customers():
+    commands = {path.removeprefix("workloadmanager ") for path in VERBS}
+    assert {command for command in commands if command.split()[0] in ROLES["For customers"]} <= ARGUMENTS.keys()
+
+
+@settings(max_examples=settings.default.max_examples // 3)
+@given(case=st.sampled_from(CASES), lines=st.lists(st.sampled_from(LINES), min_size=6, max_size=6, unique=True))
+@example(case=("order file", "revised"), lines=[line for line in LINES if "rollback" in line])
+@example(case=("program", "running"), lines=LINES)
+def test_no_sequence_of_commands_ends_in_an_internal_error(cli, keys, case, lines):
+    with open_situation(cli, keys, *case) as situation:
+        for line in lines:
+            assert find_fault(situation, line) == ""
+
+
+@pytest.mark.sweep
+@pytest.mark.long
+@pytest.mark.parametrize(("source", "state"), CASES)
+def test_no_command_ends_in_an_internal_error(cli, keys, source, state):
+    remaining = list(LINES)
+    faults = []
+    while remaining:
+        with open_situation(cli, keys, source, state) as situation:
+            before = situation.count_events()
+            while remaining and situation.count_events() == before:  # or else the next one needs the state anew
+                faults.append(find_fault(situation, remaining.pop(0)))
+    assert not any(faults), "\n".join(filter(None, faults))
