@@ -16,6 +16,7 @@ from . import (
     clock_confirm,
     polling_calls,
     reading_calls,
+    recovery_calls,
     reporting_calls,
     reservation_keys,
     reservation_register,
@@ -27,6 +28,7 @@ from .claims._names import check_names as check_names
 from .clock_confirm import clock_warning
 from .derived._ledger import ALL_TIME as ALL_TIME  # for the directory alone
 from .derived._ledger import FarmLedger as FarmLedger
+from .recovery_calls import describe_recovery as describe_recovery  # for the host alone
 from .reporting_calls import ASSUMED as ASSUMED  # for the server and the dashboard
 from .runtime._access import (
     HOST,
@@ -64,6 +66,7 @@ from .transactions._idempotency import MAX_KEY_LENGTH as MAX_KEY_LENGTH  # for t
 from .transactions._lost_nodes import mark_node_lost as mark_node_lost  # for the directory alone
 from .transactions._lost_nodes import offline_nodes
 from .transactions._node_tasks import APPROVE as APPROVE  # for the server alone
+from .transactions._node_tasks import COMPARE as COMPARE
 from .transactions._node_tasks import OFFLINE as OFFLINE
 from .transactions._node_tasks import OUTAGE as OUTAGE
 from .transactions._node_tasks import NodeTask as NodeTask
@@ -112,6 +115,7 @@ CALLS = calls_in(
     reporting_calls,
     reservations_attention,
     clock_confirm,
+    recovery_calls,
 )
 """The actor of each documented call, by its name."""
 

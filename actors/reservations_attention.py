@@ -11,11 +11,12 @@ from itertools import islice
 from ..errors import NotFound
 from ..rules import NextAction
 from .clock_confirm import clock_warning
+from .recovery_calls import describe_recovery
 from .runtime._access import Access, sees_queues
 from .runtime._call import CallActor
 from .runtime._context import Context
 from .runtime._tasks import PAY, TaskRow, Waiting, urgency
-from .transactions._node_tasks import APPROVE, OFFLINE, OUTAGE, NodeTask, NodeTasks
+from .transactions._node_tasks import APPROVE, COMPARE, OFFLINE, OUTAGE, NodeTask, NodeTasks
 from .transactions._reading import check_numbers, current_tasks
 
 _MAX_LISTED = 100
@@ -37,6 +38,7 @@ class ReservationsAttention(CallActor):
     Farmers are named for their ``nodes``, too: with ``nodes_approve`` if these wait for approval, and with
     ``node_offline`` if they have running reservations and are offline. ``number`` counts the nodes then. The
     customers of these reservations have an ``outage``; it is listed for ``who``, or else for the logged-in user.
+    Until a restore of the server is confirmed, farmers with prices ``compare_payments``.
 
     Errors: ``permission`` for clients that are not logged in, at a closed address.
 
@@ -52,6 +54,7 @@ class ReservationsAttention(CallActor):
     urgent = (I)   # how many reservations are urgent
     silence_since = (T)   # when the server began to record which nodes poll
     clock = (S)   # a warning if the clock jumped; else empty
+    recovery = (S)   # a warning if the server was restored from a backup, or has forgotten what nodes run; else empty
     ```
     """
 
@@ -72,7 +75,7 @@ class ReservationsAttention(CallActor):
         context = self._context
         sees_nodes = sees_queues(self._caller)
         silences = {node_id: int(silence) for silence, node_id in context.meters.polls.seconds_since_poll()}
-        offline, unapproved = self._farmers(who, limit or _MAX_LISTED)
+        offline, others = self._farmers(who, limit or _MAX_LISTED)
         offline += self._outages(who or str(self._caller.tid))
         with current_tasks(context) as tasks:
             found = [
@@ -86,11 +89,12 @@ class ReservationsAttention(CallActor):
             urgent = sum(rows[0].task.urgent_from <= tasks.now for rows in found[: limit or _MAX_LISTED])
             return self._output.type(
                 counts=self._new_counts(**{state.name: tasks.totals.get(int(state), 0) for state in NextAction}),
-                actors=[*actors[:urgent], *offline, *actors[urgent:], *unapproved][: limit or _MAX_LISTED],
+                actors=[*actors[:urgent], *offline, *actors[urgent:], *others][: limit or _MAX_LISTED],
                 waiting=[self._one(row) for row in waiting[:_MAX_WAITING]],
                 urgent=bisect_left(waiting, 1, key=lambda row: int(row.order[0])),
                 silence_since=self._since,
                 clock=clock_warning(context),
+                recovery=describe_recovery(context),
             )
 
     def _one(self, row: Waiting) -> object:
@@ -119,7 +123,7 @@ class ReservationsAttention(CallActor):
         )
 
     def _farmers(self, who: str, limit: int) -> tuple[list[object], list[object]]:
-        """Return the entries of the farmers with nodes that are offline, and with nodes that wait for approval."""
+        """Return the entries of the farmers with nodes that are offline, and those of their other tasks."""
         if not who:
             found = self._node_tasks.by_person()
         else:
@@ -129,7 +133,7 @@ class ReservationsAttention(CallActor):
             chosen = ((tid, [each for each in found[tid] if each.does == does]) for tid in sorted(found))
             return list(islice((self._farmer(tid, tasks) for tid, tasks in chosen if tasks), limit))
 
-        return entries(OFFLINE), entries(APPROVE)
+        return entries(OFFLINE), entries(COMPARE) + entries(APPROVE)
 
     def _outages(self, who: str) -> list[object]:
         """Return the entry of a customer whose reservations are on offline nodes, if she has any."""

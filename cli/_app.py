@@ -60,6 +60,7 @@ MODULES = {
     "node": "farmer._node",
     "package": "_package",
     "ps": "customer._ps",
+    "recovery": "operator._recovery",
     "reservation": "customer._reservation",
     "restart": "customer._restart",
     "restore": "backups._restore",

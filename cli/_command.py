@@ -38,6 +38,7 @@ NOUNS = {
     "backup": "Backups: order a store, list, take, open, delete.",
     "package": "Your own packages, with models and calls.",
     "clock": "The clock, which deadlines follow.",
+    "recovery": "After a restore of the server: adopt what it has forgotten.",
     "bcdb": "The store: check, back up, restore, copy, upgrade.",
 }
 """The nouns with their help."""
@@ -62,7 +63,7 @@ ROLES = {
         *("backup", "restore", "move", "reservation", "workload"),
     ),
     "For farmers": ("node", "farm"),
-    "For operators": ("setup", "serve", "doctor", "bcdb", "metrics", "clock"),
+    "For operators": ("setup", "serve", "doctor", "bcdb", "recovery", "metrics", "clock"),
     "For everybody": ("demo", "user", "login", "whoami", "logout", "attention", "key", "explain", "completion"),
     "For developers": ("shell", "package"),
 }

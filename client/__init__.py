@@ -13,6 +13,7 @@ from . import _ssh_protocol
 from ._connect import connect
 from ._node_logs import read_logs as read_logs  # for the command line alone
 from .agent._agent import NodeAgent
+from .agent._journal import Entry as Entry  # for the node alone
 from .agent._types import InProgress, Round, Workload
 
 if TYPE_CHECKING:

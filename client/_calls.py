@@ -58,8 +58,8 @@ def is_repeatable(name: str, arguments: Mapping[str, Any]) -> bool:
         return bool(is_signed or arguments.get("idempotency_key") or arguments.get("dry_run"))
     if name in ("users_update", "users_edit"):
         return bool(arguments.get("counter"))
-    if name.endswith("_remove"):
-        return False  # the second attempt would find nothing to remove
+    if name.endswith("_remove") or name in ("recovery_adopt", "recovery_discard"):
+        return False  # the second attempt would find nothing to act on
     return name in ALL_CALLS or name in _OWN_READS
 
 

@@ -78,6 +78,11 @@ class Client(AbstractContextManager["Client"], AbstractAsyncContextManager["Clie
         return REGISTRY
 
     @property
+    def connections_opened(self) -> int:
+        """How many connections the client has opened so far. It rises after each restart of the server."""
+        return self._connections.opened
+
+    @property
     def role(self) -> str:
         """The role that the server gives this client: ``operator``, ``node:…``, ``user:…``, ``guest``, ``stranger``."""
         return str(self.call("auth.whoami").get("role", ""))

@@ -9,7 +9,6 @@ import threading
 from collections.abc import AsyncIterator, Mapping
 from concurrent.futures import Future
 from contextlib import asynccontextmanager
-from functools import partial
 from pathlib import Path
 from typing import Any, NamedTuple
 
@@ -91,6 +90,7 @@ class Connections:
         self._attempts = attempts
         self._pools: dict[asyncio.AbstractEventLoop, redis.asyncio.BlockingConnectionPool] = {}
         self._is_closed = False
+        self.opened = 0  # how many connections were opened so far
 
     async def send(self, deadline: float, call: str, *command: bytes, repeatable: bool = True) -> Any:  # noqa: ANN401
         """Send a command, with retries, and return the reply.
@@ -165,18 +165,23 @@ class Connections:
         if address.scheme == "tls":
             authority = link.certificate_authority
             options |= {"ssl_check_hostname": True, "ssl_ca_certs": str(authority) if authority else None}
-        if link.key is not None:
-            options["redis_connect_func"] = partial(self._sign_in, link.key)
-        elif address.secret:
+        options["redis_connect_func"] = self._set_up
+        if link.key is None and address.secret:
             options |= {"password": address.secret, "username": address.role or None}
         return redis.asyncio.BlockingConnectionPool(
             max_connections=_MAX_CONNECTIONS, timeout=None, connection_class=_CLASSES[address.scheme], **options
         )
 
+    async def _set_up(self, connection: redis.asyncio.Connection) -> None:
+        """Count a new connection, and log in on it."""
+        self.opened += 1
+        await connection.on_connect()
+        if self._link.key is not None:
+            await self._sign_in(self._link.key, connection)
+
     async def _sign_in(self, key: signing.Key, connection: redis.asyncio.Connection) -> None:
         """Log in on a new connection with the signature of a challenge."""
         role = self._link.address.role
-        await connection.on_connect()
         await connection.send_command("auth.challenge", msgspec.json.encode({"role": role}))
         challenge = str(read_json(await connection.read_response(), self._location).get("challenge", ""))
         signature = signing.sign_login(key, role=role, challenge=challenge)

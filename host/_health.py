@@ -12,7 +12,7 @@ from typing import Any, Self
 
 import msgspec
 
-from ..actors import clock_warning
+from ..actors import clock_warning, describe_recovery
 from ..bcdb import Vitals, is_folder
 from ..errors import WorkloadManagerError
 from ..rules import NextAction
@@ -107,6 +107,7 @@ def _check_storage(runtime: Runtime) -> Iterator[Check]:
     try:
         vitals = runtime.context.store.vitals(runtime.context.deadline_time())
         gap = clock_warning(runtime.context)
+        recovery = describe_recovery(runtime.context)
     except WorkloadManagerError as error:
         advice = "look at the log, and run workloadmanager doctor"
         if runtime.has_database:
@@ -132,6 +133,8 @@ def _check_storage(runtime: Runtime) -> Iterator[Check]:
         yield deadline_check("sweep", vitals.overdue, vitals.oldest_deadline, now)
         if is_folder(runtime.location):
             yield backup_check(vitals.last_backup, vitals.first_epoch, now, failed=vitals.backup_failed)
+        if recovery:
+            yield Check("recovery", State.warning, recovery, "workloadmanager recovery show")
         if gap:
             yield Check("clock", State.warning, gap, "set the clock right; if it is: workloadmanager clock confirm")
         else:

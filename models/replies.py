@@ -37,6 +37,13 @@ SCHEMAS = {
     "AttentionActor": "tfgrid.workloads.attention.actor.1",
     "AttentionReservation": "tfgrid.workloads.attention.reservation.1",
     "ClockConfirmation": f"{_CALL}.clock_confirm.out",
+    # The recovery from a backup
+    "Recovery": f"{_CALL}.recovery_get.out",
+    "RecoveryConfirmation": f"{_CALL}.recovery_confirm.out",
+    "ForgottenReservation": "tfgrid.workloads.forgotten.1",
+    "InventoryEntry": "tfgrid.workloads.inventory.entry.1",
+    "InventoryVersion": "tfgrid.workloads.inventory.version.1",
+    "InventoryReply": f"{_CALL}.recovery_report.out",
     # Polls
     "WorkloadList": f"{_CALL}.workloads_list.out",
     "WorkloadListWithEnds": f"{_CALL}.workloads_list.ends",

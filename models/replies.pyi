@@ -206,6 +206,7 @@ class Attention(Protocol):
     urgent: int
     silence_since: int
     clock: str
+    recovery: str
 
 class AttentionCounts(Protocol):
     create: int
@@ -237,6 +238,45 @@ class AttentionReservation(Protocol):
 
 class ClockConfirmation(Protocol):
     gap: int
+
+class Recovery(Protocol):
+    unconfirmed: bool
+    forgotten: list[ForgottenReservation]
+    silent_nodes: list[str]
+
+class RecoveryConfirmation(Protocol):
+    was_unconfirmed: bool
+
+class ForgottenReservation(Protocol):
+    reservation_id: int
+    customer_tid: int
+    name: str
+    revision: int
+    known_revision: int
+    nodes: list[str]
+
+class InventoryEntry(Protocol):
+    reservation_id: int
+    customer_tid: int
+    created: int
+    revision: int
+    since: int
+    json: str
+    signature: str
+    first_json: str
+    first_signature: str
+    customer_key: str
+    versions: list[InventoryVersion]
+
+class InventoryVersion(Protocol):
+    workload_id: int
+    revision: int
+    since: int
+
+class InventoryReply(Protocol):
+    forgotten: list[int]
+    wanted: list[int]
+    discarded: list[int]
 
 class WorkloadList(Protocol):
     workloads: list[documents.Workload]

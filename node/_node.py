@@ -14,7 +14,8 @@ from .. import signing
 from ..client import NodeAgent, Round, Workload, ssh_protocol
 from ..errors import NotFound, PermissionDenied, in_words
 from ..models.manager import Manager
-from ..rules import BACKUP_FEATURE, RECOVERY_FEATURE
+from ..rules import BACKUP_FEATURE, INVENTORY_FEATURE, RECOVERY_FEATURE
+from ._inventory import Inventory
 from ._machine import Machine, Options
 from .backups._app import App
 from .containers._images import ARCHITECTURE
@@ -28,7 +29,18 @@ from .trust._verify import Trust
 
 logger = logging.getLogger(__name__)
 
-FEATURES = ("options", "networks", "change", "stop", "mounts", "hostname", "grace", BACKUP_FEATURE, RECOVERY_FEATURE)
+FEATURES = (
+    "options",
+    "networks",
+    "change",
+    "stop",
+    "mounts",
+    "hostname",
+    "grace",
+    BACKUP_FEATURE,
+    INVENTORY_FEATURE,
+    RECOVERY_FEATURE,
+)
 """The features that this node supports (``docs/directory.md``)."""
 
 _REPORT_INTERVAL = 600.0  # seconds; a node that sends no report counts as offline
@@ -63,6 +75,7 @@ class Node(NodeAgent):
         with ExitStack() as undo:
             undo.callback(self._ssh.close)
             self._trust = undo.enter_context(closing(Trust(manager, key.node_id, options.folder)))
+            self._inventory = Inventory(manager, key.node_id, self._trust)
             super().__init__(
                 manager,
                 key=key,
@@ -103,6 +116,7 @@ class Node(NodeAgent):
         """Send the machine's report if it is due, then run one round of `NodeAgent`."""
         try:
             self.report()
+            self._inventory.report(self._journal.workloads.values())
         finally:  # supervise the workloads even while the server is down
             try:
                 done = super().run_once()
@@ -130,6 +144,13 @@ class Node(NodeAgent):
         self._ssh.close()
         self._trust.close()
         super().close()
+
+    def _poll(self) -> tuple[list[Workload], bool]:
+        """Add the deletions that the server cannot list, because it has forgotten their workloads."""
+        workloads, is_full = super()._poll()
+        listed = {workload.workload_id for workload in workloads}
+        discarded = self._inventory.list_discarded(self._journal.workloads.values())
+        return workloads + [workload for workload in discarded if workload.workload_id not in listed], is_full
 
     def _report_offer(self) -> None:
         """Report what this node can run. Older servers ignore unknown arguments."""

@@ -114,6 +114,10 @@ from .lifecycle._events import (
 )
 from .lifecycle._events import ClockConfirmed as ClockConfirmed
 from .lifecycle._handout import SECRET_FIELDS, envelope, hand_out, turn_of, without_secrets
+from .lifecycle._recovering import INVENTORY_FEATURE as INVENTORY_FEATURE
+from .lifecycle._recovering import postpone_due_deletions as postpone_due_deletions
+from .lifecycle._recovering import recover_deployment as recover_deployment
+from .lifecycle._recovering import recover_revision as recover_revision
 from .lifecycle._revising import get_changes as get_changes
 from .lifecycle._revising import remove_workloads as remove_workloads
 from .lifecycle._states import TABLE, Row, Trigger, next_deadline, next_due, next_stop
@@ -217,6 +221,7 @@ from .reservation._signatures import (
     verify,
     verify_result,
 )
+from .reservation._signatures import verify_text as verify_text
 from .reservation._terms import Acceptance, Answer, Growth, Price, Site, Stamp, Terms
 from .reservation._terms import Sites as Sites
 from .status._addresses import answers_at

@@ -5,7 +5,7 @@ from decimal import Decimal
 from typing import NamedTuple
 from urllib.parse import quote
 
-from ..actors import APPROVE, OUTAGE, Context, NodeTask, payments_for
+from ..actors import APPROVE, COMPARE, OUTAGE, Context, NodeTask, payments_for
 from ..directory import Preferences
 from ..rules import (
     PURPOSE_OF,
@@ -178,6 +178,9 @@ def node_part(context: Context, task: NodeTask) -> Part:
     path = f"/nodes/{quote(task.node_id, safe='')}"
     if task.does == APPROVE:
         return Part(f"Machine {name}: Approve it, if it is yours", ["It gets no orders until then."], f"{path}/approve")
+    if task.does == COMPARE:
+        facts = ["It has forgotten the latest payments and extensions.", "Confirm again what your account shows."]
+        return Part("The server was restored from a backup: Compare your payments", facts, "/farm")
     last_poll = f"Last poll: {date(task.seen)}"
     if task.does == OUTAGE:
         first, *others = task.reservations

@@ -12,7 +12,6 @@ import pykka
 from msgspec.structs import replace
 
 from ..actors import (
-    APPROVE,
     OFFLINE,
     OUTAGE,
     SUSPENDED,
@@ -206,7 +205,8 @@ class Notifier(pykka.ThreadingActor):
         topics = {}
         for task in tasks:
             topic = (0, f"{task.does} {task.node_id}")
-            is_delayed = task.does != APPROVE and (is_early or self._context.clock() - task.seen < _OFFLINE_DELAY)
+            is_recent = is_early or self._context.clock() - task.seen < _OFFLINE_DELAY
+            is_delayed = task.does in (OFFLINE, OUTAGE) and is_recent
             if _wants(prefs, task.does) and (not is_delayed or topic in delivery.topics):
                 topics[topic] = task
         return topics

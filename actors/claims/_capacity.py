@@ -28,6 +28,7 @@ from ...rules import (
 from ..derived._borrowers import BORROWERS
 from ..derived._ledger import MONTHS, POSTINGS
 from ..runtime._context import Context
+from ._forgotten import Forgotten, iter_forgotten
 from ._free_sums import FREE_SUMS
 from ._networks import HELD
 from ._reservation_names import RESERVATION_NAMES
@@ -118,6 +119,20 @@ def forget_reserved_resources(transaction: Transaction, collections: Iterable[st
             transaction.note_derived(0)
 
 
+def forget_claims(transaction: Transaction) -> None:
+    """Delete the documents that only look for new reservations, after an earlier one was added."""
+    forget_reserved_resources(transaction, [RESERVED, HELD, FREE_SUMS, RESERVATION_NAMES])
+
+
+def reserve_forgotten(transaction: Transaction, node_id: str, entries: Iterable[Forgotten], times: int = 1) -> None:
+    """Add ``times`` times what forgotten reservations take to the sum of their node."""
+    total = Reserved()
+    for entry in entries:
+        total = total.plus(Reserved(entry.resources, entry.containers), times)
+    if total != Reserved():
+        _add(transaction, {node_id: total})
+
+
 def add_new(context: Context, leave: int = 0) -> None:
     """Add new reservations to the sums, if there are more than ``leave``."""
     with context.store.read() as reader:
@@ -191,6 +206,8 @@ def _add_some(context: Context, transaction: Transaction) -> bool:
         return False
     if not added:
         forget_reserved_resources(transaction, [RESERVED, _EARLIER_RESERVED])  # those of an earlier version
+        for node_id, entry in list(iter_forgotten(transaction)):
+            reserve_forgotten(transaction, node_id, [entry])
     next_id = next(transaction.find_ids(Filter(from_id=added + 1)), newest)  # a restore skips many ids
     last = min(next_id + BATCH - 1, newest)
     sums = defaultdict[str, Reserved](Reserved)

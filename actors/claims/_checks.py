@@ -8,6 +8,7 @@ from ...errors import Conflict, Problem
 from ...rules import Case, Event, NextAction
 from ..runtime._context import Context
 from ._capacity import check_free
+from ._forgotten import refuse_outdated_base
 from ._names import check_names
 from ._networks import check_held, find_holders, take_held
 from ._other_reservations import check_used, check_users
@@ -70,6 +71,7 @@ def revision_problems(
     wanted = rules.needs(revised, proposal.options)
     plan = rules.plan_of(case, proposal)
     known = msgspec.structs.replace(context.parties((), wanted.node_ids), needs=wanted)
+    refuse_outdated_base(reader, case, proposal, known)
     problems = [*check_users(context, reader, case, proposal), *check_free(context, reader, known, case)]
     if any(each.kind == "container" and (each.action == "add" or "volumes" in each.fields) for each in plan):
         problems += check_used(context, reader, revised, wanted, now)

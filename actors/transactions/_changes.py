@@ -15,7 +15,7 @@ from typing import TypeVar
 import msgspec
 
 from ... import rules
-from ...bcdb import Expected, Reader, Record, SignatureUse, Transaction
+from ...bcdb import Expected, Reader, Record, SignatureUse, Transaction, read_unconfirmed_id
 from ...errors import Conflict, InputError, Internal, NotFound
 from ...rules import Case, DeadlinePassed, Event, Gwid, Purpose, Step
 from ..claims._capacity import update_reserved
@@ -36,6 +36,8 @@ HOLD_RELEASED = "hold_released"
 """The call in the history when an unpaid reservation stops holding its capacity, names and ports."""
 SUSPENDED = "suspended"
 """The call in the history when a reservation expires, and its grace period begins."""
+POSTPONED = "deletion_postponed"
+"""The call in the history when expired data is kept, because a restore of the store is not confirmed yet."""
 TERMS_COUNTER = "reservation_terms"  # the store's counter that says which `Terms` all reservations have; see `_upgrade`
 TERMS_VERSION = 1  # its current value
 _BATCH_SIZE = 64
@@ -108,13 +110,13 @@ class ChangingCall(CallActor):
 def change_one(context: Context, reservation_id: int, event: Event, cause: Cause, transaction: Transaction) -> Case:
     """Apply an event to a reservation as it is stored now."""
     before = current_case(context, transaction, record_of(transaction, reservation_id), cause.deadline_time)
-    _use(context, transaction, reservation_id, cause.single_use)
+    use_signature(context, transaction, reservation_id, cause.single_use)
     step = rules.apply(before, event, cause.deadline_time, context.settings)
     if step.changed and rules.is_routine_report(before, step.case, event, cause.deadline_time):
         transaction.replace(context.documents.record(step.case))
         return step.case
     claim(context, transaction, event, before, step.case, cause.deadline_time)
-    return _write(context, transaction, step, cause, before=before)
+    return write_step(context, transaction, step, cause, before=before)
 
 
 def change_each(context: Context, reservation_ids: list[int], event: Event, cause: Cause) -> None:
@@ -134,16 +136,22 @@ def current_case(context: Context, transaction: Transaction, record: Record, now
     case = context.documents.case(record)
     if not 0 < record.deadline <= now:
         return case
+    if record.id <= read_unconfirmed_id(transaction):
+        postponed = rules.postpone_due_deletions(case, now)
+        cause = Cause(POSTPONED, "", context.clock())
+        case = write_step(context, transaction, Step(postponed, changed=postponed is not case), cause, before=case)
     step = rules.apply(case, DeadlinePassed(), now)
     call = "deadline"
     if step.case.terms.is_released != case.terms.is_released:
         call = HOLD_RELEASED
     elif set(step.case.terms.suspended) - set(case.terms.suspended):
         call = SUSPENDED
-    return _write(context, transaction, step, Cause(call, "", context.clock()), before=case)
+    return write_step(context, transaction, step, Cause(call, "", context.clock()), before=case)
 
 
-def _use(context: Context, transaction: Transaction, reservation_id: int, single_use: SingleUse | None) -> None:
+def use_signature(
+    context: Context, transaction: Transaction, reservation_id: int, single_use: SingleUse | None
+) -> None:
     """Store the use of a single-use signature, even if the signer was counted before."""
     if single_use is None:
         return
@@ -164,7 +172,7 @@ def replayed(used: SignatureUse, *, path: str = "signature") -> Conflict:
     )
 
 
-def _write(context: Context, transaction: Transaction, step: Step, cause: Cause, *, before: Case | None) -> Case:
+def write_step(context: Context, transaction: Transaction, step: Step, cause: Cause, *, before: Case | None) -> Case:
     """Write the result of an event: the document, the queues, the history. Return the new reservation."""
     case = step.case
     reservation_id = step.case.reservation.id
@@ -217,7 +225,7 @@ def write_new(context: Context, transaction: Transaction, opened: Step, cause: C
         transaction.use_signature(signature.tid, signature.digest, use)
     if metadata:
         transaction.put_document(METADATA, case.reservation.id, metadata.encode())
-    return _write(context, transaction, msgspec.structs.replace(opened, case=case), cause, before=None)
+    return write_step(context, transaction, msgspec.structs.replace(opened, case=case), cause, before=None)
 
 
 def record_of(reader: Reader, reservation_id: int) -> Record:

@@ -1,19 +1,20 @@
 """The nodes that their farmers have to approve, and the offline ones, which concern farmers and customers."""
 
 from collections import defaultdict
-from collections.abc import Iterable, Mapping
+from collections.abc import Collection, Iterable, Mapping
 from itertools import chain
 from typing import NamedTuple
 
 import msgspec
 
-from ...bcdb import Filter, Key, Reader
+from ...bcdb import Filter, Key, Reader, read_unconfirmed_id
 from ...rules import Availability, NextAction, is_online
 from ..runtime._context import Context
 from ._lost_nodes import LOST, offline_nodes
 
 APPROVE = "nodes_approve"  # a farmer's task: to approve a node
 OFFLINE = "node_offline"  # a farmer's task: to look after an offline node
+COMPARE = "compare_payments"  # a farmer's task after a restore of the server; it names one of his nodes
 OUTAGE = "outage"  # a customer's task: to ask the farmer about an offline node, or to go elsewhere
 _AVAILABILITY = "node_availability"  # a collection of the directory
 _NODES_PER_SECOND = 200  # the table is reused for one second for each this many nodes
@@ -26,7 +27,7 @@ class NodeTask(NamedTuple):
     """What a person has to do about one node."""
 
     node_id: str
-    does: str  # `APPROVE`, `OFFLINE` or `OUTAGE`
+    does: str  # `APPROVE`, `COMPARE`, `OFFLINE` or `OUTAGE`
     seen: int = 0  # when an offline node polled last, in Unix time
     reservations: tuple[int, ...] = ()  # the first ones that run on an offline node; for a customer, of hers
 
@@ -67,14 +68,14 @@ class NodeTasks:
         nodes = {str(key): _decode(body) for key, body in stored}
         unapproved = [node_id for node_id, node in nodes.items() if node.waits]
         suspects = [node_id for node_id, node in nodes.items() if node.seen and not is_online(node.seen, now)]
+        found = defaultdict[int, list[NodeTask]](list, self._find_comparisons(nodes.keys() - unapproved))
         if not unapproved and not suspects:
-            return {}
+            return found
         offline = offline_nodes(context, suspects)
         with context.store.read() as reader:
             lost = reader.get_documents(LOST, offline)
             running = {node_id: _find_running(reader, node_id) for node_id in sorted(offline) if node_id not in lost}
         farmers = context.farmers_of({*unapproved, *running})
-        found = defaultdict[int, list[NodeTask]](list)
         for node_id in unapproved:
             if node_id in farmers:
                 found[farmers[node_id]].append(NodeTask(node_id, APPROVE))
@@ -85,6 +86,14 @@ class NodeTasks:
             for tid, (does, numbers) in tasks.items():
                 found[tid].append(NodeTask(node_id, does, offline[node_id], tuple(numbers[:_MAX_RESERVATIONS])))
         return found
+
+    def _find_comparisons(self, node_ids: Collection[str]) -> dict[int, list[NodeTask]]:
+        """Return a task for each farmer who may have confirmed payments that a restored store has forgotten."""
+        with self._context.store.read() as reader:
+            if not read_unconfirmed_id(reader):
+                return {}
+        known = self._context.parties((), node_ids)
+        return {known.farmers[node_id]: [NodeTask(node_id, COMPARE)] for node_id in sorted(known.tariffs)}
 
 
 def _find_running(reader: Reader, node_id: str) -> Mapping[int, list[int]]:

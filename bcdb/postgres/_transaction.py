@@ -199,7 +199,7 @@ class PostgresTransaction(PostgresReader, TablesTransaction):
     def _store(self, record: Record, before: dict[bytes, bytes], after: dict[bytes, bytes]) -> None:
         self.store(record, moves=any(row.startswith(keys.BY_STATE) for row in after.keys() - before.keys()))
         if not before:
-            self._view.known[LATEST] = keys.PAIR.pack(record.id, record.epoch)
+            self._view.known[LATEST] = keys.PAIR.pack(*map(max, self._latest(), (record.id, record.epoch)))
             self._view.known[HISTORY, keys.ID.pack(record.id)] = None
 
     def _refuse_disorder(self, record: Record) -> None:

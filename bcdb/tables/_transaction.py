@@ -6,7 +6,18 @@ from ...errors import Conflict, InputError, NotFound
 from ...released import with_released
 from . import _keys as keys
 from ._reader import Reader, TablesReader
-from ._records import MAXIMUM_NUMBER, Document, Key, Record, SignatureUse, check_body, check_range, check_record, encode
+from ._records import (
+    MAXIMUM_NUMBER,
+    Document,
+    Filter,
+    Key,
+    Record,
+    SignatureUse,
+    check_body,
+    check_range,
+    check_record,
+    encode,
+)
 from ._view import COUNTERS, DOCUMENTS, HISTORY, INDEX, PENDING, RESERVATIONS, SIGNATURES, WritableView
 
 
@@ -40,6 +51,19 @@ class Transaction(Reader):
         self._store(record, {}, rows)
         self.count(record.state, 1)
         self.raise_number("reservation", record.id)
+        self.raise_number("epoch", record.epoch)
+
+    def insert_forgotten(self, record: Record) -> None:
+        """Store a reservation under an id that a restore has skipped. Its epoch has to fit between its neighbours."""
+        check_record(record)
+        if record.id > self.number("reservation") or self.get(record.id) is not None:
+            raise Conflict(f"the id {record.id} was not skipped, and may belong to another reservation")
+        earlier = next(self.find(Filter(to_id=record.id, newest=True)), record)
+        later = next(self.find(Filter(from_id=record.id)), record)
+        if not earlier.epoch <= record.epoch <= later.epoch:
+            raise Conflict(f"reservation {record.id} has epoch {record.epoch}, which is out of order")
+        self._store(record, {}, keys.reservation_rows(record))
+        self.count(record.state, 1)
         self.raise_number("epoch", record.epoch)
 
     def replace(self, record: Record) -> None:

@@ -41,6 +41,7 @@ class Reconciler:
     def reconcile(self, workloads: list[Workload], queued: Collection[str]) -> None:
         """Run one round with the workloads of a poll. The server still lacks a result for the ids in ``queued``."""
         listed = {each.workload_id for each in workloads}
+        self._reports.settled &= listed  # a workload that is queued again needs its result again
         self._leaving = {each.workload_id for each in workloads if each.to_delete or self._reuses_id(each)}
         for gwid in [gwid for gwid in self._tracked if gwid not in self._journal.workloads and gwid not in listed]:
             self._forget(gwid)

@@ -25,6 +25,9 @@ CREATE TABLE IF NOT EXISTS reservation (
 );
 CREATE INDEX IF NOT EXISTS unverified ON reservation (tid) WHERE digest = '';
 CREATE INDEX IF NOT EXISTS with_text ON reservation (id) WHERE json <> '';
+CREATE TABLE IF NOT EXISTS first_text (
+    id INTEGER, tid INTEGER, created INTEGER, json TEXT, PRIMARY KEY (id, tid, created)
+);
 CREATE TABLE IF NOT EXISTS signature (signature TEXT PRIMARY KEY, id INTEGER, tid INTEGER, created INTEGER);
 CREATE TABLE IF NOT EXISTS workload (gwid TEXT PRIMARY KEY, id INTEGER, tid INTEGER, created INTEGER);
 CREATE TABLE IF NOT EXISTS sealed (digest TEXT PRIMARY KEY, tid INTEGER);
@@ -124,6 +127,14 @@ class TrustStore:
         self._database.execute("REPLACE INTO reservation VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?)", (*origin, *text))
         self._database.execute("INSERT OR IGNORE INTO signature VALUES (?, ?, ?, ?)", (text.signature, *origin))
 
+    def first_json(self, origin: Origin) -> str:
+        """Return the text with which a changed reservation was registered; empty if it was not kept."""
+        row = self._row("SELECT json FROM first_text WHERE id = ? AND tid = ? AND created = ?", *origin)
+        return "" if row is None else str(row[0])
+
+    def keep_first_json(self, origin: Origin, json: str) -> None:
+        self._database.execute("REPLACE INTO first_text VALUES (?, ?, ?, ?)", (*origin, json))
+
     def origin_of_signature(self, signature: str) -> Origin | None:
         row = self._row("SELECT id, tid, created FROM signature WHERE signature = ?", signature)
         return None if row is None else Origin(*row)
@@ -140,6 +151,7 @@ class TrustStore:
         """Forget a workload, and erase the texts that no workload needs, as they contain environment variables."""
         self._database.execute("DELETE FROM workload WHERE gwid = ?", (gwid,))
         needed = "SELECT id, tid, created FROM workload"
+        self._database.execute(f"DELETE FROM first_text WHERE (id, tid, created) NOT IN ({needed})")  # noqa: S608 - no input
         self._database.execute(
             f"UPDATE reservation SET json = '' WHERE json <> '' AND (id, tid, created) NOT IN ({needed})"  # noqa: S608 - no input
         )

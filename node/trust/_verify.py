@@ -16,7 +16,7 @@ from ...errors import InputError, NotFound, PermissionDenied, Unavailable
 from ...models.documents import Data, Reservation
 from ...models.manager import Manager
 from ...models.replies import ReservationKeys, Revision
-from ...rules import Case, Purpose, with_fields
+from ...rules import Case, with_fields
 from ...schema import Registry, Schema, brief
 from ._store import TRUST_FILE, Customer, Origin, Text, TrustStore
 
@@ -79,6 +79,23 @@ class Trust:
                 return origin, text, _case_of(self._manager.registry, origin, text)
         return None
 
+    def get_text(self, origin: Origin) -> Text:
+        """Return the latest text of a reservation. Its ``json`` is empty if the node has not verified it."""
+        with self._store.transaction():
+            return self._store.text(origin) or Text(1, "")
+
+    def get_first_json(self, origin: Origin) -> str:
+        """Return the text with which a reservation was registered; empty if the node has not kept it."""
+        text = self.get_text(origin)
+        if text.number == 1:
+            return text.json
+        with self._store.transaction():
+            return self._store.first_json(origin)
+
+    def get_pinned_key(self, tid: int) -> str:
+        with self._store.transaction():
+            return self._store.customer(tid).key
+
     def forget(self, workload: Workload) -> None:
         """Record that a workload is deleted. The customer's pinned key and the replay protection stay."""
         with self._store.transaction():
@@ -130,11 +147,21 @@ class Trust:
                 if key:
                     self._store.pin(origin.tid, key, counter)
         workloads = rules.hand_out(_case_of(self._manager.registry, origin, text), self._node_id, self._schema())
+        if text.number > 1:
+            self._keep_first_json(origin)
         with self._store.transaction():
             self._store.keep_text(origin, text)
             for workload in workloads:
                 self._store.claim_sealed(_sealed_in(workload.content, self._node_id), origin.tid)
         return text
+
+    def _keep_first_json(self, origin: Origin) -> None:
+        """Keep the registered text of a reservation, which a restored server needs beside the latest one."""
+        first_json = self.get_first_json(origin)
+        if not first_json:
+            first_json = self._manager.reservation_keys(reservation_id=origin.reservation_id, first=True).json
+        with self._store.transaction():
+            self._store.keep_first_json(origin, first_json)
 
     def _check_is_new(self, origin: Origin, text: Text, base: str, known: Text | None) -> None:
         """Refuse a replay: a text of another reservation, or one that is older than the ``known`` one."""
@@ -241,19 +268,10 @@ def _revision_in(content: Mapping[str, Any]) -> tuple[rules.Stamp, int]:
 
 def _is_signed(key: str, origin: Origin, text: Text) -> bool:
     """Return whether a key has signed a text as its customer."""
-    is_first = text.number == 1
-    return bool(_KEY.fullmatch(key)) and bool(
-        rules.verify(
-            bytes.fromhex(key),
-            text.signature,
-            json=text.json,
-            purpose=Purpose.customer if is_first else Purpose.change,
-            reservation_id=origin.reservation_id,
-            tid=origin.tid,
-            forms=("bound", "plain") if is_first else ("bound",),
-            number=0 if is_first else text.number,
-        )
-    )
+    if not _KEY.fullmatch(key):
+        return False
+    raw_key = bytes.fromhex(key)
+    return bool(rules.verify_text(raw_key, text.signature, text.json, origin.reservation_id, origin.tid, text.number))
 
 
 def _successors(customer: Customer, history: ReservationKeys) -> Iterator[tuple[str, int]]:

@@ -16,7 +16,12 @@ from ._extending import apply_extension
 
 _TRUSTED = "accepted_as_trusted"
 ACCEPTED_AS_FREE = "accepted_as_free"
-ACCEPTED = {_TRUSTED: "the farmer trusts this customer", ACCEPTED_AS_FREE: "the farmer accepts whatever costs nothing"}
+ACCEPTED_AT_RECOVERY = "accepted_at_recovery"
+ACCEPTED = {
+    _TRUSTED: "the farmer trusts this customer",
+    ACCEPTED_AS_FREE: "the farmer accepts whatever costs nothing",
+    ACCEPTED_AT_RECOVERY: "it ran before the server was restored from a backup",
+}
 """The reason for each kind of acceptance. The keys appear in the history as its ``call``."""
 
 

@@ -110,6 +110,8 @@ def _list_due_deletions(case: Case, now: int) -> list[int]:
 
 
 def _list_due_suspensions(case: Case, now: int) -> list[int]:
+    if not case.terms.grace:
+        return []
     running = [farmer for farmer in case.running_farmers() if farmer not in case.terms.suspended]
     return [farmer for farmer in running if compute_stop_time(case, farmer) <= now]
 

@@ -31,7 +31,8 @@ def is_requested(case: Case, event: events.Answered, now: int) -> bool:
         )
     if case.terms.suspended and event.until <= now:
         raise make_conflict(case, f"would stay expired: an extension counts from its old end, {moment(earliest)}")
-    if earliest <= now and not case.terms.grace and not quorum(case.agreed_on(agreed=()), Purpose.extend).reached:
+    keeps_data = case.terms.grace or any(until > now for until in case.terms.kept.values())
+    if earliest <= now and not keeps_data and not quorum(case.agreed_on(agreed=()), Purpose.extend).reached:
         raise make_conflict(case, "would end at once: it only runs on for the request that its co-signers agreed to")
     return True
 

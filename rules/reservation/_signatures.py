@@ -5,6 +5,7 @@ import hashlib
 import json
 import re
 from collections.abc import Collection, Iterable, Mapping
+from functools import partial
 from typing import Literal, TypeAlias
 
 import base58
@@ -317,3 +318,11 @@ def _make_report_error(report: Report, node_id: str, *, keyless: bool) -> Permis
         message = f"the result has no signature (hex of 128 digits, or base64 of 64 bytes) of {node}"
         return PermissionDenied(message, path=path, advice=node, next_step=f"{node}; sign it with --key KEY")
     return PermissionDenied(f"the result does not verify with the key of {node}", path=path)
+
+
+def verify_text(key: bytes, signature: str, text: str, reservation_id: int, tid: int, revision: int) -> Verification:
+    """Verify that a key has signed the text of a revision as its customer. Revision 1 is the registered text."""
+    check = partial(verify, key, signature, json=text, reservation_id=reservation_id, tid=tid)
+    if revision == 1:
+        return check(purpose=Purpose.customer, forms=("bound", "plain"))
+    return check(purpose=Purpose.change, forms=("bound",), number=revision)

@@ -81,6 +81,11 @@ TABLE = (
     ),
     Endpoint("GET", "/attention", "reservations_attention"),
     Endpoint("POST", "/clock/confirm", "clock_confirm"),
+    Endpoint("GET", "/recovery", "recovery_get"),
+    Endpoint("PUT", "/recovery/nodes/{node_id}", "recovery_report"),
+    Endpoint("POST", f"/recovery{_RESERVATION}/adopt", "recovery_adopt"),
+    Endpoint("POST", f"/recovery{_RESERVATION}/discard", "recovery_discard"),
+    Endpoint("POST", "/recovery/confirm", "recovery_confirm"),
     Endpoint(
         "GET",
         _RESERVATION,

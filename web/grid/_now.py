@@ -52,7 +52,8 @@ def now_page(page: PageRequest) -> PageData:
     counts = page.attention.counts
     is_all = "all" in page.request.query_params
     listed = page.calls.reservations_attention(limit=NO_LIMIT).actors if is_all else attention.actors
-    listed = [actor for actor in listed if actor.does != "outage"]  # the row of the farmer says it
+    # The row of the farmer tells of an outage, and no reservation waits for a comparison.
+    listed = [actor for actor in listed if actor.does not in ("outage", "compare_payments")]
     actors = [actor for actor in listed if actor.urgent or actor.nodes or actor.does in _DOES]
     shown = actors[: _MAX_ROWS if is_all else _FIRST_ROWS]
     first = next((actor for actor in actors if actor.until), None)

@@ -31,6 +31,8 @@ _DID = {
     "nodes_remove": "marked a machine as lost",
     "workloads_list": "came back after it was marked as lost",
     "clock_confirm": "confirmed the clock after an outage, so its data is kept longer",
+    "recovery_adopt": "brought it back from its machines, after the server was restored",
+    "deletion_postponed": "passed, but its data is kept while the server recovers from a backup",
     HOLD_RELEASED: "passed, so this unpaid order no longer holds room, names and ports",
     SUSPENDED: "passed, so it stopped, and kept its data",
     ASSUMED: "had a day to remove a part, and never reports that",

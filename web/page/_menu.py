@@ -5,7 +5,15 @@ from typing import NamedTuple
 from ._site import PageRequest
 
 FARMERS_TASKS = frozenset(
-    ("sign_farmer", "sign_extend_paid", "sign_change_paid", "refund", "nodes_approve", "node_offline")
+    (
+        "sign_farmer",
+        "sign_extend_paid",
+        "sign_change_paid",
+        "refund",
+        "nodes_approve",
+        "node_offline",
+        "compare_payments",
+    )
 )
 """The tasks that Farm lists. Apps has all others."""
 

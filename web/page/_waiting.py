@@ -90,6 +90,9 @@ def _machines(page: PageRequest, actor: AttentionActor, _tid: int) -> Iterator[T
         if actor.does == "nodes_approve":
             note = f"It gets no orders at {farm} until it is approved."
             yield Task("node", f"Is the machine {name} yours?", note, "Approve…", f"{path}/approve", path)
+        elif actor.does == "compare_payments":
+            note = "The server was restored from a backup. Confirm again what only your account shows."
+            yield Task("pay", "Compare your payments", note, "View…", "/farm#earnings", "/farm#earnings")
         else:
             head = f"The machine {name} does not answer"
             seconds = page.offline_for(node_id)

@@ -17,6 +17,7 @@ from ..._lazy import actors, bcdb, rules
 from ..._session import Session
 from ..._text import describe_mapping
 from ._progress import show_progress
+from ._recovery import AFTER_RESTORE
 
 Archive = Annotated[str, Argument(metavar="FILE", help="An archive; - is stdin.")]
 Source = Annotated[str, Argument(metavar="FROM", help="The source.")]
@@ -72,7 +73,10 @@ def export(session: Session, file: NewFile) -> None:
 
 @command("bcdb import", "backup.bcdb --store new", "zstd -dc backup.zst | workloadmanager bcdb import -")
 def import_archive(session: Session, file: Archive) -> None:
-    """Import an archive into an empty store: all of it, or nothing."""
+    """Import an archive into an empty store: all of it, or nothing.
+
+    If the grid has been in use since the export, run `recovery begin` before you start the server.
+    """
     if Path(file).is_dir():
         raise InputError(f"{file} is a folder, not an archive; use bcdb restore for a backup")
     with open_input(file) as stream, session.store(new=True) as store, show_progress(session, "Importing") as progress:
@@ -151,6 +155,8 @@ def restore(session: Session, file: Backups) -> None:
         f"Restored {target}{chosen}, verified: reservations {made.reservations:,}, last id {made.last_id}, "
         f"documents {made.documents:,}.",
     )
+    if not session.as_json:
+        sys.stderr.write(f"{AFTER_RESTORE} Start the server, and then run `workloadmanager recovery show`.\n")
 
 
 @command("bcdb compact")

@@ -41,6 +41,7 @@ DOES = {
     "end": "extend what ends soon, or copy its data",
     "nodes_approve": "approve nodes",
     "node_offline": "bring nodes back online",
+    "compare_payments": "compare `farm earnings` with the payments received",
 }
 """The actions by the call that performs them."""
 DOES_FREE = {
@@ -66,8 +67,8 @@ def _first(things: Sequence[object], number: int) -> str:
 
 def _does(actor: AttentionActor) -> str:
     action = (DOES | DOES_FREE if actor.free else DOES).get(actor.does, actor.does)
-    if nodes := actor.nodes:
-        return f"{action}: {_first([node_id[:SHORT_ID] for node_id in nodes], actor.number)}"
+    if actor.nodes and actor.does != "compare_payments":
+        return f"{action}: {_first([node_id[:SHORT_ID] for node_id in actor.nodes], actor.number)}"
     return action
 
 
@@ -99,7 +100,12 @@ def attention(session: Session) -> None:
     something and is offline.
     """
     reply = session.manager.reservations_attention()
-    session.rows(reply, reply.actors, columns=COLUMNS, empty="Nobody has to act.")
+    empty = "The operator has to act." if reply.recovery else "Nobody has to act."
+    session.rows(reply, reply.actors, columns=COLUMNS, empty=empty)
+    if reply.recovery:
+        session.note(reply.recovery)
+        if session.may_act_as("operator"):
+            session.next_step("recovery show")
     if reply.clock:
         session.note(reply.clock)
         if session.may_act_as("operator"):

@@ -9,6 +9,7 @@ from support.revisions import offer_change
 from support.world import GUEST, OPERATOR, STRANGER, World, key_of
 
 from workloadmanager.actors import Caller, Role
+from workloadmanager.bcdb import mark_restored
 from workloadmanager.directory import PREFERENCES, Preferences
 from workloadmanager.errors import WorkloadManagerError
 from workloadmanager.rules import WorkloadKind, digest_of
@@ -24,6 +25,11 @@ reservation_register            yes yes -   -   yes -   -   -
 reservation_list                yes yes yes yes yes yes yes -
 reservations_attention          yes yes yes yes yes yes yes -
 clock_confirm                   yes -   -   -   -   -   -   -
+recovery_get                    yes -   -   -   -   -   -   -
+recovery_report                 yes yes yes -   -   -   -   -
+recovery_adopt                  yes -   -   -   -   -   -   -
+recovery_discard                yes -   -   -   -   -   -   -
+recovery_confirm                yes -   -   -   -   -   -   -
 reservation_get                 yes yes yes yes yes yes yes -
 reservation_delete              yes -   -   -   -   -   -   -
 sign_customer                   yes yes yes yes yes yes yes yes
@@ -275,7 +281,27 @@ def to_retry(world):
     return {"gwid": f"{one.id}-1", "delete_data": True}
 
 
+def to_recover(world):
+    """An order that its node runs, although a restored store has it as unpaid."""
+    one = world.register_signed()
+    world.manager.store.write(mark_restored)
+    origin = {"reservation_id": one.id, "customer_tid": one.customer_tid, "created": one.epoch}
+    entry = origin | {"revision": 1, "json": one.json, "signature": one.customer_signature}
+    world.call("recovery_report", node_id=world.north.node_id, reservations=[entry])
+    return {"reservation_id": one.id}
+
+
+def to_end_recovery(world):
+    """Nothing is forgotten."""
+    world.call("recovery_report", node_id=world.north.node_id)
+    return {}
+
+
 ABOUT_RUNNING = {
+    "recovery_report": lambda world: {"node_id": world.north.node_id},
+    "recovery_adopt": to_recover,
+    "recovery_discard": lambda world: to_recover(world) | {"delete_data": True},
+    "recovery_confirm": to_end_recovery,
     "sign_extend": lambda world: to_extend(world, "extend", world.alice),
     "sign_extend_paid": lambda world: to_extend(world, "extend-paid", world.frank),
     "sign_decline": to_decline,

@@ -1,0 +1,113 @@
+"""Tells the server which reservations this node has, so that a restored one can adopt them (``docs/recovery.md``)."""
+
+import logging
+import math
+import time
+from collections import defaultdict
+from collections.abc import Iterable, Sequence
+
+from ..client import Client, Entry, Workload
+from ..errors import InputError, Internal, NotFound, PermissionDenied
+from ..models.manager import Manager
+from ..rules import parse_gwid
+from .system._workload import revision_in, since_in
+from .trust._store import Origin, Text
+from .trust._verify import Trust
+
+logger = logging.getLogger(__name__)
+
+_INTERVAL = 600.0  # seconds between two reports
+_RECOVERY_INTERVAL = 10.0  # the same while the server lacks something, or the node is not approved
+
+
+class Inventory:
+    """The reports of one node."""
+
+    def __init__(self, manager: Manager, node_id: str, trust: Trust) -> None:
+        self._manager = manager
+        self._node_id = node_id
+        self._trust = trust
+        self._due = -math.inf
+        self._connections = 0  # how many the client had opened at the last report
+        self._discarded: set[Origin] = set()
+
+    def report(self, entries: Iterable[Entry]) -> None:
+        """Report if that is due, or if the client has connected again: the server may have been restored meanwhile."""
+        connections = self._manager.connections_opened if isinstance(self._manager, Client) else 0
+        if time.monotonic() < self._due and connections == self._connections:
+            return
+        self._discarded = set()
+        try:
+            is_settled = self._send(_group_by_reservation(entries))
+        except PermissionDenied:
+            is_settled = False
+        except NotFound:  # an older server lacks this call
+            is_settled = True
+        except (InputError, Internal) as error:
+            logger.warning("the server refuses the list of this node's reservations: %s", error)
+            is_settled = True
+        self._connections = connections
+        self._due = time.monotonic() + (_INTERVAL if is_settled else _RECOVERY_INTERVAL)
+
+    def list_discarded(self, entries: Iterable[Entry]) -> list[Workload]:
+        """Return the forgotten workloads that the operator has discarded, as a poll lists deletions."""
+        if not self._discarded:
+            return []
+        schema = self._manager.registry.get("tfgrid.workloads.reservation.workload.1")
+        reservations = _group_by_reservation(entries)
+        discarded = [entry for origin in sorted(self._discarded) for entry in reservations.get(origin, ())]
+        return [schema.convert({**entry.workload, "to_delete": True}) for entry in discarded]
+
+    def _send(self, reservations: dict[Origin, list[Entry]]) -> bool:
+        """Send the list, and the texts that the server asks for. Return whether it lacks nothing."""
+        texts = {origin: self._trust.get_text(origin) for origin in reservations}
+        summaries = {origin: _summarize(origin, text) for origin, text in texts.items()}
+        reply = self._manager.recovery_report(node_id=self._node_id, reservations=[*summaries.values()])
+        for origin, text in texts.items():
+            if origin.reservation_id in reply.wanted and text.json:  # one in each call, as texts can be large
+                whole = summaries[origin] | self._describe(origin, text, reservations[origin])
+                listed = summaries | {origin: whole}
+                self._manager.recovery_report(node_id=self._node_id, reservations=[*listed.values()])
+        self._discarded = {origin for origin in reservations if origin.reservation_id in reply.discarded}
+        return not reply.forgotten
+
+    def _describe(self, origin: Origin, text: Text, entries: Sequence[Entry]) -> dict[str, object]:
+        """Return what the server needs to store a reservation again."""
+        return {
+            "json": text.json,
+            "signature": text.signature,
+            "first_json": self._trust.get_first_json(origin),
+            "first_signature": entries[0].workload["signature"],
+            "customer_key": self._trust.get_pinned_key(origin.tid),
+            "versions": [_describe_version(entry, text) for entry in entries if entry.newest],
+        }
+
+
+def _group_by_reservation(entries: Iterable[Entry]) -> dict[Origin, list[Entry]]:
+    reservations = defaultdict[Origin, list[Entry]](list)
+    for entry in entries:
+        workload = entry.workload
+        if entry.is_verified and entry.state != "deleted" and workload["user"].isdecimal():
+            reservation_id = parse_gwid(workload["workload_id"]).reservation_id
+            reservations[Origin(reservation_id, int(workload["user"]), workload["created"])].append(entry)
+    return reservations
+
+
+def _summarize(origin: Origin, text: Text) -> dict[str, object]:
+    return {
+        "reservation_id": origin.reservation_id,
+        "customer_tid": origin.tid,
+        "created": origin.created,
+        "revision": text.number,
+        "since": text.since,
+    }
+
+
+def _describe_version(entry: Entry, text: Text) -> dict[str, int]:
+    """Return the latest version that the node has taken of a workload."""
+    content = (entry.wanted or entry.workload)["content"]
+    revision = revision_in(content)
+    if since_in(content) != entry.newest:  # it was rolled back, and the journal lacks the number of what failed
+        revision = text.number
+    workload_id = parse_gwid(entry.workload["workload_id"]).workload_id
+    return {"workload_id": workload_id, "revision": revision, "since": entry.newest}
