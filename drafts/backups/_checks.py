@@ -8,7 +8,7 @@ from ...errors import Conflict, NotFound, printable
 from ...models.documents import Reservation
 from ...models.manager import Manager
 from ...models.replies import ReservationWithStatus
-from ...rules import RECOVERY_FEATURE, VOLUMES_FOLDER, options_in, parse_gwid, report_of
+from ...rules import RECOVERY_FEATURE, VOLUMES_FOLDER, BuildRecord, options_in, parse_gwid, report_of
 from ...words import DAY, date, duration
 from ..finishing._images import ImageSettings
 from ..finishing._kept import has_copy, iter_boxes
@@ -95,6 +95,15 @@ def list_loose_folders(reservation: Reservation, version: Version) -> dict[str, 
     return found
 
 
+def list_code_folders(version: Version) -> dict[str, str]:
+    """Return the folders whose mount of the code is left out, by service. What the app writes there is on no volume."""
+    found = {}
+    for number, service in version.services.items():
+        if folders := BuildRecord.read(service.digests).code_folders:
+            found[service.options.get("name", str(number))] = printable(" and ".join(folders))
+    return found
+
+
 def warn_of_empty_folders(manager: Manager, copy: Version, original_id: int, sources: Sources) -> list[str]:
     """Return a warning for each service of a copy whose image keeps data in a folder that no snapshot has.
 
@@ -112,10 +121,13 @@ def warn_of_empty_folders(manager: Manager, copy: Version, original_id: int, sou
             folder for folder in declared if not any(map(PurePosixPath(folder).is_relative_to, mountpoints))
         ]:
             found[options.get("name", f"container {number}")] = printable(" and ".join(folders))
-    return [
+    warnings = [
         f"Warning: the data of {service} in {folders} is on no volume and in no snapshot, so it starts empty."
         for service, folders in found.items()
     ]
+    for service, paths in list_code_folders(copy).items():
+        warnings.append(f"Warning: what {service} has written beside its code in {paths} is in no snapshot.")
+    return warnings
 
 
 def warn_of_old_node(manager: Manager, version: Version) -> list[str]:

@@ -14,7 +14,7 @@ from ..revisions._data import HIDE_DATA
 from ..revisions._edits import RESUME, copy_current
 from ..revisions._matching import FIXED_KINDS
 from ..revisions._propose import Change, label_of, propose
-from ._checks import list_loose_folders
+from ._checks import list_code_folders, list_loose_folders
 from ._container import add_to_revision, carry_over
 from ._copy import Copy, renumber
 from ._repository import Repository
@@ -43,6 +43,10 @@ def check_movable(old: Present, agreed: Collection[str]) -> None:
         if service.lower() not in names:
             advice = f"mount a volume there with up, or give {HIDE_DATA} {service}"
             raise Conflict(f"the data of {service} in {folders} is on no volume, and would stay behind; {advice}")
+    for service, folders in list_code_folders(old.current).items():
+        if service.lower() not in names:
+            advice = f"if that is data, save it with workload export; then give {HIDE_DATA} {service}"
+            raise Conflict(f"what {service} has written beside its code in {folders} would stay behind; {advice}")
 
 
 def list_active(old: Present) -> set[int]:

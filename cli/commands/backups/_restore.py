@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from contextlib import suppress
 from dataclasses import dataclass
-from functools import cached_property
+from functools import cached_property, partial
 from time import time
 from typing import TYPE_CHECKING, Annotated
 
@@ -20,6 +20,7 @@ from ...reservations._changing import DryRun, HideData, Run, Yes, confirm
 from ...reservations._customer import OwnKey
 from ...reservations._ordering import is_placed, list_hosts, read_duration, read_requirements
 from ..customer._up_files import Owner
+from ..customer._workload_tools import list_written
 from ._backup import AppName, find_app, name_app
 from ._copying import (
     CopyOrder,
@@ -42,6 +43,7 @@ AT = 'A snapshot, or the last one up to a time in UTC, as "2026-12-24 18:00" or 
 FROM = "Take the snapshot from another app, or from the URL of a repository; a URL needs restic on this computer."
 NAME = "Restore into a new app with this name. It has no public names, and is stopped."
 DATA_ONLY = "In place: keep the present images and settings."
+DELETE_DATA = "In place: delete what a service has written beside its code, as web:/app; can be repeated."
 DISCARD_PRESENT = "In place: take no snapshot of the present data first, for example because the repository is full."
 
 
@@ -58,6 +60,7 @@ def restore(
     data_only: Annotated[bool, Option("--data-only", help=DATA_ONLY)] = False,
     discard_present: Annotated[bool, Option("--discard-present", help=DISCARD_PRESENT)] = False,
     hide_data: HideData = None,
+    delete_data: Annotated[list[str] | None, Option(metavar="SERVICE:FOLDER", help=DELETE_DATA)] = None,
     duration: NewDuration = "",
     gateway: NewGateway = "",
     backup: NewBackup = "",
@@ -85,11 +88,14 @@ def restore(
     if live and not name and not home.is_named:
         if duration or gateway or backup:
             raise InputError("--for, --gateway and --backup are for a new reservation; add --name, --node or --farm")
-        _restore_in_place(run, live, chosen, hide_data or (), data_only=data_only, discard_present=discard_present)
+        flags = _InPlace(key, hide_data or (), delete_data or (), data_only, discard_present)
+        _restore_in_place(run, live, chosen, flags)
     elif data_only or hide_data:
         raise InputError("--data-only and --hide-data are for a restore in place")
     elif discard_present:
         raise InputError("--discard-present is for a restore in place")
+    elif delete_data:
+        raise InputError("--delete-data is for a restore in place")
     elif name:
         _restore_as_copy(run, name.strip().lower(), chosen.source, home)
     elif target and (ordered := _find_ordered(session, target, home)):
@@ -117,15 +123,18 @@ class _Choice:
         return drafts.RestoreSource.from_app(manager, tid, self.keys, self.typed, self.at, int(time()))
 
 
-def _restore_in_place(
-    run: Run,
-    app: ReservationWithStatus,
-    chosen: _Choice,
-    hide_data: Sequence[str],
-    *,
-    data_only: bool,
-    discard_present: bool,
-) -> None:
+@dataclass
+class _InPlace:
+    """The flags of a restore in place."""
+
+    key: str
+    hide_data: Sequence[str]
+    delete_data: Sequence[str]
+    data_only: bool
+    discard_present: bool
+
+
+def _restore_in_place(run: Run, app: ReservationWithStatus, chosen: _Choice, flags: _InPlace) -> None:
     session = run.session
     reservation_id = app.reservation.id
     if reasons := describe_dead_node(session, app):
@@ -138,16 +147,23 @@ def _restore_in_place(
             finish(run, run.wait(app, only=list_own_workloads(app)))
         return
     change = drafts.restore_from(
-        present, run.customer, chosen.source, int(time()), data_only=data_only, discard_present=discard_present
+        present,
+        run.customer,
+        chosen.source,
+        int(time()),
+        data_only=flags.data_only,
+        discard_present=flags.discard_present,
     )
+    change = drafts.inspect_code_folders(change, partial(list_written, session, flags.key))
     run.show(change)
-    if discard_present:
+    if flags.discard_present:
         run.remark(["The app stops meanwhile. Its present data is deleted for good."])
     else:
         run.remark(["The app stops meanwhile. Its node first takes a snapshot of the present."])
     if run.ends_here(reservation_id):
         return
-    drafts.check_hidden_data(change, hide_data)
+    drafts.check_hidden_data(change, flags.hide_data)
+    drafts.check_code_folders(change, flags.delete_data)
     confirm(session, "Restore it?", yes=run.yes)
     reply = run.send(change)
     finish(run, run.wait(reply, only=list_own_workloads(reply)))

@@ -49,6 +49,7 @@ class Node:
         self.key = Key(bytes([100 + number]) * 32)
         self.is_on = True
         self.crashing = set()  # the services that fail at their start
+        self.down = set()  # the reservations whose containers end again after each start
         self.loose = {}  # the VOLUME folders without a volume, by service
         self.failure = ""  # of each further snapshot and restore
         self.apps = defaultdict(dict)  # the content of containers, by reservation and name
@@ -63,7 +64,7 @@ class Node:
         self.offer(FEATURES, **offer)
         hooks = {"deploy": self._deploy, "delete": self._delete, "describe": self._describe}
         self.agent = NodeAgent(
-            manager, key=self.key, change=lambda _, new: self._deploy(new), check=lambda _: "", **hooks
+            manager, key=self.key, change=lambda _, new: self._deploy(new), check=self._check, **hooks
         )
 
     def offer(self, features, **more):
@@ -118,6 +119,13 @@ class Node:
             assert not restore.source or self.grid.passwords[restore.source] == passwords["FROM_RESTIC_PASSWORD"]
             self.grid.rows[number] = list(self.grid.snapshots[restore.source or url, restore.snapshot])
             report["restored"] = restore.number
+
+    def _check(self, workload):
+        """Return why a container does not run; empty if it does."""
+        content = workload.content
+        if str(workload.type) == "container" and content["reservation_id"] in self.down and not is_stopped(content):
+            return "it ended with code 1"
+        return ""
 
     def _delete(self, workload):
         self.apps[workload.content["reservation_id"]].pop(options_in(workload.content).name, None)

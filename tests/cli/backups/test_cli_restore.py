@@ -188,3 +188,18 @@ def test_the_present_data_is_discarded_only_by_the_restore_that_asks_for_it(choi
     assert choir.north.options(2, "backup").restore.discard_present
     choir.sign("restore")
     assert not choir.north.options(2, "backup").restore.discard_present
+
+
+def test_neither_a_restore_nor_a_move_leaves_files_beside_the_code_behind_unasked(grid):
+    (grid.folder / "Dockerfile").write_text("FROM nginx\nCOPY . /app\n")
+    grid.edit("volumes: [files:/files,", "build: .\n    volumes: ['.:/app', files:/files,")
+    grid.sign("up --node north --backup vault --image web=shop:1")
+    restore = f"restore --at {grid.await_snapshot(2).snapshot_id}"
+    grid.sign("up --image web=shop:2 --delete-data web:/app")
+    assert "give --delete-data web:/app" in grid.sign(restore, status=1)
+    grid.sign(f"{restore} --data-only")
+    grid.sign(f"{restore} --delete-data web:/app")
+    assert "beside its code in /app is in no snapshot" in grid.sign("restore --name copy --node south --dry-run")
+    assert "give --hide-data web" in grid.sign("move --node south", status=1)
+    grid.sign("move --node south --hide-data web")
+    assert "give --delete-data web:/app" in grid.sign("up --image web=shop:3", status=1)

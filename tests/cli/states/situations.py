@@ -154,13 +154,10 @@ class Situation:
             signature = sign(FARMERS[tid], "farmer", json=text, reservation_id=self.id, tid=tid)
             self.manager.sign_farmer(reservation_id=self.id, tid=tid, signature=signature)
 
-    def fail(self):
-        """Deploy a container that crashes. Its node then pauses, as it would report each container as recovered."""
-        node = self.grid.north
-        node.crashing = {"web", ""}
-        self.deploy()
-        node.work()
-        node.is_on = False
+    def crash(self):
+        self.grid.north.down.add(self.id)
+        self.settle()
+        assert "error" in self.grid.status(self.id).summary
 
     def back_up(self):
         """Turn backups on without a file, as the dashboard does."""
@@ -232,7 +229,7 @@ STATES_OF_ALL = {
     "deleted": "deploy delete",
 }
 STATES = STATES_OF_ALL | {
-    "failed": "fail",
+    "failed": "deploy crash",
     "revised": "deploy revise",
     "reverted": "deploy revise_badly",
     "stopped": "deploy stop",
