@@ -94,10 +94,11 @@ def test_a_database_that_has_moved_since_the_backup_ends_as_one_copy_with_all_it
         choir.await_writes()
 
     def list_states(reservation_id):
-        return {each.status for each in choir.get_status(reservation_id).workloads if each.name in ("web", "db")}
+        workloads = choir.get_status(reservation_id).workloads
+        return {(each.status, each.stopped) for each in workloads if each.name in ("web", "db")}
 
-    until(lambda: (list_states(2), list_states(3)) == ({"stopped"}, {"ok"}), "one running copy")
-    assert "replaces" in choir.sign("start 2", status=1)
+    until(lambda: (list_states(2), list_states(3)) == ({("ok", True)}, {("ok", False)}), "one running copy")
+    assert "replace" in choir.sign("start 2", status=1)
     assert set(choir.acknowledged) <= set(choir.visit("/tokens"))
     choir.check_database()
 

@@ -10,6 +10,7 @@ from support.world import OPERATOR
 
 import workloadmanager
 from workloadmanager.actors import Request
+from workloadmanager.bcdb import mark_restored
 
 
 @pytest.fixture
@@ -56,6 +57,14 @@ def test_customer_and_farmer_get_amount_account_and_reference(grid, notify):
     grid.bring("pay", disks(grid, {grid.north: 100}))
     lines = "\nAmount: 10.00 EUR, to frank.3bot\nAccount: first bank\nReference: order 1\n"
     assert [lines in text for text in notify()] == [True, True]
+
+
+def test_a_farmer_hears_once_that_a_restored_server_may_lack_payments(grid, notify):
+    grid.subscribe(grid.frank)
+    grid.manager.store.write(mark_restored)
+    (text,) = notify()
+    assert "Compare your payments" in text
+    assert notify() == []
 
 
 def test_a_request_that_replaces_another_is_told_with_its_own_amount(grid, running, notify):

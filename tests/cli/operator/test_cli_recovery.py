@@ -1,0 +1,31 @@
+"""The commands that follow a restore of the store."""
+
+import pytest
+
+import workloadmanager
+
+from ..conftest import NODE
+
+
+@pytest.mark.usefixtures("deployed")
+def test_an_outdated_archive_keeps_its_ids_until_the_operator_marks_it(cli, folder):
+    cli("bcdb", "export", "all.bcdb")
+    store = ("--store", "imported")
+    cli("bcdb", "import", "all.bcdb", *store)
+    assert cli("farm", "add", "blue", "--farmer", "bob", *store, "--json").document["id"] == 2
+    assert "no restore" in cli("recovery", "confirm", *store).out
+
+    assert cli("recovery", "begin", *store).status == 0
+    assert cli("farm", "add", "red", "--farmer", "bob", *store, "--json").document["id"] > 10_000
+    assert NODE.node_id in cli("recovery", "show", *store).out
+    assert "recovery show" in cli("attention", *store).out
+
+    with workloadmanager.start(folder / "imported", packages=None) as manager:
+        entry = {"reservation_id": 2, "customer_tid": 1, "created": 1, "revision": 1}
+        manager.recovery_report(node_id=NODE.node_id, reservations=[entry])
+    assert "all of it" in cli("recovery", "show", *store).out
+    refused = cli("recovery", "adopt", *store)
+    assert (refused.status, "recovery discard" in refused.out) == (1, True)
+    assert "recovery discard 2 --delete-data" in cli("recovery", "discard", "2", *store).err
+    assert cli("recovery", "discard", "2", "--delete-data", *store).status == 0
+    assert "The recovery is over" in cli("recovery", "confirm", *store).out
