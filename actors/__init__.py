@@ -49,6 +49,9 @@ from .runtime._access import (
 )
 from .runtime._access import read_call as read_call  # "as" marks what is for the server alone
 from .runtime._actor import Actor, ActorStopped, Inbox, ask_async, ask_into
+from .runtime._admission import demote_outsider as demote_outsider
+from .runtime._admission import is_outsider as is_outsider
+from .runtime._admission import needs_admission as needs_admission
 from .runtime._call import CallActor, call_of
 from .runtime._call import calls_in as calls_in  # for the directory alone
 from .runtime._context import NAMED, Context, Directory, ManyNodes, ManyUsers, Phonebook, id_of

@@ -183,6 +183,12 @@ class Session(typer.Context):
         """The role that the server gives this session, as ``user:3``. Whoever opens the store is the operator."""
         return "operator" if self.server is None else self.client.role
 
+    def log_in_again(self, key_name: str) -> None:
+        """Go on in the same role with another key, after that has replaced the key of the login."""
+        login = Login(str(self.server), self.role, key_name, self.key)
+        self.client = self.with_resource(login.connect(key_flag="--login"))
+        self.handle_or_client = self.client
+
     def may_act_as(self, role: str) -> bool:
         """Return whether the user may have a role, to decide on a hint. A guest may be anybody."""
         return self.role in (role, "operator", "guest")

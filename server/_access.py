@@ -13,6 +13,7 @@ from ..directory import MAX_NODE_ID_LENGTH
 from ..errors import InputError, NotFound, Overloaded, PermissionDenied
 from ..rules import login_bytes, verifies
 from ..schema import NOT_SET, near_miss, shown
+from ._grants import Grant, Grants
 
 SESSION_LIFETIME = 12 * 3600
 """The lifetime of a session token, in seconds."""
@@ -59,7 +60,8 @@ class Access:
         self._key = random.token_bytes(32)
         self._secrets = {self._digest(secret.encode()): read_role(role) for role, secret in secrets.items()}
         self.has_secrets = bool(self._secrets)  # whether anybody can log in with a secret
-        self._sessions = OrderedDict[bytes, tuple[Caller, float]]()
+        self.grants = Grants(context)
+        self._sessions = OrderedDict[bytes, tuple[Grant, float]]()
         self._challenges = OrderedDict[str, Challenge]()
         self._failures: Counter[str] = Counter()  # failed logins in this window, by the client's host
         self._window_end = 0.0
@@ -100,20 +102,20 @@ class Access:
             remember(self._challenges, text, challenge)
         return challenge
 
-    async def by_signature(self, role: str, text: str, signature: str, *, host: str) -> Caller:
-        """Return the caller who signed the challenge with this text, over HTTP. ``host`` is as in `by_secret`."""
+    async def by_signature(self, role: str, text: str, signature: str, *, host: str) -> Grant:
+        """Return the login of whoever signed the challenge with this text, over HTTP. ``host`` is as in `by_secret`."""
         challenge = self._challenges.pop(text, None)
         if challenge is None or challenge.role != role:
             raise PermissionDenied("there is no such challenge for this role; request a new one")
         try:
-            caller: Caller = await self._ask(LOGIN, self.verifier(challenge, signature))
+            grant: Grant = await self._ask(LOGIN, self.verifier(challenge, signature))
         except PermissionDenied:
             self._count_failure(host)
             raise
-        return caller
+        return grant
 
-    def verifier(self, challenge: Challenge | None, signature: str) -> Callable[[], Caller]:
-        """Return a function that verifies the signature and returns the caller. It may block: send it to `LOGIN`.
+    def verifier(self, challenge: Challenge | None, signature: str) -> Callable[[], Grant]:
+        """Return a function that verifies the signature and returns the login. It may block: send it to `LOGIN`.
 
         Raises:
             PermissionDenied: the challenge is missing or too old.
@@ -126,14 +128,16 @@ class Access:
             )
         return partial(self._verify, challenge, signature)
 
-    def _verify(self, challenge: Challenge, signature: str) -> Caller:
+    def _verify(self, challenge: Challenge, signature: str) -> Grant:
         caller = self._named(challenge.role)
         if not _SIGNATURE.fullmatch(signature):
             raise InputError("must be hex text of 128 digits", path="signature")
         raw = bytes.fromhex(signature)
-        if caller is None or not any(verifies(key, challenge.signed.encode(), raw) for key in self._keys(caller)):
-            raise PermissionDenied(f"the signature does not verify with the key of {challenge.role}", path="signature")
-        return caller
+        if caller is not None:
+            for key in self._keys(caller):
+                if verifies(key, challenge.signed.encode(), raw):
+                    return Grant(caller, key)
+        raise PermissionDenied(f"the signature does not verify with the key of {challenge.role}", path="signature")
 
     def _named(self, role: str) -> Caller | None:
         """Return the caller for a role with an id or a name, such as ``user:alice``; None for an unknown name."""
@@ -161,17 +165,20 @@ class Access:
             raise PermissionDenied("the server has no operator keys: set operator_keys", path="role")
         return self._operator_keys
 
-    def open_session(self, caller: Caller) -> str:
+    def open_session(self, grant: Grant) -> str:
         """Open a session, and return its token."""
         token = random.token_urlsafe(32)
-        session = caller, self._monotonic() + SESSION_LIFETIME
+        self.grants.watch(grant)
+        session = grant, self._monotonic() + SESSION_LIFETIME
         remember(self._sessions, self._digest(token.encode()), session, max_size=_MAX_SESSIONS)
         return token
 
     def by_token(self, token: str) -> Caller | None:
-        """Return the caller of a session, or None if the token is unknown or expired."""
-        caller, until = self._sessions.get(self._digest(token.encode()), (None, 0.0))
-        return caller if self._monotonic() < until else None
+        """Return the caller of a session, or None if the token is unknown, expired or revoked."""
+        grant, until = self._sessions.get(self._digest(token.encode()), (None, 0.0))
+        if grant is None or grant.is_revoked or self._monotonic() >= until:
+            return None
+        return grant.caller
 
     def close_session(self, token: str) -> None:
         """Close a session. An unknown token is ignored."""

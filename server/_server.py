@@ -39,6 +39,7 @@ logger = logging.getLogger(__name__)
 _OWN_FILES = 128  # open files besides the connections: the store, the log, listening sockets, rejected connections
 _LOG_INTERVAL = 60.0  # seconds between log lines for the same problem
 _SWEEP_INTERVAL = 1.0  # seconds between checks of the timeouts
+_KEY_INTERVAL = 1.0  # seconds between checks of the keys of logged-in users
 _ACCEPT_RETRY_INTERVAL = 1.0  # seconds
 _MAX_HALF_CLOSED = 64  # rejected connections that stay half open, so that their clients can read the error
 _HTTP_503 = b"HTTP/1.1 503 Service Unavailable\r\nRetry-After: 2\r\nConnection: close\r\nContent-Length: 0\r\n\r\n"
@@ -142,6 +143,7 @@ class Server:
         self.loop.set_exception_handler(_log_loop_error)
         accepting = [self.loop.create_task(self._accept(listener)) for listener in self._listeners]
         sweep = self.loop.create_task(self._sweep())
+        key_checks = self.loop.create_task(self._check_keys())
         web = self.loop.create_task(self.web.serve() if self.web else self.state.stopping.wait())
         web.add_done_callback(lambda _: self.state.stopping.set())  # both protocols end together
         self._ready.set_result(None)
@@ -158,6 +160,7 @@ class Server:
             await self.gedis.close()
             await web
             sweep.cancel()
+            key_checks.cancel()
             for client in self._half_closed:
                 client.close()
 
@@ -231,6 +234,25 @@ class Server:
                 self.web.sweep(self.state.monotonic())
             self._certificate.refresh()
             self._certificate.warn(self.state.context.clock())
+
+    async def _check_keys(self) -> None:
+        """End the logins of replaced keys at intervals, and the polls with which they still wait."""
+        failures = RateLimit(_LOG_INTERVAL)
+        while True:
+            await asyncio.sleep(_KEY_INTERVAL)
+            try:
+                callers = await self.state.access.grants.revoke_outdated()
+            except Exception as error:  # noqa: BLE001 - a host's own phonebook can raise anything
+                if failures.take() is not None:
+                    logger.warning("cannot check the keys of logged-in users: %s", in_words(error))
+                continue
+            if not callers:
+                continue
+            for connection in list(self.gedis.open):
+                connection.end_wait_of(callers)
+            for request in list(self.state.waiting.values()):
+                if request.caller in callers:
+                    request.end()
 
     def _close_listeners(self) -> None:
         listeners = self._listeners

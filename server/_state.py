@@ -10,7 +10,7 @@ from typing import Any
 
 import pykka
 
-from ..actors import CALLS, Call, CallActor, Caller, Context, Role, WaitingRequest, call_of
+from ..actors import CALLS, Call, CallActor, Caller, Context, Role, WaitingRequest, call_of, demote_outsider
 from ..address import Address
 from ..directory import DIRECTORY_CALLS, PHONEBOOK_CALLS
 from ..errors import NotFound
@@ -136,6 +136,7 @@ class ServerState:
 
     def health_for(self, caller: Caller) -> dict[str, Any]:
         """Return the health as plain data. Strangers see only whether the server is alive and ready. May block."""
+        caller = demote_outsider(self.context, caller)
         return self.health().as_dict() | ({"checks": []} if caller.role is Role.stranger else {})
 
     def one_page(self, arguments: Mapping[str, Any]) -> Mapping[str, Any]:

@@ -13,6 +13,7 @@ from ...errors import InputError, Problem, WorkloadManagerError
 from ...schema import NOT_SET
 from ._access import HOST, Access, Call, Caller, Request, check_access, read_call, schemas_of
 from ._actor import Actor
+from ._admission import admit_request
 from ._context import Context, id_of
 
 
@@ -74,7 +75,7 @@ class CallActor(Actor):
         if isinstance(message, Request):
             check_access(self._call, message.caller)
             arguments = message.arguments
-            self._caller = message.caller
+            self._caller = admit_request(self._context, self._call, message)
             if message.named:
                 message.named.update({name: id_of(self._context, name, each) for name, each in message.named.items()})
                 arguments = {**arguments, **message.named}

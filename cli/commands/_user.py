@@ -132,8 +132,11 @@ def edit_user(
     tid = drafts.user_of(session.manager, user)
     proof = _proof(session, tid, text, "edit", sign_with)
     old_public_key = session.manager.phonebook.get(tid).pubkey if key else ""
+    is_own_login = session.role == f"user:{tid}" and bool(session.option("login"))
     session.result(session.manager.users_edit(tid=tid, json=text, **proof))
     if key and old_public_key != public_key:
+        if is_own_login:
+            session.log_in_again(key)
         hand_over_secrets(session, tid, sign_with or session.keyring().name_of(old_public_key) or "", key)
 
 
@@ -181,10 +184,15 @@ def confirm_address(
 
 @command("user remove", "bob")
 def remove_user(session: Session, user: User, *, sign_with: SignWith = "") -> None:
-    """Remove a user who has no farm and no unfinished reservation."""
+    """Remove a user who has no farm and no unfinished reservation.
+
+    Her ended reservations stay, with all that she wrote into them.
+    """
     tid = drafts.user_of(session.manager, user)
     removed = session.manager.users_remove(tid=tid, **_proof(session, tid, "", "remove", sign_with))
     session.say(removed, f"User {removed.id} ({removed.name}) is removed; nobody else gets this id.")
+    session.note("Her ended reservations stay as the record of payments, with their texts and unsealed variables.")
+    session.note("Backups of the store keep her entry, and nodes that she used keep her name and public key.")
 
 
 class SignedChange(TypedDict, total=False):

@@ -7,7 +7,7 @@ from typing import Any, cast
 
 from msgspec.structs import asdict
 
-from ...actors import Page, Role, accept_waiting, check_numbers
+from ...actors import Page, Role, accept_waiting, check_numbers, is_outsider
 from ...bcdb import Transaction
 from ...errors import Conflict, InputError, NotFound, Problem
 from ...models.documents import FarmEntry, Location, Price
@@ -68,6 +68,8 @@ class FarmsRegister(EntryCall):
 class FarmsGet(EntryCall):
     """Return a farm by its id or by its name.
 
+    At a grid without newcomers, a node that is not approved gets only the id.
+
     Errors: ``input`` if neither or both are given; ``not_found`` if there is no such farm.
 
     ```in
@@ -83,7 +85,10 @@ class FarmsGet(EntryCall):
     def farms_get(self, *, farm_id: int | None = None, name: str = "") -> FarmEntry:
         if (farm_id is None) == (name == ""):
             raise InputError("give either farm_id or name", path="farm_id")
-        return self._directory.find_farm(name) if farm_id is None else self._directory.get_farm(farm_id)
+        farm = self._directory.find_farm(name) if farm_id is None else self._directory.get_farm(farm_id)
+        if is_outsider(self._context, self._caller):
+            return self._directory.farms.new(id=farm.id)
+        return farm
 
 
 class FarmsList(EntryCall):

@@ -5,11 +5,12 @@ from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 from typing import NoReturn
 
-from ...actors import Role
+from ...actors import Role, needs_admission
 from ...bcdb import next_origin, origin_name
 from ...errors import InputError, PermissionDenied, WorkloadManagerError
 from ...schema import brief
 from ...words import DAY
+from .._grants import Grant
 from .._state import MAX_NAME_LENGTH, Route
 from ._own_calls import OWN_CALLS
 from ._resp import OK, PONG, Format, Reply, bulk, reply, verbatim
@@ -107,7 +108,7 @@ def _log_in(session: Session, argv: list[bytes]) -> None:
         return  # nodes of 2019 send AUTH if their address has a user, and give up if it is refused
     role = argv[0].decode(errors="surrogateescape") if len(argv) > 1 else ""
     try:
-        session.caller = access.by_secret(argv[-1], role)
+        session.log_in(Grant(access.by_secret(argv[-1], role)))
     except PermissionDenied as error:
         if access.has_secrets:
             session.count_failed_login()
@@ -187,7 +188,7 @@ def _info(session: Session, argv: list[bytes]) -> bytes:
             "uptime_in_days": uptime // DAY,
         }
     }
-    if session.caller.role is not Role.stranger:
+    if session.caller.role is not Role.stranger and not needs_admission(state.context, session.caller):
         sections |= state.info()
     names = {argument.decode("ascii", "replace").lower() for argument in argv}
     if not names or names & {"all", "default", "everything"}:

@@ -5,12 +5,13 @@ from __future__ import annotations
 import asyncio
 import logging
 from collections import deque
+from collections.abc import Container
 from contextlib import suppress
 from itertools import count
 from time import perf_counter
 from typing import cast
 
-from ...actors import Role, WaitingRequest
+from ...actors import Caller, Role, WaitingRequest
 from ...address import Address
 from ...errors import InputError, Overloaded, WorkloadManagerError
 from .._state import STOP_TIMEOUT, ServerState
@@ -183,6 +184,11 @@ class Connection(asyncio.Protocol):
         self._update_flow_control()
 
     resume_writing = process_commands  # the client has read most of its replies
+
+    def end_wait_of(self, callers: Container[Caller]) -> None:
+        """End a long poll if one of some callers has made it."""
+        if self._waiting is not None and self._waiting.caller in callers:
+            self._end_wait()
 
     def _end_wait(self) -> None:
         """End a long poll, so that it is answered now."""

@@ -10,10 +10,11 @@ from typing import Any, TypeAlias
 
 import msgspec
 
-from ...actors import Access, Caller, read_call, schemas_of, sees_queues
+from ...actors import Access, read_call, schemas_of, sees_queues
 from ...errors import InputError, NotFound, PermissionDenied, Problem
 from ...schema import NOT_SET, NOT_SET_64, Property, Schema, brief, near_miss, shown
 from .._access import LOGIN, WATCH
+from .._grants import Grant
 from .._state import OWN_NAMESPACE, Route, ServerState
 from ._resp import Encode, read_payload
 from ._session import Pending, Session
@@ -172,9 +173,9 @@ def _answer(session: Session, encode: Encode, *, signature: str) -> Pending:
     session.challenge = None
     verify = session.state.access.verifier(challenge, signature)
 
-    def enter(caller: Caller) -> bytes:
-        session.caller = caller
-        return encode({"role": str(caller)})
+    def enter(grant: Grant) -> bytes:
+        session.log_in(grant)
+        return encode({"role": str(grant.caller)})
 
     return Pending(actor=LOGIN, message=verify, encode=enter)
 

@@ -18,6 +18,7 @@ from ...actors import Caller, ErrorDetails, Request, Role, WaitingRequest, check
 from ...directory import MAX_NODE_ID_LENGTH
 from ...errors import PermissionDenied, WorkloadManagerError
 from .._access import LOGIN, Challenge, remember
+from .._grants import Grant
 from .._logs import log_unexpected
 from .._state import PAGED, Route, ServerState
 from ._resp import Encode, Format, error_line, json_reply, read_payload
@@ -66,9 +67,19 @@ class Session:
         self._failures = 0
         self.reset()
 
+    @property
+    def caller(self) -> Caller:
+        """Who the client is. After its key was replaced, it is no longer logged in."""
+        return self.anonymous if self._grant.is_revoked else self._grant.caller
+
+    def log_in(self, grant: Grant) -> None:
+        """Give the connection the role of a login."""
+        self._grant = grant
+        self.state.access.grants.watch(grant)
+
     def reset(self) -> None:
         """Reset everything but the count of failed logins."""
-        self.caller = self.anonymous
+        self._grant = Grant(self.anonymous)
         self.protocol = 2
         self.content = self.response = Format.auto  # of payloads, and of replies
         self.name = ""  # set by CLIENT SETNAME

@@ -13,7 +13,7 @@ import msgspec
 from starlette.requests import Request
 from starlette.responses import Response, StreamingResponse
 
-from ...actors import ASSUMED, ELSEWHERE, Caller, Context, Happened, Role, id_of, sees_queues
+from ...actors import ASSUMED, ELSEWHERE, Caller, Context, Happened, Role, id_of, is_outsider, sees_queues
 from ...bcdb import Reader, Record, origin_name
 from ...errors import InputError, Overloaded, PermissionDenied, Problem, WorkloadManagerError
 from ...rules import OFFLINE_AFTER, NextAction
@@ -205,6 +205,8 @@ class Streams:
         host = host_of(request)
         if caller.role is Role.stranger:
             raise PermissionDenied("log in to see events")
+        if await asyncio.to_thread(is_outsider, self._state.context, caller):
+            raise PermissionDenied("the farmer of this node has to approve it before it sees events")
         given, problems = read_query(request, EVENTS, self._state)
         if not re.fullmatch(r"[0-9]{1,18}", given.setdefault("reservation_id", "0")):
             problems.append(Problem("must be a whole number", "reservation"))
@@ -233,10 +235,10 @@ class Streams:
             number = _last_seen(request, log)
             due = 0.0
             while not self._state.stopping.is_set():
+                if caller_of(request, self._state) != subscription.caller:
+                    break
                 text = b""
                 if monotonic() >= due:
-                    if caller_of(request, self._state) != subscription.caller:
-                        break
                     due = monotonic() + _KEEPALIVE_INTERVAL
                     text = b":\n" + (b"id: %b\n" % origin_name(number).encode() if number >= 0 else b"") + b"\n"
                 events = log.after(number)

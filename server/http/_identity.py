@@ -14,6 +14,7 @@ from ...address import Address, is_loopback
 from ...errors import InputError, PermissionDenied
 from ...schema import brief
 from .._access import SESSION_LIFETIME
+from .._grants import Grant
 from .._state import ServerState
 from ..gedis import string_arguments
 from ._requests import RouteSpec, problem, read_body, reply_with
@@ -144,11 +145,11 @@ def session_routes(state: ServerState) -> list[RouteSpec]:
     async def log_in(request: Request) -> Response:
         """Log in with a signed challenge."""
         role, text, signature = await _required_strings(request, "role", "challenge", "signature")
-        caller = await state.access.by_signature(role, text, signature, host=host_of(request))
-        token = state.access.open_session(caller)
+        grant = await state.access.by_signature(role, text, signature, host=host_of(request))
+        token = state.access.open_session(grant)
         until = state.context.clock() + SESSION_LIFETIME
         expires = datetime.fromtimestamp(until, UTC).strftime("%Y-%m-%dT%H:%M:%SZ")
-        reply = reply_with(request, {"token": token, "role": str(caller), "expires": expires})
+        reply = reply_with(request, {"token": token, "role": str(grant.caller), "expires": expires})
         return _with_cookie(request, state, reply, token)
 
     async def whoami(request: Request) -> Response:
@@ -182,7 +183,7 @@ def log_in_browser(request: Request, state: ServerState, secret: str, reply: Res
     """Log in a browser with a secret, and add the session cookie to the reply."""
     if not _is_private(request, state):
         raise PermissionDenied("this connection is not encrypted; log in over https:// or on the server's own machine")
-    token = state.access.open_session(state.access.by_secret(secret.encode(), host=host_of(request)))
+    token = state.access.open_session(Grant(state.access.by_secret(secret.encode(), host=host_of(request))))
     return _with_cookie(request, state, reply, token)
 
 

@@ -20,7 +20,7 @@ from starlette.routing import BaseRoute
 from starlette.types import ASGIApp, Message, Receive, Scope, Send
 from uvicorn.protocols.http.h11_impl import H11Protocol
 
-from ...actors import HOST, Caller, sees_queues
+from ...actors import HOST, Caller, demote_outsider, sees_queues
 from ...address import Address
 from ...errors import PermissionDenied
 from ...host import CONTENT_TYPE
@@ -183,7 +183,7 @@ def http_app(state: ServerState) -> Starlette:
         contact=state.http.contact,
         context=state.context,
         ask=state.calls.ask,
-        who=lambda request: caller_of(request, state),
+        who=lambda request: demote_outsider(state.context, caller_of(request, state)),
         log_in=lambda request, secret, reply: log_in_browser(request, state, secret, reply),
         log_out=lambda request, reply: end_session(request, state, reply),
         health=state.health,

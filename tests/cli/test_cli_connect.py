@@ -221,3 +221,13 @@ def test_a_server_of_another_version_can_name_any_next_command_or_none(cli, sent
         finished = cli("reservation", "get", "1", "--connect", address)
     assert finished.err.splitlines()[0] == "workloadmanager: there is none"
     assert [line.partition(" --connect")[0] for line in finished.err.splitlines()[1:]] == printed
+
+
+@pytest.mark.usefixtures("keys")
+def test_a_user_replaces_the_key_with_which_she_is_logged_in(cli, running):
+    for name in ("hanna", "hanna-2"):
+        cli("key", "new", name, "--no-passphrase")
+    cli("user", "add", "hanna", "--connect", running)
+    at = ("--connect", running, "--role", "user:hanna", "--login")
+    assert cli("user", "edit", "hanna", "--key", "hanna-2", "--sign-with", "hanna", *at, "hanna").status == 0
+    assert [cli("user", "list", *at, key).status for key in ("hanna", "hanna-2")] == [1, 0]

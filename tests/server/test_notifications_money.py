@@ -61,6 +61,7 @@ def test_customer_and_farmer_get_amount_account_and_reference(grid, notify):
 
 def test_a_farmer_hears_once_that_a_restored_server_may_lack_payments(grid, notify):
     grid.subscribe(grid.frank)
+    grid.call("workloads_list", node_id=grid.north.node_id)
     grid.manager.store.write(mark_restored)
     (text,) = notify()
     assert "Compare your payments" in text

@@ -261,3 +261,8 @@ def test_a_node_that_adds_itself_is_approved_and_shows_what_it_offers(cli, serve
     assert not cli("node", "show", key.node_id, "--json").document["waits"]
     assert "gets no new reservations" in cli("node", "approve", key.node_id, "--revoke").out
     assert cli("node", "show", key.node_id, "--json").document["waits"]
+
+
+@pytest.mark.usefixtures("grid")
+def test_the_removal_of_a_user_says_what_stays(cli):
+    assert "ended reservations stay" in cli("user", "remove", "bob").out

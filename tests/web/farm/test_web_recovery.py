@@ -9,7 +9,8 @@ FARMER = "mallory-0123456789-abcdef"
 
 
 def test_a_farmer_is_asked_to_compare_payments_until_the_operator_confirms(new_world, get_new_page):
-    new_world.machine("east", new_world.mallory)
+    east = new_world.machine("east", new_world.mallory)
+    new_world.call("workloads_list", node_id=east.node_id)
     set_prices(new_world, farm_id=4)
     new_world.manager.store.write(mark_restored)
     assert "Compare your payments" in get_new_page("/farm", secret=FARMER)

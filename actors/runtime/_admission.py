@@ -1,0 +1,66 @@
+"""What a node may do at a grid without newcomers before anybody has admitted it (``docs/access.md``).
+
+Anybody can make a key, log in with it as a node, and add that node to a farm. So such a login proves no membership.
+"""
+
+from ...bcdb import Filter
+from ...errors import PermissionDenied
+from ...rules import AVAILABLE
+from ._access import Access, Call, Caller, Request, Role
+from ._context import Context
+
+_STRANGER = Caller(Role.stranger)
+_OWN_CALLS = frozenset(
+    {
+        "farms_get",  # it returns only the id to such a node
+        "nodes_add",
+        "nodes_add_proof",
+        "nodes_join",
+        "nodes_offer",
+        "nodes_publish_interfaces",
+        "nodes_publish_wg_ports",
+        "nodes_update_reserved_capacity",
+        "nodes_update_total_capacity",
+        "nodes_update_used_capacity",
+        "nodes_uptime_update",
+        "workloads_list",
+    }
+)
+"""The calls with which a node joins, describes itself and waits for work. They show nothing of others."""
+
+
+def needs_admission(context: Context, caller: Caller) -> bool:
+    """Return whether the login of a caller is not enough to see the grid."""
+    return caller.role is Role.node and not context.settings.newcomers
+
+
+def is_outsider(context: Context, caller: Caller) -> bool:
+    """Return whether a caller needs admission, but is not approved and has never had a reservation. May block."""
+    if not needs_admission(context, caller):
+        return False
+    node_id = caller.node_id
+    is_listed = context.farmer_of(node_id) is not None
+    if is_listed and not context.availability_of([node_id]).get(node_id, AVAILABLE).waits:
+        return False
+    with context.store.read() as reader:
+        return not any(reader.find_ids(Filter(node_id=node_id)))
+
+
+def demote_outsider(context: Context, caller: Caller) -> Caller:
+    """Return a stranger in place of an outsider, and any other caller unchanged. May block."""
+    return _STRANGER if is_outsider(context, caller) else caller
+
+
+def admit_request(context: Context, call: Call, request: Request) -> Caller:
+    """Return as whom a request is answered. Refuse an outsider who asks for more than a stranger may."""
+    caller = request.caller
+    if not needs_admission(context, caller):
+        return caller
+    reads_own_entry = call.name == "nodes_get" and request.arguments.get("node_id") == caller.node_id
+    is_own = (call.name in _OWN_CALLS or reads_own_entry) and not request.named
+    if is_own or not is_outsider(context, caller):
+        return caller
+    if call.access is Access.anybody and not request.named:
+        return _STRANGER
+    message = f"{call.name} is for the members of this grid; the farmer of this node has to approve it first"
+    raise PermissionDenied(message, next_step=f"node approve {caller.node_id}")
