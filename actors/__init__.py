@@ -79,6 +79,8 @@ from .transactions._reading import catch_up as catch_up  # for the server alone
 from .transactions._reading import current_tasks as current_tasks
 from .transactions._reading import reading as reading  # for the directory alone
 from .transactions._reading import reading_ledger as reading_ledger
+from .transactions._relatives import read_relatives as read_relatives
+from .transactions._relatives import read_successor_id as read_successor_id
 from .transactions._revisions import revisions_of as revisions_of  # for the dashboard
 from .transactions._status import payments_for
 from .transactions._status import warnings_for as warnings_for  # for the dashboard

@@ -260,7 +260,7 @@ class SignExtend(_AnsweringCall):
 
     Errors: ``input`` if the end is too far away; ``not_found`` if there is no such reservation or signer;
     ``permission`` if the signature does not verify, or the signer is not listed; ``conflict`` if the reservation does
-    not run, ends later already, has only lost nodes, or its customer asked for another end.
+    not run, ends later already, has only lost nodes or a gateway left, or its customer asked for another end.
     """
 
     def sign_extend(self, *, reservation_id: int, until: int, tid: int, signature: str) -> Future[object]:
@@ -354,14 +354,15 @@ class PaymentReturned(_CustomerCall):
     The workloads on this farmer's lost nodes are deleted then.
 
     Errors: ``not_found`` if there is no such reservation; ``permission`` for everybody but the customer and the
-    operator; ``conflict`` if the farmer owes no refund.
+    operator; ``conflict`` if the farmer owes no refund, or another ``amount``.
 
     ```in
     reservation_id = (I)   # the reservation
     tid = (I)              # the threebot id of the farmer
+    amount = (S)           # confirm only if this is the sum that the farmer owes, as 12.50 EUR
     ```
     """
 
-    def payment_returned(self, *, reservation_id: int, tid: int) -> Future[object]:
-        event = rules.PaymentReturned(tid, self._context.clock())
+    def payment_returned(self, *, reservation_id: int, tid: int, amount: str = "") -> Future[object]:
+        event = rules.PaymentReturned(tid, self._context.clock(), amount)
         return self._decide(self._context.documents.case(self._record(reservation_id)), event)

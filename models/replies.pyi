@@ -104,6 +104,7 @@ class Status(Protocol):
     kept_until: int
     replaces: int
     backup: StatusBackup
+    replaced_by: int
 
 class StatusWorkload(Protocol):
     workload_id: str
@@ -121,6 +122,7 @@ class StatusWorkload(Protocol):
     stopped: bool
     offline: bool
     suspended: bool
+    ended: bool
 
 class StatusSite(Protocol):
     name: str

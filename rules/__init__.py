@@ -137,6 +137,7 @@ from .money._payments import build_payment as build_payment
 from .money._prices import Tariff, names_by_node, prices_of
 from .money._prices import recover_rates as recover_rates  # for the actors alone
 from .money._refunds import Refund, refunds_of
+from .money._refunds import describe_debt as describe_debt
 from .reservation._backups import BACKUP_FEATURE as BACKUP_FEATURE
 from .reservation._backups import DEFAULT_KEEP_DAYS as DEFAULT_KEEP_DAYS
 from .reservation._backups import GOOD_TAG as GOOD_TAG
@@ -181,8 +182,15 @@ from .reservation._options import (
 from .reservation._options import Backup as Backup
 from .reservation._options import Options as Options
 from .reservation._options import Restore as Restore
+from .reservation._partial_ends import has_only_gateways_left as has_only_gateways_left
 from .reservation._quorum import Quorum, can_extend, quorum, signers_of
 from .reservation._quorum import is_shell_allowed as is_shell_allowed
+from .reservation._relatives import STORE_LOGINS as STORE_LOGINS
+from .reservation._relatives import Relatives as Relatives
+from .reservation._relatives import get_store_host as get_store_host
+from .reservation._relatives import has_its_data as has_its_data
+from .reservation._relatives import is_store as is_store
+from .reservation._relatives import may_be_replaced as may_be_replaced
 from .reservation._reports import FULL as FULL
 from .reservation._reports import append_log_lines as append_log_lines
 from .reservation._reports import full_volumes as full_volumes
@@ -236,6 +244,8 @@ from .status._pulls import parse_pull as parse_pull
 from .status._sites import SiteStatus, site_statuses
 from .status._workloads import WorkloadStatus, outcome_of, statuses_of, summary_of, with_progress
 from .status._workloads import is_stopped as is_stopped
+from .status._workloads import list_ended_nodes as list_ended_nodes
+from .validation._end_warnings import warn_of_ends as warn_of_ends
 from .validation._known import (
     KnownEntries,
     Lookups,

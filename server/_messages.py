@@ -5,7 +5,7 @@ from decimal import Decimal
 from typing import NamedTuple
 from urllib.parse import quote
 
-from ..actors import APPROVE, COMPARE, OUTAGE, Context, NodeTask, payments_for
+from ..actors import APPROVE, COMPARE, OUTAGE, Context, NodeTask, payments_for, read_relatives, read_successor_id
 from ..directory import Preferences
 from ..rules import (
     PURPOSE_OF,
@@ -19,6 +19,7 @@ from ..rules import (
     describe_long_pause,
     full_volumes,
     get_changes,
+    has_only_gateways_left,
     is_free,
     is_stopped,
     label_of,
@@ -96,7 +97,7 @@ def task_part(context: Context, case: Case, task: Task) -> Part:
     title = f"Order {number}: {label.format(customer='the customer', farmers='the farmers')}"
     part = Part(title, facts, task_path(case, purpose, tid) if purpose else f"/reservations/{number}", details)
     if task.does == "end" and case.reservation.data_reservation.containers:
-        return _add_export(part, case)
+        return _add_export(context, part, case)
     return part
 
 
@@ -110,24 +111,32 @@ def _describe_backups(context: Context, case: Case) -> Iterator[str]:
         yield f"Its machine says that {long_pause}."
 
 
-def _add_export(part: Part, case: Case) -> Part:
+def _add_export(context: Context, part: Part, case: Case) -> Part:
     """Add to a part when the data of a reservation goes, and how its customer copies it."""
     reservation = case.reservation
     when = date(next_deadline(case)) if case.terms.grace else "its end"
     how = f"Its data is deleted at {when}. To copy a folder of a service to your computer, with your key file:"
     login = f"--role user:{reservation.customer_tid} --login ./KEY-FILE"
-    return part._replace(details=[how], command=f"workload export {reservation.id}/SERVICE FOLDER data.tar {login}")
+    details = [
+        f"It keeps the backups of order {app.reservation.id}, which runs until {date(app.ends)}."
+        for app in read_relatives(context, case).apps
+    ]
+    return part._replace(
+        details=[*details, how], command=f"workload export {reservation.id}/SERVICE FOLDER data.tar {login}"
+    )
 
 
-def suspension_part(case: Case) -> Part | None:
+def suspension_part(context: Context, case: Case) -> Part | None:
     """Return that a reservation has expired, and how to save it; None if it runs again, or is gone."""
-    if not case.terms.suspended:
+    if not case.terms.suspended or has_only_gateways_left(case):
         return None
     number = case.reservation.id
     facts = [f"Extend it before {date(next_deadline(case))}, and it starts again with its data."]
+    if successor_id := read_successor_id(context, case):
+        facts = [f"Order {successor_id} has replaced it, so it needs no extension."]
     what = "It has expired, and is stopped" if case.has_expired else "A part of it has expired"
     part = Part(f"Order {number}: {what}", facts, f"/reservations/{number}")
-    return _add_export(part, case) if case.reservation.data_reservation.containers else part
+    return _add_export(context, part, case) if case.reservation.data_reservation.containers else part
 
 
 def _plan(case: Case, proposal: Proposal) -> Iterator[str]:

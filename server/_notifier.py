@@ -21,6 +21,7 @@ from ..actors import (
     RateLimit,
     current_tasks,
     paying_tasks,
+    read_successor_id,
 )
 from ..bcdb import Reader, Transaction
 from ..directory import PREFERENCES, Preferences, preferences_in
@@ -268,7 +269,7 @@ class Notifier(pykka.ThreadingActor):
         with context.store.read() as reader:
             records = list(reader.get_each(sorted(due.reservation_ids)))
         for case in filter(None, map(context.documents.readable, records)):
-            tasks = tasks_of(case, now=now)
+            tasks = tasks_of(case, now=now, is_replaced=bool(read_successor_id(context, case)))
             for task in (*tasks, *paying_tasks(tasks, case.reservation.customer_tid)):
                 if task.who == str(tid) and task.does in TASK_LABELS and _wants(prefs, task.does):
                     current[_topic(case.reservation.id, task.does, case)] = task_part(context, case, task)
@@ -282,7 +283,7 @@ class Notifier(pykka.ThreadingActor):
         if not case or (news.kind == RUNS and (case.state is not NextAction.deploy or reverted(case))):
             return None
         if news.kind == SUSPENDED:
-            return suspension_part(case)
+            return suspension_part(self._context, case)
         return (revision_part if news.kind in REVISION_NEWS else news_part)(self._context, case, news)
 
     def _deliver(

@@ -63,6 +63,12 @@ def check_names(reader: Reader, customer_tid: int, sites: Sites, known: KnownEnt
     return problems
 
 
+def list_publishers(reader: Reader, customer_tid: int, name: str) -> list[int]:
+    """Return the ids of a customer's reservations that hold a name."""
+    holders = _read(reader, NAMES, _key(name))
+    return sorted({holder.reservation_id for holder in holders if holder.customer_tid == customer_tid} - {0})
+
+
 def update_names(transaction: Transaction, before: Case | None, after: Case, now: int) -> None:
     """Claim the names that a reservation holds now, and release those that it no longer holds."""
     old = _list_held(before)

@@ -11,8 +11,9 @@ from typing import Any, NamedTuple
 from msgspec.structs import replace
 
 from ...bcdb import Filter, Reader, Record, Transaction
-from ...rules import OPEN, NextAction, Task, ends_soon, tasks_of
+from ...rules import OPEN, NextAction, Task, ends_soon, may_be_replaced, tasks_of
 from ._documents import Documents
+from ._successors import find_successor_id
 
 REFUNDS = "reservation_refund"
 """The collection with an empty document for each reservation that is over, and has refunds due."""
@@ -68,6 +69,7 @@ class Tasks:
         self._rows: dict[int, list[tuple[list[Any], Any]]] = {}  # the rows of each reservation, with their lists
         self._changes_at: dict[int, int] = {}  # when the next task of a reservation begins, or becomes urgent
         self._timers: list[tuple[int, int]] = []  # the same as a heap, which also has outdated times
+        self._replaceable = defaultdict[int, set[int]](set)  # by customer; their tasks depend on their successors
 
     def update(self, reader: Reader, now: int) -> None:
         """Read what any process has changed, and what begins or becomes urgent by now."""
@@ -96,6 +98,10 @@ class Tasks:
             waiting.sort()
 
     def _read_again(self, reader: Reader, reservation_ids: set[int]) -> None:
+        if self._replaceable:
+            for record in reader.get_each(sorted(reservation_ids)):
+                if self._documents.read_terms(record).replaces:
+                    reservation_ids |= self._replaceable.pop(record.customer_tid, set())
         for reservation_id in reservation_ids:
             for rows, row in self._rows.pop(reservation_id, ()):
                 del rows[bisect_left(rows, row[:2], key=lambda each: each[:2])]
@@ -119,7 +125,10 @@ class Tasks:
         if documents.all_run(record):
             tasks = [ends_soon(record.customer_tid, record.epoch, record.deadline)]
         elif case := documents.readable(record):
-            tasks = tasks_of(case, since, now=_FOREVER)
+            if may_be_replaced(case):
+                self._replaceable[record.customer_tid].add(record.id)
+            is_replaced = bool(find_successor_id(documents, reader, case))
+            tasks = tasks_of(case, since, now=_FOREVER, is_replaced=is_replaced)
         first = min((time for task in tasks for time in (task.begins, task.urgent_from) if time > self.now), default=0)
         if first and first != self._changes_at.get(record.id):
             self._changes_at[record.id] = first

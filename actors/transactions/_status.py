@@ -11,6 +11,7 @@ from ..derived._borrowers import is_borrower
 from ..derived._updates import needs_backfill
 from ..runtime._context import Context
 from ._lost_nodes import offline_nodes
+from ._relatives import read_relatives, read_successor_id
 
 _PARTS = ("status.workload", "status.task", "status.price", "status.refund", "status.payment", "status")
 _OF_TASK = ("who", "does", "until", "done", "needed")
@@ -28,12 +29,14 @@ class _OfReplies(rules.Wording):
         return f"the farmer {self._context.name_of(tid)}"
 
 
-def warnings_for(context: Context, case: rules.Case, wording: rules.Wording) -> list[str]:
-    """Return the warnings of a reservation, which need not be stored yet."""
-    return _list_warnings(context, case, wording, offline_nodes(context, _running_nodes(case)))
+def warnings_for(context: Context, case: rules.Case, wording: rules.Wording, until: int = 0) -> list[str]:
+    """Return the warnings of a reservation, which need not be stored yet. ``until`` is an end to extend it to."""
+    return _list_warnings(context, case, wording, offline_nodes(context, _running_nodes(case)), until)
 
 
-def _list_warnings(context: Context, case: rules.Case, wording: rules.Wording, offline: Mapping[str, int]) -> list[str]:
+def _list_warnings(
+    context: Context, case: rules.Case, wording: rules.Wording, offline: Mapping[str, int], until: int
+) -> list[str]:
     """Return the same, given its `offline_nodes`."""
     if case.state > rules.NextAction.deploy:
         return []
@@ -46,9 +49,10 @@ def _list_warnings(context: Context, case: rules.Case, wording: rules.Wording, o
     names = context.names_of(offline) if offline else {}
     offline = {wording.node(node_id, names.get(node_id, "")): seen for node_id, seen in offline.items()}
     now = context.deadline_time() if case.terms.backups else 0
-    return rules.warnings_of(
+    warnings = rules.warnings_of(
         case, others, ran_before=ran_before, nodes=nodes, offline=offline, wording=wording, now=now
     )
+    return [*warnings, *rules.warn_of_ends(case, read_relatives(context, case), wording, until)]
 
 
 def _ran_before_clock(context: Context, reader: Reader, reservation: rules.Reservation) -> bool:
@@ -152,10 +156,14 @@ class Statuses:
         offline = self._find_offline(_running_nodes(case))
         statuses = rules.statuses_of(case, offline)
         workloads = [msgspec.convert(each, self._new_workload, from_attributes=True) for each in statuses]
+        successor_id = read_successor_id(self._context, case)
         tasks = [
             self._new_task(**{name: getattr(each, name) for name in _OF_TASK}, free=each.is_free)
-            for each in rules.tasks_of(case, now=self._now)
+            for each in rules.tasks_of(case, now=self._now, is_replaced=bool(successor_id))
         ]
+        warnings = []
+        if with_warnings:
+            warnings = _list_warnings(self._context, case, _OfReplies(self._context), offline, until)
         requests = case.terms.requests
         payments = [self._accounts.added_to(case, each) for each in rules.payments_of(settled, self._now)]
         status = self._new(
@@ -175,10 +183,11 @@ class Statuses:
             name=case.terms.name,
             revision=case.revision,
             waiting=case.proposal.number if case.proposal else 0,
-            warnings=_list_warnings(self._context, case, _OfReplies(self._context), offline) if with_warnings else [],
+            warnings=warnings,
             refunds=[self._new_refund(**msgspec.structs.asdict(each)) for each in rules.refunds_of(settled)],
             payments=[self._new_payment(**msgspec.to_builtins(each)) for each in payments],
             replaces=case.terms.replaces,
+            replaced_by=successor_id,
         )
         if case.terms.backups or case.backup_options:
             return rules.with_fields(status, backup=self._build_backup(case))

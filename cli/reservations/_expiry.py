@@ -35,6 +35,7 @@ def say_expired(session: Session, reply: ReservationWithStatus) -> None:
     """Say how long an expired reservation keeps its data, and how to save it. Say nothing of any other."""
     if reply.status.kept_until:
         session.note(f"It {describe_expiry(reply)}.", Style.WARNING)
+    if reply.status.kept_until and not reply.status.replaced_by:
         session.note(f"To extend it: {session.command_line(_write_extension(reply))}", "")
 
 

@@ -205,6 +205,8 @@ def after_deletion(session: Session, reply: ReservationWithStatus | None, by: st
     said = [f"The farmer {session.name_of(tid)} will have to return {owed}." for tid, owed in _refunds(status.refunds)]
     if forfeited := _describe_total((payment.forfeited, payment.currency) for payment in status.payments):
         said.append(f"{forfeited} are paid for time that will not run, and are not paid back.")
+        if any(workload.offline for workload in reply.status.workloads):
+            said.append("If its offline node is marked as lost later, the time from then on is paid back all the same.")
     elif not said and any(payment.state == "paid" for payment in status.payments):
         said.append("Nothing of what was paid for it is paid back.")
     if credit := total_of(payment for payment in status.payments if payment.state == "credit"):

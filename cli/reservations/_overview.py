@@ -69,6 +69,8 @@ def choose_verb(reservation: Reservation, reply: ReservationWithStatus | None) -
         return "is offline"
     if "lost" in found:
         return "has lost a node"
+    if rules.list_ended_nodes(reply.status.workloads):
+        return "has partly ended"
     if is_stopped(reply):
         return "is stopped"
     return "runs" if found == {"ok"} else "is starting"

@@ -111,6 +111,10 @@ def poll_until(session: Session, reservation_id: int, timeout: float, what: str)
     deadline = monotonic() + timeout
     for reply in _poll_status(session, reservation_id):
         yield reply
+        hosts = {container.node_id for container in reply.reservation.data_reservation.containers}
+        if reply.reservation.next_action not in rules.LIVE or hosts & rules.list_ended_nodes(reply.status.workloads):
+            message = f"reservation {reservation_id} has ended while it waited for {what}"
+            raise Conflict(message, next_step=f"reservation get {reservation_id}")
         if timeout and monotonic() > deadline:
             raise Unavailable(f"after {timeout:g} s, reservation {reservation_id} still waits for {what}")
         sleep(POLL_INTERVAL)
@@ -156,6 +160,7 @@ def follow(
             return
         if status and state == State.deploy and RUNNING in wanted:
             _refuse_absent_nodes(session, reservation_id, status)
+            _refuse_ended_parts(session, reservation_id, status)
         if not unserved or (status and any(workload.status == "pending" for workload in status.workloads)):
             last_try = monotonic() + NAME_TIMEOUT
         if unserved and state == State.deploy and monotonic() >= (deadline if timeout else last_try):
@@ -190,6 +195,21 @@ def _refuse_absent_nodes(session: Session, reservation_id: int, status: Status) 
         reasons = describe_absent_nodes(session, status.workloads)
         message = f"reservation {reservation_id} does not run in full: {reasons}; ask its farmer"
         raise Conflict(message, next_step=f"reservation get {reservation_id}")
+
+
+def _refuse_ended_parts(session: Session, reservation_id: int, status: Status) -> None:
+    """Raise if all that is left to wait for has ended."""
+    ended = rules.list_ended_nodes(status.workloads)
+    awaited = {workload.node_id for workload in status.workloads if workload.status == "pending"}
+    if not ended or not awaited <= ended:
+        return
+    names = session.manager.directory.names_of(ended)
+    nodes = ", ".join(sorted(names.get(node_id, node_id) for node_id in ended))
+    message = f"reservation {reservation_id} does not run in full: its part on {nodes} has ended"
+    error = Conflict(message, next_step=f"reservation get {reservation_id}")
+    for warning in status.warnings:
+        error.add_note(printable(as_sentence(warning)))
+    raise error
 
 
 def describe_absent_nodes(session: Session, workloads: Iterable[StatusWorkload]) -> str:

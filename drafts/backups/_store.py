@@ -9,7 +9,7 @@ from ...errors import Conflict, NotFound, printable
 from ...models.documents import Reservation
 from ...models.manager import Manager
 from ...models.replies import Status
-from ...rules import LIVE, File
+from ...rules import LIVE, STORE_LOGINS, File, list_ended_nodes
 from ...schema import near_miss
 from .._identity import list_reservations
 from ..inputs._options import WrittenOptions
@@ -23,7 +23,6 @@ from ._repository import REST_PASSWORD, Destination, Repository, name_repository
 
 STORE_IMAGE = "restic/rest-server:0.13.0"
 
-_LOGINS = "BACKUP_REPOSITORIES"
 _DELETED = "BACKUP_DELETED"
 _MAX_DELETED = 100  # names that are remembered, for a node that misses some revisions
 _PROGRAM = "/usr/local/bin/store"
@@ -59,23 +58,47 @@ class Store(NamedTuple):
     @property
     def repositories(self) -> list[str]:
         """The URLs of its repositories."""
-        logins = self.reservation.data_reservation.containers[0].environment[_LOGINS].split()
+        logins = self.reservation.data_reservation.containers[0].environment[STORE_LOGINS].split()
         return [f"{self.destination.url}/{login.partition(':')[0]}" for login in logins]
 
     def check_running(self) -> None:
         """Raise `Conflict` unless it can take backups now."""
+        self._check_not_ended()
         workloads = self.status.workloads
         is_absent = any(each.stopped or each.offline or each.status in ("waiting", "lost") for each in workloads)
         if is_absent:
             message = f"the store {self.name} does not run: {self.status.summary}"
             raise Conflict(message, next_step=f"reservation get {self.reservation.id}")
 
+    def _check_not_ended(self) -> None:
+        """Refuse a store that has expired, or has lost its data or its gateway, and say what helps."""
+        number = self.reservation.id
+        workloads = self.status.workloads
+        gateway_id = self.status.sites[0].node_id
+        ended_nodes = list_ended_nodes(workloads)
+        lost_nodes = {workload.node_id for workload in workloads if workload.status == "lost"}
+        extension = f"reservation extend {number} --for 30d"
+        export = f"workload export {number}/server /data/live backups.tar"
+        if self.node_id in ended_nodes:
+            message = f"the store {self.name} is deleted with its backups, and only its gateway is left"
+            raise Conflict(f"{message}; delete that, and order a new store", next_step=f"down {number}")
+        if gateway_id in lost_nodes and self.node_id not in lost_nodes:
+            message = f"the gateway of the store {self.name} is lost; copy its repositories, and use another store"
+            raise Conflict(message, next_step=export)
+        if gateway_id in ended_nodes:
+            message = f"the gateway of the store {self.name} has ended; it comes back with an extension that is paid"
+            error = Conflict(message, next_step=extension)
+            error.add_note(f"If its farmer declines, copy the repositories: workloadmanager {export}")
+            raise error
+        if self.status.expired:
+            raise Conflict(f"the store {self.name} has expired; extend it first", next_step=extension)
+
 
 def is_store(reservation: Reservation, status: Status) -> bool:
     """Return whether a reservation is a store that its customer has signed, and that lives."""
     containers = reservation.data_reservation.containers
     is_signed = reservation.next_action in LIVE and reservation.customer_signature
-    return bool(is_signed and status.sites and containers and _LOGINS in containers[0].environment)
+    return bool(is_signed and status.sites and containers and STORE_LOGINS in containers[0].environment)
 
 
 def list_stores(manager: Manager, tid: int) -> list[Store]:
@@ -103,7 +126,7 @@ def make_store_spec(name: str, size: int, image: str = "") -> Spec:
         "flist": image_address(image or STORE_IMAGE, path="--image"),
         "interactive": False,
         "capacity": {"cpu": 1, "memory": 256},
-        "environment": {_LOGINS: ""},
+        "environment": {STORE_LOGINS: ""},
         "volumes": [{"volume_id": "data", "mountpoint": "/data"}],
         "publish": [Publication(name_repository(name), _PORT)],
     }
@@ -126,18 +149,18 @@ def admit(manager: Manager, store: Present, repository: Repository, now: int) ->
     # rest-server takes SHA-1 or bcrypt. The login has 256 random bits, so a slow hash would add nothing.
     digest = hashlib.sha1(repository.variables[REST_PASSWORD].encode()).digest()  # noqa: S324
     login = f"{repository.name}:{{SHA}}{base64.b64encode(digest).decode()}"
-    logins = dict.fromkeys([*_read_list(store, _LOGINS), login])
-    return _write_lists(manager, store, {_LOGINS: list(logins)}, now)
+    logins = dict.fromkeys([*_read_list(store, STORE_LOGINS), login])
+    return _write_lists(manager, store, {STORE_LOGINS: list(logins)}, now)
 
 
 def evict(manager: Manager, store: Present, name: str, now: int) -> Change:
     """Build the revision of a store that deletes the repository with a name, and its trash."""
-    logins = _read_list(store, _LOGINS)
+    logins = _read_list(store, STORE_LOGINS)
     others = [login for login in logins if login.partition(":")[0] != name]
     if others == logins:
         raise NotFound(f"the store {store.current.name} has no repository {printable(name)}")
     deleted = [*_read_list(store, _DELETED), name]
-    return _write_lists(manager, store, {_LOGINS: others, _DELETED: deleted[-_MAX_DELETED:]}, now)
+    return _write_lists(manager, store, {STORE_LOGINS: others, _DELETED: deleted[-_MAX_DELETED:]}, now)
 
 
 def _read_list(store: Present, variable: str) -> list[str]:

@@ -122,6 +122,7 @@ class PaymentReturned(Event, frozen=True):
     name = "payment_returned"
     farmer_tid: int
     epoch: int = 0  # Unix time by the clock; the time of deadlines can be behind it
+    amount: str = ""  # what she has back, as `describe_debt` writes it; empty for whatever is owed
 
 
 class NodeLost(Event, frozen=True):

@@ -3,10 +3,12 @@
 The first lines of the docstrings are printed on the page ``docs/states.md``.
 """
 
+from ...errors import Conflict
 from ...words import moment
 from ..money._shares import compute_current_shares, has_excess, is_larger
-from ..reservation._case import Case, Step, with_fields
+from ..reservation._case import Case, QueueRow, Step, is_deletion, with_fields
 from ..reservation._enums import Purpose
+from ..reservation._partial_ends import has_only_gateways_left, list_lapsed_gateways
 from ..reservation._quorum import can_extend, quorum
 from ..reservation._terms import Answer, Request
 from . import _events as events
@@ -25,6 +27,10 @@ def is_requested(case: Case, event: events.Answered, now: int) -> bool:
         raise make_conflict(case, f"runs until {moment(earliest)}, and cannot end earlier; delete it instead")
     if event.until == earliest:
         return True  # this withdraws an earlier request
+    if has_only_gateways_left(case):
+        number = case.reservation.id
+        message = f"reservation {number} cannot run longer: its containers and volumes are deleted"
+        raise Conflict(f"{message}; delete the rest, and then restore it or order it again", next_step=f"down {number}")
     if not any(can_extend(case, farmer, event.until) for farmer in case.running_farmers()):
         raise make_conflict(
             case, f"cannot run longer: the nodes of what ends at {moment(earliest)} are lost; order it again"
@@ -72,10 +78,19 @@ def _is_asked(case: Case, answer: Answer) -> bool:
     """
     if not case.terms.requests or answer.number != len(case.terms.requests):
         return False
-    has_declined = answer.tid in quorum(case, Purpose.decline).signed and answer.tid in case.running_farmers()
-    if has_declined and not _has_grown(case):
-        return True
+    has_declined = answer.tid in quorum(case, Purpose.decline).signed
+    if has_only_gateways_left(case) or (has_declined and _has_grown(case)):
+        return False
+    if answer.tid in list_lapsed_gateways(case):
+        return can_extend(case, answer.tid, case.terms.requests[-1].until)
+    if has_declined:
+        return answer.tid in case.running_farmers()
     return answer.tid in quorum(case, Purpose.extend_paid).missing
+
+
+def is_payment_awaited(case: Case) -> bool:
+    """Return whether an extension waits for a farmer whose part still runs. A lapsed gateway holds up nothing."""
+    return any(farmer not in case.terms.stopped for farmer in quorum(case, Purpose.extend_paid).missing)
 
 
 def _has_grown(case: Case) -> bool:
@@ -99,7 +114,7 @@ def record_request(case: Case, event: events.Answered, _now: int) -> Step:
     lost = tuple(sorted(case.lost_nodes()))
     request = Request(event.until, answer.signature, answer.epoch, lost, compute_current_shares(case))
     after = case.agreed_on(requests=(*case.terms.requests, request), agreed=(), declined=())
-    if case.proposal and quorum(after, Purpose.extend_paid).missing and is_larger(case, case.proposal):
+    if case.proposal and is_payment_awaited(after) and is_larger(case, case.proposal):
         return Step(with_fields(after, proposal=None))
     return Step(after)
 
@@ -110,9 +125,16 @@ def count_approval(case: Case, event: events.Answered, _now: int) -> Step:
 
 
 def move_end(case: Case, event: events.Answered, _now: int) -> Step:
-    """Apply the new end to the farmer's nodes, and release the spare capacity there."""
+    """Apply the new end to the farmer's nodes, and release the spare capacity there; queue a lapsed gateway again."""
     paid = case.agreed_on(paid=(*case.terms.paid, event.answer))
-    return Step(apply_extension(paid, event.answer.tid))
+    return Step(apply_extension(paid, event.answer.tid), enqueue=list_lapsed_rows(case, event.answer.tid))
+
+
+def list_lapsed_rows(case: Case, farmer: int) -> tuple[QueueRow, ...]:
+    """Return the workloads that a farmer's extension brings back; none unless her gateway has lapsed."""
+    if farmer not in list_lapsed_gateways(case):
+        return ()
+    return tuple([placement.row for placement in case.placements if case.owner_of(placement.node_id) == farmer])
 
 
 def apply_extension(case: Case, farmer: int) -> Case:
@@ -120,7 +142,24 @@ def apply_extension(case: Case, farmer: int) -> Case:
     request = case.terms.requests[-1]
     changes = case.terms.changes
     after = case.agreed_on(ends={**case.terms.ends, farmer: request.until})
+    if farmer in list_lapsed_gateways(case):
+        after = _revive_gateway(after, farmer)
     if changes is None:
         return after
     kept = {node_id: share for node_id, share in request.shares.items() if case.owner_of(node_id) == farmer}
     return after.changed(confirmed={**changes.confirmed, **kept})
+
+
+def _revive_gateway(case: Case, farmer: int) -> Case:
+    """Return a case in which a lapsed gateway has to run again. As in a retry, it finishes its deletion first."""
+    nodes = case.nodes_of(farmer)
+    undeleted = [placement.row for placement in case.not_yet_deleted() if placement.node_id in nodes]
+    results = {
+        (gwid, node_id): result
+        for (gwid, node_id), result in case.results().items()
+        if not (node_id in nodes and is_deletion(result))
+    }
+    stopped = {other: since for other, since in case.terms.stopped.items() if other != farmer}
+    delays = {other: seconds for other, seconds in case.terms.grace_delays.items() if other != farmer}
+    retries = (*case.terms.retries, *undeleted)
+    return case.with_results(results).agreed_on(stopped=stopped, grace_delays=delays, retries=retries)

@@ -3,15 +3,17 @@
 The first lines of the docstrings are printed on the page ``docs/states.md``.
 """
 
+from ...schema import brief
 from ..money._bills import MAX_WAIT
 from ..money._due import awaited_farmers
-from ..money._refunds import list_repayments, waive_refund
+from ..money._refunds import describe_debt, list_repayments, refunds_of, waive_refund
 from ..reservation._case import Case, Step, with_fields
 from ..reservation._enums import NextAction, Purpose
 from ..reservation._quorum import quorum
 from . import _events as events
 from ._accept_rules import add_acceptance
 from ._ending import drop_lost_nodes
+from ._extending import list_lapsed_rows
 from ._refusals import check_signer, make_conflict
 
 # Conditions
@@ -44,6 +46,9 @@ def is_refund_due(case: Case, event: events.PaymentReturned, now: int) -> bool:
     """The farmer was paid for time that did not run."""
     if not list_repayments(case, event.farmer_tid, now):
         raise make_conflict(case, f"has no payment that threebot {event.farmer_tid} has to return")
+    owed = describe_debt(refunds_of(case), event.farmer_tid)
+    if event.amount not in ("", owed):
+        raise make_conflict(case, f"has a refund of {owed} now, not of {brief(event.amount)}; nothing is confirmed")
     return True
 
 
@@ -67,7 +72,7 @@ def deploy_workloads(case: Case, event: events.FarmerSigned | events.Accepted, n
 
 def record_acceptance(case: Case, event: events.Accepted, _now: int) -> Step:
     """Record that the farmer need not sign; an extension applies to the farmer's nodes at once."""
-    return Step(add_acceptance(case, event.acceptance))
+    return Step(add_acceptance(case, event.acceptance), enqueue=list_lapsed_rows(case, event.acceptance.tid))
 
 
 def settle_credit(case: Case, event: events.Answered | events.FarmerSigned, _now: int) -> Step:

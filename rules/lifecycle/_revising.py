@@ -16,6 +16,7 @@ from ..reservation._formats import format_gwid
 from ..reservation._quorum import quorum, signers_of
 from ..reservation._terms import Changes, Growth, Stamp
 from . import _events as events
+from ._extending import is_payment_awaited
 from ._refusals import check_signer, make_conflict, refuse_suspended
 
 _MAX_UNPAID = 16  # growths that never took effect are kept, in case their payment arrives late
@@ -34,7 +35,7 @@ def is_next_revision(case: Case, event: events.Proposed, _now: int) -> bool:
             f"the text of revision {changes.current} as its base"
         )
         raise Conflict(message, path="json.revision", next_step=f"reservation history {number}")
-    if quorum(case, Purpose.extend_paid).missing and is_larger(case, proposal):
+    if is_payment_awaited(case) and is_larger(case, proposal):
         raise make_conflict(
             case, "cannot grow while its extension waits for payment; pay that, or withdraw the request"
         )

@@ -8,6 +8,7 @@ from ..money._due import is_free
 from ..money._refunds import refunds_of
 from ..reservation._case import Case
 from ..reservation._enums import NextAction, Purpose
+from ..reservation._partial_ends import has_only_gateways_left
 from ..reservation._quorum import quorum
 from ..reservation._reports import full_volumes, reverted
 from ._backing_up import compute_overdue_time, describe_long_pause
@@ -45,10 +46,13 @@ class Task(msgspec.Struct, frozen=True):
         return self.does not in _NODE_CALLS
 
 
-def tasks_of(case: Case, since: Callable[[], int] = lambda: 0, *, now: int = 0) -> tuple[Task, ...]:
+def tasks_of(
+    case: Case, since: Callable[[], int] = lambda: 0, *, now: int = 0, is_replaced: bool = False
+) -> tuple[Task, ...]:
     """Return who has to act next on a reservation, including everyone who can still sign.
 
     With ``now``, the customer of a reservation that ends soon, or whose backup is overdue, has a task, too.
+    She is not asked to extend one that ``is_replaced``.
 
     ``since`` returns when the reservation entered its state, in Unix time. It is called only if needed, and
     only for `Task.urgent_from`.
@@ -63,11 +67,8 @@ def tasks_of(case: Case, since: Callable[[], int] = lambda: 0, *, now: int = 0) 
         if full_volumes(case):
             tasks.append(Task(customer, "free_space", until=0, urgent_from=0))
         tasks += _list_signing_tasks(case)
-        ending = ends_soon(case.reservation.customer_tid, case.reservation.epoch, next_stop(case))
-        if case.terms.suspended:
-            tasks.append(Task(customer, "end", until=next_deadline(case), urgent_from=0))
-        elif ending.begins <= now:
-            tasks.append(ending)
+        if not is_replaced and not has_only_gateways_left(case):
+            tasks += _list_end_tasks(case, now)
         overdue = compute_overdue_time(case)
         if 0 < overdue <= now:
             tasks.append(Task(customer, "check_backups", until=0, urgent_from=overdue, begins=overdue))
@@ -83,6 +84,15 @@ def ends_soon(customer_tid: int, epoch: int, end: int) -> Task:
     """Return the customer's task before a running reservation ends: extend it, or copy its data."""
     begins = end - min(_LAST_DAYS, max(end - epoch, 0) // _LAST_PART)
     return Task(str(customer_tid), "end", end, end - _URGENT_WITHIN, begins=begins)
+
+
+def _list_end_tasks(case: Case, now: int) -> list[Task]:
+    """Return the customer's task if a reservation ends soon, or is in its grace period."""
+    customer_tid = case.reservation.customer_tid
+    if case.terms.suspended:
+        return [Task(str(customer_tid), "end", until=next_deadline(case), urgent_from=0)]
+    ending = ends_soon(customer_tid, case.reservation.epoch, next_stop(case))
+    return [ending] if ending.begins <= now else []
 
 
 def _list_node_tasks(case: Case, since: Callable[[], int]) -> list[Task]:

@@ -5,6 +5,7 @@ from decimal import Decimal
 
 from ..reservation._case import Case, with_fields
 from ..reservation._enums import NextAction, Purpose
+from ..reservation._partial_ends import has_only_gateways_left, list_lapsed_gateways
 from ..reservation._quorum import quorum
 from ..reservation._terms import Price, Share
 from ._prices import has_price, recompute_price, split_price_by_node
@@ -45,7 +46,9 @@ def added_prices(case: Case, until: int = 0) -> tuple[Price, ...]:
     """
     if not until and not case.terms.requests:
         return ()
-    farmers = tuple(case.running_farmers())
+    if has_only_gateways_left(case):
+        return ()
+    farmers = (*case.running_farmers(), *list_lapsed_gateways(case))
     without = tuple(case.lost_nodes())
     shares: Mapping[str, Share] = compute_current_shares(case) if until else {}
     if not until:

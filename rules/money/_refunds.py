@@ -4,13 +4,16 @@ Each part of a bill has run, is still to run, was forfeited by the customer, or 
 integers in the smallest unit of the currency, so the parts add up exactly.
 """
 
-from collections.abc import Iterator, Mapping
+from collections import defaultdict
+from collections.abc import Iterable, Iterator, Mapping
 from decimal import Decimal
 from math import lcm
 from typing import NamedTuple
 
 import msgspec
 
+from ...models.replies import StatusRefund
+from ...words import count
 from ..reservation._case import Case
 from ..reservation._enums import NextAction, Purpose
 from ..reservation._quorum import quorum
@@ -71,6 +74,25 @@ def refunds_of(case: Case) -> tuple[Refund, ...]:
         amounts = [f"{format_amount(split.owed, price)} {price.currency}" for price, split in debts if price.currency]
         refunds.append(Refund(farmer, number, " and ".join(reasons), " and ".join(amounts), revision))
     return tuple(refunds)
+
+
+def describe_debt(refunds: Iterable[Refund | StatusRefund], farmer: int) -> str:
+    """Return the sum that a farmer owes, as ``12.50 EUR``; empty if she owes nothing."""
+    totals = defaultdict[str, Decimal](Decimal)
+    unpriced = 0
+    for refund in refunds:
+        if refund.farmer_tid != farmer:
+            continue
+        if not refund.amount:
+            unpriced += 1
+            continue
+        for part in refund.amount.split(" and "):
+            amount, _, currency = part.partition(" ")
+            totals[currency] += Decimal(amount)
+    parts = [f"{total:f} {currency}" for currency, total in sorted(totals.items())]
+    if unpriced:
+        parts.append(count(unpriced, "payment"))
+    return " and ".join(parts)
 
 
 def split_bill(case: Case, bill: Bill, now: int) -> Split:

@@ -7,6 +7,7 @@ import msgspec
 from ...models.documents import Data, SigningRequest
 from ._case import Case, find_growth
 from ._enums import Purpose
+from ._partial_ends import has_only_gateways_left, list_lapsed_gateways
 
 _REQUESTS = {
     Purpose.provision: "signing_request_provision",
@@ -119,7 +120,11 @@ def _count_extension_payments(case: Case) -> Quorum:
     until = terms.requests[-1].until if terms.requests else 0
     paid = {answer.tid for answer in terms.paid if answer.number == number and not answer.is_late}
     declined = {answer.tid for answer in terms.declined if answer.number == number}
-    asked = [farmer for farmer in case.running_farmers() if farmer in paid or can_extend(case, farmer, until)]
+    farmers = case.running_farmers()
+    if terms.stopped and case.growth is None:  # farmers are asked for one payment at a time
+        confirmed = {answer.tid for answer in terms.paid if answer.number == number}
+        farmers += [farmer for farmer in list_lapsed_gateways(case) if farmer not in confirmed]
+    asked = [farmer for farmer in farmers if farmer in paid or can_extend(case, farmer, until)]
     signed = tuple([farmer for farmer in asked if farmer in paid])
     missing = tuple([farmer for farmer in asked if farmer not in paid and farmer not in declined])
     return Quorum(len(asked), signed, missing)
@@ -158,6 +163,8 @@ def _count_growth_payments(case: Case) -> Quorum:
 
 def can_extend(case: Case, farmer: int, until: int) -> bool:
     """Return whether an extension to ``until`` would make anything on a farmer's nodes run longer."""
+    if has_only_gateways_left(case):
+        return False
     return case.end_of(farmer) < until and not case.nodes_of(farmer) <= case.lost_nodes()
 
 

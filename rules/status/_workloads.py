@@ -15,6 +15,7 @@ from ..lifecycle._tasks import SIGNING, describe_signers, ends_soon, who_signs, 
 from ..reservation._case import Case, Placement, Progress, is_deletion, with_fields
 from ..reservation._enums import NextAction, Purpose, ResultState
 from ..reservation._formats import format_gwid, parse_gwid
+from ..reservation._partial_ends import has_ended_on
 from ..reservation._reports import full_volumes, read_reported_address, report_of
 
 _CHANGING = (Purpose.change, Purpose.change_paid)
@@ -38,6 +39,7 @@ class WorkloadStatus(msgspec.Struct, frozen=True):
     stopped: bool = False  # whether its node keeps the container stopped; its status is ok
     offline: bool = False  # whether its status is ok only by the last report of a node that is offline
     suspended: bool = False  # whether it is stopped because it has expired; its status is ok
+    ended: bool = False  # whether everything of the reservation on its node is deleted, or has to be
 
 
 def statuses_of(case: Case, offline: Collection[str] = ()) -> tuple[WorkloadStatus, ...]:
@@ -76,6 +78,7 @@ def statuses_of(case: Case, offline: Collection[str] = ()) -> tuple[WorkloadStat
                 stopped=is_ok and report.stopped,
                 suspended=is_ok and report.suspended,
                 offline=is_ok and node_id in offline,
+                ended=has_ended_on(case, node_id),
             )
         )
     return tuple(statuses)
@@ -92,6 +95,11 @@ def _decide_status(case: Case, placement: Placement, result: Result | None) -> s
     if result is None or case.is_pending(placement, result):
         return "pending"
     return ResultState(result.state).name
+
+
+def list_ended_nodes(workloads: Sequence[StatusWorkload]) -> set[str]:
+    """Return the nodes on which a reservation has ended. Earlier servers tell that only once it is deleted there."""
+    return {workload.node_id for workload in workloads if workload.ended or workload.status == "deleted"}
 
 
 def is_stopped(data: Data, workloads: Sequence[WorkloadStatus | StatusWorkload], backup_id: str = "") -> bool:

@@ -5,6 +5,7 @@ from support.backups import BackedUpApp, make_snapshot
 from support.money import DAY, disks, set_prices
 from support.notifying import GRID, NotifiedWorld, check
 from support.receivers import serving_mail
+from support.relatives import add_store, replace
 from support.revisions import App
 from support.world import OPERATOR
 
@@ -49,6 +50,25 @@ def running(grid, notify):
     assert notify() == [f"Order 1: It runs\nIt runs until 2027-02-14 08:00 UTC.\n{GRID}/reservations/1"]
     grid.clock.now += 12 * DAY
     return order
+
+
+def test_the_reminder_of_a_store_names_the_apps_whose_backups_it_keeps(grid, notify):
+    BackedUpApp(grid)
+    add_store(grid, days=10)
+    grid.subscribe(grid.alice, about=["ends"])
+    grid.clock.now += 9 * DAY
+    (text,) = notify()
+    assert "It keeps the backups of order 1, which runs until 2027-02-14" in text
+
+
+def test_nobody_is_asked_to_extend_a_replaced_app(grid, notify):
+    replace(BackedUpApp(grid, grace=True))
+    grid.subscribe(grid.alice, about=["ends"])
+    grid.clock.now += 29 * DAY
+    assert notify() == []
+    grid.clock.now += DAY
+    (text,) = notify()
+    assert "Order 2 has replaced it, so it needs no extension" in text
 
 
 def test_customer_and_farmer_get_amount_account_and_reference(grid, notify):

@@ -1,6 +1,7 @@
 """Pages for actions that need a login but no signature: the operator's deletion, a retry, and a returned refund."""
 
 from collections.abc import Callable
+from functools import partial
 
 from ... import rules
 from ...errors import Conflict, PermissionDenied
@@ -84,11 +85,12 @@ def returned_page(page: PageRequest) -> PageData:
         summary.append(("Money", money))
     summary.append(("Afterwards", after))
     command = f"reservation returned {number} --from {tid}"
+    seen_amount = page.form.get("amount", "") if page.form else ""
+    confirm = partial(page.calls.payment_returned, reservation_id=number, tid=tid, amount=seen_amount)
     return {
         **heading(page, "Do you have the money back?", summary),
-        **_send(
-            page, lambda: page.calls.payment_returned(reservation_id=number, tid=tid), command, loses=bool(deleted)
-        ),
+        **_send(page, confirm, command, loses=bool(deleted)),
+        "amount": rules.describe_debt(refunds, tid),
         "button": "The money is back",
     }
 

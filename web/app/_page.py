@@ -3,7 +3,7 @@
 from collections.abc import Iterator, Sequence
 
 from ... import rules
-from ...actors import Role, sees_secrets
+from ...actors import Role, read_successor_id, sees_secrets
 from ...drafts import look_up_image
 from ...rules import SIGNING, Case, NextAction, Purpose
 from ...words import DAY, as_sentence, count, date
@@ -165,9 +165,13 @@ def _while_running(page: PageRequest, case: Case, items: Sequence[Item]) -> Iter
         yield _notice(f"Stopped: {', '.join(stopped)}", note)
     for tid, at in case.terms.stopped.items():
         yield _notice(f"The part at {page.person(tid)} has ended", f"It ran until {date(at)}.")
+    if rules.has_only_gateways_left(case):
+        return
     if case.terms.suspended:
         erased = rules.next_deadline(case)
         note = f"Extend it before {date(erased)}, and it starts again. The added time counts from its old end."
+        if successor_id := read_successor_id(page.site.context, case):
+            note = f"Order {successor_id} has replaced it, so it needs no extension."
         farmers = " and ".join(map(page.person, case.terms.suspended))
         what = "It" if case.has_expired else f"The part at {farmers}"
         yield _notice(f"{what} has expired, and its data is erased in {page.left(erased)}", note, is_bad=True)

@@ -71,9 +71,7 @@ def sign_page(page: PageRequest) -> PageData:
     summary = [*summary_of(page, case, tid if purpose in (*PAYMENTS, Purpose.decline) else 0, is_whole=bool(json))]
     summary += _terms(page, after, purpose, tid, number)
     remarks = _replaced(page, tid) if purpose in EXTENDING and not is_new else []
-    if is_new and case.proposal and not after.proposal:
-        remarks.append(f"This withdraws version {case.proposal.number}, which waits for more room.")
-    summary += keep_in_mind(warnings_in(page, case), remarks)
+    summary += keep_in_mind(warnings_in(page, case, until if is_new else 0), remarks)
     is_credit = purpose in PAYMENTS and _payments(page, purpose, tid, number)[:1] == [PaymentState.credit]
     closing = (
         ["It no longer counts as credit. Nothing else changes."] if is_credit else afterwards(page, after, purpose, tid)
@@ -217,8 +215,9 @@ def extend_page(page: PageRequest) -> PageData:
             days = "30"  # the period of prices
     except (Conflict, InputError) as error:
         problem = f"{error.message}."
-    summary = [("Now", [describe_end(page, case)])]
+    summary: list[tuple[str, Iterable[str]]] = [("Now", [describe_end(page, case)])]
     summary += [("Price", [f"{price} for 30 days"])] if (price := monthly_price(case)) else []
+    summary += keep_in_mind(warnings_in(page, case))
     return {**heading(page, "How long should this app run?", summary), "days": days, "day": day, "problem": problem}
 
 

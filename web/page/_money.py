@@ -151,6 +151,9 @@ def money_after(page: PageRequest, case: Case, ended: Case) -> list[str]:
             lines.append(f"{farmer} has to return to {customer} {of}, for the time that does not run.")
         elif each.state is PaymentState.paid and each.ends > page.deadline_time:
             lines.append(f"{farmer} does not pay back {of}.")
+    has_offline_node = any(page.offline_for(placement.node_id) for placement in case.placements)
+    if has_offline_node and any(amount_of(payment, "forfeited") for payment in payments_in(page, ended)):
+        lines.append("If its offline machine is marked as lost later, the time from then on is paid back all the same.")
     lines += [
         f"{page.person(each.farmer_tid)} has not confirmed “{each.reference}”. If it was paid, it has to be returned."
         for each in payments_in(page, case)

@@ -44,6 +44,8 @@ def app_state(page: PageRequest, case: Case) -> State:
         return State(WAITING, f"it waits for {rules.who_signs(case, page.person)}")
     if case.state is not NextAction.deploy:
         return State(ENDED, _why_ended(page, case))
+    if rules.has_only_gateways_left(case):
+        return State(ENDED, "only its gateway is left")
     if case.has_expired:
         return State(EXPIRED, f"its data is erased in {page.left(rules.next_deadline(case))}")
     parts = [(each, service_state(page, case, each)) for each in rules.statuses_of(case)]

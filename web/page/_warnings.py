@@ -8,12 +8,12 @@ from ...words import date
 from ._labels import isolated, noun_of, part_label
 from ._site import PageRequest
 
-_NOUNS = {"node": "machine", "interactive": "the option “interactive”"}
+_NOUNS = {"node": "machine", "reservation": "order", "revision": "version", "interactive": "the option “interactive”"}
 
 
-def warnings_in(page: PageRequest, case: Case) -> list[str]:
-    """Return the warnings of a reservation, which need not be stored yet."""
-    return warnings_for(page.site.context, case, _OfPages(page, case))
+def warnings_in(page: PageRequest, case: Case, until: int = 0) -> list[str]:
+    """Return the warnings of a reservation, which need not be stored yet. ``until`` is an end to extend it to."""
+    return warnings_for(page.site.context, case, _OfPages(page, case), until)
 
 
 @dataclass

@@ -13,6 +13,7 @@ from ...reservations._backups import say_last_backup
 from ...reservations._customer import OwnKey
 from ...reservations._expiry import say_expired
 from ...reservations._overview import describe_state
+from ...reservations._waiting import say_warnings
 from ._services import Service, Services, read_services, select_services
 from ._up_files import Name, Owner
 
@@ -53,6 +54,7 @@ def list_services(session: Session, services: Services = None, *, key: OwnKey = 
     session.note(describe_state(reply.reservation, reply))
     say_last_backup(session, reply)
     say_expired(session, reply)
+    say_warnings(session, reply)
 
 
 def _describe_service(reply: ReservationWithStatus, service: Service) -> Row:

@@ -105,6 +105,16 @@ def test_a_payment_can_be_paid_back_in_several_parts(new_world, running, west):
     assert books(new_world, running) == [{"ran": "18.00", "returned": "12.00"}]
 
 
+def test_the_confirmation_of_one_amount_does_not_settle_a_refund_that_has_grown(new_world, running, west):
+    lose(new_world, west)
+    lose(new_world, new_world.north)
+    refund = {"reservation_id": running.id, "tid": new_world.frank.tid}
+    with pytest.raises(Conflict, match=r"has a refund of 30\.00 EUR now, not of 20\.00 EUR"):
+        new_world.call("payment_returned", **refund, amount="20.00 EUR")
+    new_world.call("payment_returned", **refund, amount="30.00 EUR")
+    assert books(new_world, running) == [{"returned": "30.00"}]
+
+
 def test_what_is_owed_for_a_lost_node_stays_owed_once_the_customer_has_deleted(new_world, running, west):
     after(new_world, 15)
     lose(new_world, west)

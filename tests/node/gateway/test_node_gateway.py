@@ -12,6 +12,7 @@ from shutil import copytree, rmtree
 import pytest
 from support.machines.node_grids import public_around
 from support.machines.real_node import Revisions, shell
+from support.money import DAY
 from support.waiting import TIMEOUT, until
 
 pytestmark = pytest.mark.node
@@ -366,3 +367,28 @@ def test_caddy_follows_the_options_of_the_node_and_doctor_says_what_is_in_the_wa
     assert (node.caddy(), lab.doctor(), lab.grid.status(reservation)["2"]) == (None, {}, "ok")
     assert lab.grid.world.manager.nodes_find(gateways=True).nodes == []
     assert "unreachable" not in node.ip("route")
+
+
+@pytest.mark.long
+def test_a_gateway_that_has_lapsed_serves_its_name_again_once_it_is_paid(grid):
+    here = grid(1)
+    world = here.world
+    home = here.nodes[0]
+    lab = Lab(here)
+    here.wait_for_offers()
+    world.call("nodes_edit", node_id=lab.node.node_id, farm_id=2)  # of grace
+    container = here.container(home, entrypoint=f"{shell(SERVER)} choir")
+    text = {"publish": [lab.site("choir.gw.example")]}
+    reservation = here.order(text=text, networks=[here.network(home, lab.node)], containers=[container])
+    world.sign(reservation, "farmer", world.grace)
+    lab.shows("choir.gw.example", "choir")
+
+    end = world.status(reservation).ends
+    world.answer("extend", reservation, world.alice, until=end + 30 * DAY)
+    world.answer("extend-paid", reservation, world.frank, until=end + 30 * DAY)
+    world.clock.now = end + 4 * DAY
+    until(lambda: lab.sites(reservation) == {"choir.gw.example": "deleted"}, "the end of the gateway")
+    assert lab.page("choir.gw.example") != "choir"
+
+    world.answer("extend-paid", reservation, world.grace, until=end + 30 * DAY)
+    lab.shows("choir.gw.example", "choir")

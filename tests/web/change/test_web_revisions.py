@@ -316,8 +316,9 @@ def test_an_expired_app_offers_no_change_and_leads_to_its_extension(new_world, r
     app.work()
     assert f"{PAGE}/change" in read(PAGE).links
     assert "Then it stops, and keeps its data for 7 days." in read("/apps")
-    new_world.clock.now += 2 * DAY
-    app.work()
+    for _ in range(2):
+        new_world.clock.now += DAY
+        app.work()
     page = read(PAGE)
     assert "It has expired, and its data is erased in 6 days" in page
     assert f"{PAGE}/extend" in page.links

@@ -1,0 +1,54 @@
+"""Reads the store, the backed-up apps and the successor of a reservation (``docs/backups.md``)."""
+
+from ... import rules
+from ...bcdb import Filter, Reader
+from ...rules import Case, NextAction
+from ..claims._names import list_publishers
+from ..runtime._context import Context
+from ..runtime._successors import find_successor_id
+
+
+def read_relatives(context: Context, case: Case) -> rules.Relatives:
+    """Return the customer's reservations that backups tie to a deployed one."""
+    if case.state is not NextAction.deploy or not (case.terms.backups or rules.is_store(case)):
+        return rules.Relatives()
+    with context.store.read() as reader:
+        return rules.Relatives(
+            store=_find_store(context, reader, case),
+            apps=_list_backed_up_apps(context, reader, case),
+            successor_id=find_successor_id(context.documents, reader, case),
+        )
+
+
+def read_successor_id(context: Context, case: Case) -> int:
+    """Return the id of the reservation that has replaced an app; 0 if none has."""
+    if not rules.may_be_replaced(case):
+        return 0
+    with context.store.read() as reader:
+        return find_successor_id(context.documents, reader, case)
+
+
+def _find_store(context: Context, reader: Reader, app: Case) -> Case | None:
+    host = rules.get_store_host(app)
+    if not host:
+        return None
+    for record in reader.get_each(list_publishers(reader, app.reservation.customer_tid, host)):
+        store = context.documents.readable(record)
+        if store and store.state is NextAction.deploy and rules.is_store(store):
+            return store
+    return None
+
+
+def _list_backed_up_apps(context: Context, reader: Reader, store: Case) -> tuple[Case, ...]:
+    """Return the deployed apps that send their backups to a store, without those that were replaced."""
+    if not rules.is_store(store):
+        return ()
+    host = store.terms.sites[0].name
+    apps = []
+    records = reader.find(Filter(states=(int(NextAction.deploy),), customer_tid=store.reservation.customer_tid))
+    likely_records = [record for record in records if host.encode() in record.body]  # decoding all takes long
+    for record in likely_records:
+        app = context.documents.readable(record)
+        if app and rules.get_store_host(app) == host and not find_successor_id(context.documents, reader, app):
+            apps.append(app)
+    return tuple(apps)

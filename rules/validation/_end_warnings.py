@@ -1,0 +1,68 @@
+"""Warnings about ends that do not fit together, and about what an extension would do (``docs/expiry.md``)."""
+
+from collections.abc import Iterator
+
+from ...words import DAY
+from ..lifecycle._states import next_deadline
+from ..money._shares import is_larger
+from ..reservation._case import Case
+from ..reservation._enums import NextAction, Purpose
+from ..reservation._partial_ends import has_ended_on, has_only_gateways_left, list_lapsed_gateways
+from ..reservation._quorum import quorum
+from ..reservation._relatives import Relatives
+from ._warnings import Wording
+
+_TOLERANCE = DAY  # a store is ordered just before its first app, so it ends just before it
+
+
+def warn_of_ends(case: Case, relatives: Relatives, wording: Wording, until: int = 0) -> Iterator[str]:
+    """Yield the warnings of a deployed reservation. ``until`` is an end that its customer is about to request."""
+    if case.state is not NextAction.deploy:
+        return
+    if relatives.successor_id:
+        successor = f"{wording.noun('reservation')} {relatives.successor_id}"
+        yield f"{successor} has replaced it: extend that one, as this one only keeps the old data"
+        return
+    if has_only_gateways_left(case):
+        yield "its services and its data are deleted, and only its gateway is left; delete that, too"
+        return
+    for farmer in list_lapsed_gateways(case):
+        yield f"its gateway has ended; it comes back when {wording.person(farmer)} confirms an extension"
+    if relatives.store:
+        yield from _warn_of_store(relatives.store, until or _get_planned_end(case), wording)
+    for app in relatives.apps:
+        if max(case.ends, until) < app.ends - _TOLERANCE:
+            yield f"it keeps the backups of {_name(app, wording)}, which runs longer, until {wording.time(app.ends)}"
+    if until > case.ends and case.proposal and is_larger(case, case.proposal):
+        yield (
+            f"this withdraws {wording.noun('revision')} {case.proposal.number}, which waits for more room; "
+            "if you have paid for that, let its farmer confirm it before you extend, or the money has to be returned"
+        )
+
+
+def _warn_of_store(store: Case, app_end: int, wording: Wording) -> Iterator[str]:
+    """Yield a warning if the store of an app cannot be reached, or ends before the app."""
+    subject = f"its store {_name(store, wording)}"
+    if has_only_gateways_left(store):
+        yield f"{subject} is deleted, with all its backups; choose another one"
+    elif list_lapsed_gateways(store):
+        yield f"{subject} cannot be reached, as its gateway has ended; extend the store, and pay for its gateway"
+    elif has_ended_on(store, store.terms.sites[0].node_id):
+        yield f"{subject} cannot be reached, as its gateway is lost; choose another one"
+    elif store.has_expired:
+        yield f"{subject} has expired; extend it before {wording.time(next_deadline(store))}, or all backups are lost"
+    elif store.ends < app_end - _TOLERANCE:
+        yield f"{subject} ends first, at {wording.time(store.ends)}, with all its backups; extend the store, too"
+
+
+def _get_planned_end(case: Case) -> int:
+    """Return the end of a reservation, or that of its waiting extension."""
+    if case.terms.requests and quorum(case, Purpose.extend_paid).missing:
+        return case.terms.requests[-1].until
+    return case.ends
+
+
+def _name(case: Case, wording: Wording) -> str:
+    """Return what a warning calls another reservation, as ``vault (reservation 1)``."""
+    number = f"{wording.noun('reservation')} {case.reservation.id}"
+    return f"{case.terms.name} ({number})" if case.terms.name else number
