@@ -6,23 +6,25 @@ import subprocess
 import sys
 import time
 from collections import Counter
-from dataclasses import dataclass, replace
+from contextlib import contextmanager
 from pathlib import Path
 
-import yaml
+from data.server import Neighbour, Operator
+from data.tree import Tree
 from support.machines.images import busybox
 from support.machines.repositories import LOGIN, RestServer, push_restic_images
 from support.waiting import until
 
+from workloadmanager import drafts
+from workloadmanager.words import DAY
+
 ROWS = "/data/rows"
 """The ``VOLUME`` of the writer's image."""
-WHOLE = ("/data", ROWS)
-"""Where a volume has all records."""
-MOUNTPOINTS = (*WHOLE, f"{ROWS}/part")
 FILES = (f"{ROWS}/records", f"{ROWS}/part/copies")
 """Both get each record. Their names differ, so that a volume at another path cannot pass one off as the other."""
 PATIENCE = 300  # seconds for a step, on a busy machine
-SIGNED = ("--key", "./alice.seed", "--yes")
+KEY = ("--key", "./alice.seed")
+SIGNED = (*KEY, "--yes")
 _WITH_CLOCK = """
 import sys, time
 real = time.time
@@ -31,8 +33,6 @@ from workloadmanager.cli import main
 sys.exit(main())
 """
 """The command line, on a computer whose clock has gone on with that of the server."""
-_FLAG = re.compile(r"(--hide-data|--delete-data) ([a-z0-9-]+)")
-_LOSS = re.compile(r"The data of \S+ in (\S+) .*(?:out of sight:|deleted for good)")
 
 
 class Witness:
@@ -50,25 +50,6 @@ class Witness:
         return re.findall(rf"url:/{what}/([0-9a-f.-]+)\n", self._log.read_text())
 
 
-@dataclass(frozen=True)
-class Project:
-    """What the customer's Compose file says."""
-
-    service: str = "writer"
-    image: str = "1"
-    mountpoint: str = ""  # of its one volume; empty if that is not mounted
-    size: int = 1  # GiB
-
-    def as_compose(self, witness):
-        """The text of the file."""
-        service = {"image": f"example/writer:{self.image}", "environment": {"WITNESS": witness.url}, "mem_limit": "64m"}
-        file = {"name": "notes", "services": {self.service: service}}
-        if self.mountpoint:
-            service["volumes"] = [f"rows:{self.mountpoint}"]
-            file |= {"volumes": {"rows": None}, "x-workloadmanager": {"volume_size": {"rows": f"{self.size}GiB"}}}
-        return yaml.safe_dump(file)
-
-
 class Customer:
     """Alice, with nodes of her own. Each method that begins with ``step_`` is one thing that she does."""
 
@@ -79,8 +60,9 @@ class Customer:
         self.random = random
         self.witness = Witness(grid)
         self.counts = Counter()
-        self.project = Project()
-        self._revisions = {}
+        self.tree = Tree(self.run_beside_records)
+        self.operator = Operator(grid)
+        self._destination = self.repositories.url("alice")
         self._excused = {file: set() for file in FILES}  # the records whose loss she has agreed to
         self._cut_off = set()  # the lives that had no time to end
         self._push_images()
@@ -99,88 +81,76 @@ class Customer:
         crashing = script.replace("left=-1", "left=1") + "exit 3\n"  # it writes before it fails
         self.grid.registry.push("example/writer:broken", writer.but({"/writer": crashing}))
 
+    # What depends on where the app comes from
+
+    def order(self):
+        raise NotImplementedError
+
+    def set_backups(self, url):
+        """Send the backups to a URL, or turn them off, with the calls of the dashboard."""
+        world = self.grid.world
+        customer = drafts.Customer(world.alice.tid, world.alice.key)
+        choice = drafts.BackupChoice(drafts.BackupSettings(url or "none"), LOGIN)
+        reservation_id = self._reservation().id
+        backups, _ = choice.resolve(world.manager, customer, "notes", reservation_id)
+        present = drafts.read_present(world.manager, reservation_id, customer)
+        change = drafts.set_backups(world.manager, present, backups, world.clock.now)
+        if change.text:
+            change.sign(world.manager, customer)
+        if self.get_status().waiting:
+            self.type("reservation", "sign", "change-paid", reservation_id, *KEY)
+        until(lambda: "pending" not in self.get_status().summary, "the revision", PATIENCE)
+
+    def put_records_on_volume(self):
+        """Return whether all records are on a volume now."""
+        return True
+
+    def forget_revisions(self):
+        """Take note that the earlier revisions of the app are out of reach."""
+
+    # The first and the last thing that she does
+
     def begin(self):
-        """Order the app."""
-        assert self.up(self.project)
+        self.order()
+        self.wait_for_writer()
+        self.tree.plant()
 
     def end(self):
-        """Delete the app, and wait until it is gone."""
-        reservation = self._reservation()
-        self.type("down", *SIGNED)
-        until(lambda: self.grid.world.state(reservation) == "deleted", "the deletion", PATIENCE)
+        self._delete(self._reservation())
         self._check_lives(running=0)
 
     # The steps
 
-    def step_new_image(self):
-        self.change(image="2" if self.project.image == "1" else "1")
-
-    def step_broken_image(self):
-        mountpoint = self.project.mountpoint or self.random.choice(("", *MOUNTPOINTS))
-        assert not self.up(replace(self.project, image="broken", mountpoint=mountpoint))
-        assert self.up(self.project)
-
-    def step_add_or_take_out_volume(self):
-        self.change(mountpoint="" if self.project.mountpoint else self.random.choice(MOUNTPOINTS))
-
-    def step_move_volume(self):
-        self.change(mountpoint=self.random.choice(MOUNTPOINTS), may_lose=bool(self.project.mountpoint))
-
-    def step_grow_volume(self):
-        self.change(size=2, mountpoint=self.project.mountpoint or ROWS)
-
-    def step_rename_service(self):
-        is_on_volume = self.project.mountpoint in WHOLE
-        self.change(service=f"writer-{self.random.randrange(1000)}", may_lose=not is_on_volume)
-
-    def step_rollback(self):
-        number = self.random.choice(sorted(self._revisions))
-        earlier = replace(self._revisions[number], size=self.project.size)
-        is_moved = earlier.mountpoint and self.project.mountpoint not in ("", earlier.mountpoint)
-        command = ("reservation", "rollback", "notes", "--to", number, *SIGNED, "--timeout", PATIENCE)
-        if not self._revise(earlier, command, may_lose=bool(is_moved) or earlier.service != self.project.service):
-            assert self.up(self.project)
-
     def step_restart(self):
-        self.type("workload", "restart", f"notes/{self.project.service}", "--key", "./alice.seed")
+        self.type("workload", "restart", self._get_writer().workload_id, *KEY)
 
     def step_stop_and_start(self):
-        self.type("stop", *SIGNED, "--timeout", PATIENCE)
+        self.sign("stop", self.app)
         self._check_lives(running=0)
-        self.type("start", *SIGNED, "--timeout", PATIENCE)
+        self.sign("start", self.app)
 
     def step_expire_and_extend(self):
         """Be a day late with the extension. The agent may be killed as soon as it has heard of the expiry."""
-        world = self.grid.world
-        reservation = self._reservation()
-        node = self.node
-        heard = node.log.read_text().count("is suspended")
-        world.clock.now = world.status(reservation).ends + 86_400
-        if self.random.random() < 0.5:
-            until(lambda: node.log.read_text().count("is suspended") > heard, "the poll", PATIENCE)
-            node.restart_agent()
+        status = self.get_status()
+        if status.grace:  # without one, she has to be in time
+            node = self.node
+            heard = node.log.read_text().count("is suspended")
+            self.grid.world.clock.now = status.ends + DAY
+            if self.random.random() < 0.5:
+                until(lambda: node.log.read_text().count("is suspended") > heard, "the poll", PATIENCE)
+                node.restart_agent()
+            self._await_suspension()
+        self._extend()
 
-        def list_suspended():
-            return [part.name for part in world.status(reservation).workloads if part.suspended]
-
-        until(lambda: self.project.service in list_suspended(), "the suspension", PATIENCE)
-        self._check_lives(running=0)
-        extend = ("reservation", "extend", reservation.id, "--key", "./alice.seed")
-        self.type(*extend, "--for", "30d")
-        self.type(*extend)  # as its farmer
-
-    def step_kill_agent(self):
-        """Kill the agent in the middle of a revision that moves data."""
-        node = self.node
-        mountpoint = "" if self.project.mountpoint else self.random.choice(MOUNTPOINTS)
-        records = self.random.randrange(2, 12)
-
-        def kill():
-            before = len(self.witness.heard("wrote"))
-            until(lambda: len(self.witness.heard("wrote")) > before + records, "more records", PATIENCE)
-            node.restart_agent()
-
-        self.change(mountpoint=mountpoint, meanwhile=kill)
+    def step_server_is_off_for_days(self):
+        """If the app has a grace period, the server stays off until after that."""
+        status = self.get_status()
+        clock = self.grid.world.clock
+        with self.grid.manager_away():
+            clock.now = status.ends + status.grace + DAY if status.grace else clock.now + 3 * DAY
+        if status.grace:
+            self._await_suspension()
+        self._extend()
 
     def step_reboot(self):
         node = self.node
@@ -189,64 +159,143 @@ class Customer:
         node.start_agent()
 
     def step_turn_backups_on_or_off(self):
-        has_backups = self._get_backups().workload_id
-        assert self.up(self.project, "--backup", "none" if has_backups else self.repositories.url("alice"))
+        self.set_backups("" if self.get_status().backup.workload_id else self._destination)
 
     def step_back_up_and_restore(self):
-        """Only what was written after the backup has begun can go."""
-        if not self._back_up_all():
-            return
-        saved = set(self.witness.heard("wrote"))
-        snapshot = json.loads(self.type("backup", "now", "--key", "./alice.seed", "--json"))["snapshot_id"]
-        self.wait_for_writer()
-        later = self.witness.heard("wrote")[-1]
-        self.type("restore", "--at", snapshot, *SIGNED, "--timeout", PATIENCE)
-        self.wait_for_writer()
-        for file in FILES:
-            gone = self._list_lost_records(file) - saved
-            assert later in gone, "the restore has changed nothing"
-            self._excused[file] |= gone
+        if self._back_up_all():
+            with self._going_back() as snapshot:
+                self.sign("restore", self.app, "--at", snapshot)
+
+    def step_restore_from_an_earlier_repository(self):
+        if self._back_up_all():
+            with self._going_back() as snapshot:
+                self._destination = self.repositories.url(f"place{self.random.randrange(10**6)}")
+                self.set_backups(self._destination)
+                self.type("backup", "now", self.app, *KEY)
+                self.sign("restore", self.app, "--at", snapshot)
+
+    def step_restore_from_a_full_repository(self):
+        if self._back_up_all():
+            with self._going_back() as snapshot, self.repositories.running_with("--max-size", "1"):
+                restore = ("restore", self.app, "--at", snapshot)
+                status, printed = self._run((*restore, *SIGNED, "--timeout", PATIENCE))
+                assert status
+                assert "--discard-present" in printed
+                self.check()
+                self.sign(*restore, "--discard-present")
+            self.type("backup", "now", self.app, *KEY)
 
     def step_move(self):
+        if self._back_up_all():
+            old = self._reservation()
+            self._go_to_other_node("move", self.app)
+            self._delete(old)
+
+    def step_delete_the_wrong_copy_after_a_move(self):
+        """The stopped old reservation takes the latest snapshot, but the deleted one has the newest data."""
         if not self._back_up_all():
             return
         old = self._reservation()
-        self._go_to_other_node("move")
-        self.type("down", old.id, *SIGNED)
+        home = self.node
+        self._go_to_other_node("move", self.app)
+        self.check()
+        self.tree.change(self.random)
+        name = self.app
+        self._back_up_and_delete()
+        self.type("backup", "now", old.id, *KEY)
+        self.node = home
+        source = () if self.app == name else ("--from", name)  # an app without a name has got one by its move
+        self.sign("restore", self.app, *source)
+        self.sign("start", self.app)
+        self.forget_revisions()
 
     def step_delete_and_restore_elsewhere(self):
+        if self._back_up_all():
+            app = self.app
+            self._back_up_and_delete()
+            self._go_to_other_node("restore", app)
+
+    def step_server_forgets_a_move(self):
         if not self._back_up_all():
             return
-        self.type("stop", *SIGNED, "--timeout", PATIENCE)
-        self.type("backup", "now", "--key", "./alice.seed")
-        self.end()
-        self._go_to_other_node("restore")
+        old = self._reservation()
+        with self.operator.losing_all_changes():
+            self._go_to_other_node("move", self.app)
+            new = self._reservation()
+        self.operator.recover(old.id, new.id)
+        self.forget_revisions()
+        self._delete(old)
+
+    def step_server_forgets_a_neighbour(self):
+        """Somebody else orders before the operator has recovered anything."""
+        with self.operator.losing_all_changes():
+            forgotten = Neighbour(self.grid, self.node)
+        newcomer = Neighbour(self.grid, self.node)
+        forgotten.check()
+        self.operator.recover(forgotten.reservation.id)
+        for neighbour in (forgotten, newcomer):
+            neighbour.check()
+            neighbour.leave()
+
+    # What the steps share
+
+    def _await_suspension(self):
+        until(lambda: self._get_writer().suspended, "the suspension", PATIENCE)
+        self._check_lives(running=0)
+
+    def _extend(self):
+        self.type("reservation", "extend", self._reservation().id, "--for", "30d", *KEY)
 
     def _back_up_all(self):
-        """Turn backups on, and return whether all records are on the volume. A conflict can keep them off it."""
-        if self.project.mountpoint not in WHOLE:
-            self.change(mountpoint=self.random.choice(WHOLE), may_lose=bool(self.project.mountpoint))
-        assert self.up(self.project, "--backup", self.repositories.url("alice"))
-        return self.project.mountpoint in WHOLE
+        """Turn backups on, and return whether they have all records."""
+        is_whole = self.put_records_on_volume()
+        self.set_backups(self._destination)
+        self.counts["steps left out for a conflict"] += not is_whole
+        return is_whole
 
-    def _go_to_other_node(self, verb):
+    @contextmanager
+    def _going_back(self):
+        """Yield a new snapshot for the block to restore. Only what was written after the backup has begun can go."""
+        saved_records = set(self.witness.heard("wrote"))
+        saved_tree = self.tree.expected
+        snapshot = json.loads(self.type("backup", "now", self.app, *KEY, "--json"))["snapshot_id"]
+        self.tree.change(self.random)
+        self.wait_for_writer()
+        later = self.witness.heard("wrote")[-1]
+        yield snapshot
+        self.wait_for_writer()
+        self.tree.expected = saved_tree
+        for file in FILES:
+            gone = self._list_lost_records(file) - saved_records
+            assert later in gone, "the restore has changed nothing"
+            self._excused[file] |= gone
+
+    def _back_up_and_delete(self):
+        self.sign("stop", self.app)
+        self.type("backup", "now", self.app, *KEY)
+        self.end()
+
+    def _delete(self, reservation):
+        self.type("down", reservation.id, *SIGNED)
+        until(lambda: self.grid.world.state(reservation) == "deleted", "the deletion", PATIENCE)
+
+    def _go_to_other_node(self, verb, app):
         (self.node,) = (node for node in self.grid.nodes if node is not self.node)
-        self.type(verb, "--node", self.node.node_id, *SIGNED, "--timeout", PATIENCE)
-        self._revisions = {self.grid.world.status(self._reservation()).revision: self.project}
+        until(lambda: self.grid.world.manager.nodes_find(node_id=self.node.node_id).nodes[0].online, "its poll")
+        self.sign(verb, app, "--node", self.node.node_id)
+        self.forget_revisions()
         self.counts[f"{verb}s to another node"] += 1
-
-    def _get_backups(self):
-        return self.grid.world.status(self._reservation()).backup
 
     # What has to hold after each step
 
     def check(self):
-        """One writer runs, all before it have had their time, and each acknowledged record is in view."""
+        """One writer runs, all before it have had their time, and each acknowledged record and the tree are in view."""
         self.wait_for_writer()
         self._check_lives(running=1)
         for file in FILES:
             lost = self._list_lost_records(file)
             assert not lost, f"{len(lost)} acknowledged records are out of sight in {file}, such as {min(lost)}"
+        self.tree.check()
 
     def wait_for_writer(self):
         before = len(self.witness.heard("wrote"))
@@ -260,49 +309,18 @@ class Customer:
 
     def _list_lost_records(self, file):
         acknowledged = set(self.witness.heard("wrote")) - self._excused[file]
-        node = self.node
-        writer = node.run("pgrep", "--oldest", "--exact", "writer")
-        return acknowledged - set(node.run("cat", f"/proc/{writer}/root{file}").split())
+        return acknowledged - set(self.run_beside_records(f"cat {file}").split())
+
+    def run_beside_records(self, script):
+        """Run a script in the writer's container, and return what it prints."""
+        writer = self.node.run("pgrep", "--oldest", "--exact", "writer")
+        enter = ("nsenter", "--target", writer, "--user", "--mount", "--pid", "--root")
+        return self.node.run(*enter, "/bin/sh", "-ec", f"cd {ROWS}\n{script}", timeout=PATIENCE)
 
     # Commands
 
-    def change(self, *, may_lose=False, meanwhile=None, **fields):
-        if not self.up(replace(self.project, **fields), may_lose=may_lose, meanwhile=meanwhile):
-            assert self.up(self.project)
-
-    def up(self, project, *options, **how):
-        self.project = replace(self.project, size=project.size)  # a volume grows whatever its container does
-        (self.grid.laptop.home / "compose.yaml").write_text(project.as_compose(self.witness))
-        command = ("up", *SIGNED, "--no-access", "--node", self.node.node_id, "--timeout", PATIENCE, *options)
-        return self._revise(project, command, **how)
-
-    def _revise(self, project, command, *, may_lose=False, meanwhile=None):
-        """Run a command, again with the flags that it asks for, and return whether the app is now as it should be.
-
-        Records can go only in a step that ``may_lose`` them, and only from the folders that its plan has named.
-        """
-        status, printed = self._run(command, meanwhile)
-        while status and (flag := _FLAG.search(printed.splitlines()[-1])):
-            assert flag[1] not in command, printed
-            self.counts["flags asked for"] += 1
-            command = (*command, *flag.groups())
-            status, printed = self._run(command)
-        if status:
-            is_conflict = "has data both" in printed
-            assert project.image == "broken" or is_conflict, printed
-            self.counts["conflicts"] += is_conflict
-            return False
-        self.project = project
-        history = self.grid.world.call("reservation_revisions", reservation_id=self._reservation().id)
-        self._revisions[history.next - 1] = project
-        named = tuple(f"{folder}/" for folder in _LOSS.findall(printed))
-        if may_lose and named:
-            self.wait_for_writer()
-            for file in FILES:
-                if file.startswith(named):
-                    self._excused[file] |= self._list_lost_records(file)
-            self.counts["losses that a plan named"] += 1
-        return True
+    def sign(self, *command):
+        return self.type(*command, *SIGNED, "--timeout", PATIENCE)
 
     def type(self, *command):
         """Run a command that has to succeed, and return what it prints."""
@@ -312,7 +330,9 @@ class Customer:
 
     def _run(self, command, meanwhile=None):
         pipes = {"stdout": subprocess.PIPE, "stderr": subprocess.STDOUT}
-        program = _WITH_CLOCK.format(ahead=max(self.grid.world.clock.now - time.time(), 0))
+        clock = self.grid.world.clock
+        clock.now = max(clock.now + 1, int(time.time()))
+        program = _WITH_CLOCK.format(ahead=max(clock.now - time.time(), 0))
         with self.grid.laptop.start(sys.executable, "-c", program, *command, **pipes) as process:
             if meanwhile:
                 meanwhile()
@@ -320,5 +340,24 @@ class Customer:
         print(f"$ workloadmanager {' '.join(map(str, command))}\n{printed}")
         return process.returncode, printed
 
+    # The app as the server has it
+
+    @property
+    def app(self):
+        """What commands call the app: its name, or else its id."""
+        return self.get_status().name or self._reservation().id
+
+    def get_status(self):
+        return self.grid.world.status(self._reservation())
+
+    def _get_writer(self):
+        reservation = self._reservation()
+        status = self.get_status()
+        gwids = {f"{reservation.id}-{container.workload_id}" for container in reservation.data_reservation.containers}
+        gwids.discard(status.backup.workload_id)
+        return next(workload for workload in status.workloads if workload.workload_id in gwids)
+
     def _reservation(self):
-        return max(self.grid.world.call("reservation_list").reservations, key=lambda each: each.id)
+        world = self.grid.world
+        listed = world.call("reservation_list", customer_tid=world.alice.tid, state="deploy", current=True)
+        return listed.reservations[-1]

@@ -2,14 +2,17 @@
 
 import pytest
 from crash.workers import chance
-from data.customer import ROWS, Customer, Project
+from data.compose import ComposeCustomer, Project
+from data.customer import ROWS
+from data.sources import FormCustomer, OrderFileCustomer, ProgramCustomer
 from support.machines.node_grids import grid, podman
 from support.machines.releases import command_of_release
 
 __all__ = ["grid", "podman"]
 
 NODE = ("--trial-time", "2")
-STEPS = sorted(name for name in vars(Customer) if name.startswith("step_"))
+CUSTOMERS = (ComposeCustomer, OrderFileCustomer, FormCustomer, ProgramCustomer, ComposeCustomer, ComposeCustomer)
+"""They take turns. The one with a Compose file has the most kinds of steps."""
 STEPS_OF_AN_APP = 25
 """More steps take more apps, each on its own two nodes: a volume neither shrinks nor becomes new again."""
 
@@ -21,13 +24,16 @@ def pytest_generate_tests(metafunc):
 
 def test_every_acknowledged_record_stays_in_view_through_random_steps(grid, amount, seed, first_step):
     random = chance(seed, "data", first_step)
-    alice = Customer(grid(2, *NODE), random)
+    customer_class = CUSTOMERS[first_step // STEPS_OF_AN_APP % len(CUSTOMERS)]
+    steps = [name for name in dir(customer_class) if name.startswith("step_")]
+    alice = customer_class(grid(2, *NODE), random)
     alice.begin()
     deck = []
     for number in range(first_step, min(first_step + STEPS_OF_AN_APP, amount["data_steps"])):
-        deck = deck or random.sample(STEPS, len(STEPS))  # so that a short run repeats no kind of step
+        deck = deck or random.sample(steps, len(steps))  # so that a short run repeats no kind of step
         step = deck.pop()
-        print(f"--- {number + 1}: {step} with {alice.project}")
+        print(f"--- {number + 1}: {step} of {customer_class.__name__}")
+        alice.tree.change(random)
         getattr(alice, step)()
         alice.check()
         alice.counts[step] += 1
@@ -70,9 +76,39 @@ def test_the_trial_finds_the_losses_of_a_node_of_release_0_9(grid, tmp_path, ste
     node = here.add_node(*NODE)
     node.program = command_of_release("fb017cad", tmp_path)
     node.start_agent()
-    alice = Customer(here, chance("release"))
+    alice = ComposeCustomer(here, chance("release"))
     alice.begin()
     alice.check()
     steps(alice)
     with pytest.raises(AssertionError, match="acknowledged records are out of sight"):
         alice.check()
+
+
+@pytest.mark.long
+@pytest.mark.node
+@pytest.mark.parametrize(
+    ("step", "finding"),
+    [
+        ("step_back_up_and_restore", "start of growing"),
+        ("step_move", "start of growing"),
+        ("step_server_forgets_a_neighbour", "the letter of reservation 2 is erased"),
+    ],
+)
+def test_the_trial_finds_the_zeros_and_the_reused_ids_of_release_0_17(grid, tmp_path, step, finding):
+    here = grid(0)
+    released = command_of_release("cf7ea1ae", tmp_path)
+    for _ in range(2):
+        node = here.add_node(*NODE)
+        node.program = released
+        node.start_agent()
+    alice = ComposeCustomer(here, chance("release"))
+    alice.operator.keeps_ids = True
+    alice.begin()
+    alice.check()
+
+    def take_step():
+        getattr(alice, step)()
+        alice.check()
+
+    with pytest.raises(AssertionError, match=finding):
+        take_step()

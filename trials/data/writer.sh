@@ -22,6 +22,9 @@ while [ "$left" != 0 ]; do
     number=$((number + 1))
     last=$number.$life
     echo "$last" >> records && echo "$last" >> part/copies && sync records part/copies && tell wrote "$last"
+    if [ -e tree/growing ]; then
+        echo "$last" >> tree/growing
+    fi
     usleep 500000
     left=$((left - 1))
 done

@@ -140,7 +140,7 @@ class RealGrid:
             **changes,
         }
 
-    def order(self, customer=None, text=None, **workloads):
+    def order(self, customer=None, text=None, farmer=None, **workloads):
         """Order and pay workloads, by default for alice, and return the reservation. ``text`` is signed, too."""
         ids, data, options = itertools.count(1), {}, []
         for kind in ("networks", "volumes", "zdbs", "containers"):
@@ -152,7 +152,7 @@ class RealGrid:
         alone = {"signers": [], "quorum_min": 0}
         whole = self.world.order(**data, signing_request_provision=alone, signing_request_delete=alone) | (text or {})
         reservation = self.world.register_signed(whole | ({"options": options} if options else {}), customer)
-        self.world.sign(reservation, "farmer", self.world.frank)
+        self.world.sign(reservation, "farmer", farmer or self.world.frank)
         return reservation
 
     @contextmanager

@@ -1,0 +1,159 @@
+"""A customer whose app comes from a Compose file, which she edits."""
+
+import re
+from dataclasses import dataclass, replace
+
+import yaml
+from data.customer import FILES, PATIENCE, ROWS, SIGNED, Customer
+from support.machines.hosts import FAR
+from support.waiting import until
+
+WHOLE = ("/data", ROWS)
+"""Where a volume has all records."""
+MOUNTPOINTS = (*WHOLE, f"{ROWS}/part")
+BUILT = "built"
+"""In place of a tag, it stands for the image of her own Dockerfile."""
+_FLAG = re.compile(r"(--hide-data|--delete-data) ([a-z0-9-]+)")
+_LOSS = re.compile(r"The data of \S+ in (\S+) .*(?:out of sight:|deleted for good)")
+
+
+@dataclass(frozen=True)
+class Project:
+    """What the customer's Compose file says."""
+
+    service: str = "writer"
+    image: str = "1"
+    mountpoint: str = ""  # of its one volume; empty if that is not mounted
+    size: int = 1  # GiB
+
+    def as_compose(self, witness):
+        """The text of the file."""
+        service = {"image": f"example/writer:{self.image}", "environment": {"WITNESS": witness.url}, "mem_limit": "64m"}
+        settings = {"registry": f"{FAR}.5:5000/alice"}
+        file = {"name": "notes", "services": {self.service: service}, "x-workloadmanager": settings}
+        if self.image == BUILT:
+            del service["image"]
+            service["build"] = "code"
+        if self.mountpoint:
+            service["volumes"] = [f"rows:{self.mountpoint}"]
+            file["volumes"] = {"rows": None}
+            settings["volume_size"] = {"rows": f"{self.size}GiB"}
+        return yaml.safe_dump(file)
+
+
+class ComposeCustomer(Customer):
+    """Her further steps change the file, and run ``up``."""
+
+    def __init__(self, grid, random):
+        super().__init__(grid, random)
+        self.project = Project()
+        self._revisions = {}
+
+    def order(self):
+        assert self.up(self.project)
+
+    def set_backups(self, url):
+        assert self.up(self.project, "--backup", url or "none")
+
+    def put_records_on_volume(self):
+        if self.project.mountpoint not in WHOLE:
+            self.change(mountpoint=self.random.choice(WHOLE), may_lose=bool(self.project.mountpoint))
+        return self.project.mountpoint in WHOLE  # a conflict can keep them off it
+
+    def forget_revisions(self):
+        self._revisions = {self.get_status().revision: self.project}
+
+    # The steps
+
+    def step_new_image(self):
+        self.change(image="2" if self.project.image == "1" else "1")
+
+    def step_broken_image(self):
+        mountpoint = self.project.mountpoint or self.random.choice(("", *MOUNTPOINTS))
+        assert not self.up(replace(self.project, image="broken", mountpoint=mountpoint))
+        assert self.up(self.project)
+
+    def step_add_or_take_out_volume(self):
+        self.change(mountpoint="" if self.project.mountpoint else self.random.choice(MOUNTPOINTS))
+
+    def step_move_volume(self):
+        self.change(mountpoint=self.random.choice(MOUNTPOINTS), may_lose=bool(self.project.mountpoint))
+
+    def step_grow_volume(self):
+        self.change(size=2, mountpoint=self.project.mountpoint or ROWS)
+
+    def step_rename_service(self):
+        is_on_volume = self.project.mountpoint in WHOLE
+        self.change(service=f"writer-{self.random.randrange(1000)}", may_lose=not is_on_volume)
+
+    def step_rollback(self):
+        number = self.random.choice(sorted(self._revisions))
+        earlier = replace(self._revisions[number], size=self.project.size)
+        is_moved = earlier.mountpoint and self.project.mountpoint not in ("", earlier.mountpoint)
+        command = ("reservation", "rollback", "notes", "--to", number, *SIGNED, "--timeout", PATIENCE)
+        if not self._revise(earlier, command, may_lose=bool(is_moved) or earlier.service != self.project.service):
+            assert self.up(self.project)
+
+    def step_rebuild(self):
+        code = self.grid.laptop.home / "code"
+        code.mkdir(exist_ok=True)
+        version = str(self.random.random())
+        (code / "Dockerfile").write_text("FROM docker.io/example/writer:1\nCOPY version /version\n")
+        (code / "version").write_text(version)
+        assert self.up(replace(self.project, image=BUILT))
+        assert self.run_beside_records("cat /version") == version
+
+    def step_kill_agent(self):
+        """Kill the agent in the middle of a revision that moves data."""
+        node = self.node
+        mountpoint = "" if self.project.mountpoint else self.random.choice(MOUNTPOINTS)
+        records = self.random.randrange(2, 12)
+
+        def kill():
+            before = len(self.witness.heard("wrote"))
+            until(lambda: len(self.witness.heard("wrote")) > before + records, "more records", PATIENCE)
+            node.restart_agent()
+
+        self.change(mountpoint=mountpoint, meanwhile=kill)
+
+    # Commands
+
+    def change(self, *, may_lose=False, meanwhile=None, **fields):
+        if not self.up(replace(self.project, **fields), may_lose=may_lose, meanwhile=meanwhile):
+            assert self.up(self.project)
+
+    def up(self, project, *options, **how):
+        self.project = replace(self.project, size=project.size)  # a volume grows whatever its container does
+        (self.grid.laptop.home / "compose.yaml").write_text(project.as_compose(self.witness))
+        command = ("up", *SIGNED, "--no-access", "--node", self.node.node_id, "--timeout", PATIENCE, *options)
+        return self._revise(project, command, **how)
+
+    def _revise(self, project, command, *, may_lose=False, meanwhile=None):
+        """Run a command, again with the flags that it asks for, and return whether the app is now as it should be.
+
+        Records can go only in a step that ``may_lose`` them, and only from the folders that its plan has named.
+        """
+        status, printed = self._run(command, meanwhile)
+        while status and (flag := _FLAG.search(printed.splitlines()[-1])):
+            assert flag[1] not in command, printed
+            self.counts["flags asked for"] += 1
+            command = (*command, *flag.groups())
+            status, printed = self._run(command)
+        if status:
+            is_conflict = "has data both" in printed
+            assert project.image == "broken" or is_conflict, printed
+            self.counts["conflicts"] += is_conflict
+            return False
+        self.project = project
+        history = self.grid.world.call("reservation_revisions", reservation_id=self._reservation().id)
+        self._revisions[history.next - 1] = project
+        named = tuple(f"{folder}/" for folder in _LOSS.findall(printed))
+        if may_lose and named:
+            self.wait_for_writer()
+            for file in FILES:
+                if file.startswith(named):
+                    self._excused[file] |= self._list_lost_records(file)
+            if FILES[0].startswith(named):
+                self.tree.plant()
+            self.counts["losses that a plan named"] += 1
+        return True

@@ -1,0 +1,68 @@
+"""Customers whose apps come from something else than a Compose file. Their records are on a volume from the start."""
+
+import yaml
+from data.customer import ROWS, Customer
+
+from workloadmanager import drafts
+from workloadmanager.words import DAY
+
+IMAGE = "docker://docker.io/example/writer:1"
+
+
+class OrderFileCustomer(Customer):
+    """Her order file names neither its container nor its volume."""
+
+    def order(self):
+        self._up(IMAGE)
+
+    def step_update_and_roll_back(self):
+        self._up(IMAGE.replace(":1", ":2"))
+        self.check()
+        self.sign("reservation", "rollback", self.app)
+        assert self.run_beside_records("cat /version") == "1"
+
+    def _up(self, image):
+        container = {
+            "flist": image,
+            "capacity": {"cpu": 1, "memory": 64},
+            "environment": {"WITNESS": self.witness.url},
+            "volumes": [{"mountpoint": ROWS}],
+        }
+        order = {"data_reservation": {"volumes": [{"size": 1}], "containers": [container]}}
+        (self.grid.laptop.home / "notes.yaml").write_text(yaml.safe_dump(order))
+        self.sign("up", "notes.yaml", "--no-access", "--node", self.node.node_id)
+
+
+class FormCustomer(Customer):
+    """Her order is drafted by the function behind the dashboard's form."""
+
+    def order(self):
+        world = self.grid.world
+        container = drafts.Container(
+            image=IMAGE,
+            memory=64,
+            environment={"WITNESS": self.witness.url},
+            mounts=[(1, ROWS)],
+            options={"name": "writer"},
+        )
+        requirements = drafts.Requirements(containers=[container], nodes=[self.node.node_id], network="notes")
+        terms = {"expiration_reservation": world.clock.now + 30 * DAY}
+        draft = drafts.make_draft(world.manager, world.alice.tid, requirements, terms, world.clock.now)
+        reservation = world.register_signed(draft.data | {"name": "notes"})
+        world.sign(reservation, "farmer", world.alice)
+
+
+class ProgramCustomer(Customer):
+    """Her program knows only the eleven calls, so her app has no name, no options and no grace period."""
+
+    def order(self):
+        grid = self.grid
+        mounts = [{"volume_id": "-2", "mountpoint": ROWS}]
+        container = grid.container(self.node, flist=IMAGE, environment={"WITNESS": self.witness.url}, volumes=mounts)
+        grid.order(
+            farmer=grid.world.alice,
+            text={"expiration_reservation": grid.world.clock.now + 30 * DAY},
+            networks=[grid.network(self.node)],
+            volumes=[{"node_id": self.node.node_id, "size": 1}],
+            containers=[container],
+        )
