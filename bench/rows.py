@@ -29,9 +29,13 @@ class Row:
     what: str
     cells: tuple[str, ...]
     holds: bool
+    has_bar: bool = True
 
     def __str__(self) -> str:
-        return f"| {' | '.join((self.what, *self.cells))} | {'holds' if self.holds else '**missed**'} |"
+        verdict = ""
+        if self.has_bar:
+            verdict = "holds" if self.holds else "**missed**"
+        return f"| {' | '.join((self.what, *self.cells, verdict))} |"
 
 
 def duration(seconds: float) -> str:
@@ -76,6 +80,12 @@ def within_budget(
     """Compare the median of some rounds, or the slowest one, with a fixed limit."""
     measured = max(found) if slowest else statistics.median(found)
     return Row("budget", what, (unit(measured), _range(found, unit), unit(budget)), measured <= budget)
+
+
+def without_budget(what: str, found: Sequence[float]) -> Row:
+    """Give the median of some seconds for which no limit is set."""
+    cells = (duration(statistics.median(found)), _range(found, duration), "none")
+    return Row("budget", what, cells, holds=True, has_bar=False)
 
 
 def _medians(found: Pairs, unit: Unit) -> list[str]:

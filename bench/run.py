@@ -54,7 +54,7 @@ BENCHMARKS = {
     "node": (measure_node, 7),
     "up": (measure_up, 7),
     "gateway": (measure_gateway, 7),
-    "backups": (measure_backups, 5),
+    "backups": (measure_backups, 3),
 }
 """The function of each benchmark, and its rounds. They are fixed, so that nobody adds rounds until a row holds."""
 

@@ -2,12 +2,14 @@
 
 import secrets
 import shutil
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
+from functools import partial
 
 from support.machines.images import busybox
 from support.waiting import until
 
 from workloadmanager.cli import main
+from workloadmanager.errors import Conflict
 
 
 class Operator:
@@ -39,14 +41,20 @@ class Operator:
     def recover(self, *reservation_ids):
         """Adopt what the nodes report, which has to be about these reservations."""
         manager = self._grid.world.manager
-        adopted = set()
 
-        def has_adopted_all():
-            if not manager.recovery_get().silent_nodes:
-                adopted.update(manager.recovery_adopt().adopted)
-            return adopted == set(reservation_ids)
+        def have_all_reported():
+            reply = manager.recovery_get()
+            return not reply.silent_nodes and {entry.reservation_id for entry in reply.forgotten} == set(
+                reservation_ids
+            )
 
-        until(has_adopted_all, "the adoption")
+        def adopt(reservation_id):
+            with suppress(Conflict):  # its signed texts follow the first report
+                return manager.recovery_adopt(reservation_id=reservation_id)
+
+        until(have_all_reported, "the reports of the nodes")
+        for reservation_id in reservation_ids:
+            until(partial(adopt, reservation_id), f"the adoption of reservation {reservation_id}")
         manager.recovery_confirm()
 
 
