@@ -112,7 +112,7 @@ class _Bench:
     def add_rows(self, first: int, last: int) -> int:
         """Add rows to the database, and return the bytes of the app's files."""
         numbers = f"(select generate_series({first}, {last}) n) numbers"
-        self.query(f"insert into bulk select n, md5(n::text), md5((-n)::text) from {numbers}")
+        self.query(f"insert into bulk select n, md5(n::text), md5((-n)::text) from {numbers}")  # noqa: S608 - no input
         self.query("vacuum freeze analyze")
         self.query("checkpoint")
         return int(self._node.run("du", "--bytes", "--summarize", "--total", *self._list_disks()).split()[-2])

@@ -24,7 +24,7 @@ class OrderFileCustomer(Customer):
     def _up(self, image):
         container = {
             "flist": image,
-            "capacity": {"cpu": 1, "memory": 64},
+            "capacity": {"cpu": 1, "memory": "64MiB"},
             "environment": {"WITNESS": self.witness.url},
             "volumes": [{"mountpoint": ROWS}],
         }

@@ -1,12 +1,15 @@
 """Each refusal of `restore` and `move` names a way, and that way works."""
 
+import json
 import re
 
 import pytest
 from support.waiting import until
 
+from workloadmanager.signing import seal, sign
 from workloadmanager.words import date
 
+from ..conftest import ALICE, TIDS
 from .conftest import COMPOSE, FEATURES
 from .test_cli_line import OTHER, stop_with_snapshot
 from .test_cli_move import MOVE, SIGNATURES, WITH_BOB, interrupt, sell_south
@@ -102,6 +105,27 @@ def test_a_restore_that_unmounts_a_newer_volume_goes_on_with_the_flag_that_it_na
     choir.sign("up")
     refuse(choir, restore, "--hide-data db")
     choir.sign(f"{restore} --hide-data db")
+
+
+def test_secrets_that_only_the_node_can_read_are_given_again_to_a_new_app(choir):
+    history = choir.manager.reservation_revisions(reservation_id=2, current=True)
+    text = json.loads(history.revisions[0].json) | {"revision": history.next, "base": history.base}
+    text["containers"][1]["secret_environment"]["PASSWORD"] = seal(choir.north.key.node_id, "sealed by a program")
+    revision = {"reservation_id": 2, "json": json.dumps(text)}
+    signature = sign(ALICE, "change", tid=TIDS["alice"], number=history.next, **revision)
+    choir.manager.reservation_change(signature=signature, **revision)
+    choir.await_snapshot(2)
+    for line in (MOVE, "restore --node south"):
+        refuse(choir, line, "order the app again with up --backup")
+    choir.sign("up --name again --node south --backup vault")
+    choir.sign("restore again --from choir")
+    assert choir.status(3).backup.restored == 2
+
+
+def test_an_app_whose_store_is_not_on_this_grid_needs_another_place_for_its_backups(choir):
+    choir.sign("down --name vault")
+    refuse(choir, "restore --node south", "--backup: is needed")
+    choir.sign(f"restore --node south --backup {OTHER}")
 
 
 def test_a_snapshot_with_other_volumes_becomes_a_new_app(choir):
