@@ -116,10 +116,9 @@ def warn_of_empty_folders(manager: Manager, copy: Version, original_id: int, sou
     images = ImageSettings(manager, sources.logins, asks=sources.asks_registries)
     for number, (fields, options) in copy.services.items():
         mountpoints = [mount["mountpoint"] for mount in fields["volumes"]]
-        declared = sorted(images.find_folders(fields) or ())
-        if folders := [
-            folder for folder in declared if not any(map(PurePosixPath(folder).is_relative_to, mountpoints))
-        ]:
+        declared = map(PurePosixPath, sorted(images.find_folders(fields) or ()))
+        folders = [str(folder) for folder in declared if not any(map(folder.is_relative_to, mountpoints))]
+        if folders:
             found[options.get("name", f"container {number}")] = printable(" and ".join(folders))
     warnings = [
         f"Warning: the data of {service} in {folders} is on no volume and in no snapshot, so it starts empty."

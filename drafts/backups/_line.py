@@ -39,16 +39,6 @@ def find_successor(manager: Manager, reservation: Reservation) -> ReservationWit
     return None
 
 
-def warn_of_successor(manager: Manager, present: Present) -> list[str]:
-    """Return a warning for the plan of a revision, if another reservation has taken the place of this one."""
-    if not present.reply.status.backup.repository:
-        return []
-    successor = find_successor(manager, present.reply.reservation)
-    if successor is None or successor.status.backup.preloading:
-        return []
-    return [f"Warning: reservation {successor.reservation.id} has replaced this one, and does not get this change."]
-
-
 def check_sole_writer(manager: Manager, present: Present) -> None:
     """Refuse to start an app while another of its reservations runs, or may start: the writes of one would be lost."""
     status = present.reply.status

@@ -5,7 +5,7 @@ from dataclasses import dataclass, field
 from functools import cached_property
 from typing import Self
 
-from ...errors import NotFound, PermissionDenied, Unavailable
+from ...errors import Conflict, NotFound, PermissionDenied, Unavailable
 from ...models.manager import Manager
 from ...models.replies import ReservationWithStatus
 from ...rules import Restore, with_fields
@@ -16,6 +16,7 @@ from ._originals import Original, find_repository, read_manifest, read_original
 from ._repository import Repository
 from ._restic import fetch_manifest, fetch_points
 from ._snapshots import Point, choose_point, find_app, list_points
+from ._store import find_store_of
 
 _OPTIONAL_TIMEOUT = 20  # seconds for a repository, if the restore can go on without its answer
 
@@ -43,23 +44,16 @@ class RestoreSource:
     def from_app(cls, manager: Manager, tid: int, keys: Sequence[Key], name: str, at: str, now: int) -> Self:
         """Choose among the snapshots of an app. An id in place of its name leaves later reservations out."""
         app = find_app(manager, tid, name)
-        points = list_points(manager, app)
-        warnings = []
-        if name.strip().isdecimal() and points:
-            ancestors = {member.reservation.id for member in list_ancestors(manager, app)}
-            newest = points[-1].reservation_id
-            if newest not in ancestors:
-                warnings.append(
-                    f"Warning: reservation {newest} has newer data of this app; --from {newest} takes that."
-                )
-            points = [point for point in points if point.reservation_id in ancestors]
+        points, warnings = _list_known_points(manager, app, is_by_id=name.strip().isdecimal())
         owner, url = _find_latest_repository(app, points)
         repository = None
+        silent = None  # the repository, if it has not answered
         try:
             if url:
                 repository = find_repository(manager, keys, owner, url)
                 points = _merge(points, url, fetch_points(manager, repository, _OPTIONAL_TIMEOUT))
         except (Unavailable, PermissionDenied) as error:
+            silent = repository
             warnings.append(f"The repository may have later snapshots than the server knows: {error.message}.")
         try:
             point = choose_point(points, at, now)
@@ -67,6 +61,8 @@ class RestoreSource:
             for warning in warnings:
                 error.add_note(warning)
             raise
+        if silent and point.url == silent.url:
+            _refuse_deleted_store(manager, tid, silent)
         if point.reservation_id or repository is None:
             return cls(manager, tid, keys, point, warnings)
         source = cls(manager, tid, keys, point, warnings, repository)
@@ -101,12 +97,35 @@ class RestoreSource:
         return [line, *self.warnings]
 
 
+def _list_known_points(
+    manager: Manager, app: ReservationWithStatus, *, is_by_id: bool
+) -> tuple[list[Point], list[str]]:
+    """Return the snapshots that the server knows, and a warning if an id leaves out those with the newest data."""
+    points = list_points(manager, app)
+    if not (is_by_id and points):
+        return points, []
+    ancestors = {member.reservation.id for member in list_ancestors(manager, app)}
+    newest = points[-1].reservation_id
+    warnings = []
+    if newest not in ancestors:
+        warnings.append(f"Warning: reservation {newest} has newer data of this app; --from {newest} takes that.")
+    return [point for point in points if point.reservation_id in ancestors], warnings
+
+
 def _find_latest_repository(app: ReservationWithStatus, points: Sequence[Point]) -> tuple[int, str]:
     """Return the reservation and the URL of the repository that gets the newest data."""
     backup = app.status.backup
     if points and (backup.last or backup.preloading):
         return points[-1].reservation_id, points[-1].url
     return app.reservation.id, backup.repository
+
+
+def _refuse_deleted_store(manager: Manager, tid: int, repository: Repository) -> None:
+    """Refuse a repository that has gone with its store, before she pays for a reservation that waits for it."""
+    if repository.destination.is_store and find_store_of(manager, tid, repository.url) is None:
+        message = f"the store of {repository.url} is deleted, with its snapshots"
+        advice = "--at takes a snapshot in an earlier repository, and --from URL takes a copy of this one"
+        raise Conflict(f"{message}; {advice}", next_step="backup list")
 
 
 def _merge(known: Sequence[Point], url: str, fetched: Sequence[Point]) -> list[Point]:

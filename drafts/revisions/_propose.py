@@ -14,7 +14,6 @@ from ...rules import DataChange, SiteStatus, format_gwid
 from ...schema import near_miss
 from ...signing import sign
 from ..backups._container import follow_app
-from ..backups._line import warn_of_successor
 from ..finishing._kept import KEPT, select_copies
 from ..finishing._node_support import advise_of_old_server
 from ..finishing._secret_digests import Entry
@@ -101,7 +100,9 @@ def propose(manager: Manager, present: Present, data: Fields, deleted: Collectio
         asked = {*deleted, *present.waiting.delete_data}
         if _version(manager, _text(present, data, lacking, asked, now)).orders() == present.waiting.orders():
             return Change(present)
-    remarks = [*_kept(present, lacking.keys() - deleted), *warn_of_successor(manager, present)]
+    remarks = list(_kept(present, lacking.keys() - deleted))
+    if successor_id := present.reply.status.replaced_by:
+        remarks.append(f"Warning: reservation {successor_id} has replaced this one, and does not get this change.")
     if not present.is_own:
         remarks.append(NOT_OWN.format(present.id))
     try:

@@ -90,7 +90,7 @@ def test_the_trial_finds_the_losses_of_a_node_of_release_0_9(grid, tmp_path, ste
     ("step", "finding"),
     [
         ("step_back_up_and_restore", "start of growing"),
-        ("step_move", "start of growing"),
+        ("step_move", "sparse has holes"),
         ("step_server_forgets_a_neighbour", "the letter of reservation 2 is erased"),
     ],
 )

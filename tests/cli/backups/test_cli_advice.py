@@ -2,10 +2,12 @@
 
 import json
 import re
+import time
 
 import pytest
 from support.waiting import until
 
+from workloadmanager import drafts
 from workloadmanager.signing import seal, sign
 from workloadmanager.words import date
 
@@ -122,10 +124,35 @@ def test_secrets_that_only_the_node_can_read_are_given_again_to_a_new_app(choir)
     assert choir.status(3).backup.restored == 2
 
 
-def test_an_app_whose_store_is_not_on_this_grid_needs_another_place_for_its_backups(choir):
-    choir.sign("down --name vault")
-    refuse(choir, "restore --node south", "--backup: is needed")
-    choir.sign(f"restore --node south --backup {OTHER}")
+def test_nothing_is_ordered_for_a_snapshot_whose_store_is_deleted_and_an_earlier_repository_serves(grid):
+    grid.sign(f"up --node north --backup {OTHER}")
+    earlier = grid.await_snapshot(2).snapshot_id[:8]
+    grid.sign("up --backup vault")
+    grid.await_snapshot(2)
+    grid.sign("down --name vault")
+    assert earlier in grid.follow(refuse(grid, f"restore --node south --backup {OTHER}", "is deleted, with its"))
+    grid.sign(f"restore --node south --at {earlier}")
+    assert grid.south.list_running(3) == ["db", "web"]
+
+
+def test_a_move_runs_again_if_the_app_was_changed_after_its_stop(choir, monkeypatch):
+    def change_meanwhile():
+        customer = drafts.Customer(TIDS["alice"], ALICE)
+        present = drafts.read_present(choir.manager, 2, customer)
+        change = drafts.set_backups(choir.manager, present, drafts.Backups(every=600), choir.clock.now)
+        change.sign(choir.manager, customer)
+        choir.north.is_on = True
+
+    def sleep(seconds):
+        if choir.status(2).revision == 2:  # the move waits for the last snapshot
+            change_meanwhile()
+        time.sleep(seconds)
+
+    choir.switch_off(choir.north)
+    monkeypatch.setattr("workloadmanager.cli.reservations._waiting.sleep", sleep)
+    refuse(choir, MOVE, "run the move again")
+    choir.sign(MOVE)
+    assert choir.has_all_rows(3)
 
 
 def test_a_snapshot_with_other_volumes_becomes_a_new_app(choir):
@@ -162,7 +189,6 @@ def test_an_expired_app_is_restored_in_place_after_its_extension(grid):
     expire(grid)
     refuse(grid, "restore", "extend it first")
     grid.ask("reservation extend 2 --for 30d")
-    grid.ask("reservation extend 2")  # as its farmer
     until(lambda: grid.north.list_running(2), "the start")
     grid.sign("restore")
 

@@ -184,3 +184,24 @@ def test_a_restore_takes_a_snapshot_that_only_the_repository_knows(alice, url):
     assert latest["short_id"] not in alice.type("backup list")
     alice.sign("restore --node south")
     assert read_note(alice) == "kept secret"
+
+
+def test_a_copy_of_a_store_is_restored_by_its_url_once_she_has_restic_and_a_place_for_new_backups(alice):
+    alice.sign("backup store vault --node gate --size 1GiB")
+    alice.sign("up --node north --backup vault")
+    save_note(alice)
+    name = json.loads(alice.type("backup password --json"))["RESTIC_REST_USERNAME"]
+    alice.type("down --yes")
+    alice.type("workload export vault/server /data/live backups.tar")
+    alice.type("down --name vault --yes")
+    copy = RestServer(alice.grid.add_host(10), "--no-auth")
+    alice.grid.laptop.run("tar", "-xf", "backups.tar", "-C", copy.folder)
+    alice.change_computer()
+    assert "--from URL takes a copy" in alice.sign("restore notes --node south", status=1)
+    restore = f"restore notes --node south --from {copy.url(name)}"
+    if not shutil.which("restic"):
+        assert "install version" in alice.sign(restore, status=1)
+    install_restic(alice.grid.laptop)
+    assert "--backup: is needed" in alice.sign(restore, status=1)
+    alice.sign(f"{restore} --backup {copy.url('new')}")
+    assert read_note(alice) == "kept secret"
