@@ -203,9 +203,9 @@ def _find_folders(new: WorkloadRef, inspected: Inspected) -> Collection[str] | N
 
 def _plan_code_folders(container: _Container) -> Iterator[DataChange]:
     """Yield the folders of a replaced container in which Docker would have kept its files, by a mount of the code."""
-    labels = {label for ref in (container.old, container.new) if ref for label in _get_options(ref).secrets}
     if container.new and not is_replaced(container.old, container.new):
         return
+    labels = {label for ref in (container.old, container.new) if ref for label in _get_options(ref).secrets}
     for path in sorted(BuildRecord.read(labels).code_folders):
         if not find_mountpoint([*container.mounts, *container.report.image_volumes], path):
             yield container.describe(path, "discarded", "is lost with its container, if the app has written any there")

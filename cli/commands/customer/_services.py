@@ -10,6 +10,7 @@ from typer import Argument
 
 from ....errors import InputError, NotFound, printable
 from ..._entries import with_current_revision
+from ..._file_option import get_files
 from ..._lazy import drafts, rules
 from ..._session import Session
 from ...reservations._customer import find_reservation_id
@@ -61,7 +62,10 @@ def select_services(owner: Owner, typed: Sequence[str], name: str, *, needs_serv
     for word in words:
         if not all(word.split("/")):  # as from a variable that is not set
             raise InputError(f'"{printable(word)}" lacks a name; examples: db, choir, choir/db')
-    if any("/" in word for word in words):
+    has_app = any("/" in word for word in words)
+    if needs_service and get_files(session) and (has_app or name):
+        session.fail("The app is named, so -f has no use; if it belongs to your command, put -- before that")
+    if has_app:
         return _select_in_app(owner, words, name)
     if len(words) == 1 and not name and not needs_service:
         services_here = list_services_here(owner)

@@ -164,3 +164,23 @@ def test_a_container_that_stays_keeps_its_options_although_its_file_now_mounts_t
     shop.up("--image web=shop:1")
     assert before[0] in shop.text()["options"]
     assert "web:/srv" in shop.up("--image web=shop:2", 1).err
+
+
+@pytest.mark.parametrize(
+    ("instruction", "is_read"),
+    [
+        ("COPY conf/ /etc/", True),
+        ('ADD ["./conf/*.env", "/etc/"]', True),
+        ("COPY $FOLDER /etc/", True),
+        ("RUN --mount=type=cache,target=/a \\\n# all of it\n  --mount=target=/src make", True),
+        ("RUN --mount=type=bind,source=index.html,target=/a make", False),
+        ("COPY *.env index.html /srv/", False),
+        ("COPY --from=nginx . /", False),
+    ],
+)
+def test_the_check_names_a_secret_only_if_the_dockerfile_would_have_read_it(shop, instruction, is_read):
+    (shop.folder / "conf").mkdir()
+    shop.write("TOKEN=1", "conf/web.env")
+    shop.edit("build: .", "build: ., env_file: conf/web.env")
+    shop.write(f"FROM busybox\n{instruction}\n", "Dockerfile")
+    assert ("stay out of the image: conf/web.env" in shop.run(f"up --check {REGISTRY}").out) == is_read

@@ -145,12 +145,22 @@ def test_the_copy_has_links_modes_and_git_and_is_removed_afterwards(shop, monkey
     assert list(Path("../temporary").iterdir()) == []
 
 
-def test_a_slow_build_does_not_replace_what_was_deployed_meanwhile(shop, keys, monkeypatch):
-    shop.up(REGISTRY)
-    shop.write("older", "index.html")
+def deploy_during_build(shop, keys, monkeypatch):
     login = f"--connect {shop.manager.addresses[0]} --keys {keys} --role user:alice --login alice"
     newer = f"WORKLOADMANAGER_CHECK_IMAGES=no {shlex.join(COMMAND)} up --yes --image web=newer:2 {login}"
     monkeypatch.setenv("DURING_BUILD", newer)
+
+
+def test_a_slow_first_build_does_not_order_the_app_a_second_time(shop, keys, monkeypatch):
+    deploy_during_build(shop, keys, monkeypatch)
+    assert "reservation 1" in shop.up(REGISTRY, 1).err
+    assert len(shop.manager.reservation_list().reservations) == 1
+
+
+def test_a_slow_build_does_not_replace_what_was_deployed_meanwhile(shop, keys, monkeypatch):
+    shop.up(REGISTRY)
+    shop.write("older", "index.html")
+    deploy_during_build(shop, keys, monkeypatch)
     assert "has got revision 2 during this build" in shop.up(status=1).err
     assert shop.runs["web"]["flist"].endswith("newer:2")
     monkeypatch.delenv("DURING_BUILD")

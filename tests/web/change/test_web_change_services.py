@@ -5,6 +5,8 @@ import json
 import pytest
 from support.revisions import offer_change
 
+from workloadmanager.rules import BuildRecord
+
 from ..choir import sign_review
 from .test_web_change import CHANGE, app, choir, inputs, shown, submit, touched, wrong
 
@@ -113,3 +115,12 @@ def test_the_plain_variables_of_a_compose_file_are_not_called_passwords(choir, s
 def test_the_review_warns_that_the_files_of_any_other_folder_do_not_move(submit):
     assert "Save them first" in submit(CHANGE, folder_3_1="/srv")
     assert "Save them first" not in submit(CHANGE, folder_3_1=ROWS)
+
+
+def test_the_review_names_the_files_beside_the_code_if_their_container_is_replaced(app, submit):
+    draft = app.edited(4, flist="docker://registry.example/web:2")
+    draft["options"][-1]["secrets"] = BuildRecord(code_folders=("/app",)).as_labels()
+    app.change(draft)
+    app.work()
+    assert "The data of web in /app is lost" in submit(f"{DO}restart")
+    assert "is lost" not in shown(submit(f"{DO}stop"))
