@@ -210,7 +210,7 @@ class Machine:
             stop_containers(self._tasks)
 
     def _name(self, workload: Workload) -> str:
-        # A restored server reuses ids. The hash keeps a new workload from getting an earlier one's container.
+        # An outdated store can reuse ids. The hash keeps a new workload from getting an earlier one's container.
         return f"wm-{workload.workload_id}-{short_hash(self._node_id, workload.user, workload.created)}"
 
     def _local(self, workload: Workload) -> LocalWorkload:

@@ -5,7 +5,7 @@ from collections.abc import Iterator, Sequence
 import msgspec
 
 from ... import rules
-from ...bcdb import Reader, Transaction, read_unconfirmed_id
+from ...bcdb import Reader, Transaction, read_restored_id, read_unconfirmed_id
 from ...errors import Conflict
 from ...rules import NOTHING, Case, KnownEntries, Proposal, Resources, Stamp
 
@@ -97,12 +97,15 @@ def refuse_forgotten_name(reader: Reader, customer_tid: int, name: str) -> None:
 
 def refuse_outdated_base(reader: Reader, case: Case, proposal: Proposal, known: KnownEntries) -> None:
     """Refuse a revision that may be built on an outdated one. It could drop a volume, or start a replaced app."""
-    restored_id = read_unconfirmed_id(reader)
+    restored_id = read_restored_id(reader)
     if case.reservation.id > restored_id:
         return
+    origin = (case.reservation.id, case.reservation.customer_tid, case.reservation.epoch)
     for _, entry in iter_forgotten(reader):
-        if entry.reservation_id == case.reservation.id and not entry.is_discarded:
+        if entry.origin == origin and not entry.is_discarded:
             raise _make_refusal(entry)
+    if not read_unconfirmed_id(reader):
+        return
     if case.terms.name:
         refuse_forgotten_name(reader, case.reservation.customer_tid, case.terms.name)
     for node_id in _list_changed_nodes(case, proposal):

@@ -36,7 +36,7 @@ _TEXT = "SELECT number, signature, digest, issued, since, json FROM reservation"
 
 
 class Origin(NamedTuple):
-    """Identifies a reservation. The id alone does not, because a restored server reuses ids."""
+    """Identifies a reservation. The id alone does not, because an outdated store can reuse ids."""
 
     reservation_id: int
     tid: int

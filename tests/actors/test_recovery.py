@@ -141,6 +141,22 @@ def test_no_revision_is_built_on_one_that_the_node_has_left_behind(world, restor
     assert [volume["workload_id"] for volume in app.draft()["volumes"]] == [2, 5]
 
 
+def test_a_node_that_reports_after_the_confirmation_still_protects_its_revision(world, restore):
+    app = App(world)
+    backup = world.content()
+    add_volume(app)
+    kept = remember(app)
+    restore(backup)
+    world.call("recovery_confirm")
+    report(world, kept)
+    assert "recovery adopt" in str(app.refused(app.edited(4, environment={})))
+    assert world.refused("recovery_adopt", reservation_id=app.id).next_step == "recovery begin"
+    world.manager.store.write(mark_restored)
+    report(world, kept)
+    world.call("recovery_adopt", reservation_id=app.id)
+    assert app.change(app.edited(4, environment={})).number == 4
+
+
 def test_a_discarded_revision_deletes_nothing_and_lets_its_customer_go_on(world, restore):
     app = App(world)
     backup = world.content()
