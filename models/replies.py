@@ -42,6 +42,7 @@ SCHEMAS = {
     "RecoveryConfirmation": f"{_CALL}.recovery_confirm.out",
     "ForgottenReservation": "tfgrid.workloads.forgotten.1",
     "InventoryEntry": "tfgrid.workloads.inventory.entry.1",
+    "InventoryText": "tfgrid.workloads.inventory.text.1",
     "InventoryVersion": "tfgrid.workloads.inventory.version.1",
     "InventoryReply": f"{_CALL}.recovery_report.out",
     # Polls

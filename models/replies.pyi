@@ -265,10 +265,13 @@ class InventoryEntry(Protocol):
     since: int
     json: str
     signature: str
-    first_json: str
-    first_signature: str
+    first: InventoryText
     customer_key: str
     versions: list[InventoryVersion]
+
+class InventoryText(Protocol):
+    json: str
+    signature: str
 
 class InventoryVersion(Protocol):
     workload_id: int

@@ -76,8 +76,7 @@ class Inventory:
         return {
             "json": text.json,
             "signature": text.signature,
-            "first_json": self._trust.get_first_json(origin),
-            "first_signature": entries[0].workload["signature"],
+            "first": {"json": self._trust.get_first_json(origin), "signature": entries[0].workload["signature"]},
             "customer_key": self._trust.get_pinned_key(origin.tid),
             "versions": [_describe_version(entry, text) for entry in entries if entry.newest],
         }

@@ -15,6 +15,7 @@ _OWN_CALLS = frozenset(
         "farms_get",  # it returns only the id to such a node
         "nodes_add",
         "nodes_add_proof",
+        "nodes_find",  # it returns no nodes to such a node; earlier gateways end if it is refused
         "nodes_join",
         "nodes_offer",
         "nodes_publish_interfaces",

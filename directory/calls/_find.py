@@ -2,7 +2,7 @@
 
 from collections.abc import Sequence
 
-from ...actors import Page, check_numbers
+from ...actors import Page, check_numbers, is_outsider
 from ...errors import InputError
 from ...models.documents import NodeEntry
 from .._checks import MAX_NODE_ID_LENGTH
@@ -145,6 +145,8 @@ class NodesFind(EntryCall):
         check_numbers(
             **amounts, farm_id=farm_id, limit=limit, millicores=millicores, containers=containers, per_farm=per_farm
         )
+        if is_outsider(self._context, self._caller):
+            return self._output.type(nodes=[])
         query = NodeQuery(
             cpu=cpu,
             memory=memory,

@@ -62,7 +62,7 @@ class RestoreSource:
                 error.add_note(warning)
             raise
         if silent and point.url == silent.url:
-            _refuse_deleted_store(manager, tid, silent)
+            _refuse_ended_store(manager, tid, silent)
         if point.reservation_id or repository is None:
             return cls(manager, tid, keys, point, warnings)
         source = cls(manager, tid, keys, point, warnings, repository)
@@ -120,9 +120,11 @@ def _find_latest_repository(app: ReservationWithStatus, points: Sequence[Point])
     return app.reservation.id, backup.repository
 
 
-def _refuse_deleted_store(manager: Manager, tid: int, repository: Repository) -> None:
-    """Refuse a repository that has gone with its store, before she pays for a reservation that waits for it."""
-    if repository.destination.is_store and find_store_of(manager, tid, repository.url) is None:
+def _refuse_ended_store(manager: Manager, tid: int, repository: Repository) -> None:
+    """Refuse a repository whose store has ended, before she signs anything that would wait for it."""
+    if store := find_store_of(manager, tid, repository.url):
+        store.check_not_ended()
+    elif repository.destination.is_store:
         message = f"the store of {repository.url} is deleted, with its snapshots"
         advice = "--at takes a snapshot in an earlier repository, and --from URL takes a copy of this one"
         raise Conflict(f"{message}; {advice}", next_step="backup list")

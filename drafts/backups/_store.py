@@ -63,14 +63,14 @@ class Store(NamedTuple):
 
     def check_running(self) -> None:
         """Raise `Conflict` unless it can take backups now."""
-        self._check_not_ended()
+        self.check_not_ended()
         workloads = self.status.workloads
         is_absent = any(each.stopped or each.offline or each.status in ("waiting", "lost") for each in workloads)
         if is_absent:
             message = f"the store {self.name} does not run: {self.status.summary}"
             raise Conflict(message, next_step=f"reservation get {self.reservation.id}")
 
-    def _check_not_ended(self) -> None:
+    def check_not_ended(self) -> None:
         """Refuse a store that has expired, or has lost its data or its gateway, and say what helps."""
         number = self.reservation.id
         workloads = self.status.workloads

@@ -55,8 +55,7 @@ def remember(app):
         "since": current.since,
         "json": current.json,
         "signature": current.signature,
-        "first_json": app.reservation.json,
-        "first_signature": app.reservation.customer_signature,
+        "first": {"json": app.reservation.json, "signature": app.reservation.customer_signature},
         "customer_key": app.world.alice.key.public_key,
         "versions": [
             {"workload_id": number, "revision": stamp["number"], "since": stamp["since"]}
@@ -229,8 +228,12 @@ def test_only_what_the_customer_has_signed_and_its_own_node_reports_is_adopted_o
     report(world, kept, machine=world.south)
     assert "has not reported its part" in str(world.refused("recovery_adopt", reservation_id=1))
     report(world, machine=world.south)
-    for field in ("json", "first_json"):
-        report(world, kept | {field: json.dumps(json.loads(kept[field]) | {"description": "changed"})})
+
+    def forge(signed):
+        return signed | {"json": json.dumps(json.loads(signed["json"]) | {"description": "changed"})}
+
+    for forged in (forge(kept), kept | {"first": forge(kept["first"])}):
+        report(world, forged)
         assert "no known key" in str(world.refused("recovery_adopt", reservation_id=1))
     report(world, kept, kept | {"reservation_id": 2})
     world.call("recovery_adopt", reservation_id=1)

@@ -100,6 +100,7 @@ def test_a_node_sees_a_grid_without_newcomers_only_once_it_is_approved():
 def test_a_token_admits_a_node_and_one_with_workloads_stays_admitted():
     key = key_of("invited")
     with World(CLOSED | {"newcomers": False}) as world, log_in(world, f"node:{key.node_id}", key) as (redis, _):
+        assert redis.nodes_find().nodes == []
         redis.nodes_join(node_id=key.node_id, token=world.manager.farms_token(farm_id=1).token)
         assert redis.nodes_find(node_id=key.node_id).nodes
         running = world.bring("deploy", world.order(volumes=[{"workload_id": 1, "node_id": key.node_id, "size": 1}]))

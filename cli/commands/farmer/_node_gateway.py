@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, Annotated
 from typer import Option
 
 from ....amounts import address_in, money_in
-from ....errors import InputError, NotFound, PermissionDenied, Unavailable, printable
+from ....errors import InputError, NotFound, Unavailable, printable
 from ..._lazy import drafts, rules
 
 if TYPE_CHECKING:
@@ -50,7 +50,7 @@ def gateway_options(domain: str, listen: str, acme: str = "", name_price: str = 
 
 def gateway_warnings(manager: Manager, farm: str, node_id: str, name_price: str) -> Iterator[str]:
     """Yield warnings for a gateway that has published its offer: an older server, or a price without effect."""
-    with suppress(Unavailable, NotFound, PermissionDenied):  # the server is unreachable, older, or private
+    with suppress(Unavailable, NotFound):  # the server is unreachable, or older
         farm_id = drafts.farm_of(manager, farm)
         if any(node.node_id == node_id and not node.gateway for node in manager.nodes_find(farm_id=farm_id).nodes):
             yield "the server is older, and knows no gateways: nobody can order names."

@@ -312,18 +312,14 @@ def say_that_it_polls(
         how = "once" if once else "until it is stopped"
         following = ""
     session.say({"node_id": node_id}, f"Node {node_id} polls {how}.")
-    try:
+    with suppress(WorkloadManagerError):  # the server is unreachable, or older
         nodes = manager.nodes_find(farm_id=drafts.farm_of(manager, farm)).nodes
-    except WorkloadManagerError as error:  # the server is unreachable, older, or without newcomers
-        needs_approval = isinstance(error, PermissionDenied)
-    else:
         own = [node for node in nodes if node.node_id == node_id]
-        needs_approval = any(not node.approved for node in own)
         if any(node.kinds and not node.features for node in own):
             session.note("Warning: the server is older: customers cannot use options, and roots are not counted.")
-    if needs_approval:
-        session.note("It gets no reservations until its farmer or the operator approves it.")
-        following = f"workloadmanager node approve {node_id}"
+        if not nodes or any(not node.approved for node in own):  # a private grid shows it none until then
+            session.note("It gets no reservations until its farmer or the operator approves it.")
+            following = f"workloadmanager node approve {node_id}"
     if following:
         session.note(f"Next: {following}")
 

@@ -193,6 +193,16 @@ def test_an_expired_app_is_restored_in_place_after_its_extension(grid):
     grid.sign("restore")
 
 
+def test_an_app_is_restored_in_place_once_its_expired_store_is_extended(grid):
+    grid.sign("up --node north --backup vault --for 200d")
+    grid.await_snapshot(2)
+    grid.clock.now = grid.status(1).ends
+    until(lambda: grid.status(1).expired and all(node.online for node in grid.manager.nodes_find().nodes), "the expiry")
+    refuse(grid, "restore", "reservation extend 1 --for 30d")
+    grid.ask("reservation extend 1 --for 30d")
+    grid.sign("restore")
+
+
 def test_a_node_that_cannot_discard_the_present_data_leaves_the_restore_on_another(choir):
     choir.north.offer(FEATURES[:-1])
     refuse(choir, "restore --discard-present", "choose another node")
