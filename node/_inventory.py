@@ -6,7 +6,7 @@ import time
 from collections import defaultdict
 from collections.abc import Iterable, Sequence
 
-from ..client import Client, Entry, Workload
+from ..client import Entry, Workload
 from ..errors import InputError, Internal, NotFound, PermissionDenied
 from ..models.manager import Manager
 from ..rules import parse_gwid
@@ -33,7 +33,7 @@ class Inventory:
 
     def report(self, entries: Iterable[Entry]) -> None:
         """Report if that is due, or if the client has connected again: the server may have been restored meanwhile."""
-        connections = self._manager.connections_opened if isinstance(self._manager, Client) else 0
+        connections: int = getattr(self._manager, "connections_opened", 0)  # a manager in this process has none
         if time.monotonic() < self._due and connections == self._connections:
             return
         self._discarded = set()

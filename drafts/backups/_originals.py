@@ -3,7 +3,7 @@
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field, replace
 
-from ...errors import Conflict, NotFound, PermissionDenied
+from ...errors import Conflict, NotFound, PermissionDenied, Unavailable
 from ...models.manager import Manager
 from ...models.replies import Revision
 from ...rules import Manifest
@@ -99,7 +99,10 @@ def find_repository(manager: Manager, keys: Sequence[Key], reservation_id: int, 
     if any(each.reverted for each in reply.status.workloads if each.workload_id == backup.workload_id):
         numbers.append(numbers.pop(0))  # the new login may be why it has failed
     for number in numbers:
-        original = read_original(manager, reply.reservation.customer_tid, keys, reservation_id, number)
+        try:
+            original = read_original(manager, reply.reservation.customer_tid, keys, reservation_id, number)
+        except NotFound as error:
+            raise Unavailable(f"the server no longer has the login of this repository; give --from {url}") from error
         container = original.version.backup
         repository = read_repository(container, original.kept, keys) if container else None
         if repository and repository.url == url:

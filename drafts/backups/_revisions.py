@@ -1,13 +1,13 @@
 """The revisions that turn backups on or off, that restore a snapshot, and that follow a change of key."""
 
 from collections.abc import Iterator
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from copy import deepcopy
 from dataclasses import replace
 
 import msgspec
 
-from ...errors import Conflict, InputError
+from ...errors import Conflict, InputError, NotFound
 from ...models.manager import Manager
 from ...models.replies import StatusSnapshot
 from ...rules import SOURCE_PREFIX, Restore, with_fields
@@ -138,8 +138,9 @@ def restore_in_place(
     if not (data_only or is_foreign) and has_changed_since(manager, present, snapshot.revision):
         data, remarks = _roll_back(manager, present, customer, snapshot, now)
     elif data_only and not is_foreign and snapshot.revision:
-        (saved,) = manager.reservation_revisions(reservation_id=present.id, number=snapshot.revision).revisions
-        remarks = compare_folders(present.current, Version.read(manager, saved.json))
+        with suppress(NotFound):  # the server does not keep all revisions
+            (saved,) = manager.reservation_revisions(reservation_id=present.id, number=snapshot.revision).revisions
+            remarks = compare_folders(present.current, Version.read(manager, saved.json))
     with _advising_data_only(present, snapshot):
         change = propose(manager, present, write_restore(manager, present, customer, data, restore, source), (), now)
     change = add_data_plan(manager, change, lambda _container: None, is_from_file=False)
@@ -155,6 +156,9 @@ def _roll_back(
     except Conflict as error:  # they mount a volume that is deleted
         advice = "add a volume with that name again, and then restore only the data"
         raise Conflict(f"{error.message}; {advice}", next_step=_write_data_only(present, snapshot)) from error
+    except NotFound as error:
+        message = f"the server no longer has revision {snapshot.revision}; restore only the data"
+        raise Conflict(message, next_step=_write_data_only(present, snapshot)) from error
     retry_services(present, data)
     return data, remarks
 

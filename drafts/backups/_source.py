@@ -1,6 +1,7 @@
 """The snapshot that a restore takes. The server may know less than the repository, so both are asked."""
 
 from collections.abc import Sequence
+from contextlib import suppress
 from dataclasses import dataclass, field
 from functools import cached_property
 from typing import Self
@@ -81,7 +82,8 @@ class RestoreSource:
         """The app as it was signed when the snapshot was taken."""
         snapshot, _, reservation_id = self.point
         if reservation_id:
-            return read_original(self.manager, self.tid, self.keys, reservation_id, snapshot.revision)
+            with suppress(NotFound):  # the server does not keep all revisions
+                return read_original(self.manager, self.tid, self.keys, reservation_id, snapshot.revision)
         return read_manifest(self.manager, self.keys, fetch_manifest(self.repository, snapshot.snapshot_id))
 
     @property

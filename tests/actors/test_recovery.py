@@ -4,12 +4,15 @@ import io
 import json
 
 import pytest
+from support.backups import BackedUpApp
 from support.money import DAY, set_prices
 from support.revisions import FEATURES, App, offer_change
 from support.world import World, node
 
 import workloadmanager
+from workloadmanager import drafts
 from workloadmanager.bcdb import mark_restored, open_store
+from workloadmanager.errors import Conflict
 from workloadmanager.rules import parse_gwid
 
 
@@ -284,3 +287,20 @@ def test_farmers_with_prices_are_asked_to_compare_their_payments(world, restore)
         assert (task.name, task.does) == ("frank.3bot", "compare_payments")
     world.call("recovery_confirm")
     assert world.call("reservations_attention").actors == []
+
+
+def test_the_snapshot_of_a_revision_that_stays_forgotten_gives_its_data_back(world, restore):
+    backup = world.content()
+    app = BackedUpApp(world)
+    world.clock.now += 60
+    app.change(app.edited(4, environment={"MODE": "fancy"}))
+    kept = remember(app)
+    restore(backup)
+    report(world, kept)
+    world.call("recovery_adopt", reservation_id=app.id)
+    app.report(world.clock.now)
+    (snapshot,) = app.status().backup.snapshots
+    arguments = (world.manager, drafts.read_present(world.manager, app.id, None), None, snapshot, world.clock.now)
+    with pytest.raises(Conflict, match="no longer has revision 2; restore only the data"):
+        drafts.restore_in_place(*arguments)
+    assert snapshot.snapshot_id in drafts.restore_in_place(*arguments, data_only=True).text
