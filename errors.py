@@ -4,8 +4,18 @@ from collections.abc import Iterable
 from dataclasses import dataclass
 from typing import Any, ClassVar, Self
 
-__all__ = ["Conflict", "InputError", "Internal", "NotFound", "Overloaded", "PermissionDenied", "Problem"]
-__all__ += ["SchemaError", "Unavailable", "WorkloadManagerError"]
+__all__ = [
+    "Conflict",
+    "InputError",
+    "Internal",
+    "NotFound",
+    "Overloaded",
+    "PermissionDenied",
+    "Problem",
+    "SchemaError",
+    "Unavailable",
+    "WorkloadManagerError",
+]
 
 _MAX_PROBLEMS = 100
 _MAX_MESSAGE_LENGTH = 600  # characters of a message, which can quote what was sent

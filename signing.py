@@ -14,8 +14,22 @@ from . import rules
 from .errors import InputError
 from .rules import FORMS, Form, Purpose, Verification
 
-__all__ = ["FORMS", "Form", "Key", "PublicKey", "Purpose", "Verification"]
-__all__ += ["seal", "sign", "sign_login", "sign_result", "sign_user", "unseal", "verify", "verify_result"]
+__all__ = [
+    "FORMS",
+    "Form",
+    "Key",
+    "PublicKey",
+    "Purpose",
+    "Verification",
+    "seal",
+    "sign",
+    "sign_login",
+    "sign_result",
+    "sign_user",
+    "unseal",
+    "verify",
+    "verify_result",
+]
 
 _KEY_BYTES = 32
 

@@ -23,7 +23,7 @@ from . import (
     reservations_attention,
     signing_calls,
 )
-from .claims._capacity import forget_reserved_resources
+from .claims._capacity import drop_derived_documents
 from .claims._names import check_names as check_names
 from .clock_confirm import clock_warning
 from .derived._ledger import ALL_TIME as ALL_TIME  # for the directory alone
@@ -86,27 +86,72 @@ from .transactions._status import payments_for
 from .transactions._status import warnings_for as warnings_for  # for the dashboard
 from .transactions._upgrade import upgrade_reservations as upgrade_reservations  # for the host alone
 
-# Calls, and who makes them:
-__all__ = ["CALLS", "HOST", "NAMED", "Access", "Call", "CallActor", "Caller", "Page", "Request", "Role", "Schemas"]
-__all__ += ["acting_node", "call_of", "check_access", "check_numbers", "id_of", "larger_reply", "schemas_of"]
-__all__ += ["sees_queues", "sees_secrets", "takes_part", "with_visible_results"]
-# What they work with:
-__all__ += ["ELSEWHERE", "Context", "Directory", "Documents", "Farm", "Happened", "History", "ManyNodes", "ManyUsers"]
-__all__ += ["Meter", "Meters", "Node", "Phonebook", "RateLimit", "User", "clock_warning", "expire_due"]
-__all__ += [
+__all__ = [
+    "CALLS",
+    "ELSEWHERE",
     "HOLD_RELEASED",
+    "HOST",
+    "NAMED",
     "SUSPENDED",
+    "Access",
+    "Actor",
+    "ActorStopped",
+    "AsyncReply",
+    "Call",
+    "CallActor",
+    "Caller",
+    "Context",
+    "Directory",
+    "Documents",
+    "ErrorDetails",
+    "Farm",
+    "Happened",
+    "History",
+    "Inbox",
+    "Letter",
+    "ManyNodes",
+    "ManyUsers",
+    "Meter",
+    "Meters",
+    "Node",
+    "Page",
+    "Phonebook",
+    "RateLimit",
+    "Reply",
+    "Request",
+    "Role",
+    "Schemas",
+    "Seldom",
+    "Stored",
+    "Together",
+    "User",
+    "acting_node",
+    "answer_here",
+    "ask_async",
+    "ask_into",
+    "call_of",
+    "check_access",
+    "check_numbers",
+    "clock_warning",
+    "drop_derived_documents",
+    "expire_due",
     "forget_reserved_resources",
+    "forget_rooms",
+    "id_of",
+    "larger_reply",
     "offline_nodes",
+    "once_together",
     "payments_for",
     "reserved_by_node",
     "reserved_on_nodes",
+    "reserved_rooms",
+    "schemas_of",
+    "sees_queues",
+    "sees_secrets",
+    "takes_part",
     "with_accepted",
+    "with_visible_results",
 ]
-# The runtime:
-__all__ += ["Actor", "ActorStopped", "AsyncReply", "ErrorDetails", "Inbox", "Reply", "ask_async", "ask_into"]
-# Released names:
-__all__ += ["Letter", "Seldom", "Stored", "Together", "answer_here", "once_together"]
 
 Seldom = old_class("Seldom", "a logging filter", RateLimit)
 
@@ -130,6 +175,6 @@ for _name, _actor in CALLS.items():
     globals()[_name] = sys.modules.setdefault(f"{__name__}.{_name}", sys.modules[_actor.__module__])
 
 # Released names, which go on working.
-__all__ += ["forget_rooms", "reserved_rooms"]
-forget_rooms = forget_reserved_resources
+forget_reserved_resources = drop_derived_documents
+forget_rooms = drop_derived_documents
 reserved_rooms = reserved_by_node

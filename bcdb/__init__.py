@@ -64,21 +64,68 @@ if TYPE_CHECKING:
         upgrade_store,
     )
 
-# Opening a store, and its state:
-__all__ = ["MAP_SIZE", "Histogram", "Statistics", "Store", "StoreSize", "Timekeeper", "Vitals", "WriterFigures"]
-__all__ += ["is_database", "is_folder", "open_store", "processes_of", "store_exists", "without_password"]
-# Reading and writing:
-__all__ += ["EVERYTHING", "Appended", "Change", "Changed", "Expected", "Filter", "Key", "Listener", "Reader", "Record"]
-__all__ += ["SignatureUse", "Transaction", "next_origin", "origin_name", "stored_clock"]
-# Maintenance:
-__all__ += ["LAYOUT", "Backup", "Compacted", "Contents", "Copy", "DatabaseExamination", "Examination", "Examined"]
-__all__ += ["OldReader", "OldWork", "Progress", "Promise", "Recognised", "Upgraded", "compact_store", "copy_store"]
-__all__ += ["examine_database", "examine_store", "recognise_store", "restore_store", "upgrade_store"]
-__all__ += ["Pruned", "back_up_store", "keeping_layout", "newest_backup", "prune_backups"]
-# Released names of `Listener` and `StoreSize`:
-__all__ += ["Hear", "Room"]
-# Without effect, for programs that were written for version 0.1.0:
-__all__ += ["Counts", "Together", "once_together"]
+__all__ = [
+    "EVERYTHING",
+    "LAYOUT",
+    "MAP_SIZE",
+    "Appended",
+    "Backup",
+    "Change",
+    "Changed",
+    "Compacted",
+    "Contents",
+    "Copy",
+    "Counts",
+    "DatabaseExamination",
+    "Examination",
+    "Examined",
+    "Expected",
+    "Filter",
+    "Hear",
+    "Histogram",
+    "Key",
+    "Listener",
+    "OldReader",
+    "OldWork",
+    "Progress",
+    "Promise",
+    "Pruned",
+    "Reader",
+    "Recognised",
+    "Record",
+    "Room",
+    "SignatureUse",
+    "Statistics",
+    "Store",
+    "StoreSize",
+    "Timekeeper",
+    "Together",
+    "Transaction",
+    "Upgraded",
+    "Vitals",
+    "WriterFigures",
+    "back_up_store",
+    "compact_store",
+    "copy_store",
+    "examine_database",
+    "examine_store",
+    "is_database",
+    "is_folder",
+    "keeping_layout",
+    "newest_backup",
+    "next_origin",
+    "once_together",
+    "open_store",
+    "origin_name",
+    "processes_of",
+    "prune_backups",
+    "recognise_store",
+    "restore_store",
+    "store_exists",
+    "stored_clock",
+    "upgrade_store",
+    "without_password",
+]
 
 
 if not TYPE_CHECKING:  # otherwise, type checkers accept every name

@@ -38,9 +38,26 @@ from .calls import _users as _user_calls
 from .calls._base import Relay as Relay
 from .calls._tokens import token_in as token_in
 
-__all__ = ["CALLS", "DIRECTORY_CALLS", "PHONEBOOK_CALLS", "Directory", "FarmEntry", "NodeCapacity", "NodeEntry"]
-__all__ += ["Phonebook", "Proof", "UserEntry", "capacity_of_nodes", "errors_by_argument", "renamed", "total_capacity"]
-__all__ += ["same_name"]
+__all__ = [
+    "CALLS",
+    "DIRECTORY_CALLS",
+    "PHONEBOOK_CALLS",
+    "Directory",
+    "FarmEntry",
+    "NodeCapacity",
+    "NodeEntry",
+    "NodeRoom",
+    "Phonebook",
+    "Proof",
+    "UserEntry",
+    "capacity_of_nodes",
+    "errors_by_argument",
+    "renamed",
+    "rooms_of_nodes",
+    "rooms_together",
+    "same_name",
+    "total_capacity",
+]
 
 DIRECTORY_CALLS = calls_in(_node_calls, _farmer_calls, _farm_calls, _earnings_calls, _find_calls, _token_calls)
 """The actor of each call of the directory, by its name."""
@@ -53,7 +70,6 @@ CALLS = MappingProxyType({**DIRECTORY_CALLS, **PHONEBOOK_CALLS})
 
 
 # Released names, which go on working.
-__all__ += ["NodeRoom", "rooms_of_nodes", "rooms_together"]
 renamed = errors_by_argument
 NodeRoom = NodeCapacity
 rooms_of_nodes = capacity_of_nodes

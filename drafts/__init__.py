@@ -78,7 +78,7 @@ from .backups._snapshots import choose_point as choose_point
 from .backups._snapshots import find_app as find_app
 from .backups._snapshots import list_points as list_points
 from .backups._source import RestoreSource as RestoreSource
-from .backups._store import Store as Store
+from .backups._store import BackupStore as BackupStore
 from .backups._store import admit as admit
 from .backups._store import evict as evict
 from .backups._store import find_store_of as find_store_of
@@ -136,7 +136,7 @@ from .placement._needs import list_parts
 from .placement._network import access_of, configuration_of, make_network
 from .placement._nodes import default_image, farms_with_capacity, is_online
 from .placement._sites import DnsRecord, Route, dns_records, route_of
-from .revisions._base import Customer, Present, data_in, read_present
+from .revisions._base import Customer, RevisionBase, data_in, read_present
 from .revisions._base import Version as Version
 from .revisions._code_folders import check_code_folders as check_code_folders
 from .revisions._code_folders import inspect_code_folders as inspect_code_folders
@@ -150,41 +150,107 @@ from .revisions._stopping import find_containers, start_containers, stop_contain
 from .revisions._stopping import restart_containers as restart_containers
 from .revisions._stopping import update_containers as update_containers
 
-# From requirements:
-__all__ = ["DATA", "PAYING", "Container", "Draft", "Requirements", "complete", "default_image", "draft_of"]
-__all__ += [
+__all__ = [
+    "DATA",
+    "DATA_MODEL",
+    "DELETE_DATA",
+    "NAMED",
+    "NO_GATEWAY",
+    "OPTIONS",
+    "PAYING",
+    "RESERVATION",
+    "App",
+    "Change",
+    "Choices",
+    "Container",
+    "Customer",
+    "Deployed",
+    "Device",
+    "DnsRecord",
+    "Draft",
+    "Edit",
+    "Edits",
+    "Entry",
+    "Folder",
+    "Logins",
+    "NewOrder",
+    "Order",
+    "Part",
+    "Pasted",
+    "Present",
+    "Project",
+    "ProjectDraft",
+    "Publication",
+    "Reading",
+    "Requirements",
+    "RevisionBase",
+    "Route",
+    "Service",
+    "Sources",
+    "Spec",
+    "Volume",
+    "Wish",
+    "WorkloadSpec",
+    "access_of",
+    "add_device",
+    "check_hidden_data",
     "check_images",
+    "check_order_file",
+    "complete",
+    "compose_file_in",
+    "compute_payment_deadline",
+    "configuration_of",
+    "data_in",
+    "default_image",
+    "devices_in",
+    "dns_records",
+    "draft_of",
+    "edit",
+    "entrance",
+    "farm_of",
     "farms_with_capacity",
+    "farms_with_room",
+    "files_in",
+    "find_containers",
+    "find_deployed",
+    "folder_at",
+    "folder_of",
+    "format_of",
+    "gwid_of",
     "image_address",
+    "is_compose",
     "is_gone",
     "is_online",
+    "label_from",
+    "list_parts",
+    "make_draft",
     "make_network",
+    "may_be_sealed",
+    "node_of",
+    "own_registry",
+    "port_in",
+    "publication_of",
+    "read_compose",
+    "read_pasted",
+    "read_present",
+    "read_requirements_spec",
+    "remove_device",
+    "reservation_name",
+    "rollback",
+    "route_of",
+    "seal_for",
+    "split_command",
     "ssh_keys_of",
+    "start_containers",
+    "stop_containers",
+    "user_of",
+    "variables_of",
+    "web_name",
+    "write_order_text",
 ]
-__all__ += ["variables_of"]
-# From files:
-__all__ += ["DATA_MODEL", "NAMED", "OPTIONS", "RESERVATION", "Logins", "Order", "Sources", "files_in", "format_of"]
-__all__ += ["own_registry", "write_order_text"]
-# From Compose files:
-__all__ += ["Choices", "Deployed", "Folder", "Project", "Reading", "Service", "Volume"]
-__all__ += ["compose_file_in", "folder_at", "folder_of", "is_compose", "read_compose", "reservation_name"]
-# From forms:
-__all__ += ["Part", "Pasted", "ProjectDraft", "Route", "label_from", "port_in", "read_pasted", "route_of"]
-__all__ += ["compute_payment_deadline", "list_parts", "make_draft", "split_command"]
-__all__ += ["Spec", "WorkloadSpec", "read_requirements_spec"]
-# `up` and rollback:
-__all__ += ["App", "Change", "Customer", "NewOrder", "Present", "check_order_file", "read_present", "rollback"]
-__all__ += ["access_of", "check_hidden_data", "data_in", "find_deployed"]
-# Changes without a file, and devices:
-__all__ += ["DELETE_DATA", "Edit", "Edits", "Entry", "edit", "may_be_sealed", "seal_for"]
-__all__ += ["find_containers", "start_containers", "stop_containers"]
-__all__ += ["Device", "add_device", "configuration_of", "devices_in", "entrance", "remove_device"]
-# Publishing:
-__all__ += ["NO_GATEWAY", "DnsRecord", "Publication", "dns_records", "publication_of", "web_name"]
-# Names:
-__all__ += ["farm_of", "gwid_of", "node_of", "user_of"]
-# Aliases for released names:
-__all__ += ["Wish", "farms_with_room"]
 
+# Released names, which go on working.
+Present = RevisionBase
+Store = BackupStore
 Wish = Requirements
 farms_with_room = farms_with_capacity

@@ -8,14 +8,14 @@ from .compose import Project, Service
 from .finishing._sealing import list_plaintexts
 from .finishing._secret_digests import Entry, Keeper, variables_set
 from .inputs._types import Fields
-from .revisions._base import Customer, Present
+from .revisions._base import Customer, RevisionBase
 from .revisions._stopping import stays_stopped
 
 
 def keep_secrets(
     customer: Customer | None,
     made: Plan,
-    present: Present | None,
+    present: RevisionBase | None,
     *,
     only_with_options: bool = False,
     pull: bool = False,
@@ -49,7 +49,7 @@ def keep_secrets(
     return list(dict.fromkeys(kept))
 
 
-def carry_over_options(made: Plan, present: Present, *, pull: bool) -> None:
+def carry_over_options(made: Plan, present: RevisionBase, *, pull: bool) -> None:
     """Copy the options that no file can set. Retry a failed container that is otherwise unchanged."""
     listed = {entry["workload_id"]: entry for entry in made.data["options"]}
     current = present.current.of("containers")
@@ -75,7 +75,7 @@ def carry_over_options(made: Plan, present: Present, *, pull: bool) -> None:
             options["attempt"] = options.get("attempt", 0) + 1
 
 
-def record_builds(made: Plan, present: Present | None, project: Project | None) -> None:
+def record_builds(made: Plan, present: RevisionBase | None, project: Project | None) -> None:
     """Add its `BuildRecord` to each container of a Compose project."""
     if project is None:
         return

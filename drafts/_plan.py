@@ -21,7 +21,7 @@ from .inputs._spec import Spec, locating
 from .inputs._types import Fields
 from .placement._place import Placed, place_workloads
 from .placement._sites import Defaults
-from .revisions._base import Present
+from .revisions._base import RevisionBase
 from .revisions._matching import Matching, keep_logins
 from .revisions._sites import republish
 
@@ -36,7 +36,7 @@ _OLD_SERVER = (
 class Running(NamedTuple):
     """The reservation that a plan revises."""
 
-    present: Present
+    present: RevisionBase
     unpublish: Sequence[str] = ()  # the public names to remove
 
 

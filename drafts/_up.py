@@ -34,7 +34,7 @@ from .inputs._spec import Spec
 from .inputs._types import Fields
 from .placement._nodes import can_change
 from .placement._place import choose_node
-from .revisions._base import Customer, Present, Version, read_present
+from .revisions._base import Customer, RevisionBase, Version, read_present
 from .revisions._code_folders import select_workloads
 from .revisions._data import add_data_plan
 from .revisions._matching import FIXED_KINDS
@@ -103,7 +103,7 @@ def _describe_resealing(made: Plan, kept: list[str]) -> Iterator[str]:
 class App:
     """A `Spec`, a Compose project, or the content of the order file ``source``, on its way to a reservation.
 
-    Call `find`, and then `first` or `revise`. The reservation's name is the first of these: ``name``, the name in
+    Call `find`, and then `plan_order` or `revise`. The reservation's name is the first of these: ``name``, the name in
     the file, the name of the file's network, a name derived from ``folder``.
 
     Attributes:
@@ -193,7 +193,7 @@ class App:
             raise Conflict(f"{message}; give another name with --name, or to mean that one, give --name {self.name}")
 
     def choose_host(self, customer: Customer, backup: Entry | None = None) -> Host:
-        """Choose the node of a new reservation ahead of `first`, so that images can be built for it."""
+        """Choose the node of a new reservation ahead of `plan_order`, so that images can be built for it."""
         spec = self._hide_built_images()
         if backup:
             spec = add_to_spec(spec, self._model, backup)
@@ -213,7 +213,7 @@ class App:
         self._spec = self._spec.with_images(images)
         self._now = now
 
-    def first(
+    def plan_order(
         self, customer: Customer, duration: int = 0, *, take_over: Sequence[str] = (), backup: Entry | None = None
     ) -> NewOrder:
         """Build a new reservation, if `find` found none.
@@ -247,6 +247,8 @@ class App:
         remarks += check_new_names(self._listing, (site.name for site in sites_of(texts[0])), take_over)
         dry_run.reservation.json = append_copies(texts[0], make_copies(customer.key.public_key, made.plaintexts))
         return NewOrder(dry_run, remarks, spec.metadata)
+
+    first = plan_order  # a released name, which goes on working
 
     def _prepare_revisions(self, customer: Customer, made: Plan) -> list[str]:
         """Give a new reservation its name and the digests of its secrets. Return warnings if it cannot change later."""
@@ -314,7 +316,7 @@ class App:
         """Build the revision that makes a reservation match the file. Fields that the file omits keep their values.
 
         ``delete_data`` lists volumes to delete, and ``unpublish`` names to remove. ``pull`` resolves tags again.
-        ``take_over`` is as for `first`. None for ``backups`` turns them off. Without ``customer``, as on the
+        ``take_over`` is as for `plan_order`. None for ``backups`` turns them off. Without ``customer``, as on the
         server, no sealed value is recognised: those that the file gives are sealed again.
         """
         manager = self._manager
@@ -360,7 +362,7 @@ class App:
             raise Conflict(f"{message}, so nothing is signed; {advice}", next_step=f"reservation history {present.id}")
         self._built_for = 0
 
-    def _remarks(self, present: Present, kept: list[str]) -> Iterator[str]:
+    def _remarks(self, present: RevisionBase, kept: list[str]) -> Iterator[str]:
         if kept:
             yield f"This computer lacks {', '.join(kept)}: the reservation keeps what it has."
             if variables := [name for name in kept if name.isidentifier()]:

@@ -24,8 +24,36 @@ from ._start import Periodic as Periodic  # for the server alone
 from ._start import default_path, read_fields, read_settings, start_host
 from ._toml_file import TomlFile
 
-__all__ = ["CONTENT_TYPE", "Calls", "Check", "Health", "PackageContext", "PackageRecord", "PackageStatus", "Records"]
-__all__ += ["Runtime", "ServerFigures", "Stage", "State", "TomlFile", "WorkloadManager", "backup_check", "call_method"]
-__all__ += ["certificate_check", "clock_check", "deadline_check", "default_path", "disk_check", "folder_at"]
-__all__ += ["folders_of", "info_of", "is_package_name", "read_fields", "read_manifest", "read_settings", "space_check"]
-__all__ += ["start_host", "usage_check"]
+__all__ = [
+    "CONTENT_TYPE",
+    "Calls",
+    "Check",
+    "Health",
+    "PackageContext",
+    "PackageRecord",
+    "PackageStatus",
+    "Records",
+    "Runtime",
+    "ServerFigures",
+    "Stage",
+    "State",
+    "TomlFile",
+    "WorkloadManager",
+    "backup_check",
+    "call_method",
+    "certificate_check",
+    "clock_check",
+    "deadline_check",
+    "default_path",
+    "disk_check",
+    "folder_at",
+    "folders_of",
+    "info_of",
+    "is_package_name",
+    "read_fields",
+    "read_manifest",
+    "read_settings",
+    "space_check",
+    "start_host",
+    "usage_check",
+]

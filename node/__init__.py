@@ -33,5 +33,15 @@ from .system._podman_storage import run_podman
 from .trust._verify import known_customer as known_customer
 from .trust._verify import trust_key as trust_key
 
-__all__ = ["Machine", "Node", "Options", "capacity_of", "check_containers_once", "default_root_size", "examine"]
-__all__ += ["GatewayOptions", "problems", "run_podman"]
+__all__ = [
+    "GatewayOptions",
+    "Machine",
+    "Node",
+    "Options",
+    "capacity_of",
+    "check_containers_once",
+    "default_root_size",
+    "examine",
+    "problems",
+    "run_podman",
+]

@@ -268,62 +268,36 @@ from .validation._registration import check_revision as check_revision
 from .validation._registration import check_revision_nodes as check_revision_nodes
 from .validation._warnings import Wording, label_of, warnings_of
 
-# States and events:
-__all__ = ["LIVE", "OPEN", "TABLE", "Answered", "Case", "CustomerSigned", "DeadlinePassed", "DeleteSigned", "Event"]
-__all__ += ["FarmerSigned", "NextAction", "NodeFound", "NodeLost"]
-__all__ += ["OperatorDeleted", "PaymentReturned", "Placement", "ProvisionSigned", "QueueRow", "ResultReported"]
-__all__ += ["Retried", "Row", "Step", "Trigger", "WorkloadDeleted", "apply", "next_deadline", "open_case"]
-# Signatures and reports:
-__all__ += ["CATEGORY_OF", "FORMS", "PURPOSE_OF", "SIGNING", "Form", "Purpose", "Quorum", "Report", "ResultState"]
-__all__ += ["Verification", "accepted_forms", "can_sign", "embedded_text", "login_bytes", "node_key", "quorum"]
-__all__ += ["reporter_of", "result_bytes", "signature_bytes", "signed_bytes", "signers_of", "still_needed"]
-__all__ += ["user_bytes", "verifies", "verify", "verify_result", "with_signature"]
-# Registration:
-__all__ += ["Answer", "KnownEntries", "Lookups", "Price", "Settings", "Tariff", "Terms", "WorkloadRef"]
-__all__ += ["added_prices", "check_document_size", "check_json", "check_other_reservations", "check_prices"]
-__all__ += [
-    "check_private_keys",
-    "check_registration",
-    "client_peers",
-    "continued_networks",
-    "farmers_of",
-    "node_address",
-]
-__all__ += ["node_address_beside"]
-__all__ += ["is_endpoint", "needs", "owners_of", "placements_of", "prices_of", "refunds_of", "same_data"]
-__all__ += ["Wording", "warnings_of", "workloads_of"]
-# Money:
-__all__ += ["ACCEPTED", "MAX_WAIT", "AcceptRule", "Acceptance", "Accepted", "Payment", "PaymentState", "Refund"]
-__all__ += ["awaited_farmers", "is_free", "next_due", "payments_of"]
-__all__ += ["as_deleted", "can_extend", "reference_of"]
-# Revisions:
-__all__ += ["Difference", "Growth", "Heading", "Proposal", "Proposed", "RevisionAnswered", "Stamp", "digest_of"]
-__all__ += ["heading_of", "is_name", "outcome_of", "plan_of", "reverted"]
-# The options of containers:
-__all__ += ["SEALABLE", "ContainerReport", "File", "Healthcheck", "RegistryLogin", "WorkloadOptions", "options_in"]
-__all__ += ["DEFAULT_GRACE", "GRACE_FEATURE", "MAX_GRACE", "next_stop"]
-__all__ += ["DEFAULT_GRACE_PERIOD", "MAX_GRACE_PERIOD", "OPTION_FEATURES"]
-__all__ += ["MAX_FILES_BYTES", "are_options", "options_of", "read_options", "unseal_options"]
-__all__ += ["MAX_ALIAS", "MAX_NAME", "name_problem"]
-# Published names:
-__all__ += ["MAX_SITES", "RESERVED_PREFIX", "Route", "Site", "SiteStatus", "is_about_workloads", "is_below"]
-__all__ += ["is_host_name", "names_by_node", "proof_of", "read_sites", "routes_in", "site_statuses", "sites_of"]
-# Nodes:
-__all__ += ["AVAILABLE", "IMAGES", "NOTHING", "Availability", "Gwid", "Hardware", "Resources", "check_capacity"]
-__all__ += ["container_resources", "envelope", "format_gwid", "hand_out", "image_form", "parse_gwid", "reserved_by"]
-__all__ += ["cores_of", "node_resources", "reserving", "root_resources", "total_of", "turn_of"]
-__all__ += ["is_registry", "may_pull_from", "registry_of"]
-# Status:
-__all__ += ["SECRET_FIELDS", "Progress", "Task", "WorkloadStatus", "answers_at", "ends_soon"]
-__all__ += ["statuses_of", "summary_of", "tasks_of", "waits_for", "who_signs", "why_invalid", "with_progress"]
-__all__ += ["describe_options", "label_of", "report_of", "without_logs", "without_secrets"]
-# The types of documents:
-__all__ += ["Capacity", "Connection", "Container", "Data", "Kubernetes", "Mount", "Network", "NetworkResource"]
-__all__ += ["Peer", "Reservation", "Result", "Signature", "SigningRequest", "StatsAggregator", "Volume", "Workload"]
-__all__ += ["WorkloadKind", "Zdb"]
-# Released names:
-__all__ += ["Needs", "Plain", "Surroundings", "VolumeFact", "check_others", "plainly_right"]
-__all__ += ["Found", "Room", "check_room", "container_room", "guests_of", "rooms_of", "root_room"]
+__all__ = [
+    "ACCEPTED", "AVAILABLE", "CATEGORY_OF", "DEFAULT_GRACE", "DEFAULT_GRACE_PERIOD", "FORMS", "GRACE_FEATURE", "IMAGES",
+    "LIVE", "MAX_ALIAS", "MAX_FILES_BYTES", "MAX_GRACE", "MAX_GRACE_PERIOD", "MAX_NAME", "MAX_SITES", "MAX_WAIT",
+    "NOTHING", "OPEN", "OPTION_FEATURES", "PURPOSE_OF", "RESERVED_PREFIX", "SEALABLE", "SECRET_FIELDS", "SIGNING",
+    "TABLE", "AcceptRule", "Acceptance", "Accepted", "Answer", "Answered", "Availability", "Capacity", "Case",
+    "Connection", "Container", "ContainerReport", "CustomerSigned", "Data", "DeadlinePassed", "DeleteSigned",
+    "Difference", "Event", "FarmerSigned", "File", "Form", "Found", "Growth", "Gwid", "Hardware", "Heading",
+    "Healthcheck", "KnownEntries", "Kubernetes", "Lookups", "Mount", "Needs", "Network", "NetworkResource",
+    "NextAction", "NodeFound", "NodeLost", "OperatorDeleted", "Payment", "PaymentReturned", "PaymentState", "Peer",
+    "Placement", "Plain", "Price", "Progress", "Proposal", "Proposed", "ProvisionSigned", "Purpose", "QueueRow",
+    "Quorum", "Refund", "RegistryLogin", "Report", "Reservation", "Resources", "Result", "ResultReported",
+    "ResultState", "Retried", "RevisionAnswered", "Room", "Route", "Row", "Settings", "Signature", "SigningRequest",
+    "Site", "SiteStatus", "Stamp", "StatsAggregator", "Step", "Surroundings", "Tariff", "Task", "Terms", "Trigger",
+    "Verification", "Volume", "VolumeFact", "Wording", "Workload", "WorkloadDeleted", "WorkloadKind", "WorkloadOptions",
+    "WorkloadRef", "WorkloadStatus", "Zdb", "accepted_forms", "added_prices", "answers_at", "apply", "are_options",
+    "as_deleted", "awaited_farmers", "can_extend", "can_sign", "check_capacity", "check_document_size", "check_json",
+    "check_other_reservations", "check_others", "check_prices", "check_private_keys", "check_registration",
+    "check_room", "client_peers", "container_resources", "container_room", "continued_networks", "cores_of",
+    "describe_options", "digest_of", "embedded_text", "ends_soon", "envelope", "farmers_of", "format_gwid", "guests_of",
+    "hand_out", "heading_of", "image_form", "is_about_workloads", "is_below", "is_endpoint", "is_free", "is_host_name",
+    "is_name", "is_registry", "label_of", "login_bytes", "may_pull_from", "name_problem", "names_by_node", "needs",
+    "next_deadline", "next_due", "next_stop", "node_address", "node_address_beside", "node_key", "node_resources",
+    "open_case", "options_in", "options_of", "outcome_of", "owners_of", "parse_gwid", "payments_of", "placements_of",
+    "plainly_right", "plan_of", "prices_of", "proof_of", "quorum", "read_options", "read_sites", "reference_of",
+    "refunds_of", "registry_of", "report_of", "reporter_of", "reserved_by", "reserving", "result_bytes", "reverted",
+    "rooms_of", "root_resources", "root_room", "routes_in", "same_data", "signature_bytes", "signed_bytes",
+    "signers_of", "site_statuses", "sites_of", "statuses_of", "still_needed", "summary_of", "tasks_of", "total_of",
+    "turn_of", "unseal_options", "user_bytes", "verifies", "verify", "verify_result", "waits_for", "warnings_of",
+    "who_signs", "why_invalid", "with_progress", "with_signature", "without_logs", "without_secrets", "workloads_of",
+]  # fmt: skip
 
 # Released names, which go on working.
 are_options = is_about_workloads

@@ -9,9 +9,31 @@ from ._registry import Block, Blocks, Reference, Registry, read_blocks
 from ._schema import Schema, schema_of, to_dict, to_human, to_json
 from ._structs import MASK, SECRET_FIELDS, is_secret
 
-# Schemas and their objects:
-__all__ = ["MASK", "NOT_SET", "NOT_SET_64", "SECRET_FIELDS", "Block", "Blocks", "Enumeration", "Kind", "Numeric"]
-__all__ += ["Property", "Reference", "Registry", "Schema", "is_secret", "read_blocks", "read_numeric", "read_tables"]
-__all__ += ["schema_of", "to_dict", "to_human", "to_json"]
-# Checks and messages:
-__all__ += ["brief", "check_size", "closest", "near_miss", "shown"]
+__all__ = [
+    "MASK",
+    "NOT_SET",
+    "NOT_SET_64",
+    "SECRET_FIELDS",
+    "Block",
+    "Blocks",
+    "Enumeration",
+    "Kind",
+    "Numeric",
+    "Property",
+    "Reference",
+    "Registry",
+    "Schema",
+    "brief",
+    "check_size",
+    "closest",
+    "is_secret",
+    "near_miss",
+    "read_blocks",
+    "read_numeric",
+    "read_tables",
+    "schema_of",
+    "shown",
+    "to_dict",
+    "to_human",
+    "to_json",
+]

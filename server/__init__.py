@@ -13,7 +13,30 @@ from ._options import Gedis, Http, Limits, read_options
 from ._service import Ready, notify, serve
 from ._service import server_starter as server_starter  # for the launcher alone
 
-__all__ = ["ADDRESS", "DEFAULT_PORT", "FORMATS", "LEVELS", "Address", "Checked", "Configuration", "Gedis", "Http"]
-__all__ += ["JsonLines", "Limits", "Ready", "SecretsFile", "TextLines", "check", "logging_to", "new_secret", "notify"]
-__all__ += ["parse_address", "read_configuration", "read_options", "read_role", "read_secrets", "require_role"]
-__all__ += ["serve"]
+__all__ = [
+    "ADDRESS",
+    "DEFAULT_PORT",
+    "FORMATS",
+    "LEVELS",
+    "Address",
+    "Checked",
+    "Configuration",
+    "Gedis",
+    "Http",
+    "JsonLines",
+    "Limits",
+    "Ready",
+    "SecretsFile",
+    "TextLines",
+    "check",
+    "logging_to",
+    "new_secret",
+    "notify",
+    "parse_address",
+    "read_configuration",
+    "read_options",
+    "read_role",
+    "read_secrets",
+    "require_role",
+    "serve",
+]

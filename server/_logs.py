@@ -100,7 +100,9 @@ class NonBlockingHandler(logging.Handler):
 
     def _write(self, line: str) -> bool:
         """Write a line, and return whether all of it was written."""
-        whole = b"\n" * self._is_cut + f"{line}\n".encode(errors="backslashreplace")
+        whole = f"{line}\n".encode(errors="backslashreplace")
+        if self._is_cut:
+            whole = b"\n" + whole
         left = memoryview(whole)
         with suppress(OSError):  # a disk that is full, or a pipe whose other end is closed
             while left and self._poll.poll(0 if self.dropped else 1000 * _WRITE_TIMEOUT):

@@ -70,7 +70,7 @@ def task_part(context: Context, case: Case, task: Task) -> Part:
     purpose = PURPOSE_OF.get(task.does)
     tid = int(task.who)
     label = (FREE_TASK_LABELS if task.is_free else TASK_LABELS)[task.does][1]
-    facts = [f"Deadline: {date(task.until)}"] * bool(task.until)
+    facts = [f"Deadline: {date(task.until)}"] if task.until else []
     details = list[str]()
     if task.does == "look" and not case.failed():
         label = WENT_BACK
@@ -144,7 +144,8 @@ def _plan(case: Case, proposal: Proposal) -> Iterator[str]:
     plan = plan_of(case, proposal)
     yield f"Version {proposal.number}:"
     yield from (f"- {brief(str(each), 1000)}" for each in plan[:_MAX_STEPS])
-    yield from [f"- and {len(plan) - _MAX_STEPS} more"] * (len(plan) > _MAX_STEPS)
+    if len(plan) > _MAX_STEPS:
+        yield f"- and {len(plan) - _MAX_STEPS} more"
     if lost := [
         f"{each.kind} {each.name or each.workload_id}" for each in plan if each.workload_id in proposal.delete_data
     ]:
@@ -165,7 +166,8 @@ def _refunds(context: Context, case: Case, farmer_tid: int) -> Iterator[str]:
     for each in _owed(case, payments_for(context, case)):
         if farmer_tid in (0, each.farmer_tid):
             yield f"Amount: {_amount(each, each.owed)}, from {brief(context.name_of(each.farmer_tid))}"
-            yield from [f"It was paid to the account: {brief(each.account, 1000)}"] * bool(each.account)
+            if each.account:
+                yield f"It was paid to the account: {brief(each.account, 1000)}"
             yield f"Reference: {each.reference}"
             yield f"Reason: {brief(reasons[each.farmer_tid, each.number, each.revision])}"
 
@@ -283,9 +285,12 @@ def message_of(parts: Sequence[Part], url: str) -> tuple[str, str]:
     more = len(parts) - _MAX_PARTS
     texts = list[str]()
     for each in parts[:_MAX_PARTS]:
-        command = [f"workloadmanager {each.command} --connect {base}"] * bool(each.command)
-        texts.append("\n".join((each.title, *each.facts, *each.details, *command, base + each.path)))
-    texts += [f"and {more} more\n{base}/"] * (more > 0)
+        lines = [each.title, *each.facts, *each.details]
+        if each.command:
+            lines.append(f"workloadmanager {each.command} --connect {base}")
+        texts.append("\n".join((*lines, base + each.path)))
+    if more > 0:
+        texts.append(f"and {more} more\n{base}/")
     several = f"{len(parts)} things {'wait for you' if all(each.waits for each in parts) else 'that you should know'}"
     return parts[0].title if len(parts) == 1 else several, "\n\n".join(texts)
 

@@ -146,6 +146,7 @@ def _revision_news(case: Case, entries: Sequence[Any], since: int) -> Iterator[t
                 yield index, News(reservation_id, ON_CREDIT, str(number))
         elif entry.call in ("sign_change", "sign_change_paid") and number == case.revision:
             is_credit = number in growths and entry.who in [str(each.tid) for each in growths[number].accepted]
-            signed += [index] * (entry.call == "sign_change" or not is_credit)
+            if entry.call == "sign_change" or not is_credit:
+                signed.append(index)
     if signed and changes.since >= since and outcome_of(case) == "ok":
         yield signed[0], News(reservation_id, CHANGED, str(case.revision))

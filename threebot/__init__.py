@@ -10,5 +10,21 @@ from ..host import Check, Health, PackageContext, PackageRecord, PackageStatus, 
 from ..host import State as State
 from ..launcher import J, Package, Packages, j, package, start
 
-__all__ = ["Check", "Directory", "Health", "J", "Package", "PackageContext", "PackageRecord", "PackageStatus"]
-__all__ += ["Packages", "Phonebook", "Stage", "WorkloadManager", "default_path", "j", "package", "start"]
+__all__ = [
+    "Check",
+    "Directory",
+    "Health",
+    "J",
+    "Package",
+    "PackageContext",
+    "PackageRecord",
+    "PackageStatus",
+    "Packages",
+    "Phonebook",
+    "Stage",
+    "WorkloadManager",
+    "default_path",
+    "j",
+    "package",
+    "start",
+]

@@ -110,7 +110,7 @@ def reserved_in(reader: Reader) -> Mapping[str, Reserved]:
     return {str(key): _decode(stored) for key, stored in reader.documents(RESERVED) if key != _ADDED}
 
 
-def forget_reserved_resources(transaction: Transaction, collections: Iterable[str] = _DERIVED) -> None:
+def drop_derived_documents(transaction: Transaction, collections: Iterable[str] = _DERIVED) -> None:
     """Delete the derived documents: capacity, earnings, and who holds names and ports. The next use rebuilds them."""
     for collection in collections:
         for key, _ in transaction.documents(collection):
@@ -121,7 +121,7 @@ def forget_reserved_resources(transaction: Transaction, collections: Iterable[st
 
 def forget_claims(transaction: Transaction) -> None:
     """Delete the documents that only look for new reservations, after an earlier one was added."""
-    forget_reserved_resources(transaction, [RESERVED, HELD, FREE_SUMS, RESERVATION_NAMES])
+    drop_derived_documents(transaction, [RESERVED, HELD, FREE_SUMS, RESERVATION_NAMES])
 
 
 def reserve_forgotten(transaction: Transaction, node_id: str, entries: Iterable[Forgotten], times: int = 1) -> None:
@@ -205,7 +205,7 @@ def _add_some(context: Context, transaction: Transaction) -> bool:
     if added == newest:
         return False
     if not added:
-        forget_reserved_resources(transaction, [RESERVED, _EARLIER_RESERVED])  # those of an earlier version
+        drop_derived_documents(transaction, [RESERVED, _EARLIER_RESERVED])  # those of an earlier version
         for node_id, entry in list(iter_forgotten(transaction)):
             reserve_forgotten(transaction, node_id, [entry])
     next_id = next(transaction.find_ids(Filter(from_id=added + 1)), newest)  # a restore skips many ids

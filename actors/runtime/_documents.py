@@ -170,7 +170,7 @@ class Documents:
             return remove_workloads(case, case.removed) if case.removed else case
         signed = json.loads(case.reservation.json)
         first = self.data.convert(signed, unknown="ignore", relative_dates=False, parsed=True)
-        return case.holding(with_fields(case.reservation, data_reservation=first))
+        return case.with_reservation(with_fields(case.reservation, data_reservation=first))
 
     def signed_text(self, record: Record) -> str:
         """Return the json text of a reservation, which signatures cover. Raises `Internal` if it is damaged."""

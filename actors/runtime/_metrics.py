@@ -188,7 +188,9 @@ class Feed:
                     self._commit, entries = reader.appended_since(self._commit, self._limit)
                 is_unknown = entries is None or (not entries and elsewhere != self._elsewhere)
                 self._elsewhere = elsewhere
-                self._append(entries or [(ELSEWHERE, b"")] * is_unknown)
+                if is_unknown:
+                    entries = [(ELSEWHERE, b"")]
+                self._append(entries or [])
         return self.number
 
     def after(self, number: int) -> list[Happened] | None:

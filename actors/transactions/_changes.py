@@ -219,7 +219,7 @@ def write_new(context: Context, transaction: Transaction, opened: Step, cause: C
     if number == 1:  # not before, as only an empty store takes an archive
         transaction.raise_number(TERMS_COUNTER, TERMS_VERSION)
         end_backfill(transaction)
-    case = opened.case.holding(rules.with_fields(opened.case.reservation, id=number, epoch=epoch))
+    case = opened.case.with_reservation(rules.with_fields(opened.case.reservation, id=number, epoch=epoch))
     if (signature := cause.single_use) is not None:
         use = SignatureUse(case.reservation.id, str(signature.purpose))
         transaction.use_signature(signature.tid, signature.digest, use)

@@ -85,7 +85,7 @@ def _change_for(context: Context, case: Case) -> Change[None] | None:
 def _store(
     context: Context, number: int, added: dict[str, object], former: list[tuple[int, str]], transaction: Transaction
 ) -> None:
-    case = context.documents.case(record_of(transaction, number)).agreed_on(**added)
+    case = context.documents.case(record_of(transaction, number)).with_terms(**added)
     transaction.replace(context.documents.record(case))
     update_ledger(transaction, case)
     if case.is_over and rules.refunds_of(case):

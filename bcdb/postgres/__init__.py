@@ -8,5 +8,13 @@ from ._layout import LAYOUT, prepare, require_tables
 from ._reader import PostgresReader
 from ._store import PostgresStore, examining, open_postgres
 
-__all__ = ["LAYOUT", "Connections", "PostgresReader", "PostgresStore", "examining", "open_postgres", "prepare"]
-__all__ += ["require_tables"]
+__all__ = [
+    "LAYOUT",
+    "Connections",
+    "PostgresReader",
+    "PostgresStore",
+    "examining",
+    "open_postgres",
+    "prepare",
+    "require_tables",
+]

@@ -153,8 +153,9 @@ class ChangingView(PostgresView, WritableView):
 
     def clear(self, table: str) -> None:
         self.flush()
-        for name in (TABLES[table][0], *["node_reservation"] * (table == INDEX)):
-            self.connection.send(f"DELETE FROM {name}")
+        self.connection.send(f"DELETE FROM {TABLES[table][0]}")
+        if table == INDEX:
+            self.connection.send("DELETE FROM node_reservation")
         self.refresh()
 
     @contextmanager

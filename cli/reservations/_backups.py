@@ -81,7 +81,7 @@ def say_repositories(session: Session, reply: ReservationWithStatus) -> None:
     if reply.status.backup.repository:
         session.note(f"Its backups stay, until: {session.command_line(f'backup delete {reservation.id}')}", "")
     if drafts.is_store(reservation, reply.status):
-        for url in drafts.Store(reservation, reply.status).repositories:
+        for url in drafts.BackupStore(reservation, reply.status).repositories:
             session.note(f"The backups in {url} are deleted with this store.", Style.WARNING)
 
 

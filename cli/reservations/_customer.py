@@ -67,7 +67,7 @@ def list_reservation_ids(session: Session, tid: int) -> dict[str, int]:
     return {status.name.lower(): reservation.id for reservation, status in best_last if status.name}
 
 
-def open_reservation(session: Session, key: str, reservation_id: int) -> tuple[drafts.Customer, drafts.Present]:
+def open_reservation(session: Session, key: str, reservation_id: int) -> tuple[drafts.Customer, drafts.RevisionBase]:
     """Return the customer of a reservation, and the base of its next revision."""
     customer = find_customer(session, key, revisions_of(session, reservation_id, current=True).customer_tid)
     return customer, drafts.read_present(session.manager, reservation_id, customer)

@@ -85,7 +85,10 @@ class EntryCall(CallActor):
 def first_few(items: Iterable[object]) -> str:
     """Return the first three items as text, such as ``1, 2, 3 and more``, or an empty string."""
     found = [str(item) for item in islice(items, _MAX_LISTED + 1)]
-    return ", ".join(found[:_MAX_LISTED]) + " and more" * (len(found) > _MAX_LISTED)
+    text = ", ".join(found[:_MAX_LISTED])
+    if len(found) > _MAX_LISTED:
+        text += " and more"
+    return text
 
 
 def refuse_reserved(what: str, reservation_ids: Iterable[int], path: str, otherwise: str = "") -> None:

@@ -16,7 +16,7 @@ from ..finishing._sources import Sources
 from ..placement._nodes import features_of
 from ..revisions._base import Version, read_present
 from ._repository import SESSION_TOKEN
-from ._store import Store, find_store_of
+from ._store import BackupStore, find_store_of
 
 NO_BACKUPS = "No backups: its data has one copy, on its node. --backup STORE adds them."
 
@@ -63,7 +63,7 @@ def _list_folders(version: Version) -> list[str]:
     return [mount["mountpoint"].removeprefix(f"{VOLUMES_FOLDER}/") for mount in mounts]
 
 
-def check_apart(store: Store, node_id: str) -> None:
+def check_apart(store: BackupStore, node_id: str) -> None:
     """Refuse an app on the node or the gateway of its store."""
     if node_id in store.node_ids:
         role = "runs" if node_id == store.node_id else "has its gateway"
@@ -157,7 +157,7 @@ def _list_left_out(reservation: Reservation, version: Version) -> Iterator[str]:
         yield "its 0-db"
 
 
-def _warn_of_store(manager: Manager, store: Store, node_id: str, ends: int) -> Iterator[str]:
+def _warn_of_store(manager: Manager, store: BackupStore, node_id: str, ends: int) -> Iterator[str]:
     def find_farmer(node_id: str) -> int:
         return manager.directory.get_farm(manager.directory.get_node(node_id).farm_id).threebot_id
 

@@ -18,13 +18,13 @@ from ._repository import (
     name_repository,
     read_destination,
 )
-from ._store import Store, find_store, find_store_of
+from ._store import BackupStore, find_store, find_store_of
 
 
 class Admission(NamedTuple):
     """A repository whose login its store has to get, before the app's order or revision is signed."""
 
-    store: Store
+    store: BackupStore
     repository: Repository
 
 
@@ -76,7 +76,7 @@ class BackupChoice:
         repository, admission = _open_repository(customer, app, destination, store)
         return Backups(repository), admission
 
-    def _find_destination(self, manager: Manager, customer: Customer) -> tuple[Destination, Store | None]:
+    def _find_destination(self, manager: Manager, customer: Customer) -> tuple[Destination, BackupStore | None]:
         """Return the place that the settings name, with its reservation if it is a store."""
         if not is_url(self.settings.to):
             store = find_store(manager, customer.tid, self.settings.to)
@@ -88,7 +88,7 @@ class BackupChoice:
 
 
 def _open_repository(
-    customer: Customer, app: str, destination: Destination, store: Store | None
+    customer: Customer, app: str, destination: Destination, store: BackupStore | None
 ) -> tuple[Repository, Admission | None]:
     """Return a new repository for an app. Its node creates it."""
     name = name_repository(app)

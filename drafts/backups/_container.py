@@ -18,7 +18,7 @@ from ..inputs._options import WrittenOptions
 from ..inputs._requirements import image_address
 from ..inputs._spec import Spec, WorkloadSpec
 from ..inputs._types import Fields
-from ..revisions._base import Present
+from ..revisions._base import RevisionBase
 from ._repository import CERTIFICATE, Repository
 
 BACKUP_IMAGE = "restic/restic:0.18.0"
@@ -117,7 +117,7 @@ def add_to_spec(spec: Spec, model: Data, container: Entry) -> Spec:
     return replace(spec, workloads=[*spec.workloads, added])
 
 
-def carry_over(present: Present) -> Entry | None:
+def carry_over(present: RevisionBase) -> Entry | None:
     """Return the backup container for the next revision. One that has failed is tried again, but restores nothing."""
     container = deepcopy((present.waiting or present.current).backup)
     if container is None:
@@ -132,7 +132,7 @@ def carry_over(present: Present) -> Entry | None:
     return container
 
 
-def add_to_revision(manager: Manager, present: Present, data: Fields, container: Entry | None, now: int) -> Fields:
+def add_to_revision(manager: Manager, present: RevisionBase, data: Fields, container: Entry | None, now: int) -> Fields:
     """Return the data of a revision with this backup container, or with none."""
     old = {options["workload_id"] for options in data["options"] if "backup" in options}
     containers = [fields for fields in data["containers"] if fields["workload_id"] not in old]

@@ -5,7 +5,7 @@ from ...models.documents import Reservation
 from ...models.manager import Manager
 from ...models.replies import ReservationWithStatus
 from ...rules import LIVE
-from ..revisions._base import Present, read_present
+from ..revisions._base import RevisionBase, read_present
 
 
 def list_line(manager: Manager, app: ReservationWithStatus) -> list[ReservationWithStatus]:
@@ -39,7 +39,7 @@ def find_successor(manager: Manager, reservation: Reservation) -> ReservationWit
     return None
 
 
-def check_sole_writer(manager: Manager, present: Present) -> None:
+def check_sole_writer(manager: Manager, present: RevisionBase) -> None:
     """Refuse to start an app while another of its reservations runs, or may start: the writes of one would be lost."""
     status = present.reply.status
     if status.backup.preloading:
@@ -52,7 +52,7 @@ def check_sole_writer(manager: Manager, present: Present) -> None:
             _refuse_unless_stopped(present, read_present(manager, member.reservation.id, None))
 
 
-def _refuse_unless_stopped(present: Present, other: Present) -> None:
+def _refuse_unless_stopped(present: RevisionBase, other: RevisionBase) -> None:
     if all(version.stopped == version.services.keys() for version in (other.current, other.waiting) if version):
         return
     reason = f"reservation {other.id} replaces {present.id}"

@@ -9,7 +9,7 @@ from .._plan import Plan, Running, plan
 from ..finishing._kept import KEPT, make_copies, open_copy
 from ..finishing._sources import Sources
 from ..inputs._types import Fields
-from ..revisions._base import Customer, Present
+from ..revisions._base import Customer, RevisionBase
 from ..revisions._data import HIDE_DATA
 from ..revisions._edits import RESUME, copy_current
 from ..revisions._matching import FIXED_KINDS
@@ -21,7 +21,7 @@ from ._repository import Repository
 from ._revisions import retry_services, write_restore
 
 
-def check_movable(old: Present, agreed: Collection[str]) -> None:
+def check_movable(old: RevisionBase, agreed: Collection[str]) -> None:
     """Refuse an app that would not arrive whole. ``agreed`` names the services whose loose data can stay behind."""
     if any(old.current.data[kind] for kind in FIXED_KINDS):
         error = Conflict(
@@ -49,13 +49,13 @@ def check_movable(old: Present, agreed: Collection[str]) -> None:
             raise Conflict(f"what {service} has written beside its code in {folders} would stay behind; {advice}")
 
 
-def list_active(old: Present) -> set[int]:
+def list_active(old: RevisionBase) -> set[int]:
     """Return the services of an app that run, or that only its move has stopped."""
     services = old.current.services.keys()
     return (services - old.current.stopped) | (services & read_resumed(old.current.text))
 
 
-def stop_replaced(manager: Manager, old: Present, now: int) -> Change:
+def stop_replaced(manager: Manager, old: RevisionBase, now: int) -> Change:
     """Build the revision that stops all services of an app, and records which of them ran."""
     if old.current.stopped == old.current.services.keys() and not old.waiting:
         return Change(old)
@@ -64,12 +64,12 @@ def stop_replaced(manager: Manager, old: Present, now: int) -> Change:
     return propose(manager, old, data, (), now)
 
 
-def start_replaced(manager: Manager, old: Present, now: int) -> Change:
+def start_replaced(manager: Manager, old: RevisionBase, now: int) -> Change:
     """Build the revision that starts what `stop_replaced` has stopped, after a move has failed."""
     return propose(manager, old, _run_only(old, list_active(old)), (), now)
 
 
-def align_copy(manager: Manager, new: Present, customer: Customer, copy: Copy, now: int) -> Change:
+def align_copy(manager: Manager, new: RevisionBase, customer: Customer, copy: Copy, now: int) -> Change:
     """Build the revision that gives a copy what its original has got since the move began."""
     names = {site.name for site in copy.sites}
     unpublished = [site.name for site in new.latest_sites() if site.name not in names]
@@ -89,7 +89,7 @@ def align_copy(manager: Manager, new: Present, customer: Customer, copy: Copy, n
     return propose(manager, new, data, removed, now)
 
 
-def _reuse_boxes(made: Plan, new: Present, customer: Customer) -> None:
+def _reuse_boxes(made: Plan, new: RevisionBase, customer: Customer) -> None:
     """Put back the boxes whose content is the same, so that their containers do not change."""
     latest = new.waiting or new.current
     options = {entry["workload_id"]: entry for entry in made.data["options"]}
@@ -106,7 +106,9 @@ def _reuse_boxes(made: Plan, new: Present, customer: Customer) -> None:
             own["sealed"] = choose(own["sealed"], old.options.get("sealed", ""))
 
 
-def preload(manager: Manager, new: Present, customer: Customer, source: Repository, snapshot: str, now: int) -> Change:
+def preload(
+    manager: Manager, new: RevisionBase, customer: Customer, source: Repository, snapshot: str, now: int
+) -> Change:
     """Build the revision that restores a snapshot into a copy, which stays stopped."""
     restore = Restore(snapshot, new.next, source.url, preload=True)
     data = _run_only(new, ())
@@ -115,7 +117,13 @@ def preload(manager: Manager, new: Present, customer: Customer, source: Reposito
 
 
 def cut_over(
-    manager: Manager, old: Present, new: Present, customer: Customer, source: Repository, snapshot: str, now: int
+    manager: Manager,
+    old: RevisionBase,
+    new: RevisionBase,
+    customer: Customer,
+    source: Repository,
+    snapshot: str,
+    now: int,
 ) -> Change:
     """Build the revision that restores the last snapshot into a copy, and starts what ran in the original."""
     idle = old.current.services.keys() - list_active(old)
@@ -129,7 +137,7 @@ def cut_over(
     return propose(manager, new, data, (), now)
 
 
-def _run_only(present: Present, running: Collection[int]) -> Fields:
+def _run_only(present: RevisionBase, running: Collection[int]) -> Fields:
     """Return the current data, with all other services stopped."""
     data = copy_current(present)
     options = {entry["workload_id"]: entry for entry in data["options"]}

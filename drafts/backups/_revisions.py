@@ -14,7 +14,7 @@ from ...rules import SOURCE_PREFIX, Restore, with_fields
 from ...signing import Key
 from ..finishing._kept import KEPT, iter_boxes, make_copies, open_copy
 from ..inputs._types import Fields
-from ..revisions._base import Customer, Present, Version
+from ..revisions._base import Customer, RevisionBase, Version
 from ..revisions._data import add_data_plan
 from ..revisions._edits import copy_current, seal_for
 from ..revisions._propose import DELETE_DATA, Change, propose
@@ -29,7 +29,7 @@ from ._source import RestoreSource
 class _Sealer:
     """Seals secrets to the node of an app, and keeps the customer's copies."""
 
-    def __init__(self, manager: Manager, present: Present, customer: Customer | None) -> None:
+    def __init__(self, manager: Manager, present: RevisionBase, customer: Customer | None) -> None:
         self._manager = manager
         self._present = present
         self._customer = customer
@@ -52,7 +52,7 @@ class _Sealer:
 
 
 def write_backups(
-    manager: Manager, present: Present, customer: Customer | None, data: Fields, backups: Backups | None, now: int
+    manager: Manager, present: RevisionBase, customer: Customer | None, data: Fields, backups: Backups | None, now: int
 ) -> Fields:
     """Return the data of a revision with its backups. None turns them off."""
     sealer = _Sealer(manager, present, customer)
@@ -64,7 +64,7 @@ def write_backups(
 
 def write_restore(
     manager: Manager,
-    present: Present,
+    present: RevisionBase,
     customer: Customer | None,
     data: Fields,
     restore: Restore,
@@ -84,7 +84,7 @@ def write_restore(
     return sealer.add_copies(add_to_revision(manager, present, data, container, now=0))
 
 
-def retry_services(present: Present, data: Fields) -> None:
+def retry_services(present: RevisionBase, data: Fields) -> None:
     """Give failed and reverted services a new version in the data of a revision. A node tries each version once."""
     failed = present.unsuccessful() & present.current.services.keys()
     for options in data["options"]:
@@ -101,7 +101,7 @@ def add_review(manager: Manager, change: Change) -> Change:
     return replace(change, remarks=[*change.remarks, *lines])
 
 
-def set_backups(manager: Manager, present: Present, backups: Backups | None, now: int) -> Change:
+def set_backups(manager: Manager, present: RevisionBase, backups: Backups | None, now: int) -> Change:
     """Build the revision that turns backups on or changes them, on the server. None turns them off."""
     data = write_backups(manager, present, None, copy_current(present), backups, now)
     change = propose(manager, present, data, (), now)
@@ -110,7 +110,7 @@ def set_backups(manager: Manager, present: Present, backups: Backups | None, now
 
 def restore_in_place(
     manager: Manager,
-    present: Present,
+    present: RevisionBase,
     customer: Customer | None,
     snapshot: StatusSnapshot,
     now: int,
@@ -148,7 +148,7 @@ def restore_in_place(
 
 
 def _roll_back(
-    manager: Manager, present: Present, customer: Customer | None, snapshot: StatusSnapshot, now: int
+    manager: Manager, present: RevisionBase, customer: Customer | None, snapshot: StatusSnapshot, now: int
 ) -> tuple[Fields, list[str]]:
     """Return the current data with the services that a snapshot was taken of, and warnings."""
     try:
@@ -164,7 +164,7 @@ def _roll_back(
 
 
 @contextmanager
-def _advising_data_only(present: Present, snapshot: StatusSnapshot) -> Iterator[None]:
+def _advising_data_only(present: RevisionBase, snapshot: StatusSnapshot) -> Iterator[None]:
     """Reword the refusal to remove a service with data. A restore deletes none, so it has no flag for that."""
     try:
         yield
@@ -175,12 +175,18 @@ def _advising_data_only(present: Present, snapshot: StatusSnapshot) -> Iterator[
         raise Conflict(message, next_step=_write_data_only(present, snapshot)) from error
 
 
-def _write_data_only(present: Present, snapshot: StatusSnapshot) -> str:
+def _write_data_only(present: RevisionBase, snapshot: StatusSnapshot) -> str:
     return f"restore {present.id} --at {snapshot.snapshot_id[:8]} --data-only"
 
 
 def restore_from(
-    present: Present, customer: Customer, source: RestoreSource, now: int, *, data_only: bool, discard_present: bool
+    present: RevisionBase,
+    customer: Customer,
+    source: RestoreSource,
+    now: int,
+    *,
+    data_only: bool,
+    discard_present: bool,
 ) -> Change:
     """Build the revision of `restore_in_place` for a snapshot of any reservation or repository."""
     point = source.point
@@ -204,7 +210,7 @@ def restore_from(
     return replace(change, remarks=[*change.remarks, *remarks, *source.describe(now)])
 
 
-def renew_copies(manager: Manager, present: Present, old: Key, public_key: str, now: int) -> Change:
+def renew_copies(manager: Manager, present: RevisionBase, old: Key, public_key: str, now: int) -> Change:
     """Build the revision that lets a new key read the secrets that the ``old`` one can. It changes no workload."""
     if not present.current.kept:
         return Change(present)

@@ -16,7 +16,7 @@ from ..inputs._options import WrittenOptions
 from ..inputs._requirements import image_address
 from ..inputs._site_syntax import Publication
 from ..inputs._spec import Spec, WorkloadSpec
-from ..revisions._base import Present
+from ..revisions._base import RevisionBase
 from ..revisions._edits import Edit, Edits, edit
 from ..revisions._propose import Change
 from ._repository import REST_PASSWORD, Destination, Repository, name_repository
@@ -29,7 +29,7 @@ _PROGRAM = "/usr/local/bin/store"
 _PORT = 8000
 
 
-class Store(NamedTuple):
+class BackupStore(NamedTuple):
     """A customer's live reservation that is a store."""
 
     reservation: Reservation  # with the data of its current revision
@@ -101,12 +101,12 @@ def is_store(reservation: Reservation, status: Status) -> bool:
     return bool(is_signed and status.sites and containers and STORE_LOGINS in containers[0].environment)
 
 
-def list_stores(manager: Manager, tid: int) -> list[Store]:
+def list_stores(manager: Manager, tid: int) -> list[BackupStore]:
     """Return a customer's stores."""
-    return [Store(*entry) for entry in list_reservations(manager, tid).entries if is_store(*entry)]
+    return [BackupStore(*entry) for entry in list_reservations(manager, tid).entries if is_store(*entry)]
 
 
-def find_store(manager: Manager, tid: int, name: str) -> Store:
+def find_store(manager: Manager, tid: int, name: str) -> BackupStore:
     """Return a customer's store by its name, or raise `NotFound`."""
     stores = {store.name: store for store in list_stores(manager, tid)}
     if store := stores.get(name.strip().lower()):
@@ -115,7 +115,7 @@ def find_store(manager: Manager, tid: int, name: str) -> Store:
     raise NotFound(f'you have no store "{printable(name)}"{advice}', next_step="backup store NAME --size 50GiB")
 
 
-def find_store_of(manager: Manager, tid: int, url: str) -> Store | None:
+def find_store_of(manager: Manager, tid: int, url: str) -> BackupStore | None:
     """Return the customer's store that has the repository with some URL, if any."""
     return next((store for store in list_stores(manager, tid) if store.destination.has(url)), None)
 
@@ -137,14 +137,14 @@ def make_store_spec(name: str, size: int, image: str = "") -> Spec:
     return Spec(workloads=[server, volume], name=name)
 
 
-def resize_store(manager: Manager, store: Present, size: int, image: str, now: int) -> Change:
+def resize_store(manager: Manager, store: RevisionBase, size: int, image: str, now: int) -> Change:
     """Build the revision that gives a store ``size`` GiB and another image. What is 0 or empty stays."""
     server = Edit(image=image_address(image, path="--image") if image else None)
     sizes = dict.fromkeys(store.current.of("volumes"), size) if size else {}
     return edit(manager, store, Edits({min(store.current.of("containers")): server}, sizes), now)
 
 
-def admit(manager: Manager, store: Present, repository: Repository, now: int) -> Change:
+def admit(manager: Manager, store: RevisionBase, repository: Repository, now: int) -> Change:
     """Build the revision of a store that adds the login of a repository."""
     # rest-server takes SHA-1 or bcrypt. The login has 256 random bits, so a slow hash would add nothing.
     digest = hashlib.sha1(repository.variables[REST_PASSWORD].encode()).digest()  # noqa: S324
@@ -153,7 +153,7 @@ def admit(manager: Manager, store: Present, repository: Repository, now: int) ->
     return _write_lists(manager, store, {STORE_LOGINS: list(logins)}, now)
 
 
-def evict(manager: Manager, store: Present, name: str, now: int) -> Change:
+def evict(manager: Manager, store: RevisionBase, name: str, now: int) -> Change:
     """Build the revision of a store that deletes the repository with a name, and its trash."""
     logins = _read_list(store, STORE_LOGINS)
     others = [login for login in logins if login.partition(":")[0] != name]
@@ -163,12 +163,12 @@ def evict(manager: Manager, store: Present, name: str, now: int) -> Change:
     return _write_lists(manager, store, {STORE_LOGINS: others, _DELETED: deleted[-_MAX_DELETED:]}, now)
 
 
-def _read_list(store: Present, variable: str) -> list[str]:
+def _read_list(store: RevisionBase, variable: str) -> list[str]:
     text: str = store.current.data["containers"][0]["environment"].get(variable, "")
     return text.split()
 
 
-def _write_lists(manager: Manager, store: Present, lists: dict[str, list[str]], now: int) -> Change:
+def _write_lists(manager: Manager, store: RevisionBase, lists: dict[str, list[str]], now: int) -> Change:
     if store.waiting:
         message = f"revision {store.waiting.number} of the store {store.current.name} waits; try again once it runs"
         raise Conflict(message, next_step=f"reservation get {store.id}")

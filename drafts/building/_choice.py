@@ -14,7 +14,7 @@ from ..compose import Build, Project, Service
 from ..finishing._images import ask_about
 from ..finishing._sources import Sources
 from ..placement._nodes import find_node
-from ..revisions._base import Present
+from ..revisions._base import RevisionBase
 from ._builder import Builder, Job
 from ._context import Context
 from ._names import SCHEME, find_repository, read_fingerprint
@@ -30,7 +30,7 @@ class Host(NamedTuple):
     next_revision: int = 0  # 0 for a new app
 
 
-def find_host(manager: Manager, present: Present) -> Host:
+def find_host(manager: Manager, present: RevisionBase) -> Host:
     """Return where a reservation runs, and the images of its latest revision."""
     containers = present.latest("containers").values()
     services = {container.options.get("name", "").lower(): container for container in containers}

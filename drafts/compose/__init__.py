@@ -32,6 +32,21 @@ from ._selection import ComposeFiles as ComposeFiles
 from ._selection import find_compose_files as find_compose_files
 from ._spec import read_project_spec
 
-__all__ = ["Choices", "Deployed", "Folder", "Project", "Reading", "Service", "Volume"]
-__all__ += ["compose_file_in", "folder_at", "folder_of", "is_compose", "read_compose", "reservation_name"]
-__all__ += ["Pasted", "read_pasted", "read_project_spec"]
+__all__ = [
+    "Choices",
+    "Deployed",
+    "Folder",
+    "Pasted",
+    "Project",
+    "Reading",
+    "Service",
+    "Volume",
+    "compose_file_in",
+    "folder_at",
+    "folder_of",
+    "is_compose",
+    "read_compose",
+    "read_pasted",
+    "read_project_spec",
+    "reservation_name",
+]

@@ -60,8 +60,8 @@ def _read(reader: Reader, part: Part, text: str) -> tuple[Service, Publication]:
         raise InputError(f"{error.message}; {_FORM}") from error
     ports = () if number else tcp_ports(reader, services[key])
     wanted = Publication(name, number, ports=ports, origin=part.problem(""))
-    named = f"={name}" * bool(name)
-    at = f":{number}" * bool(number)
+    named = f"={name}" if name else ""
+    at = f":{number}" if number else ""
     return services[key], replace(
         wanted, port_example=f"{key}:{{}}{named}", name_example="" if name else f"{key}{at}=NAME"
     )

@@ -123,7 +123,9 @@ class _Settings:
                 if text := self._text(each):
                     check[key] = whole_number(text) if key == "retries" else seconds_in(text)
         values = [self._reader.value(each) for each in test.items()]
-        argv = ["CMD-SHELL"] * bool(values and isinstance(test.content, str)) + [each.text for each in values]
+        argv = [each.text for each in values]
+        if argv and isinstance(test.content, str):
+            argv.insert(0, "CMD-SHELL")
         if argv or check:
             self._set_sealable(test, "healthcheck", {"test": _test(argv), **check}, values)
 

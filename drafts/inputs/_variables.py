@@ -42,8 +42,10 @@ def interpolate(text: str, variables: Mapping[str, str], *, is_command: bool = F
         names = list(dict.fromkeys(missing))
         first = missing[0]
         what = f"variable {first} is" if len(names) == 1 else f"variables {', '.join(names)} are"
-        otherwise = f", or write $${{{first}}} to leave it to the shell in the container" * is_command
-        raise InputError(f"the {what} not set: export {first}=…{otherwise}")
+        advice = f"export {first}=…"
+        if is_command:
+            advice += f", or write $${{{first}}} to leave it to the shell in the container"
+        raise InputError(f"the {what} not set: {advice}")
     if re.search("[\ud800-\udfff]", result):
         raise InputError("has a value that is not UTF-8")
     return result

@@ -114,7 +114,7 @@ class Version:
 
 
 @dataclass(frozen=True)
-class Present:
+class RevisionBase:
     """The state of a reservation that its next revision depends on."""
 
     reply: ReservationWithStatus  # of `reservation_get`, with the status and the current data
@@ -173,7 +173,7 @@ class Present:
         return {parse_gwid(each.workload_id).workload_id for each in statuses}
 
 
-def read_present(manager: Manager, reservation_id: int, customer: Customer | None) -> Present:
+def read_present(manager: Manager, reservation_id: int, customer: Customer | None) -> RevisionBase:
     """Read a reservation, and verify its signatures. Without ``customer``, as on the server, they are trusted."""
     while True:  # retry if a revision arrives between the two calls
         reply = manager.reservation_get(reservation_id=reservation_id, status=True, current=True)
@@ -189,7 +189,7 @@ def read_present(manager: Manager, reservation_id: int, customer: Customer | Non
     signed = [revision for revision in revisions if revision.signature or is_deployed]
     is_own = customer is None or all(is_signed_by(customer, reservation_id, revision) for revision in signed)
     numbers = history.next, digest_of(revisions[0].json), history.last_id
-    return Present(reply, current, next(iter(waiting), None), *numbers, addresses, is_own)
+    return RevisionBase(reply, current, next(iter(waiting), None), *numbers, addresses, is_own)
 
 
 def is_signed_by(customer: Customer, reservation_id: int, revision: Revision) -> bool:

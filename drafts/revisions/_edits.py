@@ -20,7 +20,7 @@ from ..placement._gateways import Gateways
 from ..placement._network import add_peer, entrance_of, sealed
 from ..placement._place import members_in
 from ..placement._sites import Defaults, publish
-from ._base import Present
+from ._base import RevisionBase
 from ._data import add_data_plan
 from ._devices import Device, remove_peer
 from ._mounts import add_volume, move_mounts
@@ -59,7 +59,7 @@ class Edits:
     kept: Kept = field(default_factory=dict)  # from `make_copies`, for the secrets that are new
 
 
-def edit(manager: Manager, present: Present, edits: Edits, now: int) -> Change:
+def edit(manager: Manager, present: RevisionBase, edits: Edits, now: int) -> Change:
     """Build the revision that applies some edits to the current one.
 
     Raises:
@@ -97,12 +97,12 @@ def may_be_sealed(container: Entry, option: str) -> bool:
     return has_unknown_box(container) or ("sealed" in container.options and option in container.digests)
 
 
-def copy_current(present: Present) -> Fields:
+def copy_current(present: RevisionBase) -> Fields:
     """Return the data of a revision that changes nothing."""
     return _unchanged(present) | _listed(present.current.sites)
 
 
-def _unchanged(present: Present) -> Fields:
+def _unchanged(present: RevisionBase) -> Fields:
     """Return a copy of the current data, with any extra fields that the customer's program put into the JSON."""
     current = present.current
     others = {name: value for name, value in json.loads(current.text).items() if name not in _REWRITTEN}
@@ -155,7 +155,7 @@ def _set(options: Fields, name: str, value: object) -> None:
         options.pop(name, None)
 
 
-def _sites(manager: Manager, present: Present, edits: Edits) -> list[Site]:
+def _sites(manager: Manager, present: RevisionBase, edits: Edits) -> list[Site]:
     """Return the public names after some edits. An existing name keeps its gateway."""
     wanted = {number: each.publish for number, each in edits.containers.items() if each.publish is not None}
     kept = [each for each in present.current.sites if each.workload_id not in wanted]
@@ -181,7 +181,7 @@ def _sites(manager: Manager, present: Present, edits: Edits) -> list[Site]:
     return kept
 
 
-def entrance(manager: Manager, present: Present) -> tuple[int, str]:
+def entrance(manager: Manager, present: RevisionBase) -> tuple[int, str]:
     """Return the workload id of the network that a new device joins, and its endpoint if that is in a LAN.
 
     Raises:
@@ -196,7 +196,7 @@ def entrance(manager: Manager, present: Present) -> tuple[int, str]:
     raise Conflict("it has no network of its own; add the device to the app that has the network")
 
 
-def add_device(manager: Manager, present: Present, name: str, public_key: str, now: int) -> Change:
+def add_device(manager: Manager, present: RevisionBase, name: str, public_key: str, now: int) -> Change:
     """Build the revision that adds a device with its own address.
 
     Raises:
@@ -221,7 +221,7 @@ def add_device(manager: Manager, present: Present, name: str, public_key: str, n
     return propose(manager, present, data, (), now)
 
 
-def remove_device(manager: Manager, present: Present, public_key: str, now: int) -> Change:
+def remove_device(manager: Manager, present: RevisionBase, public_key: str, now: int) -> Change:
     """Build the revision that removes a device. Raise `NotFound` if there is no such device."""
     devices = (*present.current.devices, *(present.waiting.devices if present.waiting else ()))
     if (device := next((each for each in devices if each.public_key == public_key), None)) is None:

@@ -18,7 +18,7 @@ from ..inputs._requirements import Part
 from ..inputs._spec import Need, Spec, WorkloadSpec
 from ..inputs._types import Fields
 from ..placement._nodes import place_on
-from ._base import Present
+from ._base import RevisionBase
 
 FIXED_KINDS = ("zdbs", "kubernetes")
 _NOUNS = {"containers": "container", "volumes": "volume"}
@@ -37,7 +37,7 @@ class Matching:
         problems: an error for each workload that cannot be matched, and each image that is missing.
     """
 
-    def __init__(self, manager: Manager, spec: Spec, model: Data, present: Present) -> None:
+    def __init__(self, manager: Manager, spec: Spec, model: Data, present: RevisionBase) -> None:
         self._manager = manager
         self._spec = spec
         self._present = present

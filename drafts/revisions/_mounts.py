@@ -9,10 +9,10 @@ from ..finishing._secret_digests import Entry
 from ..inputs._requirements import Part
 from ..inputs._types import Fields
 from ..placement._nodes import place_on
-from ._base import Present
+from ._base import RevisionBase
 
 
-def list_bare_folders(present: Present, number: int) -> list[str]:
+def list_bare_folders(present: RevisionBase, number: int) -> list[str]:
     """Return the folders in which a container's image keeps data without a volume, as its node reports them."""
     reservation = present.reply.reservation
     container = next(found for found in reservation.data_reservation.containers if found.workload_id == number)
@@ -30,7 +30,9 @@ def move_mounts(container: Entry, moves: Mapping[str, str]) -> None:
         container.options["read_only"] = [moves.get(path, path) for path in container.options["read_only"]]
 
 
-def add_volume(manager: Manager, present: Present, data: Fields, container: Fields, mountpoint: str, size: int) -> None:
+def add_volume(
+    manager: Manager, present: RevisionBase, data: Fields, container: Fields, mountpoint: str, size: int
+) -> None:
     """Add a volume of ``size`` GiB to the data of a revision, and mount it in one of its containers."""
     number = max([present.last_id, *(volume["workload_id"] for volume in data["volumes"])]) + 1
     node_id = container["node_id"]

@@ -18,7 +18,7 @@ from ..finishing._kept import KEPT, select_copies
 from ..finishing._node_support import advise_of_old_server
 from ..finishing._secret_digests import Entry
 from ..inputs._types import Fields
-from ._base import Customer, Present, Version
+from ._base import Customer, RevisionBase, Version
 from ._devices import copy_peer, remove_peer
 
 DELETE_DATA = "--delete-data"
@@ -32,7 +32,7 @@ NOT_OWN = (
 class Change:
     """The next revision of a reservation, before it is signed."""
 
-    present: Present
+    present: RevisionBase
     text: str = ""  # the JSON to sign; empty if nothing differs
     dry_run: Revision | None = None  # the plan, the prices and the signers; None if nothing differs
     remarks: list[str] = field(default_factory=list)  # notes and warnings for the customer
@@ -60,13 +60,13 @@ class Change:
         return manager.reservation_change(json=self.text, reservation_id=self.present.id, signature=signature)
 
 
-def label_of(present: Present, number: int) -> str:
+def label_of(present: RevisionBase, number: int) -> str:
     """Return a workload's label for messages: ``7-2 (db)``."""
     name = present.current.options.get(number, {}).get("name")
     return format_gwid(present.id, number) + (f" ({name})" if name else "")
 
 
-def ids_to_delete(present: Present, texts: Iterable[str], staying: Collection[int]) -> set[int]:
+def ids_to_delete(present: RevisionBase, texts: Iterable[str], staying: Collection[int]) -> set[int]:
     """Resolve ``7-2``, ``2``, ``7/db`` or ``db`` to the ids of containers and volumes. Refuse those in ``staying``."""
     workloads = present.current.of("containers") | present.current.of("volumes")
     known = dict[str, int]()
@@ -88,7 +88,7 @@ def ids_to_delete(present: Present, texts: Iterable[str], staying: Collection[in
     return ids
 
 
-def propose(manager: Manager, present: Present, data: Fields, deleted: Collection[int], now: int) -> Change:
+def propose(manager: Manager, present: RevisionBase, data: Fields, deleted: Collection[int], now: int) -> Change:
     """Build the revision for ``data``, whose ``options`` are a list. Volumes that it omits stay, unless ``deleted``.
 
     Deleting a volume is postponed while a container may still mount it. Without ``devices``, named devices stay.
@@ -115,7 +115,7 @@ def propose(manager: Manager, present: Present, data: Fields, deleted: Collectio
     return replace(change, postponed=[label_of(present, number) for number in later])
 
 
-def with_devices(present: Present, data: Fields) -> Fields:
+def with_devices(present: RevisionBase, data: Fields) -> Fields:
     """Return ``data`` with the named devices of the latest revision, which files cannot describe."""
     latest = present.waiting or present.current
     networks = deepcopy(data["networks"])
@@ -129,7 +129,7 @@ def with_devices(present: Present, data: Fields) -> Fields:
     return data | {"networks": networks, "devices": [each.as_dict() for each in named]}
 
 
-def _kept(present: Present, numbers: Iterable[int]) -> Iterator[str]:
+def _kept(present: RevisionBase, numbers: Iterable[int]) -> Iterator[str]:
     for number in sorted(numbers):
         fields, options = present.current.of("volumes")[number]
         name = options.get("name") or format_gwid(present.id, number)
@@ -140,7 +140,7 @@ def _kept(present: Present, numbers: Iterable[int]) -> Iterator[str]:
         )
 
 
-def _text(present: Present, data: Fields, lacking: dict[int, Entry], deleted: Collection[int], now: int) -> Fields:
+def _text(present: RevisionBase, data: Fields, lacking: dict[int, Entry], deleted: Collection[int], now: int) -> Fields:
     kept = [each for number, each in lacking.items() if number not in deleted]
     there = {each["workload_id"] for kind in ("containers", "volumes") for each in data[kind]}
     options = [each for each in (*data.get("options", ()), *(each.options for each in kept)) if len(each) > 1]
@@ -171,7 +171,7 @@ def _version(manager: Manager, text: Fields) -> Version:
     return Version.read(manager, json_of(text))
 
 
-def _dry_run(manager: Manager, present: Present, text: Fields, remarks: list[str]) -> Change:
+def _dry_run(manager: Manager, present: RevisionBase, text: Fields, remarks: list[str]) -> Change:
     """Try a revision unsigned. With a signature, the server could apply it before the customer agrees."""
     latest = present.waiting or present.current
     if _version(manager, text).orders() == latest.orders() and text.get(KEPT, {}).keys() <= latest.kept.keys():
@@ -198,7 +198,7 @@ def _dry_run(manager: Manager, present: Present, text: Fields, remarks: list[str
     return Change(present, json_of(text | ({"prices": prices} if prices else {})), dry_run, remarks)
 
 
-def _list_refused_removals(present: Present, problems: Iterable[Problem]) -> Iterator[str]:
+def _list_refused_removals(present: RevisionBase, problems: Iterable[Problem]) -> Iterator[str]:
     """Yield the names of the containers that the server does not remove, as their data would go with them."""
     messages = " ".join(problem.message for problem in problems if problem.path == "json.delete_data")
     for number, container in present.current.of("containers").items():

@@ -18,7 +18,7 @@ from ..finishing._sources import Sources
 from ..inputs._defaults import DATA, complete
 from ..inputs._types import Fields
 from ..placement._sites import keep
-from ._base import Customer, Present, Version, is_signed_by
+from ._base import Customer, RevisionBase, Version, is_signed_by
 from ._code_folders import select_workloads
 from ._data import add_data_plan
 from ._propose import NOT_OWN, Change, ids_to_delete, propose
@@ -30,7 +30,7 @@ _COUNTERS = ("attempt", "pull")
 
 def rollback(
     manager: Manager,
-    present: Present,
+    present: RevisionBase,
     customer: Customer | None,
     now: int,
     *,
@@ -56,7 +56,7 @@ def rollback(
 
 
 def roll_back_data(
-    manager: Manager, present: Present, customer: Customer | None, number: int, now: int
+    manager: Manager, present: RevisionBase, customer: Customer | None, number: int, now: int
 ) -> tuple[Fields, list[str]]:
     """Return the current data with the services of an earlier revision, and warnings. Backups stay as they are."""
     history = f"reservation history {present.id}"
@@ -89,13 +89,13 @@ def pin_image(image: str, digest: str) -> str:
     return f"{start}/{last.partition(':')[0]}@{digest}"
 
 
-def has_changed_since(manager: Manager, present: Present, number: int) -> bool:
+def has_changed_since(manager: Manager, present: RevisionBase, number: int) -> bool:
     """Return whether a revision after some number has done more than to stop, start, back up or restore."""
     revisions = manager.reservation_revisions(reservation_id=present.id).revisions
     return _find_last_change(present, revisions) > number
 
 
-def _last_good(manager: Manager, present: Present) -> int:
+def _last_good(manager: Manager, present: RevisionBase) -> int:
     """Return the last revision that fully ran before the latest change. A stop or a start is no change."""
     revisions = manager.reservation_revisions(reservation_id=present.id).revisions
     latest = _find_last_change(present, revisions)
@@ -106,7 +106,7 @@ def _last_good(manager: Manager, present: Present) -> int:
     return int(max(good))
 
 
-def _find_last_change(present: Present, revisions: Iterable[Revision]) -> int:
+def _find_last_change(present: RevisionBase, revisions: Iterable[Revision]) -> int:
     backups = present.current.of("containers").keys() - present.current.services.keys()
 
     def is_change(revision: Revision) -> bool:
@@ -116,7 +116,7 @@ def _find_last_change(present: Present, revisions: Iterable[Revision]) -> int:
     return max((revision.number for revision in revisions if is_change(revision)), default=1)
 
 
-def _containers(present: Present, earlier: Version, digests: Mapping[int, str]) -> Iterator[Entry]:
+def _containers(present: RevisionBase, earlier: Version, digests: Mapping[int, str]) -> Iterator[Entry]:
     """Yield the containers of an earlier version. One that was removed since gets a new id and a new address."""
     now = present.current.services
     free = count(present.last_id + 1)
@@ -138,7 +138,7 @@ def _containers(present: Present, earlier: Version, digests: Mapping[int, str]) 
         yield Entry(fields, {**kept, **counters, "workload_id": number})
 
 
-def _check_mounts(present: Present, earlier: Version, container: Mapping[str, Any]) -> None:
+def _check_mounts(present: RevisionBase, earlier: Version, container: Mapping[str, Any]) -> None:
     gone = earlier.of("volumes").keys() - present.current.of("volumes").keys()
     for number in gone:
         if any(each["volume_id"] in (f"-{number}", f"{present.id}-{number}") for each in container["volumes"]):

@@ -11,7 +11,7 @@ from ..inputs._types import Fields
 from ..placement._gateways import Gateways
 from ..placement._place import members_in
 from ..placement._sites import Defaults, publish, site_named
-from ._base import Present
+from ._base import RevisionBase
 from ._propose import Change
 
 _UNPUBLISH = "unpublish"  # the path of errors about names to remove
@@ -23,7 +23,7 @@ _FIXED_NETWORK = (
 
 def republish(
     manager: Manager,
-    present: Present,
+    present: RevisionBase,
     containers: Sequence[Fields],
     requested: str,
     defaults: Defaults,

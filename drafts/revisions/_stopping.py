@@ -6,12 +6,12 @@ from ...errors import Conflict, NotFound, printable
 from ...models.manager import Manager
 from ...rules import format_gwid, image_form, parse_gwid
 from ..backups._line import check_sole_writer
-from ._base import Present
+from ._base import RevisionBase
 from ._edits import Edit, Edits, edit
 from ._propose import Change, label_of
 
 
-def find_containers(present: Present, names: Iterable[str], *, with_dependencies: bool = False) -> set[int]:
+def find_containers(present: RevisionBase, names: Iterable[str], *, with_dependencies: bool = False) -> set[int]:
     """Return the ids of the containers with some names or ids; of all containers if none is named.
 
     Raises:
@@ -35,7 +35,7 @@ def find_containers(present: Present, names: Iterable[str], *, with_dependencies
     return found or set(containers)
 
 
-def stop_containers(manager: Manager, present: Present, numbers: Collection[int], now: int) -> Change:
+def stop_containers(manager: Manager, present: RevisionBase, numbers: Collection[int], now: int) -> Change:
     """Build the revision that stops some containers.
 
     Raises:
@@ -46,7 +46,7 @@ def stop_containers(manager: Manager, present: Present, numbers: Collection[int]
     return _propose_edits(manager, present, edits, now)
 
 
-def restart_containers(manager: Manager, present: Present, numbers: Collection[int], now: int) -> Change:
+def restart_containers(manager: Manager, present: RevisionBase, numbers: Collection[int], now: int) -> Change:
     """Build the revision that replaces some containers by fresh ones. Stopped ones and finished jobs are left out.
 
     Raises:
@@ -58,7 +58,7 @@ def restart_containers(manager: Manager, present: Present, numbers: Collection[i
     return _propose_edits(manager, present, edits, now)
 
 
-def update_containers(manager: Manager, present: Present, numbers: Collection[int], now: int) -> Change:
+def update_containers(manager: Manager, present: RevisionBase, numbers: Collection[int], now: int) -> Change:
     """Build the revision that pulls the tags of some containers again. Flists and digests are left out."""
     edits = {}
     for number in numbers:
@@ -68,7 +68,7 @@ def update_containers(manager: Manager, present: Present, numbers: Collection[in
     return _propose_edits(manager, present, edits, now)
 
 
-def _refuse_reverted(present: Present, numbers: Collection[int]) -> None:
+def _refuse_reverted(present: RevisionBase, numbers: Collection[int]) -> None:
     gwids = {format_gwid(present.id, number) for number in numbers}
     for workload in present.reply.status.workloads:
         if workload.workload_id in gwids and workload.reverted and not workload.stopped:
@@ -77,7 +77,7 @@ def _refuse_reverted(present: Present, numbers: Collection[int]) -> None:
             raise Conflict(message, next_step=f"reservation rollback {present.id}")
 
 
-def start_containers(manager: Manager, present: Present, numbers: Collection[int], now: int) -> Change:
+def start_containers(manager: Manager, present: RevisionBase, numbers: Collection[int], now: int) -> Change:
     """Build the revision that starts some containers. One whose last start has failed gets a new attempt.
 
     Raises:
@@ -92,7 +92,7 @@ def start_containers(manager: Manager, present: Present, numbers: Collection[int
     return _propose_edits(manager, present, edits, now)
 
 
-def stays_stopped(present: Present, number: int) -> bool:
+def stays_stopped(present: RevisionBase, number: int) -> bool:
     """Return whether a container is stopped after any other revision. A new one is, if all that exist are."""
     latest = present.waiting or present.current
     stopped = latest.stopped
@@ -102,13 +102,13 @@ def stays_stopped(present: Present, number: int) -> bool:
     return bool(stopped) and stopped == containers.keys()
 
 
-def _list_differing(present: Present, numbers: Iterable[int], *, stopped: bool) -> list[int]:
+def _list_differing(present: RevisionBase, numbers: Iterable[int], *, stopped: bool) -> list[int]:
     """Return the containers that the current or the waiting revision has the other way."""
     versions = [version.stopped for version in (present.current, present.waiting) if version]
     return [number for number in numbers if any((number in version) != stopped for version in versions)]
 
 
-def _propose_edits(manager: Manager, present: Present, edits: dict[int, Edit], now: int) -> Change:
+def _propose_edits(manager: Manager, present: RevisionBase, edits: dict[int, Edit], now: int) -> Change:
     if not present.runs:
         message = f"reservation {present.id} is not deployed: it {present.reply.status.summary}"
         raise Conflict(message, next_step=f"reservation get {present.id}")

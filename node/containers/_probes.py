@@ -70,8 +70,12 @@ def run_healthcheck(podman: Podman, task: Task, pid: int, check: Healthcheck) ->
 
 
 def _failure_of(status: int, output: bytes) -> str:
-    text = output.decode(errors="replace").strip()
-    return f"it ended with code {status}{f': {text}' * bool(text)}" if status else ""
+    if not status:
+        return ""
+    failure = f"it ended with code {status}"
+    if text := output.decode(errors="replace").strip():
+        failure += f": {text}"
+    return failure
 
 
 def kill_marked(pid: int, marker: str, number: int = signal.SIGKILL) -> None:

@@ -215,8 +215,9 @@ class NetworkManager:
         if name not in self._namespaces:
             self._firewall.protect(path)
             with enter_netns(path):
-                for sysctl in ("ipv4/ip_forward", *["ipv6/conf/all/forwarding"] * has_ipv6()):
-                    Path("/proc/sys/net", sysctl).write_text("1", encoding="ascii")
+                Path("/proc/sys/net/ipv4/ip_forward").write_text("1", encoding="ascii")
+                if has_ipv6():
+                    Path("/proc/sys/net/ipv6/conf/all/forwarding").write_text("1", encoding="ascii")
                 net_dev = Path("/proc/thread-self/net/dev").open(encoding="ascii")  # noqa: SIM115 - closed at teardown
             self._namespaces[name] = Namespace(name, net_dev)
         return self._namespaces[name]

@@ -47,8 +47,10 @@ def mount_file(file: Path, mountpoint: Path, size: int, *mkfs_options: object, o
         fresh.rename(file)
     if not mountpoint.is_mount():
         mountpoint.mkdir(exist_ok=True)
-        label = [_SELINUX_LABEL] * Path("/sys/fs/selinux/enforce").exists()
-        run("mount", "-o", ",".join(["loop", "nodev", "noinit_itable", *label]), file, mountpoint)
+        options = ["loop", "nodev", "noinit_itable"]
+        if Path("/sys/fs/selinux/enforce").exists():
+            options.append(_SELINUX_LABEL)
+        run("mount", "-o", ",".join(options), file, mountpoint)
     _keep_allocated(file, mountpoint)
 
 
@@ -121,8 +123,9 @@ def unmount_below(folder: Path, *, lazy: bool = False) -> None:
 
 def unmount(mountpoint: Path, *, lazy: bool = False) -> None:
     """Unmount a file system, also one that is mounted several times."""
+    flags = ["--lazy"] if lazy else []
     while mountpoint in _mounts_in(mountpoint):
-        run("umount", *["--lazy"] * lazy, mountpoint)
+        run("umount", *flags, mountpoint)
 
 
 def _mounts_in(folder: Path) -> list[Path]:

@@ -225,7 +225,7 @@ class Trust:
         if not any(placement.row == (self._node_id, number) for placement in case.placements):
             raise _refusal("the text that its customer signed does not have it on this node")
         if text.number > 1:
-            case = case.agreed_on(changes=rules.get_changes(case))
+            case = case.with_terms(changes=rules.get_changes(case))
             case = case.changed(current=text.number, stamps={(self._node_id, number): stamp})
         signed = rules.envelope(case, number, self._schema(), node_id=self._node_id)
         times = {"duration": polled.duration, "signature": getattr(polled, "signature", "")}

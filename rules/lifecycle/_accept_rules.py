@@ -72,7 +72,7 @@ def decide_acceptance(
     if _is_charged(case, farmer) or not all(rule.everybody for rule in distrusting):
         return None
 
-    reserved = reserved_by(case.agreed_on(is_released=False))
+    reserved = reserved_by(case.with_terms(is_released=False))
     shares = case.growth.shares if case.growth else {}
     added = {node_id: Resources.of(share.resources) for node_id, share in shares.items()}
     counted = [resources for node_id, resources in (*reserved.items(), *added.items()) if node_id in nodes]
@@ -108,7 +108,7 @@ def sum_free_resources(case: Case, farmer: int) -> Resources:
         acceptances += growth.accepted
     if not any(acceptance.tid == farmer and acceptance.rule == ACCEPTED_AS_FREE for acceptance in acceptances):
         return NOTHING
-    reserved = reserved_by(case.agreed_on(is_released=False))
+    reserved = reserved_by(case.with_terms(is_released=False))
     own = [resources for node_id, resources in reserved.items() if case.owner_of(node_id) == farmer]
     return reduce(Resources.plus, own, NOTHING)
 
@@ -121,9 +121,9 @@ def add_acceptance(case: Case, acceptance: Acceptance) -> Case:
     if growth and terms.changes:
         accepted = with_fields(growth, accepted=(*growth.accepted, acceptance))
         return case.changed(growths=(*terms.changes.growths[:-1], accepted))
-    after = case.agreed_on(accepted=(*terms.accepted, acceptance))
+    after = case.with_terms(accepted=(*terms.accepted, acceptance))
     if acceptance.number:
         return apply_extension(after, farmer)
     if has_price(terms.prices, farmer):
         return after
-    return after.agreed_on(free=tuple(sorted({*terms.free, farmer})))
+    return after.with_terms(free=tuple(sorted({*terms.free, farmer})))

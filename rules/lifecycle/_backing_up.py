@@ -28,7 +28,7 @@ def restart_periods(case: Case, _event: object, now: int) -> Step:
     record = case.terms.backups or BackupRecord()
     failure = record.failure if case.backup_options else ""
     restarted = with_fields(record, period=_find_period(case), counted_from=now, failure=failure)
-    return Step(case.agreed_on(backups=restarted))
+    return Step(case.with_terms(backups=restarted))
 
 
 def _find_period(case: Case) -> int:
@@ -93,7 +93,7 @@ def keep_report(case: Case, event: events.ResultReported, now: int) -> Case:
         record = with_fields(
             record, repository=report.repository, snapshots=snapshots, last=last, counted_from=counted_from
         )
-    return case.agreed_on(backups=with_fields(record, repository=record.repository or report.repository))
+    return case.with_terms(backups=with_fields(record, repository=record.repository or report.repository))
 
 
 def _list_earlier(record: BackupRecord, url: str) -> tuple[EarlierRepository, ...]:

@@ -22,8 +22,8 @@ def mark_lost(case: Case, event: events.NodeLost, now: int) -> Step:
     if any(event.node_id in difference.node_ids for difference in plan):
         case = with_fields(case, proposal=None)  # the revision can never take effect
     if _awaits_deletion(case, event.node_id):
-        case = case.agreed_on(gone={event.node_id: since, **case.terms.gone})
-    return Step(case.agreed_on(lost={**case.terms.lost, event.node_id: (since, len(case.terms.paid))}))
+        case = case.with_terms(gone={event.node_id: since, **case.terms.gone})
+    return Step(case.with_terms(lost={**case.terms.lost, event.node_id: (since, len(case.terms.paid))}))
 
 
 def _awaits_deletion(case: Case, node_id: str) -> bool:
@@ -43,14 +43,14 @@ def mark_found(case: Case, event: events.NodeFound, _now: int) -> Step:
         # The extension was priced without this farmer's nodes. Add this one, or it would be free.
         without = tuple([node_id for node_id in requests[-1].without if node_id != event.node_id])
         requests = (*requests[:-1], with_fields(requests[-1], without=without))
-    return Step(case.agreed_on(lost=lost, requests=requests))
+    return Step(case.with_terms(lost=lost, requests=requests))
 
 
 def stop_farmers(case: Case, farmers: list[int], now: int) -> Step:
     """Return the step that deletes everything at the nodes of some farmers."""
     stopping = [farmer for farmer in farmers if farmer not in case.terms.stopped]
     suspended = tuple([farmer for farmer in case.terms.suspended if farmer not in stopping])
-    after = case.agreed_on(stopped={**case.terms.stopped, **dict.fromkeys(stopping, now)}, suspended=suspended)
+    after = case.with_terms(stopped={**case.terms.stopped, **dict.fromkeys(stopping, now)}, suspended=suspended)
     nodes = {node_id for farmer in stopping for node_id in case.nodes_of(farmer)}
     return _queue_deletions(with_fields(after, progress=(), proposal=None), nodes)
 
@@ -61,7 +61,7 @@ def drop_lost_nodes(case: Case, farmer: int, now: int) -> Step:
     dropped = nodes & case.lost_nodes()
     if dropped == nodes:
         return stop_farmers(case, [farmer], now)
-    return _queue_deletions(case.agreed_on(dropped=tuple(sorted({*case.terms.dropped, *dropped}))), dropped)
+    return _queue_deletions(case.with_terms(dropped=tuple(sorted({*case.terms.dropped, *dropped}))), dropped)
 
 
 def _queue_deletions(case: Case, nodes: set[str]) -> Step:
@@ -73,4 +73,4 @@ def _queue_deletions(case: Case, nodes: set[str]) -> Step:
     rows = tuple([placement.row for placement in case.not_yet_deleted() if placement.node_id in nodes])
     lost = {node_id: since for node_id, (since, _) in terms.lost.items() if node_id in nodes}
     retries = tuple([(node_id, workload_id) for node_id, workload_id in terms.retries if node_id not in nodes])
-    return Step(case.agreed_on(retries=retries, gone={**lost, **terms.gone}), enqueue=rows)
+    return Step(case.with_terms(retries=retries, gone={**lost, **terms.gone}), enqueue=rows)

@@ -110,7 +110,7 @@ def _apply_rows(case: Case, row: Row | None, event: events.Event, now: int) -> S
         row = _find_row(row.target, case, None, now)
     if moves:
         states: Any = type(case.reservation.next_action)  # the enumeration of the reservation's model
-        case = case.holding(with_fields(case.reservation, next_action=states(moves[-1])))
+        case = case.with_reservation(with_fields(case.reservation, next_action=states(moves[-1])))
     return Step(case, moves=tuple(moves), enqueue=enqueue, dequeue=dequeue)
 
 

@@ -63,7 +63,7 @@ def expire_workloads(case: Case, _event: object, now: int) -> Step:
     expired = _list_due_suspensions(deleted.case, now)
     if not expired:
         return deleted
-    suspended = _queue_containers(deleted.case.agreed_on(suspended=(*deleted.case.terms.suspended, *expired)), expired)
+    suspended = _queue_containers(deleted.case.with_terms(suspended=(*deleted.case.terms.suspended, *expired)), expired)
     return with_fields(suspended, enqueue=deleted.enqueue + suspended.enqueue)
 
 
@@ -72,12 +72,12 @@ def resume_containers(case: Case, _event: object, now: int) -> Step:
     extended = _list_due_resumptions(case, now)
     others = tuple([farmer for farmer in case.terms.suspended if farmer not in extended])
     delays = {farmer: seconds for farmer, seconds in case.terms.grace_delays.items() if farmer not in extended}
-    return _queue_containers(case.agreed_on(suspended=others, grace_delays=delays), extended)
+    return _queue_containers(case.with_terms(suspended=others, grace_delays=delays), extended)
 
 
 def record_deletion_time(case: Case, _event: object, _now: int) -> Step:
     """Record that time, so that a decline cannot delete the data sooner."""
-    return Step(case.agreed_on(kept={**case.terms.kept, **_find_postponed_deletions(case)}))
+    return Step(case.with_terms(kept={**case.terms.kept, **_find_postponed_deletions(case)}))
 
 
 def postpone_deletion(case: Case, event: events.ClockConfirmed, _now: int) -> Step:
@@ -87,7 +87,7 @@ def postpone_deletion(case: Case, event: events.ClockConfirmed, _now: int) -> St
     for farmer in case.terms.suspended:
         delays[farmer] = delays.get(farmer, 0) + event.gap
         kept[farmer] = compute_deletion_time(case, farmer) + event.gap
-    return Step(case.agreed_on(grace_delays=delays, kept=kept))
+    return Step(case.with_terms(grace_delays=delays, kept=kept))
 
 
 def _count_grace_from_now(case: Case, now: int) -> Case:
@@ -95,7 +95,7 @@ def _count_grace_from_now(case: Case, now: int) -> Case:
     if not case.terms.grace:
         return case
     delays = {farmer: now - compute_stop_time(case, farmer) for farmer in _list_due_suspensions(case, now)}
-    return case.agreed_on(grace_delays={**case.terms.grace_delays, **delays})
+    return case.with_terms(grace_delays={**case.terms.grace_delays, **delays})
 
 
 def _find_postponed_deletions(case: Case) -> dict[int, int]:

@@ -38,7 +38,7 @@ def is_requested(case: Case, event: events.Answered, now: int) -> bool:
     if case.terms.suspended and event.until <= now:
         raise make_conflict(case, f"would stay expired: an extension counts from its old end, {moment(earliest)}")
     keeps_data = case.terms.grace or any(until > now for until in case.terms.kept.values())
-    if earliest <= now and not keeps_data and not quorum(case.agreed_on(agreed=()), Purpose.extend).reached:
+    if earliest <= now and not keeps_data and not quorum(case.with_terms(agreed=()), Purpose.extend).reached:
         raise make_conflict(case, "would end at once: it only runs on for the request that its co-signers agreed to")
     return True
 
@@ -113,7 +113,7 @@ def record_request(case: Case, event: events.Answered, _now: int) -> Step:
     answer = event.answer
     lost = tuple(sorted(case.lost_nodes()))
     request = Request(event.until, answer.signature, answer.epoch, lost, compute_current_shares(case))
-    after = case.agreed_on(requests=(*case.terms.requests, request), agreed=(), declined=())
+    after = case.with_terms(requests=(*case.terms.requests, request), agreed=(), declined=())
     if case.proposal and is_payment_awaited(after) and is_larger(case, case.proposal):
         return Step(with_fields(after, proposal=None))
     return Step(after)
@@ -121,12 +121,12 @@ def record_request(case: Case, event: events.Answered, _now: int) -> Step:
 
 def count_approval(case: Case, event: events.Answered, _now: int) -> Step:
     """Count the signature."""
-    return Step(case.agreed_on(agreed=(*case.terms.agreed, event.answer)))
+    return Step(case.with_terms(agreed=(*case.terms.agreed, event.answer)))
 
 
 def move_end(case: Case, event: events.Answered, _now: int) -> Step:
     """Apply the new end to the farmer's nodes, and release the spare capacity there; queue a lapsed gateway again."""
-    paid = case.agreed_on(paid=(*case.terms.paid, event.answer))
+    paid = case.with_terms(paid=(*case.terms.paid, event.answer))
     return Step(apply_extension(paid, event.answer.tid), enqueue=list_lapsed_rows(case, event.answer.tid))
 
 
@@ -141,7 +141,7 @@ def apply_extension(case: Case, farmer: int) -> Case:
     """Return a case whose latest request applies to a farmer's nodes, with the capacity that it was priced for."""
     request = case.terms.requests[-1]
     changes = case.terms.changes
-    after = case.agreed_on(ends={**case.terms.ends, farmer: request.until})
+    after = case.with_terms(ends={**case.terms.ends, farmer: request.until})
     if farmer in list_lapsed_gateways(case):
         after = _revive_gateway(after, farmer)
     if changes is None:
@@ -162,4 +162,4 @@ def _revive_gateway(case: Case, farmer: int) -> Case:
     stopped = {other: since for other, since in case.terms.stopped.items() if other != farmer}
     delays = {other: seconds for other, seconds in case.terms.grace_delays.items() if other != farmer}
     retries = (*case.terms.retries, *undeleted)
-    return case.with_results(results).agreed_on(stopped=stopped, grace_delays=delays, retries=retries)
+    return case.with_results(results).with_terms(stopped=stopped, grace_delays=delays, retries=retries)

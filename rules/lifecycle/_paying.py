@@ -66,7 +66,7 @@ def deploy_workloads(case: Case, event: events.FarmerSigned | events.Accepted, n
     priced_since = terms.priced or case.reservation.epoch
     waited = events.compute_price_time(event, now, terms.lag) - priced_since
     if terms.prices and waited > MAX_WAIT:
-        case = case.agreed_on(delay=waited)
+        case = case.with_terms(delay=waited)
     return Step(case, enqueue=tuple([placement.row for placement in case.placements]))
 
 
@@ -79,27 +79,27 @@ def settle_credit(case: Case, event: events.Answered | events.FarmerSigned, _now
     """Record the payment, less what would be refunded."""
     if isinstance(event, events.FarmerSigned):
         signatures = [*case.reservation.signatures_farmer, with_fields(event.entry, tid=event.tid)]
-        paid = case.holding(with_fields(case.reservation, signatures_farmer=signatures))
+        paid = case.with_reservation(with_fields(case.reservation, signatures_farmer=signatures))
     else:
-        paid = case.agreed_on(paid=(*case.terms.paid, event.answer))
+        paid = case.with_terms(paid=(*case.terms.paid, event.answer))
     return Step(waive_refund(paid, event.answer.tid, event.answer.number))
 
 
 def record_late_payment(case: Case, event: events.Answered | events.FarmerSigned, _now: int) -> Step:
     """Record the payment, which has to be refunded."""
-    return Step(case.agreed_on(paid=(*case.terms.paid, with_fields(event.answer, is_late=True))))
+    return Step(case.with_terms(paid=(*case.terms.paid, with_fields(event.answer, is_late=True))))
 
 
 def record_decline(case: Case, event: events.Answered, _now: int) -> Step:
     """Record that the farmer declined, and why."""
-    return Step(case.agreed_on(declined=(*case.terms.declined, event.answer)))
+    return Step(case.with_terms(declined=(*case.terms.declined, event.answer)))
 
 
 def record_refund(case: Case, event: events.PaymentReturned, now: int) -> Step:
     """Record that the customer confirmed a refund, and delete the workloads on the farmer's lost nodes."""
     farmer = event.farmer_tid
     repayments = list_repayments(case, farmer, event.epoch or now)
-    after = case.agreed_on(repaid=(*case.terms.repaid, *repayments))
+    after = case.with_terms(repaid=(*case.terms.repaid, *repayments))
     if case.state is NextAction.deploy and farmer in case.running_farmers():
         return drop_lost_nodes(after, farmer, now)
     return Step(after)
@@ -107,4 +107,4 @@ def record_refund(case: Case, event: events.PaymentReturned, now: int) -> Step:
 
 def release_hold(case: Case, _event: object, _now: int) -> Step:
     """Release the capacity, names and ports of the reservation."""
-    return Step(case.agreed_on(is_released=True))
+    return Step(case.with_terms(is_released=True))

@@ -27,7 +27,7 @@ def postpone_due_deletions(case: Case, now: int) -> Case:
     due = [farmer for farmer in case.running_farmers() if compute_deletion_time(case, farmer) <= now]
     if not due:
         return case
-    return case.agreed_on(kept={**case.terms.kept, **dict.fromkeys(due, now + DAY)})
+    return case.with_terms(kept={**case.terms.kept, **dict.fromkeys(due, now + DAY)})
 
 
 def recover_deployment(case: Case, customer_signature: str, now: int) -> Case:
@@ -38,7 +38,7 @@ def recover_deployment(case: Case, customer_signature: str, now: int) -> Case:
     deployed = with_fields(
         case.reservation, next_action=states(NextAction.deploy), customer_signature=customer_signature
     )
-    return case.holding(deployed)
+    return case.with_reservation(deployed)
 
 
 def recover_revision(case: Case, event: events.Proposed, stamps: Mapping[QueueRow, Stamp]) -> Case:

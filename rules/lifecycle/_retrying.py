@@ -38,7 +38,7 @@ def queue_deletion(case: Case, event: events.Retried, _now: int) -> Step:
     failed = _find_failures(case, event.workload_id)
     rows = tuple([placement.row for placement in (*failed, *_find_dependents(case, failed))])
     retries = tuple(dict.fromkeys((*case.terms.retries, *rows)))
-    return Step(case.agreed_on(retries=retries), enqueue=rows)
+    return Step(case.with_terms(retries=retries), enqueue=rows)
 
 
 def queue_rerun(case: Case, event: events.Reported, _now: int) -> Step:
@@ -47,7 +47,7 @@ def queue_rerun(case: Case, event: events.Reported, _now: int) -> Step:
     gwid = format_gwid(case.reservation.id, event.workload_id)
     retries = tuple([retry for retry in case.terms.retries if retry != row])
     results = {key: result for key, result in case.results().items() if key != (gwid, event.node_id)}
-    return Step(case.with_results(results).agreed_on(retries=retries), enqueue=(row,))
+    return Step(case.with_results(results).with_terms(retries=retries), enqueue=(row,))
 
 
 def is_being_retried(case: Case, workload_id: int) -> bool:

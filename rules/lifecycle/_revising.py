@@ -139,7 +139,7 @@ def record_proposal(case: Case, event: events.Proposed, now: int) -> Step:
         growths = (*growths, growth)
     changed = with_fields(changes, latest=proposal.number, growths=growths, declined=None)
     rates = case.terms.rates if case.terms.changes else compute_initial_rates(case)
-    return Step(with_fields(case.agreed_on(changes=changed, rates=rates), proposal=proposal))
+    return Step(with_fields(case.with_terms(changes=changed, rates=rates), proposal=proposal))
 
 
 def count_approval(case: Case, event: events.RevisionAnswered, _now: int) -> Step:
@@ -210,7 +210,7 @@ def drop_workload(case: Case, event: events.Reported, _now: int) -> Step:
     stamps = {stamped: stamp for stamped, stamp in changes.stamps.items() if stamped != row}
     retries = tuple([retry for retry in case.terms.retries if retry != row])
     after = remove_workloads(case, {event.workload_id}).changed(removed=removed, stamps=stamps)
-    return Step(after.agreed_on(retries=retries), dequeue=(row,))
+    return Step(after.with_terms(retries=retries), dequeue=(row,))
 
 
 # Helpers
@@ -277,7 +277,7 @@ def _replace_workloads(case: Case, proposal: Proposal, removed: tuple[int, ...])
     options = (*proposal.options, *removed_options)
     reservation = with_fields(case.reservation, data_reservation=data)
     revised = with_fields(case, reservation=reservation, options=options, placements=placements_of(data))
-    return revised.agreed_on(sites=proposal.sites)
+    return revised.with_terms(sites=proposal.sites)
 
 
 def _drop_oldest_unpaid(growths: tuple[Growth, ...]) -> tuple[Growth, ...]:

@@ -162,14 +162,14 @@ def do_nothing(case: Case, _event: object, _now: int) -> Step:
 
 def record_signature(case: Case, event: events.CustomerSigned, _now: int) -> Step:
     """Record the customer's signature."""
-    return Step(case.holding(with_fields(case.reservation, customer_signature=event.signature)))
+    return Step(case.with_reservation(with_fields(case.reservation, customer_signature=event.signature)))
 
 
 def count_signature(case: Case, event: events.Signed, _now: int) -> Step:
     """Count the signature."""
     field = "signatures_" + event.purpose
     entries = [*getattr(case.reservation, field), with_fields(event.entry, tid=event.tid)]
-    return Step(case.holding(with_fields(case.reservation, **{field: entries})))
+    return Step(case.with_reservation(with_fields(case.reservation, **{field: entries})))
 
 
 def delete_all(case: Case, _event: object, now: int) -> Step:

@@ -220,7 +220,7 @@ def waive_refund(case: Case, farmer: int, number: int, revision: int = 0) -> Cas
         for repayment in list_repayments(case, farmer, 0)
         if (repayment.number, repayment.revision) == (number, revision)
     ]
-    return case.agreed_on(repaid=(*case.terms.repaid, *waived))
+    return case.with_terms(repaid=(*case.terms.repaid, *waived))
 
 
 def _iter_debts(case: Case) -> Iterator[tuple[Bill, Split]]:

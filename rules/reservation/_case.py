@@ -217,15 +217,19 @@ class Case(msgspec.Struct, frozen=True, gc=False):
 
     def changed(self, **changes: object) -> Self:
         """Return a copy with some fields of `Terms.changes` replaced. That must not be None."""
-        return self.agreed_on(changes=with_fields(self.terms.changes, **changes))
+        return self.with_terms(changes=with_fields(self.terms.changes, **changes))
 
-    def holding(self, reservation: Reservation) -> Self:
+    def with_reservation(self, reservation: Reservation) -> Self:
         """Return a copy with another reservation in it."""
         return with_fields(self, reservation=reservation)
 
-    def agreed_on(self, **terms: object) -> Self:
+    def with_terms(self, **terms: object) -> Self:
         """Return a copy with some fields of its terms replaced."""
         return with_fields(self, terms=with_fields(self.terms, **terms))
+
+    # Released names, which go on working.
+    holding = with_reservation
+    agreed_on = with_terms
 
     def with_results(self, results: Mapping[tuple[str, str], Result]) -> Self:
         """Return a copy with other results, in the form that `results` returns."""

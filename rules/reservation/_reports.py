@@ -175,7 +175,7 @@ def _hide_backups(case: Case) -> Case:
     """Return a case without the repository, the snapshots and the failure of its backups."""
     if case.terms.backups:
         record = with_fields(case.terms.backups, repository="", snapshots=(), failure="", earlier=())
-        case = case.agreed_on(backups=record)
+        case = case.with_terms(backups=record)
     if shown := case.backup_options:
         hidden = with_fields(shown, backup=with_fields(shown.backup, to=""))
         case = with_fields(case, options=tuple([hidden if entry is shown else entry for entry in case.options]))
@@ -216,7 +216,7 @@ def without_logs(case: Case) -> Case:
     results = [hide_logs(result) for result in case.reservation.results]
     if results == case.reservation.results:
         return case
-    return case.holding(with_fields(case.reservation, results=results))
+    return case.with_reservation(with_fields(case.reservation, results=results))
 
 
 def hide_logs(result: Result) -> Result:

@@ -84,7 +84,8 @@ def _cookie_name(request: Request) -> str:
     """
     port = _PORT.search(request.headers.get("host", ""))
     suffix = f"{port[0] if port else ''}{request.scope.get('app_root_path', '')}"
-    return f"{'__Host-' * (request.scope['scheme'] == 'https')}wm{re.sub('[:/]', '-', suffix)}"
+    prefix = "__Host-" if request.scope["scheme"] == "https" else ""
+    return f"{prefix}wm{re.sub('[:/]', '-', suffix)}"
 
 
 def host_of(request: Request) -> str:

@@ -123,7 +123,7 @@ def test_the_grid_of_the_dashboard_makes_up_snapshots_and_restores_them(grid):
     project = drafts.read_compose("services: {web: {image: nginx}}", "compose.yaml", None, {})
     app = drafts.App(manager, project, "compose.yaml", now, drafts.Sources(), "shop", "shop")
     app.find(customer.tid)
-    number = app.first(customer, 86400).sign(manager, customer)
+    number = app.plan_order(customer, 86400).sign(manager, customer)
 
     def settle():
         grid.serve_visitors()

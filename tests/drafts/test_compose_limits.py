@@ -44,5 +44,5 @@ def test_the_largest_project_that_is_read_passes_at_a_server(manager, maximum, m
     assert problems_of(too_large, FILES, environ=environ)[0].path.startswith("services")
     project = project_of(largest, FILES, environ=environ)
     app = App(manager, project, "compose.yaml", int(time.time()), Sources(), "large", "")
-    dry_run = app.first(Customer(1, ALICE)).dry_run.reservation
+    dry_run = app.plan_order(Customer(1, ALICE)).dry_run.reservation
     assert len(dry_run.data_reservation.containers) == len(project.services)

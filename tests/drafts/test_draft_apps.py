@@ -21,7 +21,7 @@ def app_at(manager, text=COMPOSE):
 
 def ordered(manager):
     app, _ = app_at(manager)
-    order = app.first(CUSTOMER)
+    order = app.plan_order(CUSTOMER)
     number = order.sign(manager, CUSTOMER)
     signature = sign(ALICE, "farmer", json=order.dry_run.reservation.json, reservation_id=number, tid=1)
     manager.sign_farmer(reservation_id=number, tid=1, signature=signature)
@@ -96,7 +96,7 @@ def test_a_text_that_the_server_made_up_is_not_signed_unnoticed(grid):
 def test_a_reservation_of_that_name_which_somebody_else_wrote_is_not_taken_over(grid):
     app, _ = app_at(grid.manager)
     grid.manager.reservation_register(
-        reservation={"customer_tid": 1, "json": app.first(CUSTOMER).dry_run.reservation.json}
+        reservation={"customer_tid": 1, "json": app.plan_order(CUSTOMER).dry_run.reservation.json}
     )
     with pytest.raises(Conflict) as refused:
         app.revise(CUSTOMER, 1)

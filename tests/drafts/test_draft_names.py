@@ -61,7 +61,7 @@ def project_of(service="", extension="", publish=()):
 
 def first(manager, project, name="my_shop"):
     app = App(manager, project, "compose.yaml", int(time.time()), Sources(), name, "")
-    return app.first(Customer(1, ALICE))
+    return app.plan_order(Customer(1, ALICE))
 
 
 @pytest.mark.parametrize(

@@ -49,7 +49,7 @@ VARIABLES = {"PASSWORD": "sesame"}
 def up(grid, file):
     app = App(grid.manager, file, "shop.yaml", int(time.time()), Sources(variables=VARIABLES), "shop", "")
     app.find(1)
-    return json.loads(app.first(Customer(1, ALICE)).dry_run.reservation.json)
+    return json.loads(app.plan_order(Customer(1, ALICE)).dry_run.reservation.json)
 
 
 WAYS = {

@@ -38,7 +38,7 @@ class Choir(App):
         world.call("farms_edit", farm_id=2, farmer_tid=world.frank.tid)
         offer_change(world, world.north)
         offer_gateway(world, world.south)
-        self.id = self.file(text).first(self.customer, 30 * DAY).sign(world.manager, self.customer)
+        self.id = self.file(text).plan_order(self.customer, 30 * DAY).sign(world.manager, self.customer)
         self.reservation = world.call("reservation_get", reservation_id=self.id)
         self.pay()
         self.work()

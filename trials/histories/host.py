@@ -9,7 +9,7 @@ from histories.model.orders import Row
 from support.world import NOW, Clock
 
 import workloadmanager
-from workloadmanager.actors import forget_reserved_resources
+from workloadmanager.actors import drop_derived_documents
 from workloadmanager.threebot import WorkloadManager
 
 CHECK_AFTER = 1_000
@@ -50,7 +50,7 @@ class Host:
         """Check that the store is consistent, and that its sums of reserved room match all reservations."""
         assert self.manager.store.check() == []
         before = self.reserved()
-        self.manager.store.write(forget_reserved_resources)
+        self.manager.store.write(drop_derived_documents)
         assert self.reserved() == before
 
     def reserved(self):

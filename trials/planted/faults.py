@@ -186,8 +186,8 @@ FAULTS = {
         ),
         "the days for which a reservation waits are paid and do not run": Fault(
             "rules/lifecycle/_paying.py",
-            "case.agreed_on(delay=waited)",
-            "case.agreed_on(delay=0)",
+            "case.with_terms(delay=waited)",
+            "case.with_terms(delay=0)",
             A_YEAR,
             "its end moved by 0 s",
         ),
@@ -256,8 +256,8 @@ FAULTS = {
         ),
         "an extension does not tell the node to resume": Fault(
             "rules/lifecycle/_expiring.py",
-            "_queue_containers(case.agreed_on(suspended=others, grace_delays=delays), extended)",
-            "Step(case.agreed_on(suspended=others, grace_delays=delays))",
+            "_queue_containers(case.with_terms(suspended=others, grace_delays=delays), extended)",
+            "Step(case.with_terms(suspended=others, grace_delays=delays))",
             A_YEAR,
             "is paid for, and stays stopped",
         ),

@@ -93,7 +93,7 @@ def _waiting(page: PageRequest, case: Case, ahead: Case, proposal: Proposal, *, 
     may_decline = case.growth and tid in rules.quorum(case, Purpose.change_paid).missing
     return {
         "number": proposal.number,
-        "waits_for": rules.who_signs(case.agreed_on(requests=()), page.person),
+        "waits_for": rules.who_signs(case.with_terms(requests=()), page.person),
         "cost": cost,
         "plan": [in_short(each.kind, str(each), each.fields) for each in rules.plan_of(case, proposal) if is_party],
         "losses": losses_of(case, proposal) if is_party else [],

@@ -11,7 +11,7 @@ from urllib.parse import urlencode
 from starlette.datastructures import QueryParams
 
 from ... import drafts, rules
-from ...drafts import Backups, Credentials, Destination, Present, Repository, Store
+from ...drafts import Backups, BackupStore, Credentials, Destination, Repository, RevisionBase
 from ...errors import Conflict, InputError
 from ...models.manager import Manager
 from ...words import DAY, HOUR, count_seconds, span
@@ -66,7 +66,7 @@ class _SetupForm:
         values: the fields that a page may show again.
     """
 
-    def __init__(self, page: PageRequest, manager: Manager, present: Present) -> None:
+    def __init__(self, page: PageRequest, manager: Manager, present: RevisionBase) -> None:
         self._page = page
         self._manager = manager
         self._present = present
@@ -111,7 +111,7 @@ class _SetupForm:
         remarks = [in_backup_words(in_page_words(remark)) for remark in change.remarks]
         return own_review(page, change, verb, [*self.values.items()], remarks=remarks)
 
-    def _review_admission(self, store: Store, repository: Repository) -> PageData:
+    def _review_admission(self, store: BackupStore, repository: Repository) -> PageData:
         page = self._page
         present = drafts.read_present(self._manager, store.reservation.id, None)
         change = drafts.admit(self._manager, present, repository, page.now)
@@ -126,7 +126,7 @@ class _SetupForm:
             remarks=[f"This is the first of two signatures. The second one sends the backups of {app} there."],
         )
 
-    def _make_repository(self, store: Store | None) -> Repository:
+    def _make_repository(self, store: BackupStore | None) -> Repository:
         destination = store.destination if store else self._read_destination()
         name = self._posted.get("repository", "")
         credentials = Credentials(self._posted.get("password", ""), self._posted.get("login", ""))

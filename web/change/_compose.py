@@ -6,7 +6,7 @@ from collections import defaultdict
 from starlette.datastructures import QueryParams
 
 from ... import drafts
-from ...drafts import Change, Pasted, Present, Project
+from ...drafts import Change, Pasted, Project, RevisionBase
 from ...errors import Conflict, Problem, WorkloadManagerError
 from ...models.manager import Manager
 from ..order._form import at_line
@@ -47,7 +47,7 @@ class _FileForm:
         questions: the name, the value and the label of each tick that she has to set to go on.
     """
 
-    def __init__(self, manager: Manager, present: Present, given: QueryParams) -> None:
+    def __init__(self, manager: Manager, present: RevisionBase, given: QueryParams) -> None:
         self._manager = manager
         self._present = present
         self._tid = present.reply.reservation.customer_tid

@@ -116,9 +116,8 @@ def changes_in(case: Case, proposal: Proposal, devices: Devices) -> list[Change]
         changes.append(Change(step.kind, _part(case, step.kind, step.workload_id, step.name), effect, rows))
     described = [printable(each.description) for each in (case.reservation.data_reservation, proposal.data)]
     if described[0] != described[1]:
-        changes.append(
-            Change("list", "Description", "", _compared("text", *([text] * bool(text) for text in described)))
-        )
+        old_lines, new_lines = ([text] if text else [] for text in described)
+        changes.append(Change("list", "Description", "", _compared("text", old_lines, new_lines)))
     return changes
 
 
@@ -177,7 +176,7 @@ def _other_peers(network: WorkloadRef, devices: Sequence[Device]) -> dict[str, l
     return {
         f"who can connect to {resource.iprange}": [
             _key_for(each.public_key, [text for text in each.allowed_iprange if text not in routes])
-            + f", at {printable(each.endpoint)}" * bool(each.endpoint)
+            + (f", at {printable(each.endpoint)}" if each.endpoint else "")
             for each in resource.peers
             if each.endpoint or each.public_key not in keys
         ]
@@ -209,8 +208,12 @@ def what_stays(case: Case, proposal: Proposal, changes: Sequence[Change]) -> str
     names = {each.name for each in changes if each.icon == "network"}
     if proposal.sites and _ADDRESSES not in names:
         parts.append("the web addresses" if len(proposal.sites) > 1 else "the web address")
-    parts += ["the devices"] * bool(rules.client_peers(proposal.data) and _DEVICES not in names)
-    return f"The rest stays: {', '.join(parts)}{' and ' * bool(parts)}the end on {date(case.ends)}."
+    if rules.client_peers(proposal.data) and _DEVICES not in names:
+        parts.append("the devices")
+    staying = f"the end on {date(case.ends)}"
+    if parts:
+        staying = f"{', '.join(parts)} and {staying}"
+    return f"The rest stays: {staying}."
 
 
 def name_of(case: Case, number: int) -> str:
@@ -268,7 +271,7 @@ def describe_resources(resources: Resources, names: int = 0) -> str:
     """Describe resources, as ``1 core, 20 GiB of hard disk, 2 web addresses``."""
     parts = (count(resources.cpu, "core"), f"{_memory(resources.memory)} of memory")
     disks = (f"{resources.hdd:,} GiB of hard disk", f"{resources.ssd:,} GiB of SSD")
-    listed = zip((*resources, names), (*parts, *disks, f"{names} web address{'es' * (names > 1)}"), strict=True)
+    listed = zip((*resources, names), (*parts, *disks, count(names, "web address", "web addresses")), strict=True)
     return ", ".join(text for amount, text in listed if amount)
 
 

@@ -11,7 +11,7 @@ from starlette.datastructures import QueryParams
 
 from ... import drafts
 from ...amounts import millicores_in
-from ...drafts import Edit, Edits, Entry, Present, Publication
+from ...drafts import Edit, Edits, Entry, Publication, RevisionBase
 from ...errors import InputError, Problem, WorkloadManagerError
 from ...models.manager import Manager
 from ...rules import container_resources
@@ -35,7 +35,7 @@ class ChangeForm:
         errors: the validation errors by field name; "all" for those without a field.
     """
 
-    def __init__(self, manager: Manager, present: Present, given: QueryParams) -> None:
+    def __init__(self, manager: Manager, present: RevisionBase, given: QueryParams) -> None:
         self._manager = manager
         self._present = present
         self.services = present.current.services

@@ -6,7 +6,7 @@ from starlette.datastructures import QueryParams
 
 from ... import drafts, rules
 from ...actors import Role
-from ...drafts import Present
+from ...drafts import RevisionBase
 from ...errors import Conflict, PermissionDenied, WorkloadManagerError
 from ...models.manager import Manager
 from ...rules import NextAction
@@ -28,7 +28,7 @@ def may_change(page: PageRequest) -> bool:
     return page.caller.role is Role.guest or page.caller.tid == page.case.reservation.customer_tid
 
 
-def changeable(page: PageRequest) -> tuple[Manager, Present]:
+def changeable(page: PageRequest) -> tuple[Manager, RevisionBase]:
     """Return the manager for drafts, and the current revision of the app.
 
     Raises:
@@ -90,7 +90,7 @@ def change_page(page: PageRequest) -> PageData:
     }
 
 
-def _name_disks(page: PageRequest, present: Present) -> dict[str, str]:
+def _name_disks(page: PageRequest, present: RevisionBase) -> dict[str, str]:
     """Return the names of the disks, by the ids that mounts can have for them."""
     return {
         volume_id: name_of(page.case, number)
@@ -146,7 +146,7 @@ def rollback_page(page: PageRequest) -> PageData:
     return {**about(page), "versions": versions, "chosen": chosen, "problem": problem, "version": page.case.revision}
 
 
-def _versions(manager: Manager, present: Present) -> Iterator[PageData]:
+def _versions(manager: Manager, present: RevisionBase) -> Iterator[PageData]:
     """Yield the earlier revisions that took effect, newest first."""
     found = manager.reservation_revisions(reservation_id=present.id).revisions
     earlier = [

@@ -16,7 +16,7 @@ _FRESH = (
 
 
 class _Action(NamedTuple):
-    build: Callable[[Manager, drafts.Present, Collection[int], int], drafts.Change]
+    build: Callable[[Manager, drafts.RevisionBase, Collection[int], int], drafts.Change]
     remarks: tuple[str, ...]
     why_not: str  # if it would change nothing
 

@@ -152,7 +152,10 @@ def _address_price(tariff: Tariff | None, currency: str) -> str:
     """Return a gateway's price for a name. The currency is added if it differs from ``currency``."""
     if tariff is None or not tariff.name:
         return "free"
-    return _amount(tariff.name, tariff.digits) + f" {tariff.currency}" * (tariff.currency != currency)
+    price = _amount(tariff.name, tariff.digits)
+    if tariff.currency != currency:
+        price += f" {tariff.currency}"
+    return price
 
 
 def _sum(prices: Sequence[Price]) -> str:

@@ -163,7 +163,8 @@ def at_line(problem: Problem) -> str:
     """Return a problem as a sentence, with its line and key if it comes from a file."""
     if not problem.source:
         return as_sentence(problem.message)
-    where = ", ".join(filter(None, (f"line {problem.line}" * bool(problem.line), problem.path))) or problem.source
+    line = f"line {problem.line}" if problem.line else ""
+    where = ", ".join(filter(None, (line, problem.path))) or problem.source
     return sentence_of(f"{where}: {problem.message}")
 
 

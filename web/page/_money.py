@@ -125,7 +125,7 @@ def _price_line(page: PageRequest, payment: Payment) -> str:
     if payment.state is PaymentState.free:
         return f"free on the machines of {farmer}"
     text = f"{amount_of(payment)} to {farmer}" if payment.amount else f"as agreed with {farmer}"
-    credit = "on credit" * (payment.state is PaymentState.credit)
+    credit = "on credit" if payment.state is PaymentState.credit else ""
     account = payment.account and f"account {payment.account}"
     return ", ".join(filter(None, (text, credit, account)))
 

@@ -44,7 +44,8 @@ def summary_of(page: PageRequest, case: Case, farmer: int = 0, *, is_whole: bool
     items = items_of(page, case)
     items = [each for each in items if case.owner_of(each.node_id) == farmer] or items
     yield "Ordered by", [page.person(case.reservation.customer_tid)]
-    yield from [("Version", [str(case.revision)])] * (case.revision > 1)
+    if case.revision > 1:
+        yield "Version", [str(case.revision)]
     parts = sorted((each for each in items if each.kind != "network"), key=lambda each: each.kind) or items
     numbers = Counter(", ".join(filter(None, (each.title, each.what))) for each in parts)
     yield "What", [f"{what}, {number} times" if number > 1 else what for what, number in numbers.items()]

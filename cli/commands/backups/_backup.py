@@ -96,7 +96,7 @@ def list_snapshots(session: Session, app: AppOrUrl = "", *, key: OwnKey = "", ol
         return
     reply = find_app(owner, app)
     if drafts.is_store(reply.reservation, reply.status):
-        urls = drafts.Store(reply.reservation, reply.status).repositories
+        urls = drafts.BackupStore(reply.reservation, reply.status).repositories
         session.rows({"repositories": urls}, urls, columns=[Column("repository", str)], empty="The store is empty.")
         return
     next_step = f"backup now {reply.reservation.id}" if reply.status.backup.workload_id else "up --backup STORE"
@@ -185,7 +185,7 @@ def order_store(
         reply = run.send(change)
     else:
         with naming_node_options():
-            order = app.first(run.customer, read_duration(duration))
+            order = app.plan_order(run.customer, read_duration(duration))
         show_order(run, name, order)
         if run.ends_here():
             return

@@ -97,7 +97,7 @@ class CopyOrder:
         app = drafts.App(manager, spec, "", now, sources, self.name, "")
         app.find(run.customer.tid)
         container = self.copy.make_backup(backups, self.restore, self.source)
-        order = app.first(run.customer, seconds, take_over=self._list_own_names(), backup=container)
+        order = app.plan_order(run.customer, seconds, take_over=self._list_own_names(), backup=container)
         if store:
             drafts.check_apart(store, list_hosts(order.dry_run.reservation.data_reservation)[0])
         version = drafts.Version.read(manager, order.dry_run.reservation.json)

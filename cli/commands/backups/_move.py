@@ -176,7 +176,7 @@ class _Move:
             if monotonic() - began < QUICK_PRELOAD:
                 break
 
-    def _align(self, new_id: int) -> drafts.Present:
+    def _align(self, new_id: int) -> drafts.RevisionBase:
         """Give the copy what the app has got since the move began, and return the app as it is now."""
         run = self.run
         while True:
@@ -189,7 +189,7 @@ class _Move:
             confirm(run.session, "Sign it?", yes=run.yes)
             self._apply(change)
 
-    def _stop_and_back_up(self, old: drafts.Present) -> tuple[drafts.Present, str]:
+    def _stop_and_back_up(self, old: drafts.RevisionBase) -> tuple[drafts.RevisionBase, str]:
         """Stop the app, and return it with the snapshot that has its last write. If that fails, it runs again."""
         run = self.run
         session = run.session
@@ -207,7 +207,7 @@ class _Move:
             raise Conflict(f"reservation {old.id} was changed meanwhile; run the move again")
         return stopped, snapshot
 
-    def _await_last_snapshot(self, old: drafts.Present, *, was_down: bool) -> str:
+    def _await_last_snapshot(self, old: drafts.RevisionBase, *, was_down: bool) -> str:
         """Return a snapshot of the stopped app. Its node takes one at the stop, but tools can write later."""
         status = old.reply.status
         if was_down and (fresh := self._take_snapshot(old)) and fresh.stopped:
@@ -264,7 +264,7 @@ class _Move:
             self.run.send(drafts.start_replaced(self.run.session.manager, old, int(time())))
             error.add_note(f"Nothing has moved, and the start of reservation {old.id} is signed.")
 
-    def _read_movable(self) -> drafts.Present:
+    def _read_movable(self) -> drafts.RevisionBase:
         """Return the app, or refuse one that would not arrive whole."""
         old = self._read(self.old_id)
         if not old.runs:
@@ -276,13 +276,13 @@ class _Move:
         drafts.check_movable(old, self.hide_data)
         return old
 
-    def _make_copy(self, old: drafts.Present) -> tuple[drafts.Copy, list[str]]:
+    def _make_copy(self, old: drafts.RevisionBase) -> tuple[drafts.Copy, list[str]]:
         manager = self.run.session.manager
         original = drafts.read_original(manager, self.run.customer.tid, self.keys, old.id, old.current.number)
         sites, warnings = drafts.move_sites(manager, old.current.sites, self.gateway)
         return drafts.Copy(original, old.current.services.keys(), sites), warnings
 
-    def _take_snapshot(self, old: drafts.Present) -> rules.Snapshot | None:
+    def _take_snapshot(self, old: drafts.RevisionBase) -> rules.Snapshot | None:
         """Return a new snapshot of the app, or None if this computer cannot reach the tools of its node."""
         try:
             connection = Target(self.run.session, old.reply.status.backup.workload_id, self.key).connect()
@@ -298,7 +298,7 @@ class _Move:
     def _find_source(self) -> drafts.Repository:
         return drafts.find_repository(self.run.session.manager, self.keys, self.old_id)
 
-    def _read(self, reservation_id: int) -> drafts.Present:
+    def _read(self, reservation_id: int) -> drafts.RevisionBase:
         """Return a reservation that she has signed. She sees none of the revisions that are built on it."""
         for key in self.keys:
             present = drafts.read_present(self.run.session.manager, reservation_id, self.run.customer._replace(key=key))
@@ -308,7 +308,7 @@ class _Move:
         raise PermissionDenied(f"reservation {reservation_id} lacks your signature; {advice}")
 
 
-def _is_down(app: drafts.Present) -> bool:
+def _is_down(app: drafts.RevisionBase) -> bool:
     return app.reply.status.expired or app.current.stopped == app.current.services.keys()
 
 

@@ -218,7 +218,7 @@ def _order(run: Run, app: drafts.App, seconds: int, ending: Reservation | None, 
     if steps.builds:
         host = _place(run, app, partial(app.choose_host, run.customer, container), ending)
         steps.builds.provide(run, app, host)
-    draft = partial(app.first, run.customer, seconds, take_over=flags.take_over, backup=container)
+    draft = partial(app.plan_order, run.customer, seconds, take_over=flags.take_over, backup=container)
     order = add_backup_remarks(run, _place(run, app, draft, ending))
     show_order(run, app.name, order)
     if run.ends_here():

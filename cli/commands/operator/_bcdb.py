@@ -53,7 +53,7 @@ def rebuild(session: Session) -> None:
     """Rebuild all indexes in one transaction. Reserved capacity and earnings are rebuilt at their next use."""
     with session.store() as store, show_progress(session, "Rebuilding") as progress:
         count = store.rebuild(progress)
-        store.write(actors.forget_reserved_resources)
+        store.write(actors.drop_derived_documents)
     session.say({"documents": count}, f"Rebuilt all indexes from {counted(count, 'document')}.")
 
 

@@ -3,7 +3,7 @@
 import pytest
 from support.world import Machine
 
-from workloadmanager.actors import forget_reserved_resources
+from workloadmanager.actors import drop_derived_documents
 from workloadmanager.errors import Conflict
 
 NAME = "data_reservation.networks[0].name"
@@ -97,7 +97,7 @@ def test_reservations_of_earlier_versions_that_share_a_name_go_on(new_world):
             case = documents.case(store.get(one.id))
             case.reservation.data_reservation.networks[0].name = "shop"
             store.replace(documents.record(case))
-        forget_reserved_resources(store)
+        drop_derived_documents(store)
 
     new_world.manager.store.write(share)
     for one in made:

@@ -2,7 +2,7 @@
 
 import pytest
 
-from workloadmanager.actors import forget_reserved_resources
+from workloadmanager.actors import drop_derived_documents
 
 
 def list_refused_paths(world, name, *, dry_run=False, **fields):
@@ -18,7 +18,7 @@ def test_old_and_new_names_are_taken_for_their_customer_alone(new_world, dry_run
     for name in names:
         new_world.register(new_world.order(name=name))
     if is_rebuilt:
-        new_world.manager.store.write(forget_reserved_resources)
+        new_world.manager.store.write(drop_derived_documents)
     for name in names:
         assert list_refused_paths(new_world, name, dry_run=dry_run) == ["data_reservation.name"]
     assert new_world.register_signed(new_world.order(name="choir"), new_world.bob).next_action == "sign"

@@ -3,7 +3,7 @@
 import pytest
 from support.revisions import App
 
-from workloadmanager.actors import catch_up, forget_reserved_resources
+from workloadmanager.actors import catch_up, drop_derived_documents
 from workloadmanager.rules import format_gwid
 
 
@@ -75,7 +75,7 @@ def test_a_lender_is_warned_of_a_mount_that_a_revision_adds(new_world, lender):
 def test_a_lender_is_warned_before_and_after_a_server_has_rebuilt_its_documents(new_world, lender):
     one = using(new_world, lender, volumes=[])
     expected = [f"container {one.id}-1 uses its network {network_of(lender)}"]
-    new_world.manager.store.write(forget_reserved_resources)
+    new_world.manager.store.write(drop_derived_documents)
     assert new_world.status(lender).warnings == expected
     catch_up(new_world.manager._runtime.context)
     assert new_world.status(lender).warnings == expected

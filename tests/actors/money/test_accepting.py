@@ -5,7 +5,7 @@ from support.money import DAY, books, disks, owed, set_prices
 from support.revisions import App
 from support.world import OPERATOR, user
 
-from workloadmanager.actors import forget_reserved_resources, with_accepted
+from workloadmanager.actors import drop_derived_documents, with_accepted
 
 
 def accept(new_world, farm_id=1, **rule):
@@ -129,7 +129,7 @@ def test_the_limits_follow_expiries_revisions_and_what_started_without_a_limit(n
     new_world.clock.now += 2 * DAY
     assert app.status().revision == 2
     if is_rebuilt:
-        new_world.manager.store.write(forget_reserved_resources)
+        new_world.manager.store.write(drop_derived_documents)
     assert [order(new_world, {new_world.north: size}).next_action for size in (31, 30)] == ["pay", "deploy"]
 
 

@@ -7,7 +7,7 @@ from support.money import DAY, disks, second_node, set_prices
 from support.world import OPERATOR, STRANGER, node, user
 
 import workloadmanager
-from workloadmanager.actors import catch_up, forget_reserved_resources
+from workloadmanager.actors import catch_up, drop_derived_documents
 from workloadmanager.bcdb import copy_store
 from workloadmanager.errors import PermissionDenied, Unavailable
 
@@ -124,7 +124,7 @@ def test_an_order_at_two_farms_counts_for_each_with_its_own_part(new_world):
 def test_each_payment_counts_once_if_it_changes_while_the_earnings_are_rebuilt(new_world, decoded):
     """A server rebuilds 250 reservations at a time."""
     orders = [pay_one_euro(new_world) for _ in range(260)]
-    new_world.manager.store.write(forget_reserved_resources)
+    new_world.manager.store.write(drop_derived_documents)
     catch_up(new_world.manager._runtime.context)
     for order in (orders[0], orders[-1]):
         new_world.call("sign_delete", caller=OPERATOR, reservation_id=order.id)
@@ -141,7 +141,7 @@ def test_earnings_that_have_to_be_rebuilt_can_be_read_while_the_disk_is_full(new
 
     pay_one_euro(new_world)
     before = new_world.call("farms_earnings", farm_id=1)
-    new_world.manager.store.write(forget_reserved_resources)
+    new_world.manager.store.write(drop_derived_documents)
     with monkeypatch.context() as patch:
         patch.setattr(new_world.manager.store, "write", refuse)
         assert new_world.call("farms_earnings", farm_id=1) == before
@@ -165,6 +165,6 @@ def test_a_second_copy_has_the_earnings_even_if_its_source_was_just_rebuilt(new_
     with workloadmanager.start(":memory:", clock=new_world.clock, packages=None) as manager:
         for received in ("1.00", "2.00"):
             pay_one_euro(new_world)
-            source.write(forget_reserved_resources)
+            source.write(drop_derived_documents)
             copy_store(source, manager.store)
             assert [each.received for each in manager.farms_earnings(farm_id=1).months] == [received]

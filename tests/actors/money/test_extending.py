@@ -333,7 +333,7 @@ def test_a_reservation_of_an_earlier_version_ends_on_nodes_that_were_sold_since(
 
     def copy(transaction):
         with new_world.manager.store.read() as reader:
-            transaction.insert(documents.record(documents.case(reader.get(running.id)).agreed_on(owners={})))
+            transaction.insert(documents.record(documents.case(reader.get(running.id)).with_terms(owners={})))
 
     with open_store(tmp_path / "store") as store:
         store.write(copy)

@@ -45,7 +45,7 @@ def write_with_up(grid, file):
     sources = drafts.Sources(requirements=drafts.Requirements(**REQUIREMENTS))
     app = drafts.App(grid.manager, file, "choir.yaml", grid.clock.now, sources, "choir", "")
     app.find(1)
-    return app.first(CUSTOMER).dry_run.reservation.json
+    return app.plan_order(CUSTOMER).dry_run.reservation.json
 
 
 def write_with_form(grid):

@@ -24,7 +24,7 @@ class Vault:
         spec = drafts.make_store_spec("vault", 500)
         app = drafts.App(world.manager, spec, "", world.clock.now, drafts.Sources(), "vault", "vault")
         app.find(world.alice.tid)
-        self.id = app.first(choir.customer, 30 * DAY).sign(world.manager, choir.customer)
+        self.id = app.plan_order(choir.customer, 30 * DAY).sign(world.manager, choir.customer)
         self.reservation = world.call("reservation_get", reservation_id=self.id)
         world.sign(self.reservation, "farmer", world.frank, world.grace)
         self.work()
