@@ -48,13 +48,18 @@ class StoredClock(msgspec.Struct, frozen=True, array_like=True):
         """
         gap = max(self.gap, 0)
         back = self.back + max(-self.gap, 0)
-        jump = jump * (abs(jump) > _TOLERANCE)
+        if abs(jump) <= _TOLERANCE:
+            jump = 0
         if jump > 0 and jump + _TOLERANCE >= back:
             jump = max(jump - back, 0)
             back = 0
         back += max(-gap - jump, 0)
         gap = max(gap + jump, 0)
-        return replace(self, gap=gap * (gap > _TOLERANCE), back=back * (back > _TOLERANCE))
+        if gap <= _TOLERANCE:
+            gap = 0
+        if back <= _TOLERANCE:
+            back = 0
+        return replace(self, gap=gap, back=back)
 
 
 def stored_clock(reader: Reader) -> StoredClock:

@@ -20,6 +20,9 @@ Steps; the ``__init__`` of each folder says where to begin
     finishing/   checks images, and seals secrets
     revisions/   compares with the running reservation, and writes its next revision
     backups/     adds backups, restores them, and copies an app to another node
+
+The names in ``__all__`` are public, and that list is frozen. Those that are imported with ``as`` are internal to
+`workloadmanager`. Add no more here: other folders import an internal name from its module in a sub-package.
 """
 
 from ..released import is_gone
@@ -221,6 +224,7 @@ __all__ = [
     "is_compose",
     "is_gone",
     "is_online",
+    "is_silent",
     "label_from",
     "list_parts",
     "make_draft",
@@ -254,3 +258,4 @@ Present = RevisionBase
 Store = BackupStore
 Wish = Requirements
 farms_with_room = farms_with_capacity
+is_silent = is_gone

@@ -9,8 +9,8 @@ These are pure functions of documents and the current time, without stores, thre
 - `validation`: the checks of a registration or a revision, and the warnings about it.
 - `status`: how workloads and public names are doing.
 
-Other packages import from this module only. The names in ``__all__`` are public. Those that are imported with ``as``
-are internal to `workloadmanager`, and can change.
+The names in ``__all__`` are public, and that list is frozen. Those that are imported with ``as`` are internal to
+`workloadmanager`. Add no more here: other folders import an internal name from its module in a sub-package.
 """
 
 from ..models.documents import (

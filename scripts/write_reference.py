@@ -21,23 +21,28 @@ from typing import get_origin
 from workloadmanager.actors import CALLS
 
 FOLDER = Path(__file__).parent.parent / "docs"
-MODULES = (
-    "",
-    ".threebot",
-    ".client",
-    ".server",
-    ".directory",
-    ".actors",
-    ".rules",
-    ".bcdb",
-    ".schema",
-    ".signing",
-    ".errors",
-)
+FOR_PROGRAMS = {
+    "": "start a workload manager, or connect to one",
+    ".signing": "make keys, sign reservations, and seal secrets",
+    ".errors": "catch what a call raises",
+    ".threebot": "embed it in a host, and write a package",
+    ".client": "call a server, and write the agent of a node",
+}
+"""The modules that most programs need, each with its purpose."""
+BUILDING_BLOCKS = {
+    ".drafts": "read Compose files and order files, and write revisions",
+    ".server": "configure the listeners of a server",
+    ".directory": "work with users, farms and nodes in the store",
+    ".actors": "send messages to the actors, or write your own",
+    ".rules": "compute states, prices and checks without a store",
+    ".bcdb": "read, back up and maintain a store",
+    ".schema": "make objects from TOML models",
+}
+MODULES = FOR_PROGRAMS | BUILDING_BLOCKS
 HEAD = """# Reference
 
-The public names, by the module that offers them. Each explains itself with `help(...)`. This page is
-written by `scripts/write_reference.py`.
+This page lists the public names, by the module that offers them. Each explains itself with `help(...)`.
+[Calls](calls.md) has the methods of a workload manager. Both pages are written by `scripts/write_reference.py`.
 """
 
 CALLS_HEAD = """# Calls
@@ -80,6 +85,14 @@ def is_alias(module: ModuleType, name: str) -> bool:
     return own_name != name and own_name in module.__all__
 
 
+def list_modules(introduction: str, purposes: dict[str, str]) -> str:
+    """Return a table that links to the sections of some modules."""
+    lines = [introduction, "", "| module | use it to |", "|---|---|"]
+    for name, purpose in purposes.items():
+        lines.append(f"| [`workloadmanager{name}`](#workloadmanager{name.removeprefix('.')}) | {purpose} |")
+    return "\n".join((*lines, ""))
+
+
 def section(name: str) -> str:
     """Return the section of one module."""
     module = public_module(name)
@@ -114,8 +127,12 @@ def calls() -> Iterator[str]:
 
 def main() -> int:
     """Write the pages, or check that they are up to date."""
+    contents = (
+        list_modules("Most programs need only these modules:", FOR_PROGRAMS),
+        list_modules("The others are the building blocks of the workload manager:", BUILDING_BLOCKS),
+    )
     pages = {
-        FOLDER / "reference.md": "\n".join((HEAD, *map(section, MODULES))),
+        FOLDER / "reference.md": "\n".join((HEAD, *contents, *map(section, MODULES))),
         FOLDER / "calls.md": "\n".join((CALLS_HEAD, *calls())),
     }
     if "--check" in sys.argv[1:]:

@@ -49,6 +49,8 @@ LAYERS = {
     "": 13,
 }
 COPIED_TO_USERS = Path("cli/shop/test_shop.py")  # it imports as their programs do
+SHARED_MODULE = re.compile(r"(rules|drafts)\.[a-z]\w*\._\w+(\.[A-Za-z]\w*)?")
+"""A module in a sub-package of `rules` or `drafts`, or a name in it. Other folders may import these directly."""
 MAX_FUNCTION_LINES = 60
 MAX_MODULE_LINES = 400
 MAX_FOLDER_MODULES = 20
@@ -103,9 +105,37 @@ def wrong_imports(module, nodes):
             continue
         if top not in LAYERS or LAYERS[top] >= LAYERS[importer]:
             found.append(f"{module}:{line} imports {target or 'the root'}")
-        elif re.search(r"\._[^_]", target):
+        elif re.search(r"\._[^_]", target) and not SHARED_MODULE.fullmatch(target):
             found.append(f"{module}:{line} goes past the doorway of {top} to {target}")
     return found
+
+
+def multiplies_by_truth_value(node):
+    """Return whether a product has a condition as a factor, or repeats a text or a list by what may be one."""
+    if not (isinstance(node, ast.BinOp) and isinstance(node.op, ast.Mult)):
+        return False
+    for value, factor in ((node.left, node.right), (node.right, node.left)):
+        if isinstance(factor, ast.Compare) or ast.unparse(factor).startswith(("not ", "bool(", "any(", "all(")):
+            return True
+        if is_text_or_list(value) and not is_count(factor):
+            return True
+    return False
+
+
+def is_text_or_list(node):
+    if isinstance(node, ast.Constant):
+        return isinstance(node.value, str | bytes)
+    return isinstance(node, ast.JoinedStr | ast.List | ast.Tuple)
+
+
+def is_count(node):
+    """Return whether an expression is plainly a number: a constant, a calculation, a length or a count."""
+    if isinstance(node, ast.Constant | ast.BinOp):
+        return True
+    if isinstance(node, ast.Call):
+        node = node.func
+    name = ast.unparse(node)
+    return name.isupper() or name.endswith(("len", "count", "size", "width"))
 
 
 def circles(texts):
@@ -183,11 +213,48 @@ def test_the_manifest_and_the_metadata_require_the_same():
         ("actors/runtime/_call.py", "from ...schema._registry import Registry"),
         ("schema/_registry.py", "import workloadmanager.threebot"),
         ("cli/_key.py", "from .. import start"),
+        ("cli/_key.py", "from ..drafts._plan import plan"),
+        ("cli/_key.py", "from ..rules.money._shares import _NOTHING"),
+        ("cli/_key.py", "from ..bcdb.tables._keys import document"),
+        ("actors/reading_calls.py", "from ..drafts.backups._store import admit"),
     ],
 )
 def test_a_planted_wrong_import_is_seen(module, line):
     """The guard itself is tested: against the direction, between siblings, past a doorway, up to the root."""
     assert len(wrong_imports(Path(module), ast.parse(line).body)) == 1
+
+
+@pytest.mark.parametrize("line", ["from ..rules.money._bills import Bill", "from ..drafts.backups._store import admit"])
+def test_higher_folders_may_import_from_the_sub_packages_of_rules_and_drafts(line):
+    assert wrong_imports(Path("cli/_key.py"), ast.parse(line).body) == []
+
+
+@pytest.mark.parametrize(
+    ("code", "is_refused"),
+    [
+        ("'s' * (count > 1)", True),
+        ("bool(name) * f'={name}'", True),
+        ("b'-' * self._is_cut", True),
+        ("['--lazy'] * lazy", True),
+        ("[label] * path.exists()", True),
+        ("suffix * (not count)", True),
+        ("' ' * (width - 2)", False),
+        ("[0] * len(bounds)", False),
+        ("[0] * _COLUMNS", False),
+        ("2 * (cores or 1)", False),
+    ],
+)
+def test_a_planted_multiplication_by_a_truth_value_is_seen(code, is_refused):
+    assert multiplies_by_truth_value(ast.parse(code, mode="eval").body) is is_refused
+
+
+def test_no_text_is_multiplied_by_a_truth_value():
+    """Write a condition with ``if``. Write a number of repetitions with `len`, or as a constant."""
+    found = []
+    for module in package_modules():
+        nodes = ast.walk(ast.parse((REPOSITORY / module).read_text("utf-8")))
+        found += [f"{module}:{node.lineno}" for node in nodes if multiplies_by_truth_value(node)]
+    assert found == []
 
 
 @pytest.mark.parametrize(
@@ -226,6 +293,12 @@ def test_every_folder_has_a_doorway():
     doorways = [importlib.import_module(package) for package in sorted(package_folders())]
     assert all(doorway.__doc__ for doorway in doorways)
     assert [each.__name__ for each in doorways for name in each.__all__ if not hasattr(each, name)] == []
+
+
+def test_the_public_names_of_a_module_stand_in_one_list():
+    """The linter keeps that list sorted."""
+    added = re.compile(r"__all__( \+=|\.append|\.extend)")
+    assert [str(module) for module in package_modules() if added.search((REPOSITORY / module).read_text("utf-8"))] == []
 
 
 def test_private_modules_have_no_second_list_of_their_names():

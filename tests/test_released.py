@@ -1,7 +1,8 @@
 """What any release offered is still there: names, arguments, commands with their options, calls and routes.
 
 ``released.txt`` has a line for each, with its arguments; a ``!`` marks those that have to be given. It only grows:
-``make released`` adds what a new release offers.
+``make released`` adds what a new release offers. Lines that begin with ``internal`` have the names that
+`rules` and `drafts` offered outside of their ``__all__``.
 """
 
 import configparser
@@ -69,6 +70,30 @@ def test_everything_that_was_released_is_still_there(offered, prefix):
     assert not gone
 
 
+@pytest.mark.parametrize("module", [rules, drafts], ids=["rules", "drafts"])
+def test_the_public_names_are_frozen(module):
+    """Each public name is a promise. Other folders import an internal one from its sub-package."""
+    public = {f"{module.__name__}.{name}" for name in module.__all__}
+    assert public - released().keys() - {"workloadmanager.drafts.RevisionBase"} == set()
+
+
+@pytest.mark.parametrize("module", [rules, drafts], ids=["rules", "drafts"])
+def test_the_internal_names_of_a_release_can_still_be_imported(module):
+    prefix = f"internal {module.__name__}."
+    internal = [line.removeprefix(prefix) for line in released() if line.startswith(prefix)]
+    assert internal
+    assert [name for name in internal if not hasattr(module, name)] == []
+
+
+def test_a_renamed_class_or_function_is_the_same_under_its_released_name():
+    assert drafts.Store is drafts.BackupStore
+    assert drafts.Present is drafts.RevisionBase
+    assert drafts.App.first is drafts.App.plan_order
+    assert rules.Case.holding is rules.Case.with_reservation
+    assert rules.Case.agreed_on is rules.Case.with_terms
+    assert actors.forget_reserved_resources is actors.drop_derived_documents
+
+
 def store_of(world):
     """The store of a world."""
     return world.manager.store
@@ -96,6 +121,7 @@ def make_network(world):
 STAND_INS = {
     "Container.part": lambda _: drafts.Container(cpu=0.5).part().needs == {"container", "network", "options"},
     "Requirements.parts": lambda _: drafts.Requirements(disks=[2], zdbs=[3]).parts()[1].disks == (3,),
+    "drafts.is_silent": lambda _: drafts.is_silent(SimpleNamespace(seen=0)),
     "Kind.human": lambda world: schema_of(world).properties[0].kind.human("a") == "a",
     "Network.next_address": lambda world: make_network(world).next_address("node-1").endswith(".1.2"),
     "actors.Letter": lambda _: isinstance(actors.Letter("get", {}), actors.Letter),

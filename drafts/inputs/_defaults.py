@@ -16,6 +16,7 @@ from ._site_syntax import Publication
 
 DATA = "data_reservation"
 DATA_MODEL = "tfgrid.workloads.reservation.data.1"
+"""The URL of the model of a reservation's data."""
 KINDS = ("containers", "volumes", "zdbs", "networks", "kubernetes")
 SECRET_FIELDS = {"containers": "secret_environment", "zdbs": "password", "kubernetes": "cluster_secret"}
 """The field that holds what is sealed to a workload's node, by the list of the workload."""

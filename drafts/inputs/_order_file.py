@@ -25,6 +25,7 @@ from ._syntax import read_order_text
 from ._variables import variables_in
 
 RESERVATION = "tfgrid.workloads.reservation.1"
+"""The URL of the model of a reservation."""
 MOMENTS = ("expiration_provisioning", "expiration_reservation")
 NAMED = {"customer_tid": "user", "farmer_tid": "user", "signers": "user", "node_id": "node", "flist": "image"}
 """The fields that take a name, with what it names."""

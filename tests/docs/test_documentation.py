@@ -27,6 +27,7 @@ DOORWAYS = (
     ".actors",
     ".bcdb",
     ".directory",
+    ".drafts",
     ".rules",
     ".schema",
     ".threebot",

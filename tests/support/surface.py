@@ -21,7 +21,7 @@ RELEASED = Path(__file__).parent.parent / "released.txt"
 MODULES = (
     *("", ".actors", ".bcdb", ".client", ".directory", ".errors", ".rules", ".schema", ".server", ".signing"),
     *(".threebot", ".threebot.client", ".threebot.directory", ".threebot.gedis", ".threebot.phonebook"),
-    ".threebot.service",
+    *(".threebot.service", ".drafts"),
 )
 
 
@@ -33,7 +33,7 @@ def arguments_of(thing):
         return ""
     marks = {inspect.Parameter.VAR_KEYWORD: "**", inspect.Parameter.VAR_POSITIONAL: "*"}
     named = [each for each in parameters if each.name not in ("self", "cls")]
-    return " ".join(marks.get(each.kind) or each.name + "!" * (each.default is each.empty) for each in named)
+    return " ".join(marks.get(each.kind) or each.name + ("!" if each.default is each.empty else "") for each in named)
 
 
 def names():
