@@ -9,6 +9,7 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
 from ..errors import InputError, WorkloadManagerError, printable
+from ..models.node_lookup import look_up_nodes
 from ..words import duration
 from ._lazy import drafts, signing
 from ._session import Session
@@ -52,9 +53,8 @@ def with_current_revision(manager: Manager) -> CallMethods:
 def offline_warnings(manager: Manager, node_ids: Collection[str]) -> Iterator[str]:
     """Yield a warning for each node that is offline, so that nobody pays for one that is gone."""
     with suppress(WorkloadManagerError):  # a server may hide its nodes from strangers
-        farms = {manager.directory.get_node(node_id).farm_id for node_id in node_ids}
-        for node in [node for farm_id in sorted(farms) for node in manager.nodes_find(farm_id=farm_id).nodes]:
-            if node.node_id in node_ids and not drafts.is_online(node):
+        for node in look_up_nodes(manager, sorted(node_ids)).values():
+            if not drafts.is_online(node):
                 name = node.name or node.node_id
                 since = duration(int(time.time()) - node.seen if node.age == NOT_SET else node.age)
                 yield f"{name} was last seen {since} ago: ask its farmer whether it runs, or use another node."

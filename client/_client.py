@@ -18,6 +18,7 @@ from ..directory import FarmEntry, NodeEntry, Proof, UserEntry, errors_by_argume
 from ..errors import Conflict, InputError, NotFound, PermissionDenied, Unavailable
 from ..host import Health, call_method
 from ..models.calls import CallMethods
+from ..models.node_lookup import look_up_nodes
 from ..schema import Registry, near_miss
 from ..signing import Key, sign_user
 from ._calls import ALL_CALLS, NAMES, REGISTRY, command_of, is_repeatable, lacking, read_pages, reply_of
@@ -27,6 +28,8 @@ _HELLO_FIELDS = ("server", "version", "proto", "id")
 _AS_JSON = b'{"content_type":"json","response_type":"json"}'
 _AS_MESSAGE_PACK = b'{"content_type":"json","response_type":"msgpack"}'
 """Requests MessagePack replies, which keep the types of numbers and bytes."""
+_MAX_LOOKUPS = 8
+"""For more names than this, as in a long table, one list of all nodes saves a round trip for each."""
 
 
 class Client(AbstractContextManager["Client"], AbstractAsyncContextManager["Client"], CallMethods):
@@ -286,7 +289,10 @@ class Directory:
     def names_of(self, node_ids: Iterable[str], /) -> Mapping[str, str]:
         """Return the names of those nodes that have one, by node id."""
         wanted = set(node_ids)
-        nodes = self._client.nodes_find().nodes
+        if len(wanted) <= _MAX_LOOKUPS:
+            nodes = list(look_up_nodes(self._client, wanted).values())
+        else:
+            nodes = self._client.nodes_find().nodes
         return {each.node_id: each.name for each in nodes if each.name and each.node_id in wanted}
 
     def get_node(self, node_id: str, /, *, proofs: bool = True) -> NodeEntry:

@@ -2,6 +2,7 @@
 
 from collections import defaultdict
 from collections.abc import Callable, Iterable, Iterator, Sequence
+from contextlib import suppress
 from functools import cached_property
 from itertools import islice
 from math import ceil, floor
@@ -12,6 +13,8 @@ import msgspec
 from msgspec.structs import astuple
 
 from ..actors import Context, reserved_on_nodes
+from ..bcdb import Key, Reader
+from ..errors import NotFound
 from ..models.documents import Amount, Location
 from ..models.replies import FoundNode, NodeResources
 from ..rules import AVAILABLE, NOTHING, Availability, Resources, cores_of, is_online, root_resources, total_of
@@ -56,14 +59,14 @@ class NodeCapacity(msgspec.Struct, gc=False):
 _decode = msgspec.msgpack.Decoder(NodeCapacity).decode
 
 
-def capacity_of_nodes(context: Context, farm_id: int = 0) -> list[NodeCapacity]:
-    """Return the capacity of the nodes of a farm, or of all nodes, sorted by id."""
-    reserved = reserved_on_nodes(context)
+def capacity_of_nodes(context: Context, farm_id: int = 0, node_id: str = "") -> list[NodeCapacity]:
+    """Return the capacity of one node, of the nodes of a farm, or of all nodes, sorted by id."""
+    reserved = reserved_on_nodes(context, node_id)
     now = context.clock()
     polled = context.meters.polls.times
     with context.store.read() as reader:
-        nodes = [_decode(stored) for _, stored in reader.documents("node")]
-        availability = AVAILABILITY.among(reader.documents(AVAILABILITY.collection))
+        nodes = [_decode(stored) for _, stored in _read_documents(reader, "node", node_id)]
+        availability = AVAILABILITY.among(_read_documents(reader, AVAILABILITY.collection, node_id))
     if farm_id:
         nodes = [node for node in nodes if node.farm_id == farm_id]
     for node in nodes:
@@ -73,6 +76,13 @@ def capacity_of_nodes(context: Context, farm_id: int = 0) -> list[NodeCapacity]:
         node.seen = max(node.updated, node.availability.seen, polled.get(node.node_id, 0))
         node.is_silent = not is_online(node.seen, now)
     return nodes
+
+
+def _read_documents(reader: Reader, collection: str, node_id: str) -> Iterable[tuple[Key, bytes]]:
+    """Return the document of one node, or those of all nodes if the id is empty."""
+    if node_id:
+        return reader.get_documents(collection, [node_id]).items()
+    return reader.documents(collection)
 
 
 def total_capacity(nodes: Sequence[NodeCapacity]) -> tuple[Resources, Resources, Resources]:
@@ -124,15 +134,15 @@ class NodeQuery(msgspec.Struct, frozen=True):
 
 
 class NodeSnapshot:
-    """The nodes of a farm, or of all farms, at one moment. It answers many queries with one read."""
+    """One node, the nodes of a farm, or all nodes, at one moment. It answers many queries with one read."""
 
-    def __init__(self, context: Context, directory: Directory, farm_id: int = 0) -> None:
+    def __init__(self, context: Context, directory: Directory, farm_id: int = 0, node_id: str = "") -> None:
         self._directory = directory
         self._now = context.clock()
         self._new_node: Callable[..., Any] = context.registry.get("tfgrid.directory.node.found.1").type
         self._new_resources: Callable[..., Any] = context.registry.get("tfgrid.directory.node.room.1").type
         self._replies: dict[str, FoundNode] = {}
-        self.nodes = capacity_of_nodes(context, farm_id)
+        self.nodes = capacity_of_nodes(context, farm_id, node_id)
 
     @cached_property
     def farms(self) -> Sequence[Sequence[NodeCapacity]]:
@@ -144,6 +154,10 @@ class NodeSnapshot:
 
     @cached_property
     def _farm_names(self) -> dict[int, str]:
+        if len(self.nodes) == 1:
+            with suppress(NotFound):  # the farm was removed meanwhile
+                farm = self._directory.get_farm(self.nodes[0].farm_id)
+                return {farm.id: farm.name}
         return {farm.id: farm.name for farm in self._directory.list_farms()}
 
     def describe(self, nodes: Sequence[NodeCapacity]) -> list[FoundNode]:

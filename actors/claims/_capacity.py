@@ -105,8 +105,10 @@ def update_reserved(context: Context, transaction: Transaction, before: Case | N
         _add(transaction, more)
 
 
-def reserved_in(reader: Reader) -> Mapping[str, Reserved]:
-    """Return the sums by node id."""
+def reserved_in(reader: Reader, node_id: str = "") -> Mapping[str, Reserved]:
+    """Return the sums by node id: of all nodes, or only of the given one."""
+    if node_id:
+        return {str(key): _decode(stored) for key, stored in reader.get_documents(RESERVED, [node_id]).items()}
     return {str(key): _decode(stored) for key, stored in reader.documents(RESERVED) if key != _ADDED}
 
 

@@ -126,8 +126,11 @@ def reserved_by_node(context: Context) -> Mapping[str, Resources]:
     return {node_id: each.resources for node_id, each in reserved_on_nodes(context).items()}
 
 
-def reserved_on_nodes(context: Context) -> Mapping[str, Reserved]:
-    """Return the reserved capacity of each node, and the number of its containers. Empty nodes can be absent."""
+def reserved_on_nodes(context: Context, node_id: str = "") -> Mapping[str, Reserved]:
+    """Return the reserved capacity of each node, and the number of its containers. Empty nodes can be absent.
+
+    With ``node_id``, only that node is read.
+    """
     with reading(context, sums=True) as reader:
         add_all(context, reader)
-        return reserved_in(reader)
+        return reserved_in(reader, node_id)

@@ -161,7 +161,7 @@ class NodesFind(EntryCall):
             features=frozenset(features),
             per_farm=per_farm,
         )
-        snapshot = NodeSnapshot(self._context, self._directory, farm_id)
+        snapshot = NodeSnapshot(self._context, self._directory, farm_id, node_id)
         page = Page(limit, self._request.page_bytes)
         chosen = []
         for node in page.filled_from(iter(find_nodes(snapshot, query))):

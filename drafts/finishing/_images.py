@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 
 from ...errors import InputError, Problem, WorkloadManagerError
 from ...models.manager import Manager
+from ...models.node_lookup import look_up_nodes
 from ...models.replies import FoundNode
 from ...rules import RegistryLogin, image_form, may_pull_from, registry_of
 from ..building._names import is_planned, read_fingerprint
@@ -144,11 +145,8 @@ def ask_about(image: str, logins: Logins, *, with_config: bool = False) -> Answe
 def _pulling_nodes(manager: Manager, containers: Mapping[int, Mapping[str, Any]]) -> dict[int, FoundNode]:
     """Return the nodes that will pull these images from a registry. Simulated nodes report no architecture."""
     found: dict[str, FoundNode] = {}
-    for node_id in {each["node_id"] for each in containers.values()}:
-        with suppress(WorkloadManagerError):  # the registration reports it
-            if node_id not in found:
-                farm_id = manager.directory.get_node(node_id).farm_id
-                found |= {node.node_id: node for node in manager.nodes_find(farm_id=farm_id).nodes}
+    with suppress(WorkloadManagerError):  # the registration reports it
+        found = look_up_nodes(manager, [container["node_id"] for container in containers.values()])
     return {
         at: node
         for at, each in containers.items()

@@ -11,6 +11,7 @@ from typing import NamedTuple
 from ... import rules
 from ...errors import InputError, NotFound, Unavailable
 from ...models.manager import Manager
+from ...models.node_lookup import look_up_nodes
 from ...models.replies import FoundNode, NodeResources
 from ...rules import IMAGES, Resources, WorkloadKind, cores_of, root_resources
 from ...schema import NOT_SET
@@ -297,13 +298,13 @@ def _has_no_ssd(total: NodeResources) -> bool:
 
 def _found(manager: Manager, node_ids: Sequence[str]) -> list[FoundNode]:
     """Return some nodes. One that is missing from a truncated list counts as unlimited; the registration decides."""
-    farms = {manager.directory.get_node(node_id).farm_id for node_id in node_ids}
-    found = {node.node_id: node for farm_id in farms for node in manager.nodes_find(farm_id=farm_id).nodes}
+    found = look_up_nodes(manager, node_ids)
     return [found.get(node_id) or _make_unlisted_node(manager, node_id) for node_id in node_ids]
 
 
 def _make_unlisted_node(manager: Manager, node_id: str) -> FoundNode:
-    """Return a node of unknown capacity that offers everything."""
+    """Return a node of unknown capacity that offers everything. Raise `NotFound` if it does not exist."""
+    manager.directory.get_node(node_id)
     fields = {"node_id": node_id, "kinds": list(OFFERS), "approved": True, "known": False, "root_size": 0}
     node: FoundNode = manager.registry.get("tfgrid.directory.node.found.1").convert(fields)
     return node

@@ -48,6 +48,12 @@ class _DraftManager(CallProxy):
     def _snapshot(self) -> NodeSnapshot:
         return NodeSnapshot(self._page.site.context, cast("Directory", self.directory))
 
+    def _choose_snapshot(self, query: NodeQuery) -> NodeSnapshot:
+        """Return the snapshot of all nodes, unless a query needs only one."""
+        if query.node_id:
+            return NodeSnapshot(self._page.site.context, cast("Directory", self.directory), node_id=query.node_id)
+        return self._snapshot
+
     def _answer(self, name: str, arguments: Mapping[str, object]) -> object:
         given = {key: value for key, value in arguments.items() if value is not None}
         if name != "nodes_find" or "limit" in given:
@@ -56,5 +62,6 @@ class _DraftManager(CallProxy):
             given.setdefault("per_farm", MAX_NODES)
         query = msgspec.convert(given, NodeQuery)
         if query not in self._found:
-            self._found[query] = _FoundNodes(self._snapshot.describe(find_nodes(self._snapshot, query)))
+            snapshot = self._choose_snapshot(query)
+            self._found[query] = _FoundNodes(snapshot.describe(find_nodes(snapshot, query)))
         return self._found[query]

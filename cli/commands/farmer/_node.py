@@ -262,7 +262,7 @@ def simulate(
     manager.nodes_update_total_capacity(node_id=pair.node_id, resource=amount)
     offer_everything(manager, pair.node_id, gateway_domain, images=["docker", "flist"], public_ip6=True)
     following = session.command_line("up")
-    say_that_it_polls(session, manager, pair.node_id, str(farm_id), once=once, following=following)
+    say_that_it_polls(session, manager, pair.node_id, once=once, following=following)
     with client.NodeAgent(
         manager,
         key=pair,

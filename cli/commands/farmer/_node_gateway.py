@@ -13,6 +13,7 @@ from typer import Option
 
 from ....amounts import address_in, money_in
 from ....errors import InputError, NotFound, Unavailable, printable
+from ....models.node_lookup import look_up_node
 from ..._lazy import drafts, rules
 
 if TYPE_CHECKING:
@@ -52,7 +53,8 @@ def gateway_warnings(manager: Manager, farm: str, node_id: str, name_price: str)
     """Yield warnings for a gateway that has published its offer: an older server, or a price without effect."""
     with suppress(Unavailable, NotFound):  # the server is unreachable, or older
         farm_id = drafts.farm_of(manager, farm)
-        if any(node.node_id == node_id and not node.gateway for node in manager.nodes_find(farm_id=farm_id).nodes):
+        node = look_up_node(manager, node_id)
+        if node is not None and not node.gateway:
             yield "the server is older, and knows no gateways: nobody can order names."
             return
         amount, typed = money_in(name_price or "0", _ALL_DIGITS)

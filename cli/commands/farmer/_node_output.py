@@ -8,6 +8,7 @@ from copy import copy
 from shlex import quote
 from typing import TYPE_CHECKING
 
+from ....models.node_lookup import look_up_node
 from ....words import duration, size
 from ..._lazy import rules, schema
 from ..._session import Session
@@ -21,9 +22,8 @@ if TYPE_CHECKING:
 def print_node(session: Session, node: NodeEntry) -> None:
     """Write a node as the result, with its name and what it offers."""
     manager = session.manager
-    in_farm = manager.nodes_find(farm_id=node.farm_id).nodes
-    blank = manager.registry.get("tfgrid.directory.node.found.1").new()  # for very large farms: replies are limited
-    found: FoundNode = next((listed for listed in in_farm if listed.node_id == node.node_id), blank)
+    blank: FoundNode = manager.registry.get("tfgrid.directory.node.found.1").new()
+    found = look_up_node(manager, node.node_id) or blank  # an older server truncates the list of a very large farm
     shown = copy(node)
     shown.approved = found.approved  # the entry only tells who was approved explicitly
     text = (describe(shown) or "").replace("node", f"node {found.name}".strip(), 1)  # in its heading

@@ -21,6 +21,7 @@ from typing import TYPE_CHECKING, Annotated
 from typer import Argument, Exit, Option, confirm
 
 from ....errors import InputError, PermissionDenied, Unavailable, WorkloadManagerError, printable
+from ....models.node_lookup import look_up_node
 from ..._command import NO_SETTINGS, InFarm, command
 from ..._lazy import client, drafts, host, server, signing
 from ..._session import Session
@@ -156,7 +157,7 @@ def run(
                 raise
         for warning in gateway_warnings(manager, farm, node.node_id, typed.name_price) if gateway else ():
             session.note(f"Warning: {warning}")
-        say_that_it_polls(session, manager, node.node_id, farm, once=once, following=following)
+        say_that_it_polls(session, manager, node.node_id, once=once, following=following)
         _poll(session, node, once=once)
 
 
@@ -303,9 +304,7 @@ def manager_for_node(session: Session, key: signing.Key, farm: str) -> Manager:
     return session.with_resource(own)
 
 
-def say_that_it_polls(
-    session: Session, manager: Manager, node_id: str, farm: str, *, once: bool, following: str
-) -> None:
+def say_that_it_polls(session: Session, manager: Manager, node_id: str, *, once: bool, following: str) -> None:
     """Print the id of a running node and the next command: its approval if it needs one, or else ``following``."""
     how = "once" if once else "until Ctrl-C; continue in another terminal"
     if is_journal():
@@ -313,11 +312,10 @@ def say_that_it_polls(
         following = ""
     session.say({"node_id": node_id}, f"Node {node_id} polls {how}.")
     with suppress(WorkloadManagerError):  # the server is unreachable, or older
-        nodes = manager.nodes_find(farm_id=drafts.farm_of(manager, farm)).nodes
-        own = [node for node in nodes if node.node_id == node_id]
-        if any(node.kinds and not node.features for node in own):
+        node = look_up_node(manager, node_id)
+        if node is not None and node.kinds and not node.features:
             session.note("Warning: the server is older: customers cannot use options, and roots are not counted.")
-        if not nodes or any(not node.approved for node in own):  # a private grid shows it none until then
+        if node is None or not node.approved:  # a private grid shows it none until then
             session.note("It gets no reservations until its farmer or the operator approves it.")
             following = f"workloadmanager node approve {node_id}"
     if following:

@@ -360,7 +360,10 @@ def test_a_cheap_place_that_is_offline_for_a_day_is_not_chosen(priced, send, mon
     assert "EUR to grace.3bot" in text_of(send(**containers))
 
 
-@pytest.mark.parametrize("wanted", [{}, {"farm_id": 2}, {"country": "Italy"}, {"cpu": 2, "ssd": 9}, {"gateways": True}])
+@pytest.mark.parametrize(
+    "wanted",
+    [{}, {"farm_id": 2}, {"country": "Italy"}, {"cpu": 2, "ssd": 9}, {"gateways": True}, {"node_id": "node-1"}],
+)
 def test_the_form_finds_the_same_nodes_as_the_call(unchanged, wanted):
     """The form answers ``nodes_find`` itself, for speed."""
     page = SimpleNamespace(site=SimpleNamespace(context=unchanged.manager._runtime.context), call=unchanged.call)
