@@ -102,8 +102,9 @@ lint: install  ## ruff on all code: rules and format
 	$(BIN)/ruff check .
 	$(BIN)/ruff format --check .
 
-types: install  ## mypy strict on the source
+types: install  ## mypy strict on the source, and a stricter check of the keys in revisions
 	$(BIN)/mypy -p workloadmanager
+	$(BIN)/python scripts/check_keys.py
 
 lowest: install $(VENV)/lowest/bin/pytest  ## run some tests of each library with the lowest version that setup.cfg allows
 	rm -rf build *.egg-info && $(VENV)/lowest/bin/python $(PIP) --no-deps --no-build-isolation . && rm -rf build *.egg-info
@@ -131,7 +132,7 @@ docs: install  ## write the generated parts of the manual: the state diagram, ca
 	$(BIN)/python scripts/write_reference.py
 	$(BIN)/python scripts/write_commands.py
 
-stubs: install  ## write the types of documents, calls and replies, after a change of a model or a call
+stubs: install  ## write the types of documents, calls, replies and signed texts, after a change of a model, a call or an option
 	$(BIN)/python scripts/write_stubs.py
 
 released: install  ## add what this version offers to tests/released.txt, at a release

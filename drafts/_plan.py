@@ -14,14 +14,14 @@ from .backups._container import follow_app
 from .finishing._images import ImageSettings, check_images
 from .finishing._node_support import can_ask_for_grace, drop_unsupported_options
 from .finishing._sealing import Sealer
-from .finishing._secret_digests import Entry
 from .finishing._sources import Sources
 from .inputs._defaults import DATA, complete, mount_by_name, names_in
 from .inputs._spec import Spec, locating
-from .inputs._types import Fields
+from .inputs._types import Fields, RevisionFields, as_signed
 from .placement._place import Placed, place_workloads
 from .placement._sites import Defaults
 from .revisions._base import RevisionBase
+from .revisions._entries import ContainerEntry
 from .revisions._matching import Matching, keep_logins
 from .revisions._sites import republish
 
@@ -64,11 +64,16 @@ class Plan:
     access: str
     logins: Mapping[int, RegistryLogin] = field(repr=False)
     plaintexts: dict[str, str] = field(repr=False)
-    earlier: Mapping[int, Entry]
+    earlier: Mapping[int, ContainerEntry]
     images: ImageSettings
     problems: list[Problem]
     remarks: list[str]
     option_owners: Sequence[str]
+
+    def as_revision(self) -> RevisionFields:
+        """Return its data as that of a revision. The two share their workloads and options."""
+        data = as_signed(self.data)
+        return {**data, "options": data.get("options", [])}
 
     def locating(self) -> AbstractContextManager[None]:
         """Report the errors of a ``with`` block about ``options`` and ``publish`` at the workloads that have them."""
@@ -103,7 +108,7 @@ def plan(
     defaults = Defaults(spec.name or sources.requirements.network, images.find_ports)
     model = spec.with_defaults(manager.registry, now)
     asks = sources.asks_registries
-    earlier = dict[int, Entry]()
+    earlier = dict[int, ContainerEntry]()
     if running is None:
         placed = place_workloads(manager, customer_tid, spec, model, sources.requirements, defaults)
     else:
@@ -112,7 +117,7 @@ def plan(
         InputError.raise_if_any(matching.problems)
         republish(manager, present, matching.data["containers"], sources.requirements.gateway, defaults, unpublish)
         placed = Placed(matching.data, "", [])
-        earlier = matching.get_earlier_containers()
+        earlier = matching.earlier_containers
         spec = keep_logins(spec, matching, sources.logins)
         asks = asks and matching.has_new_image()
 

@@ -11,7 +11,7 @@ from ..errors import Conflict, InputError, NotFound, Problem, Unavailable
 from ..models.documents import Reservation
 from ..models.manager import Manager
 from ..models.replies import ReservationWithStatus, Status
-from ..rules import GRACE_FEATURE, LIVE, OPTION_FEATURES, check_name, sites_of
+from ..rules import GRACE_FEATURE, LIVE, OPTION_FEATURES, check_name, read_options, sites_of
 from ..schema import to_dict
 from ..signing import sign
 from ..words import DAY, date
@@ -23,7 +23,7 @@ from .backups._revisions import write_backups
 from .backups._store import find_store_of
 from .building._choice import Host
 from .compose import Project, read_project_spec, reservation_name
-from .finishing._kept import KEPT, append_copies, make_copies
+from .finishing._kept import append_copies, make_copies
 from .finishing._node_support import advise_of_old_server
 from .finishing._secret_digests import Entry
 from .finishing._sources import Sources
@@ -37,7 +37,7 @@ from .placement._place import choose_node
 from .revisions._base import Customer, RevisionBase, Version, read_present
 from .revisions._code_folders import select_workloads
 from .revisions._data import add_data_plan
-from .revisions._matching import FIXED_KINDS
+from .revisions._entries import list_revisable_ids
 from .revisions._propose import Change, ids_to_delete, json_of, propose
 from .revisions._sites import sites_after
 
@@ -89,7 +89,9 @@ def _read_spec(manager: Manager, file: Spec | Project | str, source: str, now: i
     order_file = OrderFile(manager, file, source, now)
     if order_file.is_signed:
         raise InputError(f"{source} has json, a text that is signed already", next_step="reservation register FILE")
-    return read_order_spec(order_file, sources.variables, sources.read_file)
+    spec = read_order_spec(order_file, sources.variables, sources.read_file)
+    _, problems = read_options(spec.listed_options)  # `up` works on them before the server has checked them
+    return replace(spec, problems=[*spec.problems, *problems])
 
 
 def _describe_resealing(made: Plan, kept: list[str]) -> Iterator[str]:
@@ -337,10 +339,12 @@ class App:
             kept = keep_secrets(customer, made, present, pull=pull, copies_reused=has_backups)
             carry_over_options(made, present, pull=pull)
             record_builds(made, present, self._project)
-            data = made.data | {kind: present.current.data[kind] for kind in FIXED_KINDS}
-            data[KEPT] = make_copies(public_key, made.plaintexts)
+            data = made.as_revision()
+            data["zdbs"] = present.current.data["zdbs"]
+            data["kubernetes"] = present.current.data["kubernetes"]
+            data["kept"] = make_copies(public_key, made.plaintexts)
             data = write_backups(manager, present, customer, data, backups, self._now)
-            staying = {each["workload_id"] for kind in ("containers", "volumes") for each in data[kind]}
+            staying = list_revisable_ids(data)
             with made.locating():
                 deleted = ids_to_delete(present, select_workloads(delete_data), staying)
                 change = propose(manager, present, data, deleted, self._now)

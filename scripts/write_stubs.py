@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Write the stubs in ``models/``: the types of documents, replies and calls, from the models and the actors.
+"""Write the types in ``models/``: those of documents, replies, calls and signed texts, from where each is declared.
 
 Run it with ``make stubs``. With ``--check`` it writes nothing, and fails if a file is not up to date.
 """
@@ -12,11 +12,16 @@ import sys
 from collections.abc import Iterator, Mapping
 from itertools import product
 from pathlib import Path
+from types import NoneType, UnionType
+from typing import Annotated, Literal, get_args, get_origin
+
+import msgspec
 
 from workloadmanager import actors, directory
 from workloadmanager.actors import Call, call_of, larger_reply, schemas_of
 from workloadmanager.models import FOLDER, documents, replies
 from workloadmanager.models.calls import CallMethods
+from workloadmanager.rules import Heading, Site, WorkloadOptions
 from workloadmanager.schema import Property, Registry, Schema
 
 STUBS = Path(__file__).parent.parent / "models"
@@ -32,6 +37,23 @@ TYPES = {
     "dict": "dict[str, Any]",
 }
 """The types of fields by the kinds of the schema language; all others are strings."""
+
+PLAIN_TYPES = TYPES | {"E": "str", "bytes": "str", "dict": "dict[str, str]"}
+"""The same for the plain data of a reservation, whose only dictionaries are environment variables."""
+
+OMITTED_FIELDS = {"Volume": ("stats_aggregator", "farmer_tid")}
+"""The fields of models that a revision leaves out of its text when it adds a workload."""
+
+PLAIN_HEAD = '''"""The keys of a signed text. `make stubs` writes this file from the models and from ``rules``.
+
+Each model has two types: `ContainerFields` is a container with its defaults filled in, and `WrittenContainer` is one as
+a customer can write it. `OptionFields` are the options of a workload. `ListedOptions` adds its id, which each entry of
+the list ``options`` needs.
+"""
+
+# ruff: noqa: D101'''
+
+PARTIAL = "TypedDict, total=False"
 
 WIDER_ARGUMENTS = {
     ("reservation_list", "state"): "str | int | Sequence[str | int]",
@@ -91,6 +113,112 @@ def render_calls(registry: Registry) -> Iterator[str]:
         decorator = "    @overload\n" if len(signatures) > 1 else ""
         for name in (call.name, *call.aliases):
             yield "\n".join(f"{decorator}    def {name}{signature}: ..." for signature in signatures)
+
+
+def render_plain_data(registry: Registry) -> Iterator[str]:
+    """Yield the parts of ``fields.py``."""
+    yield PLAIN_HEAD
+    yield "from collections.abc import Sequence\nfrom typing import Literal, NotRequired, TypedDict"
+    data_url, *_ = documents.MODELS["Data"]
+    for url in dict.fromkeys(walk_models(data_url, registry)):
+        yield render_complete_model(registry.get(url))
+        yield render_written_model(registry.get(url))
+    for struct in (*list_inner_structs(WorkloadOptions), Site):
+        yield render_typed_dict(f"{struct.__name__}Fields", list_struct_keys(struct))
+    heading = {field.name: find_json_type(field.type) for field in msgspec.structs.fields(Heading)}
+    yield render_typed_dict("HeadingFields", heading, PARTIAL)
+    options = {field.name: find_json_type(field.type) for field in msgspec.structs.fields(WorkloadOptions)}
+    owner = {"workload_id": options.pop("workload_id")}
+    yield render_typed_dict("OptionFields", options, PARTIAL)
+    yield render_typed_dict("ListedOptions", owner, "OptionFields")
+
+
+def render_typed_dict(name: str, keys: Mapping[str, str], bases: str = "TypedDict") -> str:
+    """Return the class of a dictionary. ``keys`` has the annotation of each key."""
+    lines = [f"class {name}({bases}):"]
+    lines += [f"    {key}: {annotation}" for key, annotation in keys.items()]
+    return "\n".join(lines)
+
+
+def walk_models(url: str, registry: Registry) -> Iterator[str]:
+    """Yield the urls of all models inside a model, and then its own."""
+    for field in registry.get(url).properties:
+        if field.reference:
+            yield from walk_models(field.reference, registry)
+    yield url
+
+
+def render_complete_model(schema: Schema) -> str:
+    """Return the type of the dictionaries that `to_dict` makes of a model's objects."""
+    keys = {}
+    for field in schema.properties:
+        annotation = find_plain_item_type(field)
+        if field.kind.name.startswith("L"):
+            annotation = f"list[{annotation}]"
+        keys[field.name] = annotation
+    name = DOCUMENT_TYPES[schema.url]
+    for key in OMITTED_FIELDS.get(name, ()):
+        keys[key] = f"NotRequired[{keys[key]}]"
+    return render_typed_dict(f"{name}Fields", keys)
+
+
+def render_written_model(schema: Schema) -> str:
+    """Return the type of the dictionaries that a model converts. Any field can be missing or None."""
+    keys = {}
+    for field in schema.properties:
+        annotation = find_plain_item_type(field)
+        if field.reference:
+            annotation += f" | Written{DOCUMENT_TYPES[field.reference]}"
+        if field.kind.name.startswith("L"):
+            annotation = f"Sequence[{annotation}]"
+        keys[field.name] = f"{annotation} | None"
+    name = DOCUMENT_TYPES[schema.url]
+    return render_typed_dict(f"Written{name}", keys, PARTIAL)
+
+
+def find_plain_item_type(field: Property) -> str:
+    """Return the type of a field in plain data, or of its items if it is a list."""
+    if field.reference:
+        return f"{find_item_type(field, DOCUMENT_TYPES)}Fields"
+    return PLAIN_TYPES.get(field.kind.name.removeprefix("L"), "str")
+
+
+def list_inner_structs(struct: type[msgspec.Struct]) -> list[type[msgspec.Struct]]:
+    """Return the structs that the fields of a struct contain."""
+    types = [part for field in msgspec.structs.fields(struct) for part in (field.type, *get_args(field.type))]
+    return [part for part in types if isinstance(part, msgspec.StructMeta)]
+
+
+def list_struct_keys(struct: type[msgspec.Struct]) -> dict[str, str]:
+    """Return the annotation of each key that a struct has in JSON. A field with a default can be missing."""
+    keys = {}
+    for field in msgspec.structs.fields(struct):
+        annotation = find_json_type(field.type)
+        if not field.required:
+            annotation = f"NotRequired[{annotation}]"
+        keys[field.name] = annotation
+    return keys
+
+
+def find_json_type(annotation: type) -> str:
+    """Return the type that a field of a struct has in JSON, where a field that is None is left out."""
+    origin = get_origin(annotation)
+    arguments = get_args(annotation)
+    if origin is Annotated:
+        return find_json_type(arguments[0])
+    if origin is UnionType:
+        return " | ".join(find_json_type(argument) for argument in arguments if argument is not NoneType)
+    if origin is Literal:
+        return f"Literal{list(arguments)}"
+    if origin is tuple:
+        return f"Sequence[{find_json_type(arguments[0])}]"
+    if origin is Mapping:
+        return f"dict[str, {find_json_type(arguments[1])}]"
+    if annotation is bytes:
+        return "str"
+    if issubclass(annotation, msgspec.Struct):
+        return f"{annotation.__name__}Fields"
+    return annotation.__name__
 
 
 def render_fields(schema: Schema, types: Mapping[str, str]) -> str:
@@ -175,8 +303,14 @@ def main() -> int:
     registry.add_folder(FOLDER)
     for call in CALLS:
         schemas_of(call, registry)
-    for name, render in {"documents": render_documents, "replies": render_replies, "calls": render_calls}.items():
-        path = STUBS / f"{name}.pyi"
+    renderers = {
+        "documents.pyi": render_documents,
+        "replies.pyi": render_replies,
+        "calls.pyi": render_calls,
+        "fields.py": render_plain_data,
+    }
+    for name, render in renderers.items():
+        path = STUBS / name
         text = format_stub(path, render(registry))
         if "--check" not in sys.argv[1:]:
             path.write_text(text, encoding="utf-8")

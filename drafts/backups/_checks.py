@@ -8,7 +8,7 @@ from ...errors import Conflict, NotFound, printable
 from ...models.documents import Reservation
 from ...models.manager import Manager
 from ...models.replies import ReservationWithStatus
-from ...rules import RECOVERY_FEATURE, VOLUMES_FOLDER, BuildRecord, options_in, parse_gwid, report_of
+from ...rules import RECOVERY_FEATURE, VOLUMES_FOLDER, BuildRecord, parse_gwid, report_of
 from ...words import DAY, date, duration
 from ..finishing._images import ImageSettings
 from ..finishing._kept import has_copy, iter_boxes
@@ -24,7 +24,7 @@ NO_BACKUPS = "No backups: its data has one copy, on its node. --backup STORE add
 def review_backups(manager: Manager, reservation: Reservation, version: Version, ends: int) -> list[str]:
     """Return the lines of a plan about the backups of a version, or raise `Conflict` if they cannot work."""
     container = version.backup
-    backup = options_in({"options": container.options}).backup if container else None
+    backup = version.backup_options.backup
     if container is None or backup is None:
         return [NO_BACKUPS]
     tid = reservation.customer_tid
@@ -48,18 +48,23 @@ def review_backups(manager: Manager, reservation: Reservation, version: Version,
 
 def compare_folders(target: Version, source: Version) -> list[str]:
     """Return warnings about the volumes that only one of two apps has. Raise `Conflict` if they share none."""
-    own = _list_folders(target)
+    mounted = _list_folders(target)
     saved = _list_folders(source)
-    if target.backup and saved and set(own).isdisjoint(saved):
+    if target.backup and saved and set(mounted).isdisjoint(saved):
         error = Conflict(f"the snapshot has the volumes {', '.join(saved)}, and this app has none with such a name")
         error.add_note("Add such a volume with up, or restore the snapshot as a new app, with --name.")
         raise error
-    kept = [f"Warning: the snapshot has no volume {name}, so that stays as it is." for name in own if name not in saved]
-    return kept + [f"Warning: this app has no volume {name}, so that is left out." for name in saved if name not in own]
+    only_in_app = [name for name in mounted if name not in saved]
+    only_in_snapshot = [name for name in saved if name not in mounted]
+    warnings = [f"Warning: the snapshot has no volume {name}, so that stays as it is." for name in only_in_app]
+    warnings += [f"Warning: this app has no volume {name}, so that is left out." for name in only_in_snapshot]
+    return warnings
 
 
 def _list_folders(version: Version) -> list[str]:
-    mounts = version.backup.fields["volumes"] if version.backup else []
+    if version.backup is None:
+        return []
+    mounts = version.backup.fields["volumes"]
     return [mount["mountpoint"].removeprefix(f"{VOLUMES_FOLDER}/") for mount in mounts]
 
 
@@ -73,35 +78,33 @@ def check_apart(store: BackupStore, node_id: str) -> None:
 
 def list_unreadable(version: Version, public_key: str) -> list[str]:
     """Return the names of the containers with a secret of which the holder of a key has no copy."""
-    return [
-        options.get("name", str(number))
-        for number, (fields, options) in version.of("containers").items()
-        if not all(
-            has_copy(version.kept, box, public_key)
-            for box in iter_boxes({"containers": [fields], "options": [options]})
-        )
-    ]
+    names = []
+    for container in version.containers.values():
+        boxes = iter_boxes([container.fields], [container.options])
+        if not all(has_copy(version.kept, box, public_key) for box in boxes):
+            names.append(container.name or str(container.id))
+    return names
 
 
 def list_loose_folders(reservation: Reservation, version: Version) -> dict[str, str]:
     """Return the ``VOLUME`` folders that have no volume, as its node has reported them, by service."""
-    found = {}
+    folders_by_service = {}
     for result in reservation.results:
         number = parse_gwid(result.workload_id).workload_id
         if service := version.services.get(number):
             mounted = {mount["mountpoint"] for mount in service.fields["volumes"]}
             if folders := [folder for folder in report_of(result).image_volumes if folder not in mounted]:
-                found[service.options.get("name", result.workload_id)] = printable(" and ".join(folders))
-    return found
+                folders_by_service[service.name or result.workload_id] = printable(" and ".join(folders))
+    return folders_by_service
 
 
 def list_code_folders(version: Version) -> dict[str, str]:
     """Return the folders whose mount of the code is left out, by service. What the app writes there is on no volume."""
-    found = {}
+    folders_by_service = {}
     for number, service in version.services.items():
         if folders := BuildRecord.read(service.digests).code_folders:
-            found[service.options.get("name", str(number))] = printable(" and ".join(folders))
-    return found
+            folders_by_service[service.name or str(number)] = printable(" and ".join(folders))
+    return folders_by_service
 
 
 def warn_of_empty_folders(manager: Manager, copy: Version, original_id: int, sources: Sources) -> list[str]:
@@ -109,20 +112,20 @@ def warn_of_empty_folders(manager: Manager, copy: Version, original_id: int, sou
 
     The node of the original has reported these folders. For an app that is gone, only the registry knows them.
     """
-    found = {}
+    folders_by_service = {}
     if original_id:
         original = read_present(manager, original_id, None)
-        found = list_loose_folders(original.reply.reservation, original.current)
+        folders_by_service = list_loose_folders(original.reply.reservation, original.current)
     images = ImageSettings(manager, sources.logins, asks=sources.asks_registries)
-    for number, (fields, options) in copy.services.items():
-        mountpoints = [mount["mountpoint"] for mount in fields["volumes"]]
-        declared = map(PurePosixPath, sorted(images.find_folders(fields) or ()))
+    for container in copy.services.values():
+        mountpoints = [mount["mountpoint"] for mount in container.fields["volumes"]]
+        declared = map(PurePosixPath, sorted(images.find_folders(container.fields) or ()))
         folders = [str(folder) for folder in declared if not any(map(folder.is_relative_to, mountpoints))]
         if folders:
-            found[options.get("name", f"container {number}")] = printable(" and ".join(folders))
+            folders_by_service[container.name or f"container {container.id}"] = printable(" and ".join(folders))
     warnings = [
         f"Warning: the data of {service} in {folders} is on no volume and in no snapshot, so it starts empty."
-        for service, folders in found.items()
+        for service, folders in folders_by_service.items()
     ]
     for service, paths in list_code_folders(copy).items():
         warnings.append(f"Warning: what {service} has written beside its code in {paths} is in no snapshot.")

@@ -45,19 +45,24 @@ class BackupChoice:
             return None, None
         if settings == BackupSettings():
             return Backups(), None
-        present = read_present(manager, reservation_id, customer) if reservation_id else None
-        version = (present.waiting or present.current) if present else None
-        container = version.backup if version else None
+        container = None
+        copies = {}
+        if reservation_id:
+            version = read_present(manager, reservation_id, customer).newest
+            container = version.backup
+            copies = version.kept
         backups = Backups(None, settings.every, settings.max_pause, settings.image, settings.keep_days, settings.memory)
         if not settings.to:
             if container is None:
                 raise InputError("is needed for the other settings of backups: name a store or a URL", path="--backup")
             return backups, None
         destination, store = self._find_destination(manager, customer)
-        old = read_repository(container, version.kept, [customer.key]) if container and version else None
+        old = read_repository(container, copies, [customer.key])
         if old and destination.has(old.url):
             renewed = _renew_login(old, destination)
-            return replace(backups, repository=None if renewed == old else renewed), None
+            if renewed == old:
+                return backups, None
+            return replace(backups, repository=renewed), None
         repository, admission = _open_repository(customer, app, destination, store)
         return replace(backups, repository=repository), admission
 
@@ -101,5 +106,7 @@ def _open_repository(
 
 def _renew_login(old: Repository, destination: Destination) -> Repository:
     """Return a repository with the login and the certificate that this computer has. What it lacks stays."""
-    variables = {**destination.login, PASSWORD: old.variables[PASSWORD]} if destination.login else old.variables
+    variables = old.variables
+    if destination.login:
+        variables = {**destination.login, PASSWORD: old.variables[PASSWORD]}
     return Repository(old.url, variables, destination.certificate or old.certificate)

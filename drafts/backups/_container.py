@@ -1,24 +1,34 @@
 """The container that takes the backups of an app. No file describes it, and each revision carries it along."""
 
 import base64
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from copy import deepcopy
 from dataclasses import dataclass, replace
-from itertools import chain, count
+
+import msgspec
 
 from ...errors import InputError
 from ...models.documents import Data
+from ...models.fields import ContainerFields, OptionFields, WrittenContainer, WrittenData
 from ...models.manager import Manager
-from ...rules import DEFAULT_KEEP_DAYS, SOURCE_PREFIX, VOLUMES_FOLDER, workloads_of
+from ...rules import DEFAULT_KEEP_DAYS, SOURCE_PREFIX, VOLUMES_FOLDER, File, WorkloadOptions, workloads_of
+from ...schema import NOT_SET
 from ...signing import Key
 from ..finishing._kept import Kept, open_copy
 from ..finishing._secret_digests import Entry
-from ..inputs._defaults import DATA, KINDS, complete
 from ..inputs._options import WrittenOptions
 from ..inputs._requirements import image_address
 from ..inputs._spec import Spec, WorkloadSpec
-from ..inputs._types import Fields
-from ..revisions._base import RevisionBase
+from ..inputs._types import RevisionFields, SignedFields, as_written_container
+from ..revisions._base import RevisionBase, complete_data
+from ..revisions._entries import (
+    ContainerEntry,
+    TypedEntry,
+    as_container,
+    find_free_name,
+    list_names,
+    list_revisable_ids,
+)
 from ._repository import CERTIFICATE, Repository
 
 BACKUP_IMAGE = "restic/restic:0.18.0"
@@ -38,20 +48,21 @@ class Backups:
     keep_days: int = 0
     memory: int = 0  # MiB
 
-    def apply(self, old: Entry | None, seal: Seal = str) -> Entry:
+    def apply(self, old: ContainerEntry | None, seal: Seal = str) -> ContainerEntry:
         """Return the backup container with these settings. A new one has no id, node, address or mounts yet."""
         container = deepcopy(old) or _make_container()
+        settings = container.options.setdefault("backup", {"to": ""})
         if self.repository:
-            container.options["backup"]["to"] = self.repository.url
+            settings["to"] = self.repository.url
             write_login(container, self.repository, seal)
         if self.every:
-            container.options["backup"]["every"] = self.every
+            settings["every"] = self.every
         if self.max_pause:
-            container.options["backup"]["max_pause"] = self.max_pause
+            settings["max_pause"] = self.max_pause
         if self.keep_days == DEFAULT_KEEP_DAYS:
-            container.options["backup"].pop("keep_days", None)  # older nodes refuse the field, whatever its value
+            settings.pop("keep_days", None)  # older nodes refuse the field, whatever its value
         elif self.keep_days:
-            container.options["backup"]["keep_days"] = self.keep_days
+            settings["keep_days"] = self.keep_days
         if self.memory:
             container.fields["capacity"]["memory"] = self.memory
         if self.image:
@@ -59,21 +70,29 @@ class Backups:
         return container
 
 
-def _make_container() -> Entry:
-    fields: Fields = {
+def _make_container() -> ContainerEntry:
+    fields: ContainerFields = {
+        "workload_id": NOT_SET,
+        "node_id": "",
         "flist": image_address(BACKUP_IMAGE),
-        "interactive": False,
-        "capacity": {"cpu": 1, "memory": 512},
+        "hub_url": "",
         "environment": {},
         "secret_environment": {},
+        "entrypoint": "",
+        "interactive": False,
         "volumes": [],
+        "network_connection": [],
+        "stats_aggregator": [],
+        "farmer_tid": NOT_SET,
+        "capacity": {"cpu": 1, "memory": 512},
     }
-    return Entry(fields, {"name": "backup", "millicores": 250, "backup": {}})
+    return TypedEntry(fields, {"name": "backup", "millicores": 250})
 
 
-def write_login(container: Entry, repository: Repository, seal: Seal, prefix: str = "") -> None:
+def write_login(container: ContainerEntry, repository: Repository, seal: Seal, prefix: str = "") -> None:
     """Give the container what opens its own repository, or with `SOURCE_PREFIX`, the one to restore from."""
-    fields, options = container
+    fields = container.fields
+    options = container.options
     boxes = fields["secret_environment"]
     for name in [name for name in boxes if name.startswith(SOURCE_PREFIX) == bool(prefix)]:
         del boxes[name]
@@ -87,97 +106,108 @@ def write_login(container: Entry, repository: Repository, seal: Seal, prefix: st
         fields["environment"][f"{prefix}{CERTIFICATE}"] = path
 
 
-def read_repository(container: Entry, kept: Kept, keys: Sequence[Key]) -> Repository | None:
-    """Return the repository that a container writes to, or None if these keys cannot read its password."""
+def read_repository(container: ContainerEntry | None, copies: Kept, keys: Sequence[Key]) -> Repository | None:
+    """Return the repository that a container writes to; None if there is none, or these keys cannot open it."""
+    if container is None:
+        return None
+    options = msgspec.convert(container.options, WorkloadOptions)
+    if options.backup is None:
+        return None
     variables = {}
     for name, box in container.fields["secret_environment"].items():
         if not name.startswith(SOURCE_PREFIX):
-            if (text := open_copy(kept, box, keys)) is None:
+            text = open_copy(copies, box, keys)
+            if text is None:
                 return None
             variables[name] = text
-    certificate = container.options.get("files", {}).get(_locate_certificate(""), {}).get("content", "")
-    return Repository(container.options["backup"]["to"], variables, base64.b64decode(certificate))
+    certificate = options.files.get(_locate_certificate(""), File(b""))
+    return Repository(options.backup.to, variables, certificate.content)
 
 
 def _locate_certificate(prefix: str) -> str:
     return f"/etc/restic/{prefix.lower()}authority.pem"
 
 
-def add_to_spec(spec: Spec, model: Data, container: Entry) -> Spec:
+def add_to_spec(spec: Spec, model: Data, backup: Entry) -> Spec:
     """Return a new order with a backup container. ``model`` is its data so far, whose workloads keep their ids."""
-    others = spec.select("containers")
-    if not others:
+    services = spec.select("containers")
+    if not services:
         raise InputError("needs an app with containers", path="--backup")
-    fields = container.fields | _place_beside(others[0].fields)
+    container = as_container(backup)
+    secrets = container.fields["secret_environment"]
+    fields = _place_beside(container.fields, as_written_container(services[0].fields))
     fields["workload_id"] = max(ref.workload_id for ref in workloads_of(model)) + 1
-    secrets = fields["secret_environment"]
     fields["secret_environment"] = dict.fromkeys(secrets, "")
-    options = WrittenOptions(container.options)
-    added = WorkloadSpec("containers", len(others), fields, options=options, secrets=secrets, group=others[0].group)
+    options = WrittenOptions(dict(container.options))
+    added = WorkloadSpec(
+        "containers", len(services), dict(fields), options=options, secrets=secrets, group=services[0].group
+    )
     return replace(spec, workloads=[*spec.workloads, added])
 
 
-def carry_over(present: RevisionBase) -> Entry | None:
+def carry_over(present: RevisionBase) -> ContainerEntry | None:
     """Return the backup container for the next revision. One that has failed is tried again, but restores nothing."""
-    container = deepcopy((present.waiting or present.current).backup)
+    container = deepcopy(present.newest.backup)
     if container is None:
         return None
     options = container.options
-    if present.waiting and options.get("restore", {}).get("number") == present.waiting.number:
+    restore = options.get("restore")
+    if present.waiting and restore and restore["number"] == present.waiting.number:
         return deepcopy(present.current.backup)
-    if options["workload_id"] in present.unsuccessful() and not present.waiting:
+    if container.id in present.unsuccessful() and not present.waiting:
         options["attempt"] = options.get("attempt", 0) + 1
         if present.reply.status.backup.last:  # else the app is new, and waits for its data
             options.pop("restore", None)
     return container
 
 
-def add_to_revision(manager: Manager, present: RevisionBase, data: Fields, container: Entry | None, now: int) -> Fields:
+def add_to_revision(
+    manager: Manager, present: RevisionBase, data: RevisionFields, container: ContainerEntry | None, now: int
+) -> RevisionFields:
     """Return the data of a revision with this backup container, or with none."""
-    old = {options["workload_id"] for options in data["options"] if "backup" in options}
-    containers = [fields for fields in data["containers"] if fields["workload_id"] not in old]
-    options = [options for options in data["options"] if options["workload_id"] not in old]
+    backup_ids = {options["workload_id"] for options in data["options"] if "backup" in options}
+    containers = [fields for fields in data["containers"] if fields["workload_id"] not in backup_ids]
+    listed_options = [options for options in data["options"] if options["workload_id"] not in backup_ids]
     if container and containers:
-        fields = container.fields
-        if fields.get("workload_id") not in present.current.of("containers"):
-            highest = max(present.last_id, *(workload["workload_id"] for kind in KINDS for workload in data[kind]))
-            fields = fields | _place_beside(containers[0]) | {"workload_id": highest + 1}
-            written = {"containers": [*containers, fields], "networks": data["networks"]}
-            fields = complete(manager.registry, {DATA: written}, now, present.addresses)[DATA]["containers"][-1]
-        containers.append(fields)
-        options.append(container.options | {"workload_id": fields["workload_id"]})
-    return data | {"containers": containers, "options": options}
+        if container.id not in present.current.containers:
+            placed = _place_beside(container.fields, containers[0])
+            placed["workload_id"] = max(present.last_id, *list_revisable_ids(data)) + 1
+            written: WrittenData = {"containers": [*containers, placed], "networks": data["networks"]}
+            completed = complete_data(manager, present, written, now)
+            container = TypedEntry(completed["containers"][-1], container.options)
+        containers.append(container.fields)
+        listed_options.append(container.listed_options)
+    return {**data, "containers": containers, "options": listed_options}
 
 
-def _place_beside(neighbour: Fields) -> Fields:
-    """Return the node and the first network of a container, as far as it names them."""
-    networks = [connection.get("network_id") for connection in neighbour.get("network_connection") or ()]
-    connections = [{"network_id": network} for network in networks[:1] if network]
-    return {"node_id": neighbour.get("node_id") or "", "network_connection": connections}
+def _place_beside(container: ContainerFields, neighbour: ContainerFields | WrittenContainer) -> WrittenContainer:
+    """Return a container on the node and in the first network of another one, as far as that names them."""
+    placed: WrittenContainer = {**container, "node_id": neighbour.get("node_id") or "", "network_connection": []}
+    connections = neighbour.get("network_connection")
+    if connections and (network_name := connections[0].get("network_id")):
+        placed["network_connection"] = [{"network_id": network_name}]
+    return placed
 
 
-def follow_app(data: Fields) -> None:
-    """Let the backup container in some data mount all volumes, and have a name of its own.
-
-    A volume keeps its folder when it is renamed, so that earlier snapshots still fit.
-    """
-    options = {entry["workload_id"]: entry for entry in data.get("options", ())}
+def follow_app(data: SignedFields) -> None:
+    """Let the backup container in some data mount all volumes, and have a name of its own."""
+    options_by_id = {options["workload_id"]: options for options in data.get("options", ())}
     for container in data["containers"]:
-        own = options.get(container["workload_id"], {})
-        if "backup" not in own:
+        options = options_by_id.get(container["workload_id"])
+        if options is None or "backup" not in options:
             continue
-        others = [entry for entry in options.values() if entry is not own]
-        names = [name.lower() for entry in others for name in (entry.get("name", ""), *entry.get("aliases", ()))]
-        own["name"] = _find_free(own.get("name", "backup"), names)
-        folders = {mount["volume_id"]: mount["mountpoint"] for mount in container["volumes"]}
-        container["volumes"] = []
-        for number in sorted(volume["workload_id"] for volume in data["volumes"]):
-            name = options.get(number, {}).get("name", number)
-            folder = folders.setdefault(f"-{number}", _find_free(f"{VOLUMES_FOLDER}/{name}", folders.values()))
-            container["volumes"].append({"volume_id": f"-{number}", "mountpoint": folder})
+        taken_names = {name for other in options_by_id.values() if other is not options for name in list_names(other)}
+        options["name"] = find_free_name(options.get("name", "backup"), taken_names)
+        _mount_volumes(container, [volume["workload_id"] for volume in data["volumes"]], options_by_id)
 
 
-def _find_free(name: str, taken: Iterable[str]) -> str:
-    used = set(taken)
-    candidates = chain([name], (f"{name}-{number}" for number in count(2)))
-    return next(candidate for candidate in candidates if candidate not in used)
+def _mount_volumes(container: ContainerFields, volume_ids: Iterable[int], options: Mapping[int, OptionFields]) -> None:
+    """Mount each volume in a folder with its name. A renamed one keeps its folder, so that earlier snapshots fit."""
+    folders = {mount["volume_id"]: mount["mountpoint"] for mount in container["volumes"]}
+    container["volumes"] = []
+    for volume_id in sorted(volume_ids):
+        reference = f"-{volume_id}"
+        if reference not in folders:
+            name = options.get(volume_id, OptionFields()).get("name", volume_id)
+            folders[reference] = find_free_name(f"{VOLUMES_FOLDER}/{name}", folders.values())
+        container["volumes"].append({"volume_id": reference, "mountpoint": folders[reference]})

@@ -3,33 +3,32 @@
 import json
 from collections.abc import Collection, Mapping, Sequence
 from copy import deepcopy
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from functools import cached_property
+from typing import Final
 
 import msgspec
 
 from ...errors import Conflict, Problem
+from ...models.fields import MountFields, OptionFields, WrittenContainer, WrittenData, WrittenVolume
 from ...models.manager import Manager
 from ...models.replies import FoundNode
 from ...rules import SOURCE_PREFIX, RegistryLogin, Restore, Site, is_below
-from ..finishing._secret_digests import Entry, move_digests
+from ..finishing._secret_digests import move_digests
 from ..inputs._options import WrittenOptions
 from ..inputs._site_syntax import Publication
 from ..inputs._spec import Spec, WorkloadSpec
-from ..inputs._types import Fields
 from ..placement._gateways import Gateways
 from ..placement._nodes import is_online
 from ..revisions._base import Version
+from ..revisions._entries import ContainerEntry, VolumeEntry
 from ..revisions._matching import FIXED_KINDS
 from ..revisions._rollback import pin_image
 from ._container import Backups, write_login
 from ._originals import Original
 from ._repository import Repository
 
-SIGNERS = ("signing_request_provision", "signing_request_delete")
-
-_OF_THE_NODE = ("node_id", "farmer_tid", "network_connection", "type")
-_OF_THE_REVISION = ("workload_id", "sealed", "secrets", "attempt", "pull", "stopped")
+SIGNERS: Final = ("signing_request_provision", "signing_request_delete")
 
 
 @dataclass(frozen=True)
@@ -44,34 +43,35 @@ class Copy:
         """Return its order without the backup container. Raise `Conflict` for what cannot be copied."""
         version = self.original.version
         services = version.services.values()
-        volumes = version.of("volumes").values()
         containers = [self._copy_container(index, service) for index, service in enumerate(services)]
-        disks = [_copy_workload("volumes", index, volume, {}, {}) for index, volume in enumerate(volumes)]
-        for workload in (*containers, *disks):
-            workload.fields["workload_id"] = self._ids[workload.fields["workload_id"]]
+        volumes = [self._copy_volume(index, volume) for index, volume in enumerate(version.volumes.values())]
         remarks = []
         if any(version.data[kind] for kind in FIXED_KINDS):
             remarks.append("Warning: its 0-db and its Kubernetes machines are not copied.")
-        if jobs := [job.options.get("name", "one without a name") for job in services if "restart" in job.options]:
+        if jobs := [job.name or "one without a name" for job in services if "restart" in job.options]:
             remarks.append(f"Its jobs run again there: {', '.join(jobs)}.")
         if version.devices:
             remarks.append("Its network is new, so your devices need new files.")
-        terms = {"description": version.data["description"]}
+        terms: WrittenData = {"description": version.data["description"]}
         if self.original.is_from_here:
-            terms |= {request: deepcopy(version.data[request]) for request in SIGNERS}
+            for request in SIGNERS:
+                terms[request] = deepcopy(version.data[request])
         elif any(version.data[request]["signers"] for request in SIGNERS):
             remarks.append("Warning: it gets no co-signers, as this server does not know the original.")
-        return Spec(workloads=[*containers, *disks], terms=terms, remarks=remarks)
+        return Spec(workloads=[*containers, *volumes], terms=dict(terms), remarks=remarks)
 
-    def make_backup(self, backups: Backups, restore: Restore, source: Repository) -> Entry:
+    def make_backup(self, backups: Backups, restore: Restore, source: Repository) -> ContainerEntry:
         """Return its backup container, which has the settings and the folders of the original's."""
         container = backups.apply(None)
         if old := self.original.version.backup:
-            digest = self.original.images.get(old.fields["workload_id"], "")
+            digest = self.original.images.get(old.id, "")
             container.fields["flist"] = backups.image or pin_image(old.fields["flist"], digest)
             container.fields["capacity"] = deepcopy(old.fields["capacity"])
             container.fields["volumes"] = self._copy_mounts(old)
-            container.options["backup"] = old.options["backup"] | container.options["backup"]
+            old_settings = old.options.get("backup")
+            new_settings = container.options.get("backup")
+            if old_settings and new_settings:
+                container.options["backup"] = {**old_settings, **new_settings}
         container.options["restore"] = msgspec.to_builtins(restore)
         write_login(container, source, str, SOURCE_PREFIX)
         return container
@@ -80,58 +80,93 @@ class Copy:
     def _ids(self) -> dict[int, int]:
         return renumber(self.original.version)
 
-    def _copy_mounts(self, container: Entry) -> list[Fields]:
+    def _copy_mounts(self, container: ContainerEntry) -> list[MountFields]:
         volumes = {f"-{old}": f"-{new}" for old, new in self._ids.items()}
         mounts = container.fields["volumes"]
         if foreign := [mount["volume_id"] for mount in mounts if mount["volume_id"] not in volumes]:
             error = Conflict(f"the app mounts volume {foreign[0]} of another reservation, which is not copied")
             error.add_note("Order it without that mount with up --name --backup, and get its data with restore --from.")
             raise error
-        return [mount | {"volume_id": volumes[mount["volume_id"]]} for mount in mounts]
+        return [{**mount, "volume_id": volumes[mount["volume_id"]]} for mount in mounts]
 
-    def _copy_container(self, index: int, service: Entry) -> WorkloadSpec:
-        original = self.original
-        number = service.fields["workload_id"]
-        name = service.options.get("name", f"container {number}")
+    def _copy_volume(self, index: int, volume: VolumeEntry) -> WorkloadSpec:
+        fields: WrittenVolume = {**deepcopy(volume.fields), "workload_id": self._ids[volume.id]}
+        fields.pop("node_id", None)
+        fields.pop("farmer_tid", None)
+        fields.pop("type", None)
+        return _make_workload("volumes", index, fields, volume.options)
+
+    def _copy_container(self, index: int, service: ContainerEntry) -> WorkloadSpec:
+        label = service.name or f"container {service.id}"
         boxes = service.fields["secret_environment"]
-        secrets = {variable: original.unseal(box, name) for variable, box in boxes.items()}
-        hidden = json.loads(original.unseal(service.options["sealed"], name)) if "sealed" in service.options else {}
-        if "registry_login" in hidden:
-            hidden["registry_login"] = RegistryLogin(**hidden["registry_login"])
-        copy = _copy_workload("containers", index, service, secrets, hidden)
-        copy.fields["volumes"] = self._copy_mounts(service)
-        copy.fields["flist"] = pin_image(service.fields["flist"], original.images.get(number, ""))
+        secrets = {variable: self.original.unseal(box, label) for variable, box in boxes.items()}
+        secret_options = self._unseal_options(service, label)
+        workload = _make_workload("containers", index, self._copy_fields(service), self._copy_options(service))
+        workload.options.secret.update(secret_options)
+        publications = [
+            Publication(site.name, site.port, site.node_id, origin=Problem("", site.name))
+            for site in self.sites
+            if site.workload_id == service.id
+        ]
+        if publications:
+            workload.fields.update(publish=publications)
+        return replace(workload, secrets=secrets)
+
+    def _copy_fields(self, service: ContainerEntry) -> WrittenContainer:
+        """Return the fields of a service without its node and its network, and with the image that it ran."""
+        fields: WrittenContainer = {**deepcopy(service.fields), "workload_id": self._ids[service.id]}
+        fields.pop("node_id", None)
+        fields.pop("farmer_tid", None)
+        fields.pop("network_connection", None)
+        fields["volumes"] = self._copy_mounts(service)
+        fields["flist"] = pin_image(service.fields["flist"], self.original.images.get(service.id, ""))
         if any(connection["public_ip6"] for connection in service.fields["network_connection"]):
-            copy.fields["network_connection"] = [{"public_ip6": True}]
-        for site in self.sites:
-            if site.workload_id == number:
-                publication = Publication(site.name, site.port, site.node_id, origin=Problem("", site.name))
-                copy.fields.setdefault("publish", []).append(publication)
-        copy.options.public["secrets"] = move_digests(service)
-        if number in self.stopped:
-            copy.options.public["stopped"] = True
-        return copy
+            fields["network_connection"] = [{"public_ip6": True}]
+        return fields
+
+    def _copy_options(self, service: ContainerEntry) -> OptionFields:
+        """Return the public options of a service, without those that belong to its node or to one revision."""
+        options = deepcopy(service.options)
+        options.pop("sealed", None)
+        options.pop("secrets", None)
+        options.pop("attempt", None)
+        options.pop("pull", None)
+        options.pop("stopped", None)
+        options["secrets"] = move_digests(service)
+        if service.id in self.stopped:
+            options["stopped"] = True
+        return options
+
+    def _unseal_options(self, service: ContainerEntry, label: str) -> Mapping[str, object]:
+        """Return the sealed options of a service, in the form of `WrittenOptions.secret`."""
+        box = service.options.get("sealed")
+        if box is None:
+            return {}
+        options: OptionFields = json.loads(self.original.unseal(box, label))
+        if login := options.get("registry_login"):
+            return dict(options, registry_login=RegistryLogin(**login))
+        return options
 
 
 def renumber(version: Version) -> dict[int, int]:
     """Return the id that each volume and service has in a copy. Revisions leave gaps, which an order cannot have."""
-    numbers = [*sorted(version.of("volumes")), *sorted(version.services)]
+    numbers = [*sorted(version.volumes), *sorted(version.services)]
     return {old: new for new, old in enumerate(numbers, 1)}
 
 
-def _copy_workload(
-    kind: str, index: int, old: Entry, secrets: Mapping[str, str], hidden: dict[str, object]
+def _make_workload(
+    kind: str, index: int, fields: WrittenContainer | WrittenVolume, options: OptionFields
 ) -> WorkloadSpec:
-    fields = {name: deepcopy(value) for name, value in old.fields.items() if name not in _OF_THE_NODE}
-    public = {name: deepcopy(value) for name, value in old.options.items() if name not in _OF_THE_REVISION}
+    """Return a workload of an order that states all its sizes."""
+    name = options.get("name")
+    public_options = {option: value for option, value in options.items() if option != "workload_id"}
     return WorkloadSpec(
         kind,
         index,
-        fields,
-        names=[public["name"]] if "name" in public else [],
+        dict(fields),
+        names=[name] if name else [],
         stated=("cpu", "memory", "size"),
-        options=WrittenOptions(public, hidden),
-        secrets=secrets,
+        options=WrittenOptions(public_options),
     )
 
 

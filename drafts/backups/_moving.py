@@ -6,12 +6,13 @@ from ...errors import Conflict, InputError
 from ...models.manager import Manager
 from ...rules import Restore, read_resumed
 from .._plan import Plan, Running, plan
-from ..finishing._kept import KEPT, make_copies, open_copy
+from ..finishing._kept import make_copies, open_copy
 from ..finishing._sources import Sources
-from ..inputs._types import Fields
+from ..inputs._types import RevisionFields
 from ..revisions._base import Customer, RevisionBase
 from ..revisions._data import HIDE_DATA
-from ..revisions._edits import RESUME, copy_current
+from ..revisions._edits import copy_current
+from ..revisions._entries import ensure_options
 from ..revisions._matching import FIXED_KINDS
 from ..revisions._propose import Change, label_of, propose
 from ._checks import list_code_folders, list_loose_folders
@@ -35,8 +36,9 @@ def check_movable(old: RevisionBase, agreed: Collection[str]) -> None:
     if old.waiting and not read_resumed(old.waiting.text):
         message = f"revision {old.waiting.number} of reservation {old.id} waits; move once that runs, or take it back"
         raise Conflict(message, next_step=f"reservation get {old.id}")
-    if failed := [label_of(old, number) for number in sorted(old.unsuccessful() & old.current.of("containers").keys())]:
-        message = f"{', '.join(failed)} does not run as it is signed; roll back, correct or stop that first"
+    if failed_ids := old.unsuccessful() & old.current.containers.keys():
+        labels = [label_of(old, workload_id) for workload_id in sorted(failed_ids)]
+        message = f"{', '.join(labels)} does not run as it is signed; roll back, correct or stop that first"
         raise Conflict(message, next_step=f"ps {old.id}")
     names = {name.strip().lower() for name in agreed}
     for service, folders in list_loose_folders(old.reply.reservation, old.current).items():
@@ -60,7 +62,7 @@ def stop_replaced(manager: Manager, old: RevisionBase, now: int) -> Change:
     if old.current.stopped == old.current.services.keys() and not old.waiting:
         return Change(old)
     data = _run_only(old, ())
-    data[RESUME] = sorted(list_active(old))
+    data["resume"] = sorted(list_active(old))
     return propose(manager, old, data, (), now)
 
 
@@ -70,40 +72,41 @@ def start_replaced(manager: Manager, old: RevisionBase, now: int) -> Change:
 
 
 def align_copy(manager: Manager, new: RevisionBase, customer: Customer, copy: Copy, now: int) -> Change:
-    """Build the revision that gives a copy what its original has got since the move began."""
+    """Build the revision that applies to a copy the changes that were made to its original since the move began."""
     names = {site.name for site in copy.sites}
     unpublished = [site.name for site in new.latest_sites() if site.name not in names]
     made = plan(manager, copy.make_spec(), customer.tid, Sources(), now, Running(new, unpublished))
     InputError.raise_if_any(made.problems)
-    _reuse_boxes(made, new, customer)
+    data = made.as_revision()
+    _reuse_boxes(data, made, new, customer)
     container = carry_over(new)
     original = copy.original.version
     if container and original.backup:
-        pairs = zip(original.data["volumes"], made.data["volumes"], strict=True)
+        pairs = zip(original.data["volumes"], data["volumes"], strict=True)
         ids = {f"-{old['workload_id']}": f"-{volume['workload_id']}" for old, volume in pairs}
         mounts = original.backup.fields["volumes"]
-        container.fields["volumes"] = [mount | {"volume_id": ids[mount["volume_id"]]} for mount in mounts]
-    data = add_to_revision(manager, new, made.data, container, now)
-    data[KEPT] = make_copies(customer.key.public_key, made.plaintexts)
+        container.fields["volumes"] = [{**mount, "volume_id": ids[mount["volume_id"]]} for mount in mounts]
+    data = add_to_revision(manager, new, data, container, now)
+    data["kept"] = make_copies(customer.key.public_key, made.plaintexts)
     removed = new.current.services.keys() - {fields["workload_id"] for fields in data["containers"]}
     return propose(manager, new, data, removed, now)
 
 
-def _reuse_boxes(made: Plan, new: RevisionBase, customer: Customer) -> None:
+def _reuse_boxes(data: RevisionFields, made: Plan, new: RevisionBase, customer: Customer) -> None:
     """Put back the boxes whose content is the same, so that their containers do not change."""
-    latest = new.waiting or new.current
-    options = {entry["workload_id"]: entry for entry in made.data["options"]}
 
-    def choose(box: str, earlier: str) -> str:
-        return earlier if open_copy(latest.kept, earlier, [customer.key]) == made.plaintexts[box] else box
+    def choose_box(box: str, earlier_box: str) -> str:
+        if open_copy(new.newest.kept, earlier_box, [customer.key]) == made.plaintexts[box]:
+            return earlier_box
+        return box
 
     for index, old in made.earlier.items():
-        fields = made.data["containers"][index]
+        fields = data["containers"][index]
         for name, box in fields["secret_environment"].items():
-            fields["secret_environment"][name] = choose(box, old.fields["secret_environment"].get(name, ""))
-        own = options[fields["workload_id"]]
-        if "sealed" in own:
-            own["sealed"] = choose(own["sealed"], old.options.get("sealed", ""))
+            fields["secret_environment"][name] = choose_box(box, old.fields["secret_environment"].get(name, ""))
+        options = ensure_options(data, fields["workload_id"])
+        if sealed_options := options.get("sealed"):
+            options["sealed"] = choose_box(sealed_options, old.options.get("sealed", ""))
 
 
 def preload(
@@ -126,21 +129,20 @@ def cut_over(
     now: int,
 ) -> Change:
     """Build the revision that restores the last snapshot into a copy, and starts what ran in the original."""
-    idle = old.current.services.keys() - list_active(old)
-    ids = renumber(old.current)
-    labels = {old.current.services[number].options.get("name", ids[number]) for number in idle}
-    starting = [
-        number for number, (_, options) in new.current.services.items() if options.get("name", number) not in labels
-    ]
+    idle_ids = old.current.services.keys() - list_active(old)
+    new_ids = renumber(old.current)
+    idle_labels = {old.current.services[old_id].name or new_ids[old_id] for old_id in idle_ids}
+    services = new.current.services.values()
+    starting = [service.id for service in services if (service.name or service.id) not in idle_labels]
     restore = Restore(snapshot, new.next, source.url)
     data = write_restore(manager, new, customer, _run_only(new, starting), restore, source)
     return propose(manager, new, data, (), now)
 
 
-def _run_only(present: RevisionBase, running: Collection[int]) -> Fields:
+def _run_only(present: RevisionBase, running: Collection[int]) -> RevisionFields:
     """Return the current data, with all other services stopped."""
     data = copy_current(present)
-    options = {entry["workload_id"]: entry for entry in data["options"]}
-    for number in present.current.services:
-        options.setdefault(number, {"workload_id": number})["stopped"] = number not in running
-    return data | {"options": list(options.values())}
+    for workload_id in present.current.services:
+        options = ensure_options(data, workload_id)
+        options["stopped"] = workload_id not in running
+    return data

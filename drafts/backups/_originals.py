@@ -43,29 +43,34 @@ def read_original(manager: Manager, tid: int, keys: Sequence[Key], reservation_i
     (revision,) = manager.reservation_revisions(reservation_id=reservation_id, number=number).revisions
     (current,) = manager.reservation_revisions(reservation_id=reservation_id, current=True).revisions
     wanted = Version.read(manager, revision.json, number)
-    signed = [each for each in (revision, current) if _is_own(tid, keys, reservation_id, each)]
-    versions = [Version.read(manager, each.json, each.number) for each in signed]
+    signed = [candidate for candidate in (revision, current) if _is_own(tid, keys, reservation_id, candidate)]
+    versions = [Version.read(manager, candidate.json, candidate.number) for candidate in signed]
     if not versions or versions[0].orders() != wanted.orders():
         raise PermissionDenied(f"revision {number} of reservation {reservation_id} lacks your signature; {_OLD_KEY}")
     original = Original(versions[0], read_digests(revision), versions[0].kept | versions[-1].kept, keys)
     if revision.outcome == "reverted":
         history = manager.reservation_revisions(reservation_id=reservation_id).revisions
-        for service in original.version.services.keys() - original.images.keys():
-            if ran := [each.number for each in history if each.number < number and service in read_digests(each)]:
-                original = _go_back(original, read_original(manager, tid, keys, reservation_id, max(ran)), service)
+        for service_id in original.version.services.keys() - original.images.keys():
+            numbers = [past.number for past in history if past.number < number and service_id in read_digests(past)]
+            if numbers:
+                last_running = read_original(manager, tid, keys, reservation_id, max(numbers))
+                original = _revert_service(original, last_running, service_id)
     return original
 
 
-def _go_back(original: Original, earlier: Original, service: int) -> Original:
+def _revert_service(original: Original, earlier: Original, service_id: int) -> Original:
     """Return an app with the earlier version of a service, which its node ran when the signed one had failed."""
     version = original.version
-    fields, options = earlier.version.services[service]
-    names = {entry.get("name") for entry in version.options.values()}
-    needed = {name: condition for name, condition in options.get("depends_on", {}).items() if name in names}
-    containers = [fields if each["workload_id"] == service else each for each in version.data["containers"]]
-    data = version.data | {"containers": containers}
-    version = replace(version, data=data, options=version.options | {service: options | {"depends_on": needed}})
-    images = {**original.images, service: earlier.images[service]}
+    service = earlier.version.services[service_id]
+    names = {options.get("name") for options in version.options.values()}
+    dependencies = service.options.get("depends_on", {})
+    options = service.listed_options
+    options["depends_on"] = {name: condition for name, condition in dependencies.items() if name in names}
+    containers = version.containers | {service_id: service}
+    data = version.data.copy()
+    data["containers"] = [container.fields for container in containers.values()]
+    version = replace(version, data=data, options=version.options | {service_id: options})
+    images = {**original.images, service_id: earlier.images[service_id]}
     return replace(original, version=version, images=images, kept=earlier.kept | original.kept)
 
 
@@ -96,15 +101,14 @@ def find_repository(manager: Manager, keys: Sequence[Key], reservation_id: int, 
         raise NotFound(f"reservation {reservation_id} has no backups", next_step="up --backup STORE")
     revisions = [point.snapshot.revision for point in list_own_points(reply) if point.url == url]
     numbers = [reply.status.revision, *sorted(set(revisions), reverse=True)]
-    if any(each.reverted for each in reply.status.workloads if each.workload_id == backup.workload_id):
+    if any(workload.reverted for workload in reply.status.workloads if workload.workload_id == backup.workload_id):
         numbers.append(numbers.pop(0))  # the new login may be why it has failed
     for number in numbers:
         try:
             original = read_original(manager, reply.reservation.customer_tid, keys, reservation_id, number)
         except NotFound as error:
             raise Unavailable(f"the server no longer has the login of this repository; give --from {url}") from error
-        container = original.version.backup
-        repository = read_repository(container, original.kept, keys) if container else None
+        repository = read_repository(original.version.backup, original.kept, keys)
         if repository and repository.url == url:
             return repository
     raise PermissionDenied(f"this key does not open {url}; {_OLD_KEY}")

@@ -53,9 +53,11 @@ class Repository:
 
     @property
     def destination(self) -> "Destination":
-        """Where it is."""
+        """The store, the server or the bucket that has it."""
         is_store = self.variables.get(REST_USER) == self.name
-        login = {} if is_store else {name: text for name, text in self.variables.items() if name != PASSWORD}
+        login = {}
+        if not is_store:
+            login = {name: text for name, text in self.variables.items() if name != PASSWORD}
         return Destination(self.url.rpartition("/")[0], login, self.certificate, is_store)
 
 
@@ -76,7 +78,9 @@ class Destination:
         """Return the repository with a name. Raise `InputError` if the login for a bucket is missing."""
         if self.url.startswith("s3:") and not self.login:
             raise InputError(f"{self.url} needs a login: set the variables {' and '.join(S3_KEYS)}")
-        login = {REST_USER: name, REST_PASSWORD: credentials.login} if self.is_store else self.login
+        login = self.login
+        if self.is_store:
+            login = {REST_USER: name, REST_PASSWORD: credentials.login}
         return Repository(f"{self.url}/{name}", {**login, PASSWORD: credentials.password}, self.certificate)
 
 

@@ -99,6 +99,7 @@ def _run(repository: Repository, *arguments: str, timeout: int | None = _READ_TI
         try:
             return subprocess.run(command, env=variables, capture_output=True, check=True, timeout=timeout).stdout  # noqa: S603 - no shell
         except (subprocess.CalledProcessError, subprocess.TimeoutExpired) as error:
-            lines = (error.stderr or b"no answer").decode(errors="replace").splitlines()
+            printed: bytes = error.stderr or b"no answer"
+            lines = printed.decode(errors="replace").splitlines()
             reason = next((line for line in lines if "Fatal" in line), lines[0])
             raise Unavailable(f"restic cannot use {repository.url}: {printable(reason)}") from error

@@ -12,8 +12,8 @@ from ...models.manager import Manager
 from ...models.replies import StatusSnapshot
 from ...rules import SOURCE_PREFIX, Restore, with_fields
 from ...signing import Key
-from ..finishing._kept import KEPT, iter_boxes, make_copies, open_copy
-from ..inputs._types import Fields
+from ..finishing._kept import iter_boxes, make_copies, open_copy
+from ..inputs._types import RevisionFields
 from ..revisions._base import Customer, RevisionBase, Version
 from ..revisions._data import add_data_plan
 from ..revisions._edits import copy_current, seal_for
@@ -43,22 +43,30 @@ class _Sealer:
         self._plaintexts[box] = text
         return box
 
-    def add_copies(self, data: Fields) -> Fields:
+    def add_copies(self, data: RevisionFields) -> RevisionFields:
         if self._customer:  # a server that names another key must not learn the secrets
             public_key = self._customer.key.public_key
         else:
             public_key = self._manager.phonebook.get(self._present.reply.reservation.customer_tid).pubkey
-        return data | {KEPT: data.get(KEPT, {}) | make_copies(public_key, self._plaintexts)}
+        copies = data.get("kept", {}) | make_copies(public_key, self._plaintexts)
+        return {**data, "kept": copies}
 
 
 def write_backups(
-    manager: Manager, present: RevisionBase, customer: Customer | None, data: Fields, backups: Backups | None, now: int
-) -> Fields:
+    manager: Manager,
+    present: RevisionBase,
+    customer: Customer | None,
+    data: RevisionFields,
+    backups: Backups | None,
+    now: int,
+) -> RevisionFields:
     """Return the data of a revision with its backups. None turns them off."""
     sealer = _Sealer(manager, present, customer)
-    container = carry_over(present) if backups else None
-    if backups and (container or backups.repository):
-        container = backups.apply(container, sealer.seal)
+    container = None
+    if backups:
+        container = carry_over(present)
+        if container or backups.repository:
+            container = backups.apply(container, sealer.seal)
     return sealer.add_copies(add_to_revision(manager, present, data, container, now))
 
 
@@ -66,10 +74,10 @@ def write_restore(
     manager: Manager,
     present: RevisionBase,
     customer: Customer | None,
-    data: Fields,
+    data: RevisionFields,
     restore: Restore,
     source: Repository | None,
-) -> Fields:
+) -> RevisionFields:
     """Return the data of a revision with a restore. ``source`` opens its repository, if that is another one."""
     container = deepcopy(present.current.backup)
     if container is None:
@@ -84,7 +92,7 @@ def write_restore(
     return sealer.add_copies(add_to_revision(manager, present, data, container, now=0))
 
 
-def retry_services(present: RevisionBase, data: Fields) -> None:
+def retry_services(present: RevisionBase, data: RevisionFields) -> None:
     """Give failed and reverted services a new version in the data of a revision. A node tries each version once."""
     failed = present.unsuccessful() & present.current.services.keys()
     for options in data["options"]:
@@ -105,7 +113,9 @@ def set_backups(manager: Manager, present: RevisionBase, backups: Backups | None
     """Build the revision that turns backups on or changes them, on the server. None turns them off."""
     data = write_backups(manager, present, None, copy_current(present), backups, now)
     change = propose(manager, present, data, (), now)
-    return add_review(manager, change) if backups else change
+    if backups is None:
+        return change
+    return add_review(manager, change)
 
 
 def restore_in_place(
@@ -129,8 +139,8 @@ def restore_in_place(
         message = f"reservation {present.id} waits for the end of a move"
         raise Conflict(message, next_step=f"move {status.replaces} --node NODE")
     restore = Restore(snapshot.snapshot_id, present.next, source.url if source else "", discard_present=discard_present)
-    waiting = present.waiting.restore if present.waiting else None
-    if waiting and waiting != present.current.restore and with_fields(waiting, number=restore.number) == restore:
+    newest = present.newest.restore
+    if newest and newest != present.current.restore and with_fields(newest, number=restore.number) == restore:
         return Change(present)
     is_foreign = source is not None and all(point.url != source.url for point in list_own_points(present.reply))
     data = copy_current(present)
@@ -149,7 +159,7 @@ def restore_in_place(
 
 def _roll_back(
     manager: Manager, present: RevisionBase, customer: Customer | None, snapshot: StatusSnapshot, now: int
-) -> tuple[Fields, list[str]]:
+) -> tuple[RevisionFields, list[str]]:
     """Return the current data with the services that a snapshot was taken of, and warnings."""
     try:
         data, remarks = roll_back_data(manager, present, customer, snapshot.revision, now)
@@ -190,9 +200,9 @@ def restore_from(
 ) -> Change:
     """Build the revision of `restore_in_place` for a snapshot of any reservation or repository."""
     point = source.point
-    container = present.current.backup
+    backup = present.current.backup_options.backup
     is_own = point.reservation_id == present.id
-    is_at_hand = is_own and container is not None and container.options["backup"]["to"] == point.url
+    is_current_repository = is_own and backup is not None and backup.to == point.url
     remarks = []
     if not is_own:
         remarks += compare_folders(present.current, source.original.version)
@@ -203,7 +213,7 @@ def restore_from(
         customer,
         point.snapshot,
         now,
-        source=None if is_at_hand else source.repository,
+        source=None if is_current_repository else source.repository,
         data_only=data_only or not is_own,
         discard_present=discard_present,
     )
@@ -214,9 +224,13 @@ def renew_copies(manager: Manager, present: RevisionBase, old: Key, public_key: 
     """Build the revision that lets a new key read the secrets that the ``old`` one can. It changes no workload."""
     if not present.current.kept:
         return Change(present)
-    if present.waiting or not present.is_own:
-        raise Conflict("a revision waits" if present.waiting else "its text is not signed with that key")
+    if present.waiting:
+        raise Conflict("a revision waits")
+    if not present.is_own:
+        raise Conflict("its text is not signed with that key")
     data = copy_current(present)
-    opened = {box: open_copy(present.current.kept, box, [old]) for box in iter_boxes(data)}
-    copies = make_copies(public_key, {box: text for box, text in opened.items() if text is not None})
-    return propose(manager, present, data | {KEPT: copies}, (), now)
+    opened = {
+        box: open_copy(present.current.kept, box, [old]) for box in iter_boxes(data["containers"], data["options"])
+    }
+    data["kept"] = make_copies(public_key, {box: text for box, text in opened.items() if text is not None})
+    return propose(manager, present, data, (), now)

@@ -107,17 +107,23 @@ def choose_point(points: Sequence[Point], at: str, now: int) -> Point:
 
 def _read_time(text: str, now: int) -> int:
     """Return the last second of a day, a minute or a second in UTC, or a time such as ``2h ago``."""
-    if age := DAY if text == "yesterday" else duration_in(text.removesuffix("ago").strip()):
+    if text == "yesterday":
+        return now - DAY
+    if age := duration_in(text.removesuffix("ago").strip()):
         return now - age
     text = text.removesuffix("utc").strip()
     try:
         start = moment_in(text) or _read_iso_time(text)
     except ValueError as error:
-        reason = error.message if isinstance(error, InputError) else f'"{printable(text)}" is no time and no snapshot'
+        reason = f'"{printable(text)}" is no time and no snapshot'
+        if isinstance(error, InputError):
+            reason = error.message
         raise InputError(f'{reason}; examples: "2026-12-24 18:00", "3h ago", 5f0c2a9e', path="--at") from error
     if ":" not in text:
         return start + DAY - 1
-    return start if re.search(r":\d\d:\d\d", text) else start + 59
+    if re.search(r":\d\d:\d\d", text):
+        return start
+    return start + 59
 
 
 def _read_iso_time(text: str) -> int:

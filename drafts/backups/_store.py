@@ -7,9 +7,10 @@ from typing import NamedTuple
 
 from ...errors import Conflict, NotFound, printable
 from ...models.documents import Reservation
+from ...models.fields import OptionFields, WrittenContainer, WrittenVolume
 from ...models.manager import Manager
 from ...models.replies import Status
-from ...rules import LIVE, STORE_LOGINS, File, list_ended_nodes
+from ...rules import LIVE, STORE_LOGINS, list_ended_nodes
 from ...schema import near_miss
 from .._identity import list_reservations
 from ..inputs._options import WrittenOptions
@@ -64,11 +65,10 @@ class BackupStore(NamedTuple):
     def check_running(self) -> None:
         """Raise `Conflict` unless it can take backups now."""
         self.check_not_ended()
-        workloads = self.status.workloads
-        is_absent = any(each.stopped or each.offline or each.status in ("waiting", "lost") for each in workloads)
-        if is_absent:
-            message = f"the store {self.name} does not run: {self.status.summary}"
-            raise Conflict(message, next_step=f"reservation get {self.reservation.id}")
+        for workload in self.status.workloads:
+            if workload.stopped or workload.offline or workload.status in ("waiting", "lost"):
+                message = f"the store {self.name} does not run: {self.status.summary}"
+                raise Conflict(message, next_step=f"reservation get {self.reservation.id}")
 
     def check_not_ended(self) -> None:
         """Refuse a store that has expired, or has lost its data or its gateway, and say what helps."""
@@ -122,26 +122,39 @@ def find_store_of(manager: Manager, tid: int, url: str) -> BackupStore | None:
 
 def make_store_spec(name: str, size: int, image: str = "") -> Spec:
     """Return the order of a store with ``size`` GiB. Its public name is one that no other customer has."""
-    fields = {
+    fields: WrittenContainer = {
         "flist": image_address(image or STORE_IMAGE, path="--image"),
         "interactive": False,
         "capacity": {"cpu": 1, "memory": 256},
         "environment": {STORE_LOGINS: ""},
         "volumes": [{"volume_id": "data", "mountpoint": "/data"}],
-        "publish": [Publication(name_repository(name), _PORT)],
     }
-    script = File(files(__package__).joinpath("store.sh").read_bytes(), 0o755)
-    options = {"name": "server", "entrypoint": [_PROGRAM], "command": ["serve"], "files": {_PROGRAM: script}}
-    server = WorkloadSpec("containers", 0, fields, options=WrittenOptions({**options, "init": True, "millicores": 250}))
-    volume = WorkloadSpec("volumes", 0, {"size": size}, options=WrittenOptions({"name": "data"}))
+    script = files(__package__).joinpath("store.sh").read_bytes()
+    options: OptionFields = {
+        "name": "server",
+        "entrypoint": [_PROGRAM],
+        "command": ["serve"],
+        "files": {_PROGRAM: {"content": base64.b64encode(script).decode(), "mode": 0o755}},
+        "init": True,
+        "millicores": 250,
+    }
+    publication = Publication(name_repository(name), _PORT)
+    server = WorkloadSpec("containers", 0, dict(fields, publish=[publication]), options=WrittenOptions(dict(options)))
+    volume_fields: WrittenVolume = {"size": size}
+    volume_options: OptionFields = {"name": "data"}
+    volume = WorkloadSpec("volumes", 0, dict(volume_fields), options=WrittenOptions(dict(volume_options)))
     return Spec(workloads=[server, volume], name=name)
 
 
 def resize_store(manager: Manager, store: RevisionBase, size: int, image: str, now: int) -> Change:
     """Build the revision that gives a store ``size`` GiB and another image. What is 0 or empty stays."""
-    server = Edit(image=image_address(image, path="--image") if image else None)
-    sizes = dict.fromkeys(store.current.of("volumes"), size) if size else {}
-    return edit(manager, store, Edits({min(store.current.of("containers")): server}, sizes), now)
+    edits = Edits()
+    if image:
+        server_id = min(store.current.containers)
+        edits.containers[server_id] = Edit(image=image_address(image, path="--image"))
+    if size:
+        edits.sizes = dict.fromkeys(store.current.volumes, size)
+    return edit(manager, store, edits, now)
 
 
 def admit(manager: Manager, store: RevisionBase, repository: Repository, now: int) -> Change:
@@ -164,8 +177,8 @@ def evict(manager: Manager, store: RevisionBase, name: str, now: int) -> Change:
 
 
 def _read_list(store: RevisionBase, variable: str) -> list[str]:
-    text: str = store.current.data["containers"][0]["environment"].get(variable, "")
-    return text.split()
+    server = store.current.data["containers"][0]
+    return server["environment"].get(variable, "").split()
 
 
 def _write_lists(manager: Manager, store: RevisionBase, lists: dict[str, list[str]], now: int) -> Change:

@@ -7,16 +7,16 @@ key, so the dashboard can write one, too. Its label names the original box and t
 import base64
 import zlib
 from collections.abc import Iterable, Iterator, Mapping
-from typing import Any
 
 import msgspec
 from nacl.public import SealedBox
 from nacl.signing import VerifyKey
 
+from ...models.fields import ContainerFields, OptionFields
 from ...rules import Settings, append_field
 from ...signing import Key
+from ..inputs._types import SignedFields
 
-KEPT = "kept"
 Kept = dict[str, str]
 
 _ROOM = Settings().maximum_document_bytes * 9 // 10  # the rest is for signatures and terms
@@ -45,10 +45,11 @@ def open_copy(kept: Kept, box: str, keys: Iterable[Key]) -> str | None:
     return None
 
 
-def select_copies(data: Mapping[str, Any], copies: Kept) -> Kept:
+def select_copies(data: SignedFields, copies: Kept) -> Kept:
     """Return the last copy of each box in some data. Those that would make the reservation too large are left out."""
     labels = {_identify(label): label for label in copies}
-    wanted = {labels[_identify(box)] for box in iter_boxes(data) if _identify(box) in labels}
+    boxes = iter_boxes(data["containers"], data.get("options", ()))
+    wanted = {labels[_identify(box)] for box in boxes if _identify(box) in labels}
     room = _ROOM - 2 * len(msgspec.json.encode(data))  # the server stores the data beside its text
     selected = {}
     for label in sorted(wanted, key=lambda label: (len(copies[label]), label)):
@@ -66,16 +67,16 @@ def drop_known(earlier: Kept, current: Kept) -> Kept:
 
 def append_copies(text: str, copies: Kept) -> str:
     """Add copies to the text of a new reservation, as a dry run has returned it."""
-    return append_field(text, KEPT, select_copies(msgspec.json.decode(text), copies))
+    return append_field(text, "kept", select_copies(msgspec.json.decode(text), copies))
 
 
-def iter_boxes(data: Mapping[str, Any]) -> Iterator[str]:
-    """Yield what is sealed of the containers in some data, whose ``options`` are a list."""
-    for container in data["containers"]:
+def iter_boxes(containers: Iterable[ContainerFields], listed_options: Iterable[OptionFields]) -> Iterator[str]:
+    """Yield what is sealed in some containers and their options."""
+    for container in containers:
         yield from filter(None, container["secret_environment"].values())
-    for options in data.get("options", ()):
-        if options.get("sealed"):
-            yield options["sealed"]
+    for options in listed_options:
+        if box := options.get("sealed"):
+            yield box
 
 
 def _make_label(box: str, public_key: str) -> str:

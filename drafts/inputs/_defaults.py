@@ -23,7 +23,7 @@ SECRET_FIELDS = {"containers": "secret_environment", "zdbs": "password", "kubern
 PROVISIONING = DAY  # the default deadline for the signatures of a reservation, in seconds
 PAYING = 7 * DAY  # the default deadline if it has to be paid, too
 
-_NO_ADDRESS = "0.0.0.0"  # noqa: S104 - nothing listens on it
+NO_ADDRESS = "0.0.0.0"  # noqa: S104 - nothing listens on it
 
 
 def complete(
@@ -141,10 +141,10 @@ def _connect(data: Data, others: Iterable[tuple[str, str]]) -> None:
     taken: set[tuple[str, object]] = {(member.network_id, ip_address(member.ipaddress)) for _, member in _members(data)}
     taken |= {(name, ip_address(address)) for name, address in others}
     for node_id, member in _members(data):
-        if member.ipaddress == _NO_ADDRESS:
+        if member.ipaddress == NO_ADDRESS:
             behind = addresses.get((member.network_id, node_id), iter(()))
             free = (address for address in behind if (member.network_id, address) not in taken)
-            member.ipaddress = str(next(free, _NO_ADDRESS))
+            member.ipaddress = str(next(free, NO_ADDRESS))
 
 
 def _members(data: Data) -> Iterator[tuple[str, Connection | Kubernetes]]:

@@ -1,6 +1,72 @@
-"""The type of the plain data that all steps of a draft work on."""
+"""The types of the plain data that drafts work on. Most of their keys are generated, in `models.fields`.
 
-from typing import Any, TypeAlias
+Readers and placement work on untyped `Fields`, as a customer can write anything. Revisions and backups work on typed
+data. The ``as_`` functions lead from the one to the other: each returns its argument, which the model has accepted.
+"""
+
+from collections.abc import Mapping, Sequence
+from typing import Any, NotRequired, TypeAlias, TypedDict, cast
+
+from ...models.fields import DataFields, HeadingFields, ListedOptions, SiteFields, WrittenContainer, WrittenData
+from ...rules import Site
 
 Fields: TypeAlias = dict[str, Any]
 """A reservation, or a part of one, as plain data."""
+
+
+class DeviceFields(TypedDict):
+    """An entry of the list ``devices``."""
+
+    name: str
+    public_key: str
+    added: int  # Unix time
+
+
+class PriceFields(TypedDict):
+    """An entry of the list ``prices``."""
+
+    farm: int
+    amount: str
+    currency: str
+    account: str
+
+
+class _ExtraFields(HeadingFields, total=False):
+    """The fields that a revision writes beside those of the model, except for its options.
+
+    An edit writes all of them anew but the name. It copies the fields that are not listed here, such as ``grace``.
+    """
+
+    name: str
+    publish: Sequence[Site | SiteFields]
+    devices: list[DeviceFields]
+    prices: list[PriceFields]
+    kept: dict[str, str]  # the customer's copies of sealed values
+    resume: list[int]  # the containers that only a move has stopped
+
+
+class SignedFields(DataFields, _ExtraFields):
+    """The content of a signed text. It leaves out the lists beside the model that are empty."""
+
+    options: NotRequired[list[ListedOptions]]
+
+
+class RevisionFields(DataFields, _ExtraFields):
+    """The data of a revision while it is being written."""
+
+    options: list[ListedOptions]
+
+
+def as_signed(data: Fields) -> SignedFields:
+    """Return the data of a reservation that has all the fields of its model."""
+    return cast("SignedFields", data)
+
+
+def as_written(data: Fields) -> WrittenData:
+    """Return the data of a reservation in which any field can be missing."""
+    return cast("WrittenData", data)
+
+
+def as_written_container(container: Mapping[str, object]) -> WrittenContainer:
+    """Return a container in which any field can be missing."""
+    return cast("WrittenContainer", container)

@@ -21,6 +21,7 @@ from nacl.public import PrivateKey
 
 from ...errors import Conflict, InputError
 from ...models.documents import Data, NodeEntry
+from ...models.fields import NetworkFields, PeerFields
 from ...released import with_released
 from ...rules import client_peers, is_endpoint, node_key
 from ...schema import to_dict
@@ -78,7 +79,7 @@ class _Peer(NamedTuple):
         has_keys = bool(self.public_key and other.public_key)
         return has_keys and bool(self.endpoint_for(other) or other.endpoint_for(self))
 
-    def peers(self, members: Sequence[_Peer], hub: _Peer | None) -> list[dict[str, Any]]:
+    def peers(self, members: Sequence[_Peer], hub: _Peer | None) -> list[PeerFields]:
         """Return its peers as the model has them. Members that it cannot reach are routed through the hub."""
         far = [
             each for each in members if each is not self and not each.is_peer_of(self) and hub and each.is_peer_of(hub)
@@ -184,7 +185,7 @@ def entrance_of(network: Mapping[str, Any], node_of: NodeOf) -> tuple[str, bool]
     return (f"{hub.ipv4 or hub.ipv6}:{hub.port}", _is_local(hub.ipv4 or hub.ipv6)) if hub else ("", False)
 
 
-def add_peer(network: dict[str, Any], public_key: str, node_of: NodeOf) -> None:
+def add_peer(network: NetworkFields, public_key: str, node_of: NodeOf) -> None:
     """Make a device a peer of the nodes that it reaches, and route the other nodes to it through the hub."""
     members = _existing_peers(network, node_of)
     hub = _hub_of(members)

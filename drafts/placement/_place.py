@@ -8,6 +8,7 @@ from typing import NamedTuple
 
 from ...errors import InputError, NotFound, Unavailable
 from ...models.documents import Data
+from ...models.fields import DataFields
 from ...models.manager import Manager
 from ...models.replies import FoundNode
 from ..inputs._requirements import Part, Requirements
@@ -79,7 +80,7 @@ def choose_node(manager: Manager, spec: Spec, model: Data, requirements: Require
     return placement.node
 
 
-def members_in(whole: Fields) -> list[str]:
+def members_in(whole: DataFields) -> list[str]:
     """Return the ids of the nodes in the networks of completed data."""
     return [each["node_id"] for network in whole["networks"] for each in network["network_resources"]]
 

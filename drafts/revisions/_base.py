@@ -9,15 +9,16 @@ from typing import Any, NamedTuple, Self
 import msgspec
 
 from ...models.documents import Data
+from ...models.fields import DataFields, ListedOptions, WrittenData
 from ...models.manager import Manager
 from ...models.replies import ReservationWithStatus, Revision
 from ...rules import (
     OPEN,
     Restore,
     Site,
+    WorkloadOptions,
     digest_of,
     iter_network_members,
-    options_in,
     parse_extras,
     parse_gwid,
     read_kept,
@@ -25,10 +26,11 @@ from ...rules import (
 from ...schema import to_dict
 from ...signing import Key, verify
 from ..finishing._secret_digests import Entry
-from ..inputs._defaults import DATA_MODEL, KINDS
+from ..inputs._defaults import DATA, DATA_MODEL, KINDS, complete
 from ..inputs._site_syntax import tcp_ports_in
-from ..inputs._types import Fields
+from ..inputs._types import SignedFields, as_signed, as_written_container
 from ._devices import Device, devices_in
+from ._entries import ContainerEntry, TypedEntry, VolumeEntry, Workload
 
 
 class Customer(NamedTuple):
@@ -56,8 +58,8 @@ class Version:
 
     number: int
     text: str
-    data: Fields  # the fields of the model
-    options: dict[int, Fields]  # by workload id
+    data: DataFields
+    options: dict[int, ListedOptions]  # by workload id
     name: str = ""
     delete_data: tuple[int, ...] = ()
     sites: tuple[Site, ...] = ()
@@ -67,34 +69,65 @@ class Version:
     def read(cls, manager: Manager, text: str, number: int = 0) -> Self:
         """Parse signed JSON."""
         extras = parse_extras(text)
-        options = {each.workload_id: msgspec.to_builtins(each) for each in extras.options}
-        deleted = extras.heading.delete_data if extras.heading else ()
         data = data_in(manager, text)
-        beside = extras.name, deleted, extras.sites, devices_in(data, text)
-        return cls(number, text, to_dict(data), options, *beside)
+        return cls(
+            number=number,
+            text=text,
+            data=as_signed(to_dict(data)),
+            options={options.workload_id: msgspec.to_builtins(options) for options in extras.options},
+            name=extras.name,
+            delete_data=extras.heading.delete_data if extras.heading else (),
+            sites=extras.sites,
+            devices=devices_in(data, text),
+        )
+
+    def get_options(self, workload_id: int) -> ListedOptions:
+        """Return the options of a workload. If it has none, they consist of its id."""
+        return self.options.get(workload_id, ListedOptions(workload_id=workload_id))
 
     def of(self, kind: str) -> dict[int, Entry]:
-        """Return the workloads of a list by id. Each has options, if only its ``workload_id``."""
-        entries = {}
-        for fields in self.data[kind]:
-            number = fields["workload_id"]
-            entries[number] = Entry(fields, self.options.get(number, {"workload_id": number}))
-        return entries
+        """Return the workloads of any list by id. For typed keys, use `containers` and `volumes`."""
+        lists: Mapping[str, Any] = self.data
+        return {**self._index_workloads(lists[kind])}
+
+    def _index_workloads(self, workloads: list[Workload]) -> dict[int, TypedEntry[Workload]]:
+        entries = [TypedEntry(fields, self.get_options(fields["workload_id"])) for fields in workloads]
+        return {entry.id: entry for entry in entries}
 
     @property
-    def services(self) -> dict[int, Entry]:
+    def containers(self) -> dict[int, ContainerEntry]:
+        """Its containers by id."""
+        return self._index_workloads(self.data["containers"])
+
+    @property
+    def volumes(self) -> dict[int, VolumeEntry]:
+        """Its volumes by id."""
+        return self._index_workloads(self.data["volumes"])
+
+    @property
+    def services(self) -> dict[int, ContainerEntry]:
         """Its containers by id, without the one that takes its backups."""
-        return {number: entry for number, entry in self.of("containers").items() if "backup" not in entry.options}
+        return {container.id: container for container in self.containers.values() if "backup" not in container.options}
 
     @property
-    def backup(self) -> Entry | None:
+    def backup(self) -> ContainerEntry | None:
         """The container that takes its backups, if it has one."""
-        return next((entry for entry in self.of("containers").values() if "backup" in entry.options), None)
+        for container in self.containers.values():
+            if "backup" in container.options:
+                return container
+        return None
+
+    @property
+    def backup_options(self) -> WorkloadOptions:
+        """The options of the container that takes its backups, with their defaults. Without one, all are defaults."""
+        if self.backup is None:
+            return WorkloadOptions()
+        return msgspec.convert(self.backup.options, WorkloadOptions)
 
     @property
     def restore(self) -> Restore | None:
         """The last restore that was asked for, if it still names one."""
-        return options_in({"options": self.backup.options}).restore if self.backup else None
+        return self.backup_options.restore
 
     @property
     def stopped(self) -> set[int]:
@@ -109,8 +142,11 @@ class Version:
     def orders(self) -> dict[int, object]:
         """Return a form to compare with another version: the workloads by id, and all other fields under 0."""
         others = {name: value for name, value in self.data.items() if name not in KINDS}
-        found: dict[int, object] = {0: (others, frozenset(self.sites))}
-        return found | {number: each.orders() for kind in KINDS for number, each in self.of(kind).items()}
+        orders: dict[int, object] = {0: (others, frozenset(self.sites))}
+        for kind in KINDS:
+            for workload_id, workload in self.of(kind).items():
+                orders[workload_id] = workload.orders()
+        return orders
 
 
 @dataclass(frozen=True)
@@ -141,36 +177,45 @@ class RevisionBase:
         """Whether it is in deploy, the only state in which it can change."""
         return str(self.reply.reservation.next_action) == "deploy"
 
+    @property
+    def newest(self) -> Version:
+        """The pending revision if there is one, or else the current one."""
+        return self.waiting or self.current
+
     def latest(self, kind: str) -> dict[int, Entry]:
         """Return the workloads of a list by id. The pending revision wins over the current one."""
-        return self.current.of(kind) | (self.waiting.of(kind) if self.waiting else {})
+        return self.current.of(kind) | self.newest.of(kind)
 
     def latest_sites(self) -> list[Site]:
         """Return the public names of the containers in `latest`."""
         if not self.waiting:
             return [*self.current.sites]
-        names = {each.name for each in self.waiting.sites}
-        staying = self.waiting.of("containers")
-        earlier = (each for each in self.current.sites if each.workload_id not in staying and each.name not in names)
+        names = {site.name for site in self.waiting.sites}
+        containers = self.waiting.containers
+        earlier = [site for site in self.current.sites if site.workload_id not in containers and site.name not in names]
         return [*self.waiting.sites, *earlier]
 
-    def ports_of(self, container: Mapping[str, Any]) -> tuple[int, ...]:
+    def ports_of(self, container: Mapping[str, object]) -> tuple[int, ...]:
         """Return a running container's HTTP ports, or else all its TCP ports; none if its image changes."""
-        old = self.current.of("containers").get(container["workload_id"])
-        for each in self.reply.status.workloads if old and old.fields["flist"] == container.get("flist") else ():
-            if parse_gwid(each.workload_id).workload_id == container["workload_id"]:
-                return tuple(each.http_ports) or tcp_ports_in(each.ports)
+        written = as_written_container(container)
+        running = self.current.containers.get(written.get("workload_id") or 0)
+        if running is None or running.fields["flist"] != written.get("flist"):
+            return ()
+        for workload in self.reply.status.workloads:
+            if parse_gwid(workload.workload_id).workload_id == running.id:
+                return tuple(workload.http_ports) or tcp_ports_in(workload.ports)
         return ()
 
     def versions_of(self, number: int) -> list[Entry]:
         """Return the versions of a container, the latest first."""
-        lists = (each.of("containers") for each in (self.waiting, self.current) if each)
-        return [each[number] for each in lists if number in each]
+        lists = [version.containers for version in (self.waiting, self.current) if version]
+        return [containers[number] for containers in lists if number in containers]
 
     def unsuccessful(self) -> set[int]:
         """Return the ids of the workloads that failed or were reverted."""
-        statuses = (each for each in self.reply.status.workloads if each.status == "error" or each.reverted)
-        return {parse_gwid(each.workload_id).workload_id for each in statuses}
+        workloads = self.reply.status.workloads
+        failures = [workload for workload in workloads if workload.status == "error" or workload.reverted]
+        return {parse_gwid(workload.workload_id).workload_id for workload in failures}
 
 
 def read_present(manager: Manager, reservation_id: int, customer: Customer | None) -> RevisionBase:
@@ -183,13 +228,26 @@ def read_present(manager: Manager, reservation_id: int, customer: Customer | Non
     revisions = [*history.revisions]
     if reply.status.waiting:
         revisions += manager.reservation_revisions(reservation_id=reservation_id, number=reply.status.waiting).revisions
-    current, *waiting = (Version.read(manager, each.json, each.number) for each in revisions)
-    addresses = partial(_addresses, manager, reply, current)
+    current, *waiting = (Version.read(manager, revision.json, revision.number) for revision in revisions)
     is_deployed = str(reply.reservation.next_action) == "deploy"
     signed = [revision for revision in revisions if revision.signature or is_deployed]
     is_own = customer is None or all(is_signed_by(customer, reservation_id, revision) for revision in signed)
-    numbers = history.next, digest_of(revisions[0].json), history.last_id
-    return RevisionBase(reply, current, next(iter(waiting), None), *numbers, addresses, is_own)
+    return RevisionBase(
+        reply=reply,
+        current=current,
+        waiting=waiting[0] if waiting else None,
+        next=history.next,
+        base=digest_of(current.text),
+        last_id=history.last_id,
+        read_addresses=partial(_read_addresses, manager, reply, current),
+        is_own=is_own,
+    )
+
+
+def complete_data(manager: Manager, present: RevisionBase, written: WrittenData, now: int) -> SignedFields:
+    """Return the data of a revision with all defaults, and with a free address for each container that has none."""
+    reservation = complete(manager.registry, {DATA: written}, now, present.addresses)
+    return as_signed(reservation[DATA])
 
 
 def is_signed_by(customer: Customer, reservation_id: int, revision: Revision) -> bool:
@@ -207,19 +265,15 @@ def is_signed_by(customer: Customer, reservation_id: int, revision: Revision) ->
     return bool(form)
 
 
-def _addresses(manager: Manager, reply: ReservationWithStatus, current: Version) -> Iterator[tuple[str, str]]:
+def _read_addresses(manager: Manager, reply: ReservationWithStatus, current: Version) -> Iterator[tuple[str, str]]:
     tid = reply.reservation.customer_tid
     for reservation in manager.reservation_list(customer_tid=tid, state=list(OPEN), current=True).reservations:
-        yield from (
-            (member.network_id, member.ipaddress) for member in iter_network_members(reservation.data_reservation)
-        )
-    connections = (
-        connection for container in current.data["containers"] for connection in container["network_connection"]
-    )
-    networks = {connection["network_id"] for connection in connections} | {
-        network["name"] for network in current.data["networks"]
-    }
-    pending = (
-        workload.address for workload in reply.status.workloads if workload.status == "pending" and workload.address
-    )
-    yield from ((network, address) for address in pending for network in networks)
+        for member in iter_network_members(reservation.data_reservation):
+            yield member.network_id, member.ipaddress
+    network_names = {network["name"] for network in current.data["networks"]}
+    for container in current.data["containers"]:
+        network_names.update(connection["network_id"] for connection in container["network_connection"])
+    for workload in reply.status.workloads:
+        if workload.status == "pending" and workload.address:
+            for network_name in network_names:
+                yield network_name, workload.address

@@ -1,8 +1,7 @@
-"""Adds to a change what it does to data, and refuses one that hides data without the customer's word."""
+"""Adds to a change what it does to data, and refuses one that hides data without the customer's consent."""
 
 from collections.abc import Callable, Collection, Iterable, Mapping
 from dataclasses import replace
-from typing import Any
 
 from ...errors import Conflict, InputError, printable
 from ...models.manager import Manager
@@ -22,7 +21,7 @@ from ._propose import Change
 
 HIDE_DATA = "--hide-data"
 
-FindFolders = Callable[[Mapping[str, Any]], Collection[str] | None]
+FindFolders = Callable[[Mapping[str, object]], Collection[str] | None]
 """Returns the ``VOLUME`` folders of a container's image; None if they are not known."""
 
 
@@ -46,8 +45,8 @@ def _limit_to_node(manager: Manager, revising: Revising, folder: DataChange) -> 
         return folder
     old = next(ref for ref in revising.before if ref.workload_id == folder.workload_id)
     new = next(ref for ref in revising.after if ref.workload_id == folder.workload_id)
-    kept = next(each for each in revising.list_containers() if each.old is old).report.image_volumes
-    if folder.path in kept and folder.path in revising.list_mounts(new):
+    report = next(container.report for container in revising.list_containers() if container.old is old)
+    if folder.path in report.image_volumes and folder.path in revising.list_mounts(new):
         return folder
     if "mounts" in features_of(manager, new.container.node_id):
         return folder
@@ -62,9 +61,9 @@ def check_hidden_data(change: Change, agreed: Iterable[str]) -> None:
         Conflict: she has not agreed for all.
     """
     present = change.present
-    containers = present.current.of("containers")
+    containers = present.current.containers
     known = {f"{present.id}-{number}": number for number in containers}
-    known |= {entry.options["name"].lower(): number for number, entry in containers.items() if "name" in entry.options}
+    known |= {container.name.lower(): container.id for container in containers.values() if container.name}
     ids = set()
     for text in agreed:
         if text.strip().lower() not in known:

@@ -10,12 +10,14 @@ from dataclasses import dataclass, field
 from math import ceil
 
 from ...errors import Conflict, InputError, NotFound
+from ...models.fields import OptionFields
 from ...models.manager import Manager
 from ...rules import MAX_DEVICE_NAME, Site, registry_of
-from ..finishing._kept import KEPT, Kept
+from ..finishing._kept import Kept
 from ..finishing._secret_digests import Entry, has_unknown_box
+from ..inputs._defaults import names_in
 from ..inputs._site_syntax import Publication
-from ..inputs._types import Fields
+from ..inputs._types import RevisionFields, SignedFields, as_signed
 from ..placement._gateways import Gateways
 from ..placement._network import add_peer, entrance_of, sealed
 from ..placement._place import members_in
@@ -23,11 +25,11 @@ from ..placement._sites import Defaults, publish
 from ._base import RevisionBase
 from ._data import add_data_plan
 from ._devices import Device, remove_peer
+from ._entries import ContainerEntry, TypedEntry, as_container, ensure_options
 from ._mounts import add_volume, move_mounts
 from ._propose import Change, propose, with_devices
 
-RESUME = "resume"
-_REWRITTEN = {RESUME, "options", "publish", "devices", KEPT, "prices", "revision", "base", "issued", "delete_data"}
+_REWRITTEN = SignedFields.__optional_keys__ - {"name"}
 """The fields outside the model that each revision writes again."""
 _FIXED_NETWORK = "the network of this app, which cannot get another machine"
 
@@ -65,120 +67,151 @@ def edit(manager: Manager, present: RevisionBase, edits: Edits, now: int) -> Cha
     Raises:
         InputError: with the path of each invalid field, or the location of an invalid public name.
     """
-    data = _unchanged(present)
-    options = {each["workload_id"]: each for each in data["options"]}
-    for position, container in enumerate(data["containers"]):
-        if own := edits.containers.get(number := container["workload_id"]):
-            entry = Entry(container, options.setdefault(number, {"workload_id": number}))
-            _check_login(entry, own, f"data_reservation.containers[{position}].flist")
-            _apply(entry, own)
+    data = _copy_without_sites(present)
+    for position, fields in enumerate(data["containers"]):
+        if changes := edits.containers.get(fields["workload_id"]):
+            container = TypedEntry(fields, ensure_options(data, fields["workload_id"]))
+            _check_login(container, changes, f"data_reservation.containers[{position}].flist")
+            _edit_container(container, changes)
     for volume in data["volumes"]:
         volume["size"] = edits.sizes.get(volume["workload_id"], volume["size"])
-    data["options"] = [*options.values()]
-    for container in data["containers"]:
-        for mountpoint, size in edits.containers.get(container["workload_id"], Edit()).new_volumes.items():
-            add_volume(manager, present, data, container, mountpoint, size)
-    data[KEPT] = edits.kept
-    change = propose(manager, present, data | _listed(_sites(manager, present, edits)), (), now)
-    if any(own.moved_mounts or own.new_volumes for own in edits.containers.values()):
+    for fields in data["containers"]:
+        changes = edits.containers.get(fields["workload_id"], Edit())
+        for mountpoint, size in changes.new_volumes.items():
+            add_volume(manager, present, data, fields, mountpoint, size)
+    data["kept"] = edits.kept
+    if sites := _edit_sites(manager, present, edits):
+        data["publish"] = sites
+    change = propose(manager, present, data, (), now)
+    if any(changes.moved_mounts or changes.new_volumes for changes in edits.containers.values()):
         return add_data_plan(manager, change, lambda _container: None, is_from_file=False)
     return change
 
 
 def seal_for(manager: Manager, container: Entry, text: str) -> str:
     """Seal a secret to the node of a container."""
-    if hidden := sealed(manager.directory.get_node(container.fields["node_id"]), text):
-        return hidden
+    node = manager.directory.get_node(as_container(container).fields["node_id"])
+    if box := sealed(node, text):
+        return box
     raise InputError("no password can be sealed, as no key of its machine is known")
 
 
 def may_be_sealed(container: Entry, option: str) -> bool:
     """Return whether an option may be among a container's sealed ones. Without digests, only the node knows."""
-    return has_unknown_box(container) or ("sealed" in container.options and option in container.digests)
+    return has_unknown_box(container) or ("sealed" in as_container(container).options and option in container.digests)
 
 
-def copy_current(present: RevisionBase) -> Fields:
+def copy_current(present: RevisionBase) -> RevisionFields:
     """Return the data of a revision that changes nothing."""
-    return _unchanged(present) | _listed(present.current.sites)
+    data = _copy_without_sites(present)
+    if present.current.sites:
+        data["publish"] = present.current.sites
+    return data
 
 
-def _unchanged(present: RevisionBase) -> Fields:
+def _copy_without_sites(present: RevisionBase) -> RevisionFields:
     """Return a copy of the current data, with any extra fields that the customer's program put into the JSON."""
     current = present.current
-    others = {name: value for name, value in json.loads(current.text).items() if name not in _REWRITTEN}
-    return deepcopy(others | current.data | {"options": [*current.options.values()]})
+    signed = as_signed({name: value for name, value in json.loads(current.text).items() if name not in _REWRITTEN})
+    data: RevisionFields = {**signed, **current.data, "options": list(current.options.values())}
+    return deepcopy(data)
 
 
-def _listed(sites: Sequence[Site]) -> Fields:
-    return {"publish": [*sites]} if sites else {}
-
-
-def _check_login(container: Entry, own: Edit, path: str) -> None:
+def _check_login(container: ContainerEntry, changes: Edit, path: str) -> None:
     """Refuse an image from another registry, because the node would send the sealed login there."""
     registry = registry_of(container.fields["flist"])
-    if own.image and registry_of(own.image) != registry and may_be_sealed(container, "registry_login"):
-        reason = f"it may have a sealed login for {registry}, which {registry_of(own.image)} must not get"
+    if changes.image and registry_of(changes.image) != registry and may_be_sealed(container, "registry_login"):
+        reason = f"it may have a sealed login for {registry}, which {registry_of(changes.image)} must not get"
         raise InputError(f"{reason}; use an image of {registry}, or change it with its file", path=path)
 
 
-def _apply(container: Entry, own: Edit) -> None:
-    fields, options = container
-    if own.image is not None:
-        fields["flist"] = own.image
-    if own.millicores is not None:
-        fields["capacity"]["cpu"] = ceil(own.millicores / 1000)
-        _set(options, "millicores", own.millicores if own.millicores % 1000 else 0)
-    if own.memory is not None:
-        fields["capacity"]["memory"] = own.memory
-    if own.command is not None:
-        _set(options, "command", [*own.command])
-    if own.stopped is not None:
-        _set(options, "stopped", own.stopped)
-    if own.is_new_attempt:
-        options["attempt"] = options.get("attempt", 0) + 1
-    if own.pulls_again:
-        options["pull"] = options.get("pull", 0) + 1
-    move_mounts(container, own.moved_mounts)
-    if own.environment is not None:
-        fields["environment"] = {**own.environment}
-    if own.secret_environment is not None:  # a digest must not outlive its value, or `up` would take it for its own
-        before = fields["secret_environment"]
-        fields["secret_environment"] = {**own.secret_environment}
-        gone = {f"environment.{name}" for name, text in before.items() if own.secret_environment.get(name) != text}
-        _set(options, "secrets", {label: each for label, each in container.digests.items() if label not in gone})
+def _edit_container(container: ContainerEntry, changes: Edit) -> None:
+    fields = container.fields
+    if changes.image is not None:
+        fields["flist"] = changes.image
+    if changes.millicores is not None:
+        _set_millicores(container, changes.millicores)
+    if changes.memory is not None:
+        fields["capacity"]["memory"] = changes.memory
+    _edit_options(container.options, changes)
+    move_mounts(container, changes.moved_mounts)
+    if changes.environment is not None:
+        fields["environment"] = dict(changes.environment)
+    if changes.secret_environment is not None:
+        _replace_secrets(container, changes.secret_environment)
 
 
-def _set(options: Fields, name: str, value: object) -> None:
-    if value:
-        options[name] = value
+def _set_millicores(container: ContainerEntry, millicores: int) -> None:
+    """Set the whole cores of a container. Only a fraction of a core needs the option."""
+    container.fields["capacity"]["cpu"] = ceil(millicores / 1000)
+    if millicores % 1000:
+        container.options["millicores"] = millicores
     else:
-        options.pop(name, None)
+        container.options.pop("millicores", None)
 
 
-def _sites(manager: Manager, present: RevisionBase, edits: Edits) -> list[Site]:
+def _edit_options(options: OptionFields, changes: Edit) -> None:
+    """Change the command and the state of a container. An option that gets its default is removed."""
+    if changes.command:
+        options["command"] = list(changes.command)
+    elif changes.command is not None:
+        options.pop("command", None)
+    if changes.stopped:
+        options["stopped"] = True
+    elif changes.stopped is not None:
+        options.pop("stopped", None)
+    if changes.is_new_attempt:
+        options["attempt"] = options.get("attempt", 0) + 1
+    if changes.pulls_again:
+        options["pull"] = options.get("pull", 0) + 1
+
+
+def _replace_secrets(container: ContainerEntry, boxes: Mapping[str, str]) -> None:
+    """Replace the sealed variables. Remove the digests of old values, or `up` would take the new ones for those."""
+    old_boxes = container.fields["secret_environment"]
+    container.fields["secret_environment"] = dict(boxes)
+    stale_labels = {f"environment.{name}" for name, box in old_boxes.items() if boxes.get(name) != box}
+    digests = {label: digest for label, digest in container.digests.items() if label not in stale_labels}
+    if digests:
+        container.options["secrets"] = digests
+    else:
+        container.options.pop("secrets", None)
+
+
+def _edit_sites(manager: Manager, present: RevisionBase, edits: Edits) -> list[Site]:
     """Return the public names after some edits. An existing name keeps its gateway."""
-    wanted = {number: each.publish for number, each in edits.containers.items() if each.publish is not None}
-    kept = [each for each in present.current.sites if each.workload_id not in wanted]
-    containers = list[Fields]()
-    for number, names in wanted.items():
-        left = [each for each in present.current.sites if each.workload_id == number]
-        new = []
-        for name in names:
-            if site := next((each for each in left if each.name == name.name), None):
-                left.remove(site)
-                kept.append(Site(site.name, name.port or site.port, number, site.node_id))
+    wanted = {number: changes.publish for number, changes in edits.containers.items() if changes.publish is not None}
+    sites = [site for site in present.current.sites if site.workload_id not in wanted]
+    new_names = dict[int, list[Publication]]()
+    for workload_id, publications in wanted.items():
+        old_sites = [site for site in present.current.sites if site.workload_id == workload_id]
+        for publication in publications:
+            old_site = next((site for site in old_sites if site.name == publication.name), None)
+            if old_site:
+                old_sites.remove(old_site)
+                sites.append(Site(old_site.name, publication.port or old_site.port, workload_id, old_site.node_id))
             else:
-                new.append(name)
-        containers.append({**present.current.of("containers")[number].fields, "publish": new})
-    if any(each["publish"] for each in containers):
-        gateways = Gateways(manager, members_in(present.current.data), "", _FIXED_NETWORK)
-        publish(containers, gateways, Defaults(present.current.name, present.ports_of))
-        for container in containers:
-            for each in container.get("publish", ()):
-                if any(site.name == each.name for site in kept):
-                    raise InputError.of([each.problem(f"this app has {each.name} already; choose another address")])
-                kept.append(Site(each.name, each.port, container["workload_id"], each.gateway))
-    return kept
+                new_names.setdefault(workload_id, []).append(publication)
+    for workload_id, publication in _resolve_names(manager, present, new_names):
+        if any(site.name == publication.name for site in sites):
+            message = f"this app has {publication.name} already; choose another address"
+            raise InputError.of([publication.problem(message)])
+        sites.append(Site(publication.name, publication.port, workload_id, publication.gateway))
+    return sites
+
+
+def _resolve_names(
+    manager: Manager, present: RevisionBase, names: Mapping[int, list[Publication]]
+) -> list[tuple[int, Publication]]:
+    """Give new public names their host names, ports and gateways. Return each with the id of its container."""
+    if not names:
+        return []
+    current = present.current
+    workload_ids = list(names)
+    containers = [dict(current.containers[number].fields, publish=names[number]) for number in workload_ids]
+    gateways = Gateways(manager, members_in(current.data), "", _FIXED_NETWORK)
+    publish(containers, gateways, Defaults(current.name, present.ports_of))
+    return [(workload_ids[index], publication) for index, publication in names_in({"containers": containers})]
 
 
 def entrance(manager: Manager, present: RevisionBase) -> tuple[int, str]:
@@ -204,29 +237,30 @@ def add_device(manager: Manager, present: RevisionBase, name: str, public_key: s
         Conflict: no device can reach the network, or it has no free address.
     """
     name = " ".join(name.split())
-    known = (present.waiting or present.current).devices
+    devices = present.newest.devices
     if not 0 < len(name) <= MAX_DEVICE_NAME:
         raise InputError(f"give the device a name of up to {MAX_DEVICE_NAME} letters, such as Phone", path="name")
-    if any(each.name.casefold() == name.casefold() for each in known):
+    if any(device.name.casefold() == name.casefold() for device in devices):
         raise InputError("another device has this name; choose a new one, or remove that device first", path="name")
     if not public_key:  # the server checks its form
         raise InputError("the device has no key; send the form again, with JavaScript on", path="public_key")
-    if any(each.public_key == public_key for each in (*known, *present.current.devices)):
+    if any(device.public_key == public_key for device in (*devices, *present.current.devices)):
         raise InputError("this device is added already", path="public_key")
-    number = entrance(manager, present)[0]
+    network_id, _ = entrance(manager, present)
     data = with_devices(present, copy_current(present))
-    network = next(each for each in data["networks"] if each["workload_id"] == number)
+    network = next(network for network in data["networks"] if network["workload_id"] == network_id)
     add_peer(network, public_key, manager.directory.get_node)
-    data["devices"].append(Device(public_key, "", (), name, now).as_dict())
+    data.setdefault("devices", []).append(Device(public_key, "", (), name, now).fields)
     return propose(manager, present, data, (), now)
 
 
 def remove_device(manager: Manager, present: RevisionBase, public_key: str, now: int) -> Change:
     """Build the revision that removes a device. Raise `NotFound` if there is no such device."""
-    devices = (*present.current.devices, *(present.waiting.devices if present.waiting else ()))
-    if (device := next((each for each in devices if each.public_key == public_key), None)) is None:
+    devices = (*present.current.devices, *present.newest.devices)
+    device = next((device for device in devices if device.public_key == public_key), None)
+    if device is None:
         raise NotFound("this app has no such device")
     data = with_devices(present, copy_current(present))
     remove_peer(data["networks"], device)
-    data["devices"] = [each for each in data["devices"] if each["public_key"] != public_key]
+    data["devices"] = [entry for entry in data.get("devices", []) if entry["public_key"] != public_key]
     return propose(manager, present, data, (), now)

@@ -1,15 +1,15 @@
 """Moves the volumes of a container to other folders, and gives it new ones. Its node moves the data."""
 
 from collections.abc import Mapping
-from itertools import chain, count
 
+from ...models.fields import ContainerFields
 from ...models.manager import Manager
 from ...rules import Resources, format_gwid, list_folders_without_volume, report_of
-from ..finishing._secret_digests import Entry
 from ..inputs._requirements import Part
-from ..inputs._types import Fields
+from ..inputs._types import RevisionFields
 from ..placement._nodes import place_on
 from ._base import RevisionBase
+from ._entries import ContainerEntry, find_free_name, list_names
 
 
 def list_bare_folders(present: RevisionBase, number: int) -> list[str]:
@@ -22,29 +22,33 @@ def list_bare_folders(present: RevisionBase, number: int) -> list[str]:
     return []
 
 
-def move_mounts(container: Entry, moves: Mapping[str, str]) -> None:
+def move_mounts(container: ContainerEntry, moves: Mapping[str, str]) -> None:
     """Replace some mount points by others. A read-only one stays so."""
     for mount in container.fields["volumes"]:
         mount["mountpoint"] = moves.get(mount["mountpoint"], mount["mountpoint"])
-    if "read_only" in container.options:
-        container.options["read_only"] = [moves.get(path, path) for path in container.options["read_only"]]
+    if read_only := container.options.get("read_only"):
+        container.options["read_only"] = [moves.get(path, path) for path in read_only]
 
 
 def add_volume(
-    manager: Manager, present: RevisionBase, data: Fields, container: Fields, mountpoint: str, size: int
+    manager: Manager,
+    present: RevisionBase,
+    data: RevisionFields,
+    container: ContainerFields,
+    mountpoint: str,
+    size: int,
 ) -> None:
     """Add a volume of ``size`` GiB to the data of a revision, and mount it in one of its containers."""
-    number = max([present.last_id, *(volume["workload_id"] for volume in data["volumes"])]) + 1
+    volume_id = max([present.last_id, *(volume["workload_id"] for volume in data["volumes"])]) + 1
     node_id = container["node_id"]
+    disk_type = choose_disk_type(manager, node_id, size)
+    taken_names = {name for options in data["options"] for name in list_names(options)}
+    data["volumes"].append({"workload_id": volume_id, "node_id": node_id, "size": size, "type": disk_type})
+    data["options"].append({"workload_id": volume_id, "name": find_free_name("data", taken_names)})
+    container["volumes"].append({"volume_id": f"-{volume_id}", "mountpoint": mountpoint})
+
+
+def choose_disk_type(manager: Manager, node_id: str, size: int) -> str:
+    """Return the kind of disk on which a node has room for a new volume of ``size`` GiB."""
     (disk_type,) = place_on(manager, node_id, Part(Resources(), frozenset(), disks=(size,))).types
-    data["volumes"].append({"workload_id": number, "node_id": node_id, "size": size, "type": disk_type})
-    container["volumes"].append({"volume_id": f"-{number}", "mountpoint": mountpoint})
-    data["options"].append({"workload_id": number, "name": _find_free_name(data)})
-
-
-def _find_free_name(data: Fields) -> str:
-    taken = set[str]()
-    for options in data["options"]:
-        taken.update(name.lower() for name in (options.get("name", ""), *options.get("aliases", ())))
-    names = chain(["data"], (f"data-{number}" for number in count(2)))
-    return next(name for name in names if name not in taken)
+    return disk_type

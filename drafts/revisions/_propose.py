@@ -1,25 +1,26 @@
 """Writes the next revision of a reservation, and gets its plan from a dry run (``docs/changing.md``)."""
 
 import json
-from collections.abc import Collection, Iterable, Iterator
+from collections.abc import Collection, Iterable, Iterator, Mapping
 from copy import deepcopy
 from dataclasses import dataclass, field, replace
 
 import msgspec
 
 from ...errors import Conflict, InputError, Problem, printable
+from ...models.fields import DataFields
 from ...models.manager import Manager
 from ...models.replies import Revision
 from ...rules import DataChange, SiteStatus, format_gwid
 from ...schema import near_miss
 from ...signing import sign
 from ..backups._container import follow_app
-from ..finishing._kept import KEPT, select_copies
+from ..finishing._kept import select_copies
 from ..finishing._node_support import advise_of_old_server
-from ..finishing._secret_digests import Entry
-from ..inputs._types import Fields
+from ..inputs._types import PriceFields, RevisionFields, SignedFields
 from ._base import Customer, RevisionBase, Version
 from ._devices import copy_peer, remove_peer
+from ._entries import VolumeEntry, list_revisable_ids
 
 DELETE_DATA = "--delete-data"
 NOT_OWN = (
@@ -44,8 +45,12 @@ class Change:
     @property
     def awaited(self) -> tuple[int, str]:
         """The number and the JSON of the revision that others may still have to sign; 0 for none."""
-        waiting = self.present.waiting if self.present.is_own else None
-        return (self.present.next, self.text) if self.text else (waiting.number, waiting.text) if waiting else (0, "")
+        if self.text:
+            return self.present.next, self.text
+        waiting = self.present.waiting
+        if waiting and self.present.is_own:
+            return waiting.number, waiting.text
+        return 0, ""
 
     def sign(self, manager: Manager, customer: Customer) -> Revision:
         """Sign it as its customer, send it, and return the reply."""
@@ -62,119 +67,140 @@ class Change:
 
 def label_of(present: RevisionBase, number: int) -> str:
     """Return a workload's label for messages: ``7-2 (db)``."""
-    name = present.current.options.get(number, {}).get("name")
-    return format_gwid(present.id, number) + (f" ({name})" if name else "")
+    gwid = format_gwid(present.id, number)
+    if name := present.current.get_options(number).get("name"):
+        return f"{gwid} ({name})"
+    return gwid
 
 
 def ids_to_delete(present: RevisionBase, texts: Iterable[str], staying: Collection[int]) -> set[int]:
     """Resolve ``7-2``, ``2``, ``7/db`` or ``db`` to the ids of containers and volumes. Refuse those in ``staying``."""
-    workloads = present.current.of("containers") | present.current.of("volumes")
-    known = dict[str, int]()
-    names = list[str]()
-    for number, entry in workloads.items():
-        name = entry.options.get("name", "").lower()
-        if number not in staying:
-            names.append(name or format_gwid(present.id, number))
-        forms = (str(number), format_gwid(present.id, number), f"{present.id}/{number}", name, f"{present.id}/{name}")
-        known |= dict.fromkeys(forms if name else forms[:3], number)
+    ids_by_label = dict[str, int]()
+    deletable_names = list[str]()
+    for workload in (present.current.containers | present.current.volumes).values():
+        name = workload.name.lower()
+        gwid = format_gwid(present.id, workload.id)
+        labels = [str(workload.id), gwid, f"{present.id}/{workload.id}"]
+        if name:
+            labels += [name, f"{present.id}/{name}"]
+        ids_by_label |= dict.fromkeys(labels, workload.id)
+        if workload.id not in staying:
+            deletable_names.append(name or gwid)
     ids = set()
     for text in texts:
-        if (found := known.get(text.strip().lower())) is None:
-            advice = near_miss(text, names) or (f"; these can go: {', '.join(names)}" if names else "")
+        workload_id = ids_by_label.get(text.strip().lower())
+        if workload_id is None:
+            advice = near_miss(text, deletable_names)
+            if deletable_names and not advice:
+                advice = f"; these can go: {', '.join(deletable_names)}"
             raise InputError(f'reservation {present.id} has no volume "{printable(text)}"{advice}', path=DELETE_DATA)
-        if found in staying:
-            raise InputError(f"{label_of(present, found)} is still in use; take it out of the file", path=DELETE_DATA)
-        ids.add(found)
+        if workload_id in staying:
+            message = f"{label_of(present, workload_id)} is still in use; take it out of the file"
+            raise InputError(message, path=DELETE_DATA)
+        ids.add(workload_id)
     return ids
 
 
-def propose(manager: Manager, present: RevisionBase, data: Fields, deleted: Collection[int], now: int) -> Change:
-    """Build the revision for ``data``, whose ``options`` are a list. Volumes that it omits stay, unless ``deleted``.
+def propose(
+    manager: Manager, present: RevisionBase, data: RevisionFields, deleted: Collection[int], now: int
+) -> Change:
+    """Build the revision for ``data``. Volumes that it omits stay, unless they are ``deleted``.
 
     Deleting a volume is postponed while a container may still mount it. Without ``devices``, named devices stay.
     """
-    data = data if "devices" in data else with_devices(present, data)
-    own = {volume["workload_id"] for volume in data["volumes"]}
-    lacking = {number: volume for number, volume in present.current.of("volumes").items() if number not in own}
+    if "devices" not in data:
+        data = with_devices(present, data)
     if present.waiting and present.waiting.delete_data:  # a later run need not repeat --delete-data
-        asked = {*deleted, *present.waiting.delete_data}
-        if _version(manager, _text(present, data, lacking, asked, now)).orders() == present.waiting.orders():
+        repeated = _write_text(present, data, {*deleted, *present.waiting.delete_data}, now)
+        if _orders_the_same(manager, repeated, present.waiting):
             return Change(present)
-    remarks = list(_kept(present, lacking.keys() - deleted))
+    omitted = _find_omitted_volumes(present, data)
+    remarks = [_describe_unused(present, omitted[volume_id]) for volume_id in sorted(omitted.keys() - deleted)]
     if successor_id := present.reply.status.replaced_by:
         remarks.append(f"Warning: reservation {successor_id} has replaced this one, and does not get this change.")
     if not present.is_own:
         remarks.append(NOT_OWN.format(present.id))
     try:
-        return _dry_run(manager, present, _text(present, data, lacking, deleted, now), remarks)
+        return _dry_run(manager, present, _write_text(present, data, deleted, now), remarks)
     except InputError as error:
-        later = sorted(lacking.keys() & deleted)
-        if not later or any(problem.path != DELETE_DATA for problem in error.problems):
+        postponed_ids = omitted.keys() & deleted
+        if not postponed_ids or any(problem.path != DELETE_DATA for problem in error.problems):
             raise
-    change = _dry_run(manager, present, _text(present, data, lacking, {*deleted} - {*later}, now), remarks)
-    return replace(change, postponed=[label_of(present, number) for number in later])
+    change = _dry_run(manager, present, _write_text(present, data, set(deleted) - postponed_ids, now), remarks)
+    return replace(change, postponed=[label_of(present, volume_id) for volume_id in sorted(postponed_ids)])
 
 
-def with_devices(present: RevisionBase, data: Fields) -> Fields:
+def with_devices(present: RevisionBase, data: RevisionFields) -> RevisionFields:
     """Return ``data`` with the named devices of the latest revision, which files cannot describe."""
-    latest = present.waiting or present.current
+    newest = present.newest
     networks = deepcopy(data["networks"])
-    named = [each for each in latest.devices if each.name]
-    staying = {each.public_key for each in latest.devices}
+    named_devices = [device for device in newest.devices if device.name]
+    remaining_keys = {device.public_key for device in newest.devices}
     for device in present.current.devices:
-        if device.name and device.public_key not in staying:
+        if device.name and device.public_key not in remaining_keys:
             remove_peer(networks, device)
-    for device in named:
-        copy_peer(latest.data["networks"], networks, device)
-    return data | {"networks": networks, "devices": [each.as_dict() for each in named]}
+    for device in named_devices:
+        copy_peer(newest.data["networks"], networks, device)
+    return {**data, "networks": networks, "devices": [device.fields for device in named_devices]}
 
 
-def _kept(present: RevisionBase, numbers: Iterable[int]) -> Iterator[str]:
-    for number in sorted(numbers):
-        fields, options = present.current.of("volumes")[number]
-        name = options.get("name") or format_gwid(present.id, number)
-        use = "" if options.get("name") else f"; to use it, give a volume workload_id: {number}"
-        yield (
-            f"Volume {label_of(present, number)} is not used any more. It stays with its data, and its "
-            f"{fields['size']} GiB stay reserved, until you give {DELETE_DATA} {name}{use}."
-        )
+def _find_omitted_volumes(present: RevisionBase, data: DataFields) -> dict[int, VolumeEntry]:
+    """Return the current volumes that the data of a revision does not have, by id."""
+    listed_ids = {volume["workload_id"] for volume in data["volumes"]}
+    return {volume.id: volume for volume in present.current.volumes.values() if volume.id not in listed_ids}
 
 
-def _text(present: RevisionBase, data: Fields, lacking: dict[int, Entry], deleted: Collection[int], now: int) -> Fields:
-    kept = [each for number, each in lacking.items() if number not in deleted]
-    there = {each["workload_id"] for kind in ("containers", "volumes") for each in data[kind]}
-    options = [each for each in (*data.get("options", ()), *(each.options for each in kept)) if len(each) > 1]
-    more = {"options": options, "name": present.current.name, "devices": data["devices"]}
-    more["delete_data"] = sorted({*deleted} - there)
-    text = {
-        **{name: value for name, value in data.items() if name not in ("options", "devices", KEPT)},
-        "volumes": [*data["volumes"], *(each.fields for each in kept)],
-        **{name: value for name, value in more.items() if value},
-        "revision": present.next,
-        "base": present.base,
-        "issued": now,
-    }
-    text = deepcopy(text)
+def _describe_unused(present: RevisionBase, volume: VolumeEntry) -> str:
+    remark = (
+        f"Volume {label_of(present, volume.id)} is not used any more. It stays with its data, and its "
+        f"{volume.fields['size']} GiB stay reserved, until you give {DELETE_DATA}"
+    )
+    if volume.name:
+        return f"{remark} {volume.name}."
+    return f"{remark} {format_gwid(present.id, volume.id)}; to use it, give a volume workload_id: {volume.id}."
+
+
+def _write_text(present: RevisionBase, data: RevisionFields, deleted: Collection[int], now: int) -> SignedFields:
+    """Return the content of the text to sign, without prices. Empty fields beside the model are left out."""
+    text: SignedFields = {**deepcopy(data)}
+    listed_options = text.pop("options", [])
+    devices = text.pop("devices", [])
+    new_copies = text.pop("kept", {})
+    for volume in _find_omitted_volumes(present, data).values():
+        if volume.id not in deleted:
+            text["volumes"].append(volume.fields)
+            listed_options.append(volume.listed_options)
+    listed_options = [options for options in listed_options if len(options) > 1]  # more than the workload id
+    if listed_options:
+        text["options"] = listed_options
+    if present.current.name:
+        text["name"] = present.current.name
+    if devices:
+        text["devices"] = devices
+    if deleted_ids := set(deleted) - list_revisable_ids(data):
+        text["delete_data"] = sorted(deleted_ids)
+    text["revision"] = present.next
+    text["base"] = present.base
+    text["issued"] = now
     follow_app(text)
-    waiting = present.waiting.kept if present.waiting else {}
-    if copies := select_copies(text, present.current.kept | waiting | data.get(KEPT, {})):
-        text[KEPT] = copies
+    if copies := select_copies(text, present.current.kept | present.newest.kept | new_copies):
+        text["kept"] = copies
     return text
 
 
-def json_of(text: Fields) -> str:
+def json_of(text: Mapping[str, object]) -> str:
     """Encode plain data, which may contain options, as JSON."""
     return json.dumps(msgspec.to_builtins(text))
 
 
-def _version(manager: Manager, text: Fields) -> Version:
-    return Version.read(manager, json_of(text))
+def _orders_the_same(manager: Manager, text: SignedFields, version: Version) -> bool:
+    return Version.read(manager, json_of(text)).orders() == version.orders()
 
 
-def _dry_run(manager: Manager, present: RevisionBase, text: Fields, remarks: list[str]) -> Change:
+def _dry_run(manager: Manager, present: RevisionBase, text: SignedFields, remarks: list[str]) -> Change:
     """Try a revision unsigned. With a signature, the server could apply it before the customer agrees."""
-    latest = present.waiting or present.current
-    if _version(manager, text).orders() == latest.orders() and text.get(KEPT, {}).keys() <= latest.kept.keys():
+    new_copies = text.get("kept", {}).keys() - present.newest.kept.keys()
+    if _orders_the_same(manager, text, present.newest) and not new_copies:
         return Change(present, remarks=remarks)
     if not present.runs:
         message = f"reservation {present.id} differs from the file, and can only change once it runs"
@@ -191,22 +217,26 @@ def _dry_run(manager: Manager, present: RevisionBase, text: Fields, remarks: lis
         advise_of_old_server(refusal)
         raise refusal from error
     prices = [
-        {"farm": each.farm_id, "amount": each.amount, "currency": each.currency, "account": each.account}
-        for each in dry_run.prices
-        if each.amount
+        PriceFields(farm=price.farm_id, amount=price.amount, currency=price.currency, account=price.account)
+        for price in dry_run.prices
+        if price.amount
     ]
-    return Change(present, json_of(text | ({"prices": prices} if prices else {})), dry_run, remarks)
+    if prices:
+        text = {**text, "prices": prices}
+    return Change(present, json_of(text), dry_run, remarks)
 
 
 def _list_refused_removals(present: RevisionBase, problems: Iterable[Problem]) -> Iterator[str]:
     """Yield the names of the containers that the server does not remove, as their data would go with them."""
     messages = " ".join(problem.message for problem in problems if problem.path == "json.delete_data")
-    for number, container in present.current.of("containers").items():
+    for number, container in present.current.containers.items():
         gwid = format_gwid(present.id, number)
         if f"container {gwid}," in messages:
-            yield container.options.get("name") or gwid
+            yield container.name or gwid
 
 
 def _with_flag_path(problem: Problem) -> Problem:
     """Report an error about ``delete_data`` under its command-line flag."""
-    return replace(problem, path=DELETE_DATA) if problem.path == "json.delete_data" else problem
+    if problem.path == "json.delete_data":
+        return replace(problem, path=DELETE_DATA)
+    return problem

@@ -4,28 +4,25 @@ from collections.abc import Iterable, Iterator, Mapping
 from copy import deepcopy
 from dataclasses import replace
 from itertools import count
-from typing import Any
 
 from ...errors import Conflict, InputError
+from ...models.fields import ContainerFields, WrittenData
 from ...models.manager import Manager
 from ...models.replies import Revision
 from ...rules import image_form, parse_gwid
 from ..backups._container import add_to_revision, carry_over
 from ..finishing._images import ImageSettings
-from ..finishing._kept import KEPT, drop_known
-from ..finishing._secret_digests import Entry
+from ..finishing._kept import drop_known
 from ..finishing._sources import Sources
-from ..inputs._defaults import DATA, complete
-from ..inputs._types import Fields
-from ..placement._sites import keep
-from ._base import Customer, RevisionBase, Version, is_signed_by
+from ..inputs._defaults import NO_ADDRESS
+from ..inputs._types import RevisionFields
+from ._base import Customer, RevisionBase, Version, complete_data, is_signed_by
 from ._code_folders import select_workloads
 from ._data import add_data_plan
+from ._entries import ContainerEntry, list_revisable_ids
 from ._propose import NOT_OWN, Change, ids_to_delete, propose
 from ._sites import sites_after
 from ._stopping import stays_stopped
-
-_COUNTERS = ("attempt", "pull")
 
 
 def rollback(
@@ -45,34 +42,39 @@ def rollback(
     """
     if not present.runs:
         raise Conflict(f"reservation {present.id} does not run", next_step=f"reservation get {present.id}")
-    number = to or _last_good(manager, present)
+    number = to or _find_last_good(manager, present)
     data, remarks = roll_back_data(manager, present, customer, number, now)
-    staying = {workload["workload_id"] for kind in ("containers", "volumes") for workload in data[kind]}
+    deleted_ids = ids_to_delete(present, select_workloads(delete_data), list_revisable_ids(data))
     sources = sources or Sources()
     images = ImageSettings(manager, sources.logins, asks=sources.asks_registries)
-    change = propose(manager, present, data, ids_to_delete(present, select_workloads(delete_data), staying), now)
+    change = propose(manager, present, data, deleted_ids, now)
     change = add_data_plan(manager, change, images.find_folders, is_from_file=False)
     return number, replace(change, remarks=[*change.remarks, *remarks], sites=sites_after(manager, change))
 
 
 def roll_back_data(
     manager: Manager, present: RevisionBase, customer: Customer | None, number: int, now: int
-) -> tuple[Fields, list[str]]:
+) -> tuple[RevisionFields, list[str]]:
     """Return the current data with the services of an earlier revision, and warnings. Backups stay as they are."""
-    history = f"reservation history {present.id}"
     (revision,) = manager.reservation_revisions(reservation_id=present.id, number=number).revisions
     if number > 1 and not revision.since:
-        raise InputError(f"revision {number} never counted: it is {revision.outcome}", path="--to", next_step=history)
+        message = f"revision {number} was never applied: it is {revision.outcome}"
+        raise InputError(message, path="--to", next_step=f"reservation history {present.id}")
+    current = present.current
     earlier = Version.read(manager, revision.json, number)
-    containers = list(_containers(present, earlier, read_digests(revision)))
-    data = {**present.current.data, "containers": [{**each.fields} for each in containers]}
-    keep(data["containers"], present.current.sites)
-    data = complete(manager.registry, {DATA: data}, now, present.addresses)[DATA]
-    data["options"] = [each.options for each in (*containers, *present.current.of("volumes").values())]
-    data[KEPT] = drop_known(earlier.kept, present.current.kept)
+    services = list(_bring_back_services(present, earlier, read_digests(revision)))
+    written: WrittenData = {**current.data, "containers": [service.fields for service in services]}
+    data: RevisionFields = {**complete_data(manager, present, written, now), "options": []}
+    data["options"] += [service.listed_options for service in services]
+    data["options"] += [volume.listed_options for volume in current.volumes.values()]
+    sites = [site for service in services for site in current.sites if site.workload_id == service.id]
+    if sites:
+        data["publish"] = sites
+    data["kept"] = drop_known(earlier.kept, current.kept)
     data = add_to_revision(manager, present, data, carry_over(present), now)
-    is_foreign = customer and present.is_own and not is_signed_by(customer, present.id, revision)
-    return data, [NOT_OWN.format(present.id)] if is_foreign else []
+    if customer and present.is_own and not is_signed_by(customer, present.id, revision):
+        return data, [NOT_OWN.format(present.id)]
+    return data, []
 
 
 def read_digests(revision: Revision) -> dict[int, str]:
@@ -95,7 +97,7 @@ def has_changed_since(manager: Manager, present: RevisionBase, number: int) -> b
     return _find_last_change(present, revisions) > number
 
 
-def _last_good(manager: Manager, present: RevisionBase) -> int:
+def _find_last_good(manager: Manager, present: RevisionBase) -> int:
     """Return the last revision that fully ran before the latest change. A stop or a start is no change."""
     revisions = manager.reservation_revisions(reservation_id=present.id).revisions
     latest = _find_last_change(present, revisions)
@@ -103,46 +105,77 @@ def _last_good(manager: Manager, present: RevisionBase) -> int:
     if not good:
         message = f"reservation {present.id} has no earlier revision that ran completely; name one with --to"
         raise Conflict(message, next_step=f"reservation history {present.id}")
-    return int(max(good))
+    return max(good)
 
 
 def _find_last_change(present: RevisionBase, revisions: Iterable[Revision]) -> int:
-    backups = present.current.of("containers").keys() - present.current.services.keys()
+    backup_ids = present.current.containers.keys() - present.current.services.keys()
 
     def is_change(revision: Revision) -> bool:
-        steps = [step for step in revision.plan if step.fields != ["stopped"] and step.workload_id not in backups]
-        return bool(revision.since and steps)
+        changed_workloads = {step.workload_id for step in revision.plan if step.fields != ["stopped"]}
+        return bool(revision.since and changed_workloads - backup_ids)
 
     return max((revision.number for revision in revisions if is_change(revision)), default=1)
 
 
-def _containers(present: RevisionBase, earlier: Version, digests: Mapping[int, str]) -> Iterator[Entry]:
-    """Yield the containers of an earlier version. One that was removed since gets a new id and a new address."""
-    now = present.current.services
-    free = count(present.last_id + 1)
-    named = {each.options["name"].lower(): number for number, each in now.items() if "name" in each.options}
-    running = {parse_gwid(each.workload_id).workload_id: each.image_digest for each in present.reply.status.workloads}
-    for old_id, (fields, options) in deepcopy(earlier.services).items():
+def _bring_back_services(
+    present: RevisionBase, earlier: Version, digests: Mapping[int, str]
+) -> Iterator[ContainerEntry]:
+    """Yield the services of an earlier version. One that was removed since gets a new id and a new address."""
+    current_services = present.current.services
+    free_ids = count(present.last_id + 1)
+    workloads = present.reply.status.workloads
+    running_digests = {parse_gwid(workload.workload_id).workload_id: workload.image_digest for workload in workloads}
+    for earlier_id, service in deepcopy(earlier.services).items():
+        fields = service.fields
         _check_mounts(present, earlier, fields)
-        number = old_id if old_id in now else named.get(options.get("name", "").lower()) or next(free)
-        same = now.get(number, Entry({}, {}))
-        unplaced = [{**each, "ipaddress": None} for each in fields["network_connection"]]
-        fields.update(workload_id=number, network_connection=same.fields.get("network_connection", unplaced))
-        digest = digests.get(old_id, "")
-        if running.get(number) != digest or same.fields.get("flist") != fields["flist"]:
+        fields["workload_id"] = _choose_workload_id(service, current_services, free_ids)
+        current_service = current_services.get(service.id)
+        if current_service:
+            fields["network_connection"] = current_service.fields["network_connection"]
+        else:
+            for connection in fields["network_connection"]:
+                connection["ipaddress"] = NO_ADDRESS
+        digest = digests.get(earlier_id, "")
+        has_same_tag = current_service is not None and current_service.fields["flist"] == fields["flist"]
+        if not has_same_tag or running_digests.get(service.id) != digest:
             fields["flist"] = pin_image(fields["flist"], digest)
-        kept = {name: value for name, value in options.items() if name not in (*_COUNTERS, "stopped")}
-        if stays_stopped(present, number):
-            kept["stopped"] = True
-        counters = {name: same.options[name] for name in _COUNTERS if name in same.options}
-        yield Entry(fields, {**kept, **counters, "workload_id": number})
+        _keep_current_state(present, service)
+        yield service
 
 
-def _check_mounts(present: RevisionBase, earlier: Version, container: Mapping[str, Any]) -> None:
-    gone = earlier.of("volumes").keys() - present.current.of("volumes").keys()
-    for number in gone:
-        if any(each["volume_id"] in (f"-{number}", f"{present.id}-{number}") for each in container["volumes"]):
-            name = earlier.options.get(number, {}).get("name", number)
+def _choose_workload_id(
+    service: ContainerEntry, current_services: Mapping[int, ContainerEntry], free_ids: Iterator[int]
+) -> int:
+    """Return the id for an earlier service: its own, that of the service that has its name now, or a new one."""
+    if service.id in current_services:
+        return service.id
+    for current_service in current_services.values():
+        if service.name and current_service.name.lower() == service.name.lower():
+            return current_service.id
+    return next(free_ids)
+
+
+def _keep_current_state(present: RevisionBase, service: ContainerEntry) -> None:
+    """Give an earlier service today's state and counters, so that these do not stop, start or restart it."""
+    service.options.pop("stopped", None)
+    service.options.pop("attempt", None)
+    service.options.pop("pull", None)
+    if stays_stopped(present, service.id):
+        service.options["stopped"] = True
+    current_options = present.current.get_options(service.id)
+    if attempt := current_options.get("attempt"):
+        service.options["attempt"] = attempt
+    if pull := current_options.get("pull"):
+        service.options["pull"] = pull
+
+
+def _check_mounts(present: RevisionBase, earlier: Version, container: ContainerFields) -> None:
+    deleted_volume_ids = earlier.volumes.keys() - present.current.volumes.keys()
+    for volume_id in deleted_volume_ids:
+        references = (f"-{volume_id}", f"{present.id}-{volume_id}")
+        if any(mount["volume_id"] in references for mount in container["volumes"]):
+            name = earlier.volumes[volume_id].name or volume_id
             message = f"revision {earlier.number} mounts the volume {name}, which is deleted"
             error = Conflict(message, next_step=f"reservation history {present.id}")
             error.add_note("To get it with an empty volume, use up with that file.")

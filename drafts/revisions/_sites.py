@@ -1,11 +1,12 @@
 """The public names in the next revision. The network cannot get new nodes, so the gateways are fixed."""
 
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 
 from ...errors import InputError, printable
 from ...models.manager import Manager
 from ...rules import Site, SiteStatus, format_gwid, is_below, proof_of, sites_of
 from ...schema import near_miss
+from ..inputs._defaults import names_in
 from ..inputs._site_syntax import web_name
 from ..inputs._types import Fields
 from ..placement._gateways import Gateways
@@ -27,36 +28,43 @@ def republish(
     containers: Sequence[Fields],
     requested: str,
     defaults: Defaults,
-    gone: Sequence[str],
+    unpublish: Sequence[str],
 ) -> None:
-    """Resolve the public names of matched containers. They keep their current names, except those in ``gone``."""
+    """Resolve the public names of matched containers. They keep their current names, except those to ``unpublish``."""
+
+    def find_ports(container: Mapping[str, object]) -> Sequence[int]:
+        return present.ports_of(container) or defaults.ports_of(container)
+
     gateways = Gateways(manager, members_in(present.current.data), requested, _FIXED_NETWORK.format(present.id))
-    latest = present.latest_sites()
-    removed = _named(gone, [*latest, *present.current.sites], gateways)
-    running = defaults._replace(ports_of=lambda each: present.ports_of(each) or defaults.ports_of(each))
-    publish(containers, gateways, running, [each for each in latest if each.name not in removed])
-    for each in (each for container in containers for each in container.get("publish", ())):
-        if each.name in removed:
-            raise InputError.of([each.problem(f"publishes {each.name}, which is to be removed; take it out here")])
+    latest_sites = present.latest_sites()
+    removed_names = _find_host_names(unpublish, [*latest_sites, *present.current.sites], gateways)
+    remaining_sites = [site for site in latest_sites if site.name not in removed_names]
+    publish(containers, gateways, defaults._replace(ports_of=find_ports), remaining_sites)
+    for _, publication in names_in({"containers": containers}):
+        if publication.name in removed_names:
+            message = f"publishes {publication.name}, which is to be removed; take it out here"
+            raise InputError.of([publication.problem(message)])
 
 
 def sites_after(manager: Manager, change: Change) -> list[SiteStatus]:
     """Return the names that a reservation has after a change, as its status will list them."""
     present = change.present
     gateways = Gateways(manager, (), "")
-    found = []
-    known = {(each.name, each.node_id): each for each in present.reply.status.sites}
-    for site in sites_of(change.text) if change.text else (present.waiting or present.current).sites:
-        old = known.get((site.name, site.node_id))
+    reports = {(site.name, site.node_id): (site.status, site.message) for site in present.reply.status.sites}
+    statuses = []
+    for site in sites_of(change.text or present.newest.text):
+        status, message = reports.get((site.name, site.node_id), ("waiting", ""))
         domain = gateways.domain_of(site.node_id)
-        is_own = domain and not is_below(site.name, domain)
-        cname = proof_of(present.reply.reservation.customer_tid, domain) if is_own else ""
-        about = site.name, f"https://{site.name}", site.port, format_gwid(present.id, site.workload_id), site.node_id
-        found.append(SiteStatus(*about, old.status if old else "waiting", old.message if old else "", cname))
-    return found
+        cname = ""
+        if domain and not is_below(site.name, domain):
+            cname = proof_of(present.reply.reservation.customer_tid, domain)
+        url = f"https://{site.name}"
+        gwid = format_gwid(present.id, site.workload_id)
+        statuses.append(SiteStatus(site.name, url, site.port, gwid, site.node_id, status, message, cname))
+    return statuses
 
 
-def _named(texts: Iterable[str], sites: Sequence[Site], gateways: Gateways) -> set[str]:
+def _find_host_names(texts: Iterable[str], sites: Sequence[Site], gateways: Gateways) -> set[str]:
     """Return the full host names of the sites that the customer names."""
     names = set[str]()
     known = sorted({site.name for site in sites})

@@ -20,7 +20,7 @@ def find_containers(present: RevisionBase, names: Iterable[str], *, with_depende
     containers = present.current.services
     if not containers:
         raise NotFound(f"reservation {present.id} has no containers")
-    by_label = {entry.options.get("name", str(number)).lower(): number for number, entry in containers.items()}
+    by_label = {container.name.lower() or str(number): number for number, container in containers.items()}
     known = {str(number): number for number in containers} | by_label
     wanted = list(names)
     found = set[int]()
@@ -94,16 +94,15 @@ def start_containers(manager: Manager, present: RevisionBase, numbers: Collectio
 
 def stays_stopped(present: RevisionBase, number: int) -> bool:
     """Return whether a container is stopped after any other revision. A new one is, if all that exist are."""
-    latest = present.waiting or present.current
-    stopped = latest.stopped
-    containers = latest.services
+    stopped = present.newest.stopped
+    containers = present.newest.services
     if number in containers:
         return number in stopped
     return bool(stopped) and stopped == containers.keys()
 
 
 def _list_differing(present: RevisionBase, numbers: Iterable[int], *, stopped: bool) -> list[int]:
-    """Return the containers that the current or the waiting revision has the other way."""
+    """Return the containers whose option ``stopped`` has another value in the current or the waiting revision."""
     versions = [version.stopped for version in (present.current, present.waiting) if version]
     return [number for number in numbers if any((number in version) != stopped for version in versions)]
 

@@ -101,3 +101,23 @@ def test_a_reservation_of_that_name_which_somebody_else_wrote_is_not_taken_over(
     with pytest.raises(Conflict) as refused:
         app.revise(CUSTOMER, 1)
     assert refused.value.next_step == "reservation get 1"
+
+
+def revise_with_order_file(grid, text, **sources):
+    grid.add_node(OTHER, "south", features=["options", "change"])
+    ordered(grid.manager)
+    app = App(grid.manager, text, "order.yaml", int(time.time()), Sources(**sources), "shop", "")
+    return app.revise(CUSTOMER, 1)
+
+
+def test_a_revision_that_adds_a_container_without_an_image_is_refused_at_that_field(grid):
+    with pytest.raises(InputError) as refused:
+        revise_with_order_file(grid, "containers: [{name: db}]", asks_registries=True)
+    assert [problem.path for problem in refused.value.problems] == ["containers[0].flist"]
+
+
+@pytest.mark.parametrize("entry", ["{}", "{user: root}", "{workload_id: [1]}", "web"])
+def test_a_revision_whose_listed_options_name_no_workload_is_refused_at_that_entry(grid, entry):
+    with pytest.raises(InputError) as refused:
+        revise_with_order_file(grid, f"containers: [{{workload_id: 1}}]\noptions: [{entry}]")
+    assert [problem.path.removesuffix(".workload_id") for problem in refused.value.problems] == ["options[0]"]

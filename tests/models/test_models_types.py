@@ -9,13 +9,22 @@ import pytest
 pytestmark = pytest.mark.process
 
 PROGRAM = """
+from typing import Any
+
 import workloadmanager
-from workloadmanager import package
+from workloadmanager import drafts, package
 from workloadmanager.models.manager import Manager
 from workloadmanager.models.replies import Status
 
 def read_status(manager: Manager) -> Status:
     return manager.reservation_get(reservation_id=1, status=True).status
+
+def pass_plain_data(manager: Manager, present: drafts.Present, fields: dict[str, Any]) -> dict[str, Any]:
+    drafts.seal_for(manager, drafts.Entry(fields, {}), "secret")
+    drafts.may_be_sealed(present.current.services[1], "command")
+    drafts.complete(manager.registry, {"data_reservation": present.current.data}, 0)
+    present.ports_of({"workload_id": 1})
+    return present.latest("containers")[1].fields | present.current.devices[0].as_dict()
 
 handle = package.workloadmanager.start(":memory:")
 client = workloadmanager.connect("tcp://127.0.0.1:8901")

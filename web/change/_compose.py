@@ -70,7 +70,7 @@ class _FileForm:
         if project is None:
             return []
         current = self._present.current
-        published = [current.options.get(site.workload_id, {}).get("name", "") for site in current.sites]
+        published = [current.get_options(site.workload_id).get("name", "") for site in current.sites]
         notes = [at_line(note) for note in project.notes_without_ports(published)]
         if project.backup != drafts.BackupSettings():
             notes.append("“backup” in the file is ignored: the backups of the app stay as they are.")

@@ -13,6 +13,7 @@ from ... import drafts
 from ...amounts import millicores_in
 from ...drafts import Edit, Edits, Entry, Publication, RevisionBase
 from ...errors import InputError, Problem, WorkloadManagerError
+from ...models.fields import MountFields
 from ...models.manager import Manager
 from ...rules import container_resources
 from ...words import as_sentence
@@ -55,7 +56,7 @@ class ChangeForm:
         """Return the suffixes of a service's address and port fields, as ``4-1``. The last one is for a new address."""
         return [name.removeprefix("address-") for name in self._shown if name.startswith(f"address-{number}-")]
 
-    def list_mounts(self, number: int) -> dict[str, dict[str, str]]:
+    def list_mounts(self, number: int) -> dict[str, MountFields]:
         """Return the mounts of a service, by the names of the fields for their folders."""
         return {f"folder-{number}-{row}": mount for row, mount in enumerate(self.services[number].fields["volumes"], 1)}
 
@@ -97,12 +98,12 @@ class ChangeForm:
 
     def note(self, error: WorkloadManagerError) -> None:
         """Record the problems of a refused change, each at its field if it has one."""
-        data = self._present.current.data
+        ids = {"containers": list(self._present.current.containers), "volumes": list(self.disks)}
         for each in error.problems:
             found = re.search(r"(containers|volumes)\[(\d+)\]\.(?:capacity\.)?([a-z_]+)", each.path)
             name = each.path
-            if found and int(found[2]) < len(data[found[1]]):  # a new disk has no id yet
-                name = f"{_FIELDS.get(found[3])}-{data[found[1]][int(found[2])]['workload_id']}"
+            if found and int(found[2]) < len(ids[found[1]]):  # a new disk has no id yet
+                name = f"{_FIELDS.get(found[3])}-{ids[found[1]][int(found[2])]}"
             name = name if name in self.values else "all"
             self.errors[name] = f"{self.errors[name]} {as_sentence(each.message)}".strip()
 
