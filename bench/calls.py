@@ -4,37 +4,42 @@ from __future__ import annotations
 
 import random
 from collections.abc import Iterator
-from contextlib import closing
+from contextlib import closing, contextmanager, suppress
 from pathlib import Path
 from typing import Any
 
 from measuring import Make, Side, by_turns
+from peer.checks import Refused
 from peer.manager import Manager
 from peer.models import State
 from peer.tables import farms, nodes, users
 from rows import Row, compared, per_second
 from sqlalchemy import insert
-from world import FAR, World, fill, offer_node
+from world import FAR, HARDWARE, ROOT_SIZE, World, fill, offer_node
 
 import workloadmanager
+from workloadmanager.errors import Conflict, InputError
 from workloadmanager.threebot import WorkloadManager
 
 
 class Both:
     """The product and its peer, with the same users, nodes and reservations."""
 
-    def __init__(self, wm: WorkloadManager, plain: Manager, stored: int) -> None:
+    def __init__(self, wm: WorkloadManager, plain: Manager, stored: int, *, has_capacity: bool) -> None:
         self.wm = wm
         self.world = World(self.wm)
         self.plain = plain
         every = (*self.world.nodes, self.world.busy_node)
-        for node_id in every:
-            offer_node(wm, node_id)
+        columns = {"farm_id": self.world.farm_id}
+        if has_capacity:
+            columns |= {"root_size": ROOT_SIZE, "free_hdd": HARDWARE["hru"], "free_ssd": HARDWARE["sru"]}
+            for node_id in every:
+                offer_node(wm, node_id)
         people = [(self.world.customer_tid, self.world.customer), (self.world.farmer_tid, self.world.farmer)]
         with self.plain.engine.begin() as rows:
             rows.execute(insert(users), [{"tid": tid, "public_key": key.public_key} for tid, key in people])
             rows.execute(insert(farms), [{"id": self.world.farm_id, "farmer_tid": self.world.farmer_tid}])
-            rows.execute(insert(nodes), [{"node_id": node_id, "farm_id": self.world.farm_id} for node_id in every])
+            rows.execute(insert(nodes), [{"node_id": node_id, **columns} for node_id in every])
         for register in (self.register_ours, self.register_theirs):
             fill(register, self.world, stored)
 
@@ -54,8 +59,30 @@ def _read_sizes(reservations: Any) -> list[int]:
 
 def measure_calls(folder: Path, rounds: int, stored: int) -> Iterator[Row]:
     """Compare the calls with those of the peer: CPU time per call, and registrations per second."""
+    with _open_both(folder / "capacity", stored, has_capacity=True) as both:
+        _check_refusals(both)
+        yield from _compare_calls(both, rounds)
+    with _open_both(folder / "no-capacity", stored, has_capacity=False) as both:
+        found = by_turns(rounds, 8, 160, lambda _side: both.world.order(), (both.register_ours, both.register_theirs))
+    seconds = [(ours[0], theirs[0]) for ours, theirs in found]
+    yield compared("register, signed, 8 callers, on nodes that report no capacity", seconds, "≤ 0.45")
+
+
+@contextmanager
+def _open_both(folder: Path, stored: int, *, has_capacity: bool) -> Iterator[Both]:
+    folder.mkdir()
     with workloadmanager.start(path=folder / "store") as wm, closing(Manager(f"sqlite:///{folder}/plain.db")) as plain:
-        yield from _compare_calls(Both(wm, plain, min(stored, 3000)), rounds)
+        yield Both(wm, plain, min(stored, 3000), has_capacity=has_capacity)
+
+
+def _check_refusals(both: Both) -> None:
+    """Make sure that both sides count what is reserved: of two large volumes, only the first fits."""
+    size = HARDWARE["sru"] // 2
+    for register in (both.register_ours, both.register_theirs):
+        register(both.world.one_volume(size))
+        with suppress(Conflict, InputError, Refused):
+            register(both.world.one_volume(size + 1))
+            raise RuntimeError("one side does not check the free disk of a node")
 
 
 def _compare_calls(both: Both, rounds: int) -> Iterator[Row]:

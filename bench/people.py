@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 import subprocess
 import time
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from functools import partial
 from html import unescape
@@ -17,6 +17,7 @@ from servers import COMMAND, serving
 from world import World, fill
 
 import workloadmanager
+from workloadmanager.models.manager import Manager
 from workloadmanager.signing import Key, sign_login
 
 NODES = 10_000
@@ -36,9 +37,7 @@ def measure_people(folder: Path, rounds: int, stored: int) -> Iterator[Row]:
         newcomer = wm.phonebook.add(name="newcomer", public_key=key.public_key).id
         fill(lambda order: wm.reservation_register(reservation=order), world, stored)
         # These come last, as a node that does not poll is offline after 20 minutes.
-        more = [{"node_id": Key.generate().node_id, "farm_id": world.farm_id} for _ in range(NODES - len(world.nodes))]
-        with ThreadPoolExecutor(32) as pool:
-            list(pool.map(lambda node: wm.nodes_add(node=node | {"total_resources": HARDWARE}), more))
+        add_nodes(wm, world.farm_id, NODES - len(world.nodes))
     begun = time.perf_counter()
     with serving(folder / "store") as (_, port, http), httpx.Client(base_url=f"http://127.0.0.1:{http}") as browser:
         browser.timeout = httpx.Timeout(120)
@@ -62,8 +61,15 @@ def measure_people(folder: Path, rounds: int, stored: int) -> Iterator[Row]:
         found = [_time_action(partial(_order_by_form, browser, newcomer)) for _ in range(rounds + 1)]
         yield within_budget("ordering by form: the server answers its two requests", 2 * CLICK_BUDGET, found[1:])
         files = [folder / f"order{turn}.yaml" for turn in range(rounds + 1)]
-        found = [_time_action(partial(_order_in_terminal, file, port, newcomer)) for file in files]
+        found = [_time_action(partial(order_in_terminal, file, port, newcomer)) for file in files]
         yield within_budget("ordering by command line: `reservation new` and `register`", 2 * COMMAND_BUDGET, found[1:])
+
+
+def add_nodes(manager: Manager, farm_id: int, count: int) -> None:
+    """Add nodes that report a capacity to a farm."""
+    nodes = [{"node_id": Key.generate().node_id, "farm_id": farm_id, "total_resources": HARDWARE} for _ in range(count)]
+    with ThreadPoolExecutor(32) as pool:
+        list(pool.map(lambda node: manager.nodes_add(node=node), nodes))
 
 
 def _time_action(action: Callable[[], object]) -> float:
@@ -95,9 +101,9 @@ def _order_by_form(browser: httpx.Client, tid: int) -> None:
         raise RuntimeError("the form did not order")
 
 
-def _order_in_terminal(file: Path, port: int, tid: int) -> None:
-    """Write the same order into a file, and register it at the same server."""
+def order_in_terminal(file: Path, port: int, tid: int, command: Sequence[str | Path] = (COMMAND,)) -> None:
+    """Write an order of a container with a volume into a file, and register it at a server."""
     shared = ["--connect", f"tcp://127.0.0.1:{port}", "--keys", file.parent / "keys"]
     wanted = ["--customer", str(tid), "--container", IMAGE, "--volume", "10GiB", "--for", "30 days", "--no-access"]
     for arguments in (["new", file, *wanted, "--yes"], ["register", file]):
-        subprocess.run([COMMAND, "reservation", *arguments, *shared], check=True, capture_output=True)
+        subprocess.run([*command, "reservation", *arguments, *shared], check=True, capture_output=True)

@@ -29,6 +29,7 @@ from calls import measure_calls
 from gateway import measure_gateway
 from growth import measure_growth
 from nomad import measure_nomad
+from ordering import measure_ordering
 from page import PAGE, head_of, with_results
 from people import measure_people
 from real_nodes import measure_node
@@ -51,6 +52,7 @@ BENCHMARKS = {
     "waiting": (measure_waiting, 7),
     "postgres": (measure_postgres, 7),
     "people": (measure_people, 7),
+    "ordering": (measure_ordering, 7),
     "node": (measure_node, 7),
     "up": (measure_up, 7),
     "gateway": (measure_gateway, 7),

@@ -109,10 +109,12 @@ Polling = Callable[[list[str]], float]
 
 
 @contextmanager
-def serving(store: Path) -> Iterator[tuple[int, int, int]]:
+def serving(
+    store: Path, command: Sequence[str | Path] = (COMMAND,), options: Sequence[str] = ()
+) -> Iterator[tuple[int, int, int]]:
     """Serve a store. Yield the id of the process, and the ports of the Redis protocol and of HTTP."""
     addresses = ["--listen", "tcp://127.0.0.1:0", "--http", "127.0.0.1:0"]
-    with _process([COMMAND, "--store", store, "serve", "--json", *addresses]) as process:
+    with _process([*command, "--store", store, "serve", "--json", *addresses, *options]) as process:
         ready = json.loads(process.stdout.readline())
         port, http = (int(ready[kind][0]["address"].rpartition(":")[2]) for kind in ("addresses", "http"))
         yield process.pid, port, http

@@ -18,6 +18,7 @@ from workloadmanager.threebot import WorkloadManager
 NODES = 100
 HARDWARE = {"cru": 10_000, "mru": 10_000, "sru": 100_000, "hru": 100_000}
 """Enough for all orders of a benchmark."""
+ROOT_SIZE = 2
 FAR = 10**9
 """The cursor of a node that has seen every reservation."""
 WIREGUARD_KEYS = [b64encode(bytes((number,)) * 32).decode() for number in (1, 2)]
@@ -78,9 +79,9 @@ class World:
             ],
         )
 
-    def one_volume(self) -> dict[str, Any]:
+    def one_volume(self, size: int = 5) -> dict[str, Any]:
         """Return a signed reservation of a volume on the node that no other order uses."""
-        return self.signed(volumes=[{"workload_id": 1, "node_id": self.busy_node, "size": 5, "type": 1}])
+        return self.signed(volumes=[{"workload_id": 1, "node_id": self.busy_node, "size": size, "type": 1}])
 
     def signed(self, **data: object) -> dict[str, Any]:
         """Return a signed reservation of some workloads."""
@@ -110,7 +111,9 @@ def offer_node(wm: WorkloadManager, node_id: str) -> None:
     """Report a capacity and a root size, as real nodes do. Each registration is then checked against the free disk."""
     wm.nodes_update_total_capacity(node_id=node_id, resource=HARDWARE)
     kinds = ["container", "volume", "network", "zdb"]
-    wm.nodes_offer(node_id=node_id, kinds=kinds, images=["docker", "flist"], features=list(FEATURES), root_size=2)
+    wm.nodes_offer(
+        node_id=node_id, kinds=kinds, images=["docker", "flist"], features=list(FEATURES), root_size=ROOT_SIZE
+    )
 
 
 def fill(register: Callable[[dict[str, Any]], object], world: World, count: int) -> None:

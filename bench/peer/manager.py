@@ -8,6 +8,7 @@ from typing import Any
 
 from sqlalchemy import Connection, Select, bindparam, insert, select, update
 
+from .capacity import reserve_disks
 from .checks import Refused, check, nodes_of, verify
 from .models import Data, Handout, Registration, Reservation, Signature, State
 from .tables import farms, history, nodes, open_database, placements, reservations, used_signatures, users, waiting
@@ -25,8 +26,8 @@ KINDS = {
 DOCUMENTS = select(reservations.c.id, reservations.c.document)
 ONE = DOCUMENTS.where(reservations.c.id == bindparam("id"))
 KEYS = select(users.c.tid, users.c.public_key).where(users.c.tid.in_(bindparam("tids", expanding=True)))
-FARMERS = (
-    select(nodes.c.node_id, farms.c.farmer_tid)
+NODES = (
+    select(nodes.c.node_id, farms.c.farmer_tid, nodes.c.root_size)
     .join(farms)
     .where(nodes.c.node_id.in_(bindparam("node_ids", expanding=True)))
 )
@@ -65,7 +66,9 @@ class Manager:
         tids = {sent.customer_tid, *data.signing_request_provision.signers, *data.signing_request_delete.signers}
         with self.engine.connect() as connection:
             keys = dict(connection.execute(KEYS, {"tids": list(tids)}).all())
-            farmers = dict(connection.execute(FARMERS, {"node_ids": list(node_ids)}).all())
+            known_nodes = connection.execute(NODES, {"node_ids": list(node_ids)}).all()
+        farmers = {node_id: farmer_tid for node_id, farmer_tid, _ in known_nodes}
+        root_sizes = {node_id: root_size for node_id, _, root_size in known_nodes if root_size}
         if sent.customer_tid not in keys:
             raise Refused(f"customer {sent.customer_tid} is not known")
         if mistakes := check(data, set(farmers), set(keys)):
@@ -82,6 +85,8 @@ class Manager:
             used = bytes.fromhex(sent.customer_signature)
             if used and (earlier := connection.scalar(USED, {"signature": used})):
                 return _one(connection, ONE, earlier)
+            if root_sizes:
+                reserve_disks(connection, data, root_sizes)
             self._store(connection, reservation, "reservation_register", str(sent.customer_tid), None)
             connection.execute(
                 insert(placements), [{"node_id": node_id, "reservation_id": reservation.id} for node_id in node_ids]
