@@ -4,11 +4,12 @@ from __future__ import annotations
 
 import errno
 import os
+import time
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import AbstractContextManager, contextmanager
 from itertools import chain
 from pathlib import Path
-from threading import Lock
+from threading import Lock, RLock, get_ident
 from weakref import WeakSet
 
 import lmdb
@@ -61,7 +62,7 @@ class LmdbTables(Committer, AbstractContextManager["LmdbTables"]):
         self.handles: dict[str, lmdb._Database] = {}
         self.release: Callable[[], object] = lambda: None  # unlocks the directory
         self.file: int | None = None  # the open data file, to detect its removal before writes
-        self.views: set[LmdbView] = set()
+        self.views: dict[LmdbView, int] = {}  # the open ones, each with the id of its thread
         self._write_lock = Lock()
         self._copy_lock = Lock()
         self.closed = False
@@ -151,7 +152,8 @@ class LmdbView(WritableView, AbstractContextManager["LmdbView"]):
         self._writes = writes or outer is not None
         parent = None if outer is None else outer.transaction
         if outer is None:
-            tables.views.add(self)  # before it begins, so that a fork sees the tables as in use
+            with _fork_lock:
+                tables.views[self] = get_ident()  # before it begins, so that a fork sees the tables as in use
         try:
             try:
                 self.transaction = tables.environment.begin(parent=parent, write=self._writes)
@@ -160,7 +162,7 @@ class LmdbView(WritableView, AbstractContextManager["LmdbView"]):
                     raise
                 self.transaction = tables.environment.begin()
         except lmdb.Error as error:
-            tables.views.discard(self)
+            tables.views.pop(self, None)
             raise refusal(error, tables.location) from error
 
     def __exit__(self, raised: object, *_: object) -> None:
@@ -173,7 +175,7 @@ class LmdbView(WritableView, AbstractContextManager["LmdbView"]):
         finally:
             if not self._tables.closed:  # after a fork, the transaction belongs to the parent
                 self.transaction.abort()
-                self._tables.views.discard(self)
+                self._tables.views.pop(self, None)
 
     def get(self, table: str, key: bytes) -> bytes | None:
         try:
@@ -271,6 +273,8 @@ def translated(location: str) -> Iterator[None]:
 _opened: WeakSet[LmdbTables] = WeakSet()
 _in_use_at_fork: list[LmdbTables] = []
 """Tables that were in use during a fork. They are kept, as closing them would change the shared lock file."""
+_fork_lock = RLock()  # no view begins during a fork
+_FORK_TIMEOUT = 1.0  # seconds that a fork waits for the views of other threads
 
 
 def refuse_open(directory: Path) -> None:
@@ -285,8 +289,25 @@ def refuse_open(directory: Path) -> None:
             raise Conflict(f"the store {directory} is open in this process already; use that one, or close it first")
 
 
+def _is_used_by_other_threads() -> bool:
+    """Return whether another thread has a view of a store on disk."""
+    on_disk = [tables for tables in list(_opened) if tables.file is not None and not tables.closed]
+    return any(thread != get_ident() for tables in on_disk for thread in tables.views.copy().values())
+
+
+def _before_fork() -> None:
+    """Wait for a moment without views, so that the child can open the stores. Background threads read at any time."""
+    deadline = time.monotonic() + _FORK_TIMEOUT
+    _fork_lock.acquire()
+    while _is_used_by_other_threads() and time.monotonic() < deadline:
+        _fork_lock.release()  # a thread can need a second view to finish its first
+        time.sleep(0.001)
+        _fork_lock.acquire()
+
+
 def _after_fork() -> None:
     """Close inherited tables, unless they were in use."""
+    _fork_lock.release()
     for tables in list(_opened):
         tables.release()
         tables.closed = True
@@ -296,4 +317,4 @@ def _after_fork() -> None:
             tables.environment.close()
 
 
-os.register_at_fork(after_in_child=_after_fork)
+os.register_at_fork(before=_before_fork, after_in_parent=_fork_lock.release, after_in_child=_after_fork)
