@@ -11,6 +11,8 @@ if TYPE_CHECKING:
     from workloadmanager.client import NodeAgent, connect
     from workloadmanager.threebot import package, start
 
+    __version__: str
+
 __all__ = ["NodeAgent", "connect", "package", "start"]
 
 _HOMES = {"NodeAgent": "client", "connect": "client", "package": "threebot", "start": "threebot"}
@@ -20,6 +22,8 @@ if not TYPE_CHECKING:  # otherwise, type checkers accept every name
 
     def __getattr__(name: str) -> object:
         """Import a public name when it is first used, so that programs load only the parts that they need."""
+        if name == "__version__":
+            return import_module("importlib.metadata").version("workloadmanager")
         if name not in _HOMES:
             raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
         return globals().setdefault(name, getattr(import_module(f"workloadmanager.{_HOMES[name]}"), name))
@@ -27,4 +31,4 @@ if not TYPE_CHECKING:  # otherwise, type checkers accept every name
 
 def __dir__() -> list[str]:
     """Return the names of the module, including those that are not imported yet."""
-    return sorted({*globals(), *__all__})
+    return sorted({*globals(), *__all__, "__version__"})

@@ -4,12 +4,14 @@ from __future__ import annotations
 
 import threading
 from collections.abc import Callable, Iterable, Iterator
+from contextlib import suppress
 from pathlib import Path
 from types import SimpleNamespace
 from typing import TYPE_CHECKING, Any
 
 from .actors import Directory, Phonebook
-from .errors import Conflict, Unavailable
+from .bcdb import MEMORY, is_folder
+from .errors import Conflict, InputError, Unavailable
 from .host import (
     PackageRecord,
     PackageStatus,
@@ -18,6 +20,7 @@ from .host import (
     folder_at,
     folders_of,
     read_manifest,
+    runs_in_parent,
     start_host,
 )
 from .schema import near_miss
@@ -94,6 +97,7 @@ class Packages:
     def __init__(self) -> None:
         self._added: list[Path] = []
         self._handle: WorkloadManager | None = None
+        self._fork_arguments: dict[str, Any] = {}  # those of `start` with which a forked process gets the same store
         self._lock = threading.RLock()
 
     def __repr__(self) -> str:
@@ -133,8 +137,7 @@ class Packages:
             running = self._running
             if running and (path is not None or options):
                 raise Conflict("the workload manager is already running; stop it before a start with other options")
-            more = folders_of(options.pop("packages", ()))
-            handle = self._handle = running or start(path, packages=[*self._added, *more], **options)
+            handle = running or self._start_new(path, options)
             record = handle.packages.get(name)
             if record is None:
                 raise Conflict(f'"{name}" was added after the start: call package.{name}.stop(), then start()')
@@ -151,6 +154,19 @@ class Packages:
                 self._handle.stop()
                 self._handle = None
 
+    def _start_new(self, path: str | Path | None, options: dict[str, Any]) -> WorkloadManager:
+        """Start a workload manager. Without arguments, a forked process uses those of its parent."""
+        arguments = {"path": path, **options}
+        if path is None and not options and self._handle is not None and runs_in_parent(self._handle):
+            arguments = dict(self._fork_arguments)
+            if str(arguments["path"]) == MEMORY:
+                message = "the parent process has its store in memory, which a forked process cannot share"
+                raise Conflict(f'{message}; start the parent on a folder, or call start("{MEMORY}") for an empty store')
+        folders = folders_of(arguments.pop("packages", ()))
+        self._handle = start(packages=[*self._added, *folders], **arguments)
+        self._fork_arguments = _adapt_to_fork(arguments, folders)
+        return self._handle
+
     def _records(self) -> Records:
         with self._lock:
             records = Records.of(self._added)
@@ -162,6 +178,18 @@ class Packages:
     @property
     def _running(self) -> WorkloadManager | None:
         return self._handle if self._handle is not None and self._handle.running else None
+
+
+def _adapt_to_fork(arguments: dict[str, Any], folders: Iterable[str | Path]) -> dict[str, Any]:
+    """Return the arguments of `start` for a forked process. Its working directory can differ, and ports are taken."""
+    path = arguments["path"]
+    if path is not None and is_folder(path):
+        path = folder_at(path)
+    packages = []
+    for folder in folders:
+        with suppress(InputError):  # this package does not run in the parent either
+            packages.append(folder_at(folder))
+    return {**arguments, "path": path, "packages": packages, "gedis": None, "http": None}
 
 
 class Package:
@@ -182,6 +210,9 @@ class Package:
     def start(self, path: str | Path | None = None, **options: Any) -> WorkloadManager:  # noqa: ANN401 - those of `start`
         """Start the workload manager with all packages; if it runs already, return its handle.
 
+        After a fork, this starts one for the new process. Without arguments, it has the store and the settings of the
+        parent's, but no server.
+
         Arguments:
             path: the folder of the store, or ``:memory:``; a folder of the user's own data by default.
             options: the other arguments of `workloadmanager.start`.
@@ -198,11 +229,17 @@ class Package:
         self._packages.stop()
 
 
+class Threebot(SimpleNamespace):
+    """``j.threebot`` of the original shell."""
+
+    package: Packages
+
+
 class J:
     """``j`` of the original shell, which leads to the packages."""
 
     def __init__(self, packages: Packages) -> None:
-        self.threebot = SimpleNamespace(package=packages)
+        self.threebot = Threebot(package=packages)
 
     def __repr__(self) -> str:
         return "<j: threebot>"

@@ -56,6 +56,7 @@ from .runtime._call import CallActor, call_of
 from .runtime._call import calls_in as calls_in  # for the directory alone
 from .runtime._context import NAMED, Context, Directory, ManyNodes, ManyUsers, Phonebook, id_of
 from .runtime._documents import Documents, History
+from .runtime._lazy import LazyActor as LazyActor  # for the host alone
 from .runtime._metrics import ELSEWHERE, Happened, Meter, Meters, RateLimit
 from .runtime._replies import AsyncReply, ErrorDetails, Reply
 from .runtime._tasks import Tasks as Tasks  # for the server alone

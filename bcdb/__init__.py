@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING
 
 from ..released import Counts, Together, once_together
 from ._clock import Timekeeper, stored_clock
+from ._files import MEMORY as MEMORY  # only for the launcher
 from ._files import is_database, is_folder, processes_of, store_exists, without_password
 from ._lmdb_open import LAYOUT, MAP_SIZE
 from ._open import open_store

@@ -8,14 +8,14 @@ import time
 import weakref
 from abc import ABC, abstractmethod
 from collections import Counter
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Callable, Iterable, Iterator, Mapping
 from concurrent.futures import Future
 from contextlib import AbstractContextManager, contextmanager, suppress
 from functools import partial
 from itertools import islice
 from pathlib import Path
-from threading import Thread, current_thread
-from typing import TYPE_CHECKING, BinaryIO, ClassVar
+from threading import Thread, current_thread, get_ident
+from typing import TYPE_CHECKING, Any, BinaryIO, ClassVar
 
 from ..errors import Conflict, InputError, Internal, Unavailable
 from ..released import with_released
@@ -32,6 +32,11 @@ from .tables._writer import Change, Committer, Listener, Writer
 if TYPE_CHECKING:
     from ._backup import Backup
     from .tables._archive import KeyedEntry
+
+_WRITER_WAITS = (
+    "a listener, change or callback of the store cannot wait for a call that changes the store; "
+    "use wm.subscribe, whose subscribers can make any call"
+)
 
 
 @with_released
@@ -53,6 +58,8 @@ class Store(AbstractContextManager["Store"], ABC):
 
     def _start_writer(self, committer: Committer, waiting: int) -> None:
         self._writer = Writer(committer, waiting)
+        self._awaited_threads: set[Thread] = set()  # those in `run_for_writer`
+        self._awaited_changes: dict[int, Future[Any]] = {}  # those in `write`, by the id of the waiting thread
         # A store that is garbage-collected stops its writer. When the interpreter exits, `_writer` stops all of them.
         weakref.finalize(self, self._writer.stop, wait=False).atexit = False
 
@@ -103,11 +110,41 @@ class Store(AbstractContextManager["Store"], ABC):
     def write(self, change: Change[T]) -> T:
         """Run a change, wait until it is durable, and return what it returned."""
         self._refuse_deadlock()
-        return self.submit(change).result()
+        future = self.submit(change)
+        self._awaited_changes[get_ident()] = future
+        try:
+            return future.result()
+        finally:
+            self._awaited_changes.pop(get_ident(), None)
 
     def listen(self, hear: Listener) -> None:
         """Add a listener for each durable commit that appends to histories. It must not block the writer's thread."""
         self._writer.listeners.append(hear)
+
+    def blocks_writer(self) -> bool:
+        """Return whether the current thread is the writer's, or one that the writer waits for."""
+        return self._writer.is_current() or current_thread() in self._awaited_threads
+
+    def refuse_waiting_for(self, thread_id: int) -> None:
+        """Raise `Internal` if the writer must not wait for a thread, because that thread waits for a change."""
+        future = self._awaited_changes.get(thread_id)
+        if future is not None and not future.done():
+            raise Internal(_WRITER_WAITS)
+
+    def run_for_writer(self, work: Callable[[], T]) -> T:
+        """Run a function for whose result the writer's thread waits.
+
+        Raises:
+            Internal: it would deadlock, because it waits for a change or returns the future of one. That is not stored.
+        """
+        self._awaited_threads.add(current_thread())
+        try:
+            result = work()
+        finally:
+            self._awaited_threads.discard(current_thread())
+        if isinstance(result, Future) and self._writer.withdraw(result):
+            raise Internal(_WRITER_WAITS)
+        return result
 
     @abstractmethod
     def changes_elsewhere(self) -> int:
@@ -260,5 +297,7 @@ class Store(AbstractContextManager["Store"], ABC):
             raise Unavailable(CLOSED if process == os.getpid() else forked)
 
     def _refuse_deadlock(self) -> None:
+        if current_thread() in self._awaited_threads:
+            raise Internal(_WRITER_WAITS)
         if self._writer.is_current() or self._writing_thread is current_thread():
             raise Internal("a change or its callback cannot wait for another change; submit that one, and do not wait")

@@ -62,6 +62,11 @@ class Client(AbstractContextManager["Client"], AbstractAsyncContextManager["Clie
                 raise AttributeError(
                     "the actors run in the server; their calls are methods here, as reservation_list()"
                 )
+            if name == "subscribe":
+                raise AttributeError(
+                    "a client cannot subscribe; read GET /api/v2/events of the server's HTTP API, "
+                    "or subscribe on workloadmanager.start() with the server's store"
+                )
             public = [each for each in dir(self) if not each.startswith("_")]
             raise AttributeError(f'there is no call "{name}"{near_miss(name, public)}')
 

@@ -5,6 +5,7 @@ Programs import its public names from `workloadmanager.threebot`.
 
 from ._discovery import PackageRecord, PackageStatus, Records, Stage
 from ._handle import CONTENT_TYPE, WorkloadManager, call_method
+from ._handle import runs_in_parent as runs_in_parent  # for the launcher alone
 from ._health import (
     Check,
     Health,
@@ -22,12 +23,15 @@ from ._manifest import folder_at, folders_of, is_package_name, read_manifest
 from ._runtime import Calls, PackageContext, Runtime, ServerFigures
 from ._start import Periodic as Periodic  # for the server alone
 from ._start import default_path, read_fields, read_settings, start_host
+from ._subscription import Event, EventsMissed, Subscription
 from ._toml_file import TomlFile
 
 __all__ = [
     "CONTENT_TYPE",
     "Calls",
     "Check",
+    "Event",
+    "EventsMissed",
     "Health",
     "PackageContext",
     "PackageRecord",
@@ -37,6 +41,7 @@ __all__ = [
     "ServerFigures",
     "Stage",
     "State",
+    "Subscription",
     "TomlFile",
     "WorkloadManager",
     "backup_check",

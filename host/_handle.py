@@ -14,10 +14,13 @@ from ..schema import Registry, near_miss
 from ._discovery import PackageRecord
 from ._health import Health, health_of
 from ._runtime import Runtime
+from ._subscription import Subscriber, Subscription
 from ._supervisor import ActorClass, ActorRef
 
 CONTENT_TYPE = "text/plain; version=0.0.4; charset=utf-8"
 """The content type of the metrics, for HTTP."""
+REPLACEABLE = frozenset({"subscribe"})
+"""The methods of the handle whose names packages may use for calls. Such a call replaces the method."""
 
 
 def call_method(name: str, actor_class: ActorClass) -> Callable[..., Any]:
@@ -92,6 +95,9 @@ class WorkloadManager(CallMethods):
 
     def __init__(self, parts: Runtime) -> None:
         self._runtime = parts
+        for name in REPLACEABLE:
+            if actor_ref := parts.supervisor.actors.get(name):
+                setattr(self, name, MethodType(call_method(name, actor_ref.actor_class), self))
 
     def __enter__(self) -> Self:
         return self
@@ -119,8 +125,8 @@ class WorkloadManager(CallMethods):
 
     @property
     def running(self) -> bool:
-        """Whether it runs; a handle that was stopped stays stopped."""
-        return self._runtime.stopper.running
+        """Whether it runs in this process; a handle that was stopped stays stopped."""
+        return not self._runtime.is_stopped and not self._runtime.stopper.is_inherited
 
     @property
     def actors(self) -> Mapping[str, ActorRef]:
@@ -179,6 +185,18 @@ class WorkloadManager(CallMethods):
         """Return its health. Each check says what was found and what to do."""
         return health_of(self._runtime)
 
+    def subscribe(self, subscriber: Subscriber) -> Subscription:
+        """Pass each later `Event` of any process to a function or a Pykka actor (``docs/embedding.md``, "Events").
+
+        The subscriber gets one event at a time, in order, and can make any call. If it falls too far behind, it gets
+        `EventsMissed`. Its errors are logged. The subscription ends when the workload manager or the actor stops.
+
+        Raises:
+            InputError: the subscriber is neither a plain function nor a running actor.
+            Unavailable: it was stopped, or the store cannot be read.
+        """
+        return self._runtime.subscriptions.add(self._runtime.context, subscriber)
+
     async def acall(self, name: str, /, **arguments: Any) -> Any:  # noqa: ANN401 - arguments and reply are the call's own
         """Make a call from a coroutine, without blocking its event loop, and return the reply or raise its error."""
         return await self._runtime.calls.ask_async(name, arguments)
@@ -189,6 +207,12 @@ class WorkloadManager(CallMethods):
 
     def _call(self, name: str, arguments: Mapping[str, Any]) -> object:
         return self._runtime.calls.ask(name, arguments)
+
+
+def runs_in_parent(manager: WorkloadManager) -> bool:
+    """Return whether a workload manager was running when this process was forked from its process."""
+    runtime = manager._runtime  # noqa: SLF001 - a method would take a name away from the calls of packages
+    return runtime.stopper.is_inherited and not runtime.is_stopped
 
 
 for _name, _actor_class in CALLS.items():

@@ -5,7 +5,7 @@ import os
 import threading
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import ExitStack
-from dataclasses import dataclass, fields
+from dataclasses import dataclass, field, fields
 from typing import Any, Self
 
 import pykka
@@ -16,6 +16,7 @@ from ..errors import NotFound, Overloaded, Unavailable
 from ..schema import near_miss
 from ._loader import Loader
 from ._manifest import Manifest, Setting
+from ._subscription import Subscriber, Subscription, Subscriptions
 from ._supervisor import ActorRef, Supervisor
 
 
@@ -29,9 +30,14 @@ class Stopper(ExitStack):
         self._process = os.getpid()
         atexit.register(self.stop)  # the threads of the parts are daemons, so they still run then
 
+    @property
+    def is_inherited(self) -> bool:
+        """Whether this process was forked from the one in which the parts run."""
+        return os.getpid() != self._process
+
     def stop(self, *, wait: bool = True) -> None:
         """Stop every part, even if one fails. If another thread is doing so, wait for it, or return at once."""
-        if os.getpid() != self._process or not self._lock.acquire(blocking=wait):
+        if self.is_inherited or not self._lock.acquire(blocking=wait):
             return  # after a fork, the threads are in the parent process
         try:
             self.running = False
@@ -158,6 +164,12 @@ class Runtime:
     stopper: Stopper
     addresses: Callable[[], tuple[str, ...]] = tuple  # of the server
     server: Callable[[], ServerFigures | None] = lambda: None  # None if there is no server
+    subscriptions: Subscriptions = field(default_factory=Subscriptions)  # those of the handle
+
+    @property
+    def is_stopped(self) -> bool:
+        """Whether it was stopped, by its handle or through Pykka."""
+        return not self.stopper.running or self.supervisor.were_all_stopped
 
     @property
     def has_database(self) -> bool:
@@ -180,11 +192,12 @@ class PackageContext(Context):
     package_author: str  # the author's threebot in the manifest
     package_settings: Mapping[str, Setting]  # those of its package's manifest
     calls: Calls  # the calls of all packages
+    subscriptions: Subscriptions = field(default_factory=Subscriptions, repr=False)  # the host ends them
 
     @classmethod
     def of(cls, context: Context, manifest: Manifest, calls: Calls) -> Self:
         """Create the context of a package from that of the host."""
-        shared = {field.name: getattr(context, field.name) for field in fields(Context) if field.init}
+        shared = {part.name: getattr(context, part.name) for part in fields(Context) if part.init}
         return cls(
             **shared,
             package=manifest.name,
@@ -205,3 +218,7 @@ class PackageContext(Context):
         `NotFound` means that no actor has this name, and `Unavailable` that it does not run, or did not answer in time.
         """
         return self.calls.ask(name, arguments)
+
+    def subscribe(self, subscriber: Subscriber) -> Subscription:
+        """Pass each later event to a function or an actor until the package stops; see `WorkloadManager.subscribe`."""
+        return self.subscriptions.add(self, subscriber)

@@ -5,6 +5,7 @@ import logging
 import threading
 import time
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from contextlib import ExitStack
 from functools import partial
 from pathlib import Path
 from typing import Any, NamedTuple, TypeVar
@@ -19,7 +20,7 @@ from ..directory import DIRECTORY_CALLS, PHONEBOOK_CALLS, Directory, Phonebook
 from ..errors import InputError, Problem, WorkloadManagerError
 from ..rules import Settings
 from ..schema import Registry, near_miss, shown
-from ._handle import WorkloadManager
+from ._handle import REPLACEABLE, WorkloadManager
 from ._loader import Loaded, Loader
 from ._manifest import folder_at, folders_of, own_manifest
 from ._runtime import Calls, PackageContext, Runtime, Stopper
@@ -31,6 +32,8 @@ _ARGUMENTS = ("path", "phonebook", "directory", "clock", "packages", "gedis", "h
 _MIN_MAP_SIZE = 1024**2
 
 T = TypeVar("T")
+
+_supervisors: dict[Stopper, Supervisor] = {}  # of each workload manager, until its store is closed
 
 
 def start_host(
@@ -48,10 +51,12 @@ def start_host(
     folders = None if packages is None else folders_of(packages)
     extra_actors = {**(DIRECTORY_CALLS if directory is None else {}), **(PHONEBOOK_CALLS if phonebook is None else {})}
     now = partial(_whole_seconds, clock or time.time)
-    loader = Loader(Registry(clock=now), extra_actors, dir(WorkloadManager))
+    loader = Loader(Registry(clock=now), extra_actors, set(dir(WorkloadManager)) - REPLACEABLE)
     chosen = read_settings(settings, _ARGUMENTS)
+    _clear_leftovers()
     stopper = Stopper()
     try:
+        stopper.callback(_supervisors.pop, stopper, None)
         stopper.callback(loader.unload)
         store = open_store(location, map_size=chosen.map_size, allow_read_only=folders is None)
         stopper.callback(store.close)
@@ -68,18 +73,34 @@ def start_host(
         calls = Calls(supervisor.actors, chosen.timeout, context.meters)
         stopper.callback(calls.close)
         runtime = Runtime(without_password(location), context, supervisor, calls, loader, stopper)
-        _start_actors(loader.packages[0], supervisor, context, at_once=folders is not None)
+        _supervisors[stopper] = supervisor
+        start_actor = supervisor.start_later if folders is None else supervisor.start_core
+        _start_actors(loader.packages[0], supervisor, context, start_actor)
         store.listen(partial(_log_states, context))
         context.feed.follow(store)
         supervisor.start("_sweep", Sweep, context, ticks=True)
         if folders is not None:
             loader.load(folders, partial(_start_package, runtime))
+        stopper.callback(runtime.subscriptions.stop)
         if start_server is not None:
             start_server(runtime)
     except BaseException:
         stopper.stop()
         raise
     return WorkloadManager(runtime)
+
+
+def _clear_leftovers() -> None:
+    """Clear what a fork or `pykka.ActorRegistry.stop_all` has left of other workload managers.
+
+    After ``stop_all``, stores and ports stay open until the supervisor's next check.
+    """
+    for stopper, supervisor in _supervisors.copy().items():
+        if stopper.is_inherited:
+            supervisor.drop_inherited()
+            _supervisors.pop(stopper, None)
+        elif supervisor.were_all_stopped:
+            stopper.stop()
 
 
 def default_path() -> Path:
@@ -113,18 +134,19 @@ def _log_states(context: Context, entries: Sequence[tuple[int, bytes]]) -> None:
 
 
 def _start_package(runtime: Runtime, loaded: Loaded) -> None:
-    """Start the actors of another package, or none of them."""
-    try:
-        _start_actors(loaded, runtime.supervisor, PackageContext.of(runtime.context, loaded.manifest, runtime.calls))
-    except WorkloadManagerError:
-        runtime.supervisor.stop_actors(list(loaded.actors))
-        raise
+    """Start the actors of another package, or none of them. It stops before all that started earlier."""
+    context = PackageContext.of(runtime.context, loaded.manifest, runtime.calls)
+    with ExitStack() as stopping:
+        stopping.callback(runtime.supervisor.stop_actors, list(loaded.actors))
+        stopping.callback(context.subscriptions.stop)
+        _start_actors(loaded, runtime.supervisor, context, runtime.supervisor.start)
+        runtime.stopper.push(stopping.pop_all())
 
 
-def _start_actors(loaded: Loaded, supervisor: Supervisor, context: Context, *, at_once: bool = True) -> None:
+def _start_actors(loaded: Loaded, supervisor: Supervisor, context: Context, start_actor: Callable[..., object]) -> None:
     supervisor.aliases.update(loaded.names)
     for name, actor_class in loaded.actors.items():
-        (supervisor.start if at_once else supervisor.start_later)(name, actor_class, context)
+        start_actor(name, actor_class, context)
 
 
 class Periodic(pykka.ThreadingActor):

@@ -11,6 +11,7 @@ from typing import Any, ClassVar, TypeAlias, cast
 
 import pykka
 
+from ..actors import LazyActor
 from ..errors import Unavailable, WorkloadManagerError, in_words
 
 logger = logging.getLogger(__name__)
@@ -54,6 +55,8 @@ class _Slot:
     actor_class: ActorClass
     arguments: tuple[object, ...]
     ticks: bool = False
+    is_core: bool = False  # see `Supervisor.start_core`
+    is_retired: bool = False  # whether it is being stopped for good
     actor_ref: ActorRef | None = None  # None until the first use of an actor that starts later
     since: float = 0.0  # its last start, on the clock of `monotonic`
     backoff: float = 0.0  # seconds before its last restart
@@ -101,6 +104,7 @@ class Supervisor:
     ) -> None:
         self._slots: dict[str, _Slot] = {}
         self._starting = threading.Lock()
+        self._were_all_stopped = False
         self._all_stopped = all_stopped
         self._interval = interval
         self._first_backoff = first_backoff
@@ -128,9 +132,22 @@ class Supervisor:
         return [name for name, actor_ref in self.started.items() if not actor_ref.is_alive()]
 
     @property
+    def were_all_stopped(self) -> bool:
+        """Whether all actors have stopped, as after `pykka.ActorRegistry.stop_all`. Once true, it stays true.
+
+        If there are core actors, only they count. They stop last, and others can have been restarted by then.
+        """
+        slots = list(self._slots.values())
+        core_slots = [slot for slot in slots if slot.is_core]
+        actor_refs = [slot.actor_ref for slot in core_slots or slots if slot.actor_ref is not None]
+        if actor_refs and not any(actor_ref.is_alive() for actor_ref in actor_refs):
+            self._were_all_stopped = True
+        return self._were_all_stopped
+
+    @property
     def is_alive(self) -> bool:
         """Whether it supervises the actors."""
-        return self._thread.is_alive() and not self._stopping.is_set()
+        return self._thread.is_alive() and not self._stopping.is_set() and not self.were_all_stopped
 
     def start(self, name: str, actor_class: ActorClass, *arguments: object, ticks: bool = False) -> ActorRef:
         """Start an actor with some arguments, and keep it running.
@@ -145,13 +162,22 @@ class Supervisor:
         self._slots[name] = slot
         return actor_ref
 
+    def start_core(self, name: str, actor_class: ActorClass, *arguments: object) -> None:
+        """Start the actor of one of the workload manager's own calls. It gets its thread with its first message."""
+        slot = _Slot(name, actor_class, arguments, is_core=True)
+        self._launch(slot)
+        self._slots[name] = slot
+
     def start_later(self, name: str, actor_class: ActorClass, *arguments: object) -> None:
         """Start an actor when it is first looked up in `actors`."""
         self._slots[name] = _Slot(name, actor_class, arguments)
 
     def stop_actors(self, names: Iterable[str]) -> None:
         """Stop some actors for good, the last one first. Those that do not stop in time are logged and left running."""
-        slots = [self._slots.pop(name) for name in names if name in self._slots]
+        with self._starting:
+            slots = [self._slots[name] for name in names if name in self._slots]
+            for slot in slots:
+                slot.is_retired = True
         end = monotonic() + self._timeout
         for slot in reversed(slots):
             try:
@@ -159,6 +185,13 @@ class Supervisor:
                     slot.actor_ref.stop(timeout=max(end - monotonic(), 0.1))
             except pykka.Timeout:
                 logger.warning("%s is busy and did not stop; its thread ends with the process", slot.name)
+        for slot in slots:  # only now, so that an actor can ask the earlier ones while it stops
+            self._slots.pop(slot.name, None)
+
+    def drop_inherited(self) -> None:
+        """Take the actors out of Pykka's registry after a fork. Without their threads, they would never answer."""
+        for actor_ref in self.started.values():
+            pykka.ActorRegistry.unregister(actor_ref)
 
     def stop(self) -> None:
         """Stop all actors, and the supervisor itself."""
@@ -177,8 +210,9 @@ class Supervisor:
         self._seen_down = down
         for name, slot in list(self._slots.items()):
             if name in down:
-                if is_settled:
-                    self._restart(slot)
+                with self._starting:
+                    if is_settled and not slot.is_retired:
+                        self._restart(slot)
             elif slot.ticks and slot.actor_ref is not None and slot.actor_ref.actor_inbox.empty():
                 with suppress(pykka.ActorDeadError):
                     slot.actor_ref.tell(None)
@@ -188,21 +222,25 @@ class Supervisor:
         return slot.actor_ref or self._launch_once(slot)
 
     def _launch_once(self, slot: _Slot) -> ActorRef:
+        if self.were_all_stopped:
+            raise Unavailable("the workload manager is stopping")
         with self._starting:
             return slot.actor_ref or self._launch(slot)  # another thread may have started it
 
     def _launch(self, slot: _Slot) -> ActorRef:
-        """Start an actor, and wait until its `on_start` has finished."""
+        """Start an actor, and wait until its `on_start` has finished, unless it has no thread yet."""
         if self._stopping.is_set():
             raise Unavailable("the workload manager is stopping")
         slot.since = monotonic()
         copied = {each: getattr(slot.actor_class, each) for each in ("__module__", "__qualname__", "__doc__")}
         started: Future[None] = Future()
-        guarded = type(slot.actor_class.__name__, (_Guarded, slot.actor_class), {**copied, "_started": started})
+        mixins = (_Guarded, LazyActor) if slot.is_core else (_Guarded,)
+        guarded = type(slot.actor_class.__name__, (*mixins, slot.actor_class), {**copied, "_started": started})
         actor_ref: ActorRef | None = None
         try:
             actor_ref = cast("ActorClass", guarded).start(*slot.arguments)
-            started.result(self._timeout)
+            if not slot.is_core:
+                started.result(self._timeout)
         except KeyboardInterrupt:
             raise
         except BaseException as error:
@@ -214,8 +252,7 @@ class Supervisor:
 
     def _run(self) -> None:
         while not self._stopping.wait(self._interval):
-            actors = self.started
-            if actors and not any(actor_ref.is_alive() for actor_ref in actors.values()):
+            if self.were_all_stopped:
                 self._all_stopped()
                 return
             self.check()

@@ -45,6 +45,7 @@ LAYERS = {
     "node": 9,
     "launcher": 10,
     "cli": 11,
+    "__main__": 12,
     "threebot": 12,
     "": 13,
 }

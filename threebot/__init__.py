@@ -6,13 +6,27 @@
 
 from ..directory import Directory, Phonebook
 from ..host import Calls as Calls  # "as" marks the types of attributes, which the reference does not list
-from ..host import Check, Health, PackageContext, PackageRecord, PackageStatus, Stage, WorkloadManager, default_path
+from ..host import (
+    Check,
+    Event,
+    EventsMissed,
+    Health,
+    PackageContext,
+    PackageRecord,
+    PackageStatus,
+    Stage,
+    Subscription,
+    WorkloadManager,
+    default_path,
+)
 from ..host import State as State
 from ..launcher import J, Package, Packages, j, package, start
 
 __all__ = [
     "Check",
     "Directory",
+    "Event",
+    "EventsMissed",
     "Health",
     "J",
     "Package",
@@ -22,6 +36,7 @@ __all__ = [
     "Packages",
     "Phonebook",
     "Stage",
+    "Subscription",
     "WorkloadManager",
     "default_path",
     "j",

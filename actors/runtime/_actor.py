@@ -56,6 +56,8 @@ class Inbox:
         waiting: returns how many messages wait.
         idle: is called when no message waits any more, and when the actor stops.
         answers: passes the actor's answers to event loops.
+        intercept: if set, it gets each message first, and returns whether it has handled the message.
+        thread_id: the id of the actor's thread; 0 before it has one.
     """
 
     def __init__(self, limit: int, stopped: threading.Event | None = None) -> None:
@@ -66,10 +68,15 @@ class Inbox:
         self.waiting = self._queue.qsize
         self.idle: Callable[[], object] = lambda: None
         self.answers = AnswerBatches(self.waiting)
+        self.intercept: Callable[[Envelope], bool] | None = None
+        self.thread_id = 0
 
     def put(self, envelope: Any, /) -> None:  # noqa: ANN401 - the type of Pykka's envelopes is not public
         """Add a message, as a call of `Actor._handle_message`; refuse it with `Overloaded` if too many wait."""
-        if not _stops(envelope.message):
+        intercept = self.intercept  # read once, because another thread can remove it
+        if intercept is not None and intercept(envelope):
+            return
+        if not is_stop_message(envelope.message):
             if self.waiting() >= self.limit:
                 self.meter.refuse(Overloaded.kind)
                 raise Overloaded(f"{self.limit} messages wait for this actor already; try again after a moment")
@@ -80,10 +87,11 @@ class Inbox:
 
     def get(self) -> Any:  # noqa: ANN401 - as `put`
         """Return the next message. Before the last one, answer all others, as `on_stop` may wait for their callers."""
+        self.thread_id = threading.get_ident()
         if self._queue.empty():
             self.idle()
         envelope = self._queue.get()
-        if _stops(envelope.message):
+        if is_stop_message(envelope.message):
             self._stopped.set()
             self.empty()
         return envelope
@@ -96,7 +104,7 @@ class Inbox:
         with suppress(Empty):
             while True:
                 envelope = self._queue.get_nowait()
-                if not _stops(envelope.message):
+                if not is_stop_message(envelope.message):
                     _, reply = envelope.message.args
                     if reply is not None:
                         reply.set_exception((ActorStopped, ActorStopped(), None))
@@ -105,12 +113,12 @@ class Inbox:
         return True
 
 
-def _stops(message: object) -> bool:
+def is_stop_message(message: object) -> bool:
     """Return whether a message is Pykka's own one to stop an actor. Its class has no public name."""
     return type(message).__module__ == messages.__name__ and not isinstance(message, _PROXY_MESSAGES)
 
 
-class _ActorRef(pykka.ActorRef[Any]):
+class Reference(pykka.ActorRef[Any]):
     """A Pykka reference that raises `ActorStopped` instead of Pykka's own error."""
 
     def ask(self, message: Any, *, block: bool = True, timeout: float | None = None) -> Any:  # noqa: ANN401 - as Pykka
@@ -154,7 +162,7 @@ class Actor(pykka.ThreadingActor):
         self._meter = self.actor_inbox.meter
         self._slow_calls = RateLimit(SLOW_CALL)
         self._request = Request({})
-        self._reference = _ActorRef(self)
+        self._reference = Reference(self)
 
     @property
     def actor_ref(self) -> pykka.ActorRef[Any]:
@@ -241,7 +249,7 @@ class Actor(pykka.ThreadingActor):
             fields["reason"] = refusal.message
         logger.debug("%s was refused", self._label, extra=fields)
         if reply is None:
-            logger.info("%s refused a message that nobody waits for: %s", self, refusal)
+            logger.warning("%s refused a message that nobody waits for: %s", self._label, _describe_refusal(refusal))
             return
         cause: BaseException | None = refusal
         while cause is not None and cause.__traceback__ is not None:  # its frames refer to the input of the call
@@ -274,6 +282,14 @@ class Actor(pykka.ThreadingActor):
         if left_out:
             fields["left_out"] = left_out
         logger.warning("%s took %.3f s", self._label, sum(stages.values()), extra=fields)
+
+
+def _describe_refusal(refusal: WorkloadManagerError) -> str:
+    """Return a refusal for the log. Invalid input is only named, because it can be secret."""
+    if refusal.kind != InputError.kind:
+        return str(refusal)
+    paths = ", ".join(problem.path or "the message" for problem in refusal.errors)
+    return f"invalid input in {paths}; send it with ask() to get the details"
 
 
 def _log_fields(request: Request, **more: object) -> dict[str, object]:

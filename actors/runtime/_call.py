@@ -3,18 +3,55 @@
 import copy
 import inspect
 from collections.abc import Mapping
+from contextlib import suppress
 from dataclasses import replace
+from math import inf
+from threading import Event
+from time import monotonic
 from types import MappingProxyType, ModuleType
 from typing import Any, ClassVar, Literal
 
+import pykka
 from pykka.messages import ProxyCall
 
-from ...errors import InputError, Problem, WorkloadManagerError
+from ...bcdb import Store
+from ...errors import InputError, Internal, Problem, WorkloadManagerError
 from ...schema import NOT_SET
 from ._access import HOST, Access, Call, Caller, Request, check_access, read_call, schemas_of
-from ._actor import Actor
+from ._actor import Actor, Reference
 from ._admission import admit_request
 from ._context import Context, id_of
+
+_DEADLOCK_INTERVAL = 0.01  # seconds between two checks whether an actor and the store's writer wait for each other
+
+
+class _CallReference(Reference):
+    """A reference that keeps the store's writer from waiting for itself, as a listener that signs would."""
+
+    def __init__(self, actor: Actor, store: Store) -> None:
+        super().__init__(actor)
+        self._store = store
+        self._inbox = actor.actor_inbox
+
+    def ask(self, message: Any, *, block: bool = True, timeout: float | None = None) -> Any:  # noqa: ANN401 - as Pykka
+        if block and self._store.blocks_writer():
+            return self._ask_for_writer(message, timeout)
+        return super().ask(message, block=block, timeout=timeout)
+
+    def _ask_for_writer(self, message: object, timeout: float | None) -> object:
+        """Ask, but withdraw the message if the actor waits for the writer because of an earlier one."""
+        deadline = inf if timeout is None else monotonic() + timeout
+        withdrawn = Event()
+        answer = super().ask(ProxyCall(("_respond_to_writer",), (message, withdrawn), {}), block=False)
+        while monotonic() < deadline:
+            with suppress(pykka.Timeout):
+                return answer.get(timeout=_DEADLOCK_INTERVAL)
+            try:
+                self._store.refuse_waiting_for(self._inbox.thread_id)
+            except Internal:
+                withdrawn.set()
+                raise
+        raise pykka.Timeout(f"{timeout} seconds")
 
 
 class CallActor(Actor):
@@ -64,6 +101,7 @@ class CallActor(Actor):
     def __init__(self, context: Context) -> None:
         super().__init__()
         self._context = context
+        self._reference = _CallReference(self, context.store)
         self._meter = self.actor_inbox.meter = context.meters.of(self._call.name)
         self._caller: Caller = HOST
         self._input, self._output = schemas_of(self._call, context.registry, namespace=context.namespace)
@@ -116,6 +154,14 @@ class CallActor(Actor):
                 raise InputError(f"the arguments of {self._call.name} are given by name")
             return self.on_receive(message.kwargs)
         return super()._respond_to(message)
+
+    def _respond_to_writer(self, message: object, withdrawn: Event) -> object:
+        """Answer a message for which the store's writer waits. Refuse it if the answer needs a change."""
+        if withdrawn.is_set():
+            return None
+        if isinstance(message, Request):
+            self._request = message
+        return self._context.store.run_for_writer(lambda: self._respond_to(message))
 
     @property
     def _label(self) -> str:

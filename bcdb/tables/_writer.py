@@ -189,6 +189,11 @@ class Writer:
             batch.give_way()
         return job.future
 
+    def withdraw(self, future: Future[Any]) -> bool:
+        """Cancel the waiting change that has this future. Return whether there is one."""
+        is_waiting = any(job.future is future for job in self._queue.copy())
+        return is_waiting and future.cancel()
+
     def stop(self, *, wait: bool) -> None:
         """Accept no more changes, finish the waiting ones, and close the committer.
 

@@ -19,6 +19,11 @@ PRINTED = {
         "has 3 workloads in sign",
         "refused: reservation_id: there is no reservation 99",
     ),
+    "farmer_actor.py": (
+        "order 1 is signed, next action deploy",
+        "order 2 is signed, next action deploy",
+        "order 3 is left for a person to decide",
+    ),
     "embed_in_host.py": (
         "customer registers reservation 1, next action sign",
         "co-signer-a signs: 1 of 2, next action sign",

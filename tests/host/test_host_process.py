@@ -2,6 +2,7 @@
 
 import subprocess
 import sys
+from importlib.metadata import version
 
 import pytest
 
@@ -79,3 +80,116 @@ with w.start(sys.argv[1]) as manager:
     with workloadmanager.start(tmp_path / "store", packages=None) as manager:
         assert [user.id for user in manager.phonebook.list()] == list(range(1, 41))
         assert manager.store.check() == []
+
+
+def test_the_module_has_a_version_and_runs_as_the_command():
+    command = [sys.executable, "-m", "workloadmanager", "--version"]
+    done = subprocess.run(command, capture_output=True, text=True, check=True)
+    assert workloadmanager.__version__ == version("workloadmanager")
+    assert done.stdout == f"workloadmanager {workloadmanager.__version__}\n"
+
+
+def test_two_gib_of_address_space_are_enough(tmp_path):
+    code = """
+import resource, sys, workloadmanager
+resource.setrlimit(resource.RLIMIT_AS, (2 * 1024**3, 2 * 1024**3))
+with workloadmanager.start(sys.argv[1]) as manager:
+    for actor_ref in list(manager.actors.values())[:11]:
+        actor_ref.proxy().actor_urn.get()
+    print(manager.reservation_list().reservations, manager.health().ready)
+"""
+    done = run(code, str(tmp_path / "store"))
+    assert (done.stdout, done.stderr) == ("[] True\n", "")
+
+
+FORKING = """
+import os, sys, threading, warnings
+import pykka
+from workloadmanager import package
+from workloadmanager.errors import Conflict
+
+warnings.filterwarnings("ignore", ".*fork", DeprecationWarning)
+
+def in_child(function):
+    if not os.fork():
+        function()
+        sys.exit(0)
+    assert os.wait()[1] == 0
+"""
+
+
+@pytest.mark.parametrize("backend", ["lmdb", "postgres"])
+def test_a_start_after_a_fork_uses_the_store_and_the_settings_of_the_parent(backend, request, tmp_path, monkeypatch):
+    """As a worker of ``gunicorn --preload`` does. The child's end leaves the parent running."""
+    code = f"""
+parent = package.workloadmanager.start(sys.argv[1], clock=lambda: 1234)
+parent.phonebook.add(name="jane", public_key="{KEY}")
+
+def work():
+    assert not parent.running
+    os.mkdir("elsewhere")
+    os.chdir("elsewhere")
+    child = package.workloadmanager.start()
+    assert package.workloadmanager.start() is child
+    assert pykka.ActorRegistry.get_by_class_name("ReservationList") == [child.actors["reservation_list"]]
+    child.farms_register(farm=dict(name="valley", threebot_id=1))
+    child.directory.add_node(node_id="north", farm_id=1)
+    pykka.ActorRegistry.stop_all()
+
+in_child(work)
+parent.phonebook.add(name="john", public_key="{KEY}")
+print(parent.running, parent.nodes_get(node_id="north").created)
+"""
+    monkeypatch.chdir(tmp_path)
+    monkeypatch.setenv("XDG_DATA_HOME", str(tmp_path / "data"))
+    path = "store"
+    if backend == "postgres":
+        path = request.getfixturevalue("new_database")()
+    done = run(FORKING + code, path)
+    assert done.stdout == "True 1234\n", done.stderr
+
+
+def test_a_forked_process_leaves_the_server_to_its_parent(tmp_path):
+    code = """
+parent = package.workloadmanager.start(sys.argv[1], gedis="tcp://127.0.0.1:0")
+in_child(lambda: print(package.workloadmanager.start().addresses))
+print(parent.health().ready)
+"""
+    done = run(FORKING + code, str(tmp_path / "store"))
+    assert done.stdout == "()\nTrue\n", done.stderr
+
+
+def test_a_forked_process_learns_that_it_cannot_share_a_store_in_memory():
+    code = """
+def work():
+    try:
+        package.workloadmanager.start()
+    except Conflict as error:
+        print(error, package.workloadmanager.start(":memory:").running)
+
+package.workloadmanager.start(":memory:")
+in_child(work)
+"""
+    done = run(FORKING + code)
+    assert done.stdout.endswith('or call start(":memory:") for an empty store True\n'), done.stderr
+
+
+def test_a_fork_waits_for_a_read_in_the_background(tmp_path):
+    """Otherwise the child could not open the store."""
+    code = """
+parent = package.workloadmanager.start(sys.argv[1])
+reading = threading.Event()
+forking = threading.Event()
+
+def read():
+    with parent.store.read():
+        reading.set()
+        forking.wait()
+
+threading.Thread(target=read).start()
+reading.wait()
+os.register_at_fork(before=forking.set)
+in_child(lambda: print(package.workloadmanager.start().reservation_list().reservations))
+"""
+    done = run(FORKING + code, str(tmp_path / "store"))
+    assert (done.stdout, done.stderr) == ("[]\n", "")

@@ -15,6 +15,7 @@ import workloadmanager
 from workloadmanager import drafts, package
 from workloadmanager.models.manager import Manager
 from workloadmanager.models.replies import Status
+from workloadmanager.threebot import Event, j
 
 def read_status(manager: Manager) -> Status:
     return manager.reservation_get(reservation_id=1, status=True).status
@@ -32,8 +33,11 @@ print(read_status(handle).summary, read_status(client).workloads[0].status)
 print(handle.workload_deleted(workload_id="1-1").next_action == "deleted")
 print(client.reservations_list(state=["deploy", 4], limit=None).reservations[0].id)
 print(client.reservation_register(reservation={"customer_tid": 1}).data_reservation.volumes)
+handle.subscribe(lambda event: isinstance(event, Event) and print(event.to_state, workloadmanager.__version__))
 """
 TYPOS = {
+    "handle.subscribe(lambda event: event.to_state)": "union-attr",
+    "j.threebot.package.workloadmanager.start().reservation_lsit()": "attr-defined",
     "handle.reservation_gte(reservation_id=1)": "attr-defined",
     "client.node_find()": "attr-defined",
     "client.nodes_find(farm=1)": "call-arg",
