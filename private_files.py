@@ -1,10 +1,13 @@
-"""Creates, replaces and checks files that only their owner can use."""
+"""Creates, replaces, checks and reads files that only their owner can use."""
 
 import os
 import stat
 from pathlib import Path
 from typing import BinaryIO
 
+from .errors import InputError, NotFound, PermissionDenied, Unavailable
+
+MAX_SECRET_SIZE = 65536  # the maximum size of a file with a secret, in bytes
 _NEW = os.O_WRONLY | os.O_CREAT | os.O_EXCL | os.O_NOFOLLOW | os.O_CLOEXEC
 
 
@@ -58,3 +61,23 @@ def sync(path: Path) -> None:
         os.fsync(descriptor)
     finally:
         os.close(descriptor)
+
+
+def read_private(path: Path) -> bytes:
+    """Return the content of a small file that only its owner can use."""
+    try:
+        descriptor = os.open(path, os.O_RDONLY | os.O_NONBLOCK | os.O_CLOEXEC)  # does not wait for a pipe
+        try:
+            status = os.fstat(descriptor)
+            if is_open_to_others(status):
+                mode = f"{stat.S_IMODE(status.st_mode):04o}"
+                raise PermissionDenied(f"other users can access {path}, as its mode is {mode}: chmod 600 {path}")
+            if not stat.S_ISREG(status.st_mode) or status.st_size > MAX_SECRET_SIZE:
+                raise InputError(f"{path} is not a regular file, or too large for a secret")
+            return os.read(descriptor, MAX_SECRET_SIZE)
+        finally:
+            os.close(descriptor)
+    except FileNotFoundError as error:
+        raise NotFound(f"there is no file {path}") from error
+    except OSError as error:
+        raise Unavailable(f"{path} cannot be read: {error.strerror}") from error

@@ -81,3 +81,9 @@ def size(amount: float, unit: str) -> str:
 def as_sentence(phrase: str) -> str:
     """Return a phrase with a capital letter and a full stop."""
     return f"{phrase[:1].upper()}{phrase[1:]}."
+
+
+def is_in(state: object) -> str:
+    """Return a verb with the state of a reservation, as ``is in pay`` or ``is deleted``."""
+    ends = {"delete": "is being deleted", "deleted": "is deleted", "invalid": "is invalid"}
+    return ends.get(str(state), f"is in {state}")

@@ -1,7 +1,6 @@
-"""Files that commands read and write: a path or ``-`` for stdin and stdout, private files, and the logins."""
+"""Files that commands read and write: a path or ``-`` for stdin and stdout, and the logins."""
 
 import os
-import stat
 import sys
 from collections.abc import Iterator
 from contextlib import contextmanager
@@ -9,13 +8,12 @@ from pathlib import Path
 from shlex import quote
 from typing import BinaryIO, NotRequired, TypedDict
 
-from ..errors import Conflict, InputError, NotFound, PermissionDenied, Unavailable, WorkloadManagerError
-from ..private_files import is_open_to_others, new_private_file, replace_private_file
+from ..errors import Conflict, InputError, NotFound, Unavailable, WorkloadManagerError
+from ..private_files import new_private_file, read_private, replace_private_file
 from ..text_files import text_of
 from ._lazy import bcdb
 
 STANDARD = "-"  # the name of stdin as an input, and of stdout as an output
-MAX_SECRET_SIZE = 65536  # the maximum size of a file with a secret, in bytes
 
 
 def read_text(file: str) -> str:
@@ -64,26 +62,6 @@ def open_output(file: str) -> Iterator[BinaryIO]:
         if isinstance(error, OSError):  # the last part could not be written
             raise _translated(error, file, "written") from error
         raise
-
-
-def read_private(path: Path) -> bytes:
-    """Return the content of a small file that only its owner can use."""
-    try:
-        descriptor = os.open(path, os.O_RDONLY | os.O_NONBLOCK | os.O_CLOEXEC)  # does not wait for a pipe
-        try:
-            status = os.fstat(descriptor)
-            if is_open_to_others(status):
-                mode = f"{stat.S_IMODE(status.st_mode):04o}"
-                raise PermissionDenied(f"other users can access {path}, as its mode is {mode}: chmod 600 {path}")
-            if not stat.S_ISREG(status.st_mode) or status.st_size > MAX_SECRET_SIZE:
-                raise InputError(f"{path} is not a regular file, or too large for a secret")
-            return os.read(descriptor, MAX_SECRET_SIZE)
-        finally:
-            os.close(descriptor)
-    except FileNotFoundError as error:
-        raise NotFound(f"there is no file {path}") from error
-    except OSError as error:
-        raise Unavailable(f"{path} cannot be read: {error.strerror}") from error
 
 
 class Grid(TypedDict):

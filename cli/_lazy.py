@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING
 if TYPE_CHECKING:
     from .. import actors as actors
     from .. import address as address
+    from .. import apps as apps
     from .. import bcdb as bcdb
     from .. import client as client
     from .. import drafts as drafts

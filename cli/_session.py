@@ -14,8 +14,9 @@ from typing import TYPE_CHECKING, Any, cast
 import typer
 
 from ..errors import InputError, NotFound, WorkloadManagerError, printable
+from ..private_files import read_private
 from ._connecting import KEY_VARIABLE, Login, try_guessed_role
-from ._files import read_logins, read_private, write_logins
+from ._files import read_logins, write_logins
 from ._lazy import actors, address, bcdb, client, host, launcher, server, signing
 from ._settings import NOT_SETTABLE, read_settings
 from ._text import (
@@ -34,9 +35,10 @@ from ._text import (
 
 if TYPE_CHECKING:
     from ..configuration import Configuration
+    from ..key_files import KeyFile
     from ..models.calls import CallMethods
     from ..models.manager import Manager
-    from ._key_files import KeyFile, Keyring
+    from ._key_files import Keyring
 
 FIRST = frozenset({"user add"})
 """The commands whose `Session.manager` creates a missing store. All others need a user, so the path is mistyped."""
@@ -205,6 +207,13 @@ class Session(typer.Context):
                 write_logins(self.logins, logins)
 
     @property
+    def current_calls(self) -> CallMethods:
+        """The calls that read reservations, with the data of their current revisions."""
+        from ..models.manager import with_current_revision  # slow to load
+
+        return with_current_revision(self.manager)
+
+    @property
     def as_person(self) -> CallMethods:
         """The calls, made with the login's role at a server, or as the operator on a local store."""
         from ..models.manager import CallProxy  # slow to load
@@ -276,7 +285,7 @@ class Session(typer.Context):
 
     def key_file(self, name: str) -> KeyFile:
         """Return a key file, by the name of the key, or by a path, which has a slash in it."""
-        from ._key_files import key_of
+        from ..key_files import key_of
 
         if name == KEY_VARIABLE:
             return key_of(os.fsencode(os.environ.get(name, "")), name)
@@ -285,9 +294,11 @@ class Session(typer.Context):
 
     def key(self, name: str) -> signing.Key:
         """Return a key, by name or path. If it is encrypted, ask for the passphrase, once for each command."""
+        from ._key_files import open_key
+
         file = self.key_file(name)
         if file not in self._opened_keys:
-            self._opened_keys[file] = file.open(name)
+            self._opened_keys[file] = open_key(file, name)
         return self._opened_keys[file]
 
     @cached_property

@@ -170,21 +170,11 @@ def time_text(seconds: int) -> str:
     return moment(seconds).removesuffix(" UTC") if 0 < seconds < NOT_SET else ""
 
 
-def is_in(state: object) -> str:
-    """Return a verb with the state of a reservation, as ``is in pay`` or ``is deleted``."""
-    ends = {"delete": "is being deleted", "deleted": "is deleted", "invalid": "is invalid"}
-    return ends.get(str(state), f"is in {state}")
-
-
 def status_of(workload: StatusWorkload) -> str:
     """Return the status of a workload in one word, given its entry in the status of its reservation."""
-    if workload.offline:
-        return "offline"
-    if workload.stopped and not workload.done:
-        return "expired" if workload.suspended else "stopped"
-    if workload.reverted:
-        return "reverted"
-    return "done" if workload.done else workload.status
+    from ..rules.status._workloads import summarize_workload  # slow to load
+
+    return summarize_workload(workload)
 
 
 def minute(seconds: int) -> str:

@@ -5,6 +5,7 @@
     _connect, _client, _calls, _connections   `connect` and `Client`: calls, pages and retries
     agent/                                    `NodeAgent`: polls, calls a node's callbacks, and reports
     _ssh, _ssh_protocol, _node_logs           a customer's direct connections to a node: tools and logs
+    _tunnel                                   whether her computer is in the network of a reservation
 """
 
 from typing import TYPE_CHECKING
@@ -12,6 +13,8 @@ from typing import TYPE_CHECKING
 from . import _ssh_protocol
 from ._connect import connect
 from ._node_logs import read_logs as read_logs  # for the command line alone
+from ._tunnel import is_connected as is_connected
+from ._tunnel import source_address as source_address
 from .agent._agent import NodeAgent
 from .agent._journal import Entry as Entry  # for the node alone
 from .agent._types import InProgress, Round, Workload

@@ -33,6 +33,25 @@ class Listing(NamedTuple):
     entries: list[tuple[Reservation, Status]]
     has_names: bool  # false at a server that knows neither names nor revisions
 
+    def check_new_names(self, names: Iterable[str], agreed: Sequence[str]) -> list[str]:
+        """Refuse public names that a live reservation has, unless the customer ``agreed``. Return a remark for those.
+
+        The gateway gives the visitors to the later reservation. ``agreed`` has host names, or their first labels.
+        """
+        holders = {
+            site.name: _label_holder(reservation, status)
+            for reservation, status in self.entries
+            if reservation.next_action in LIVE
+            for site in status.sites
+        }
+        remarks = []
+        for name in sorted(holders.keys() & set(names)):
+            if name not in agreed and name.partition(".")[0] not in agreed:
+                message = f"{holders[name]} has the name {name}, and would lose its visitors"
+                raise Conflict(f"{message}: publish another name, or give {TAKE_OVER} {name}")
+            remarks.append(f"The visitors of {name} leave {holders[name]}, once this one answers.")
+        return remarks
+
     def find_named(self, name: str, networks: Collection[str] = ()) -> list[tuple[Reservation, Status]]:
         """Return the reservations with a name, best first, and then those without one that have such a network."""
         named = [(reservation, status) for reservation, status in self.entries if status.name == name]
@@ -179,21 +198,7 @@ def _join(names: Iterable[str]) -> str:
     return brief(", ".join(sorted(names)), 200)
 
 
-def check_new_names(listing: Listing, names: Iterable[str], agreed: Sequence[str]) -> list[str]:
-    """Refuse public names that a live reservation has, unless the customer ``agreed``. Return a remark for those.
-
-    The gateway gives the visitors to the later reservation. ``agreed`` has host names, or their first labels.
-    """
-    holders = {
-        site.name: f"reservation {reservation.id} ({status.name})" if status.name else f"reservation {reservation.id}"
-        for reservation, status in listing.entries
-        if reservation.next_action in LIVE
-        for site in status.sites
-    }
-    remarks = []
-    for name in sorted(holders.keys() & set(names)):
-        if name not in agreed and name.partition(".")[0] not in agreed:
-            message = f"{holders[name]} has the name {name}, and would lose its visitors"
-            raise Conflict(f"{message}: publish another name, or give {TAKE_OVER} {name}")
-        remarks.append(f"The visitors of {name} leave {holders[name]}, once this one answers.")
-    return remarks
+def _label_holder(reservation: Reservation, status: Status) -> str:
+    if status.name:
+        return f"reservation {reservation.id} ({status.name})"
+    return f"reservation {reservation.id}"

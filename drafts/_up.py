@@ -16,7 +16,7 @@ from ..schema import to_dict
 from ..signing import sign
 from ..words import DAY, date
 from ._carrying import carry_over_options, keep_secrets, record_builds
-from ._identity import Listing, check_new_names, describe_mismatch, list_reservations, make_outline, outline_reservation
+from ._identity import Listing, describe_mismatch, list_reservations, make_outline, outline_reservation
 from ._plan import Plan, Running, plan, refuse_old_server
 from .backups._container import Backups, add_to_spec
 from .backups._revisions import write_backups
@@ -246,7 +246,7 @@ class App:
         texts = (dry_run.reservation.json, json_of(data))
         if Version.read(manager, texts[0]).orders() != Version.read(manager, texts[1]).orders():
             raise Conflict("the server answers with a reservation that differs from the file; nothing is signed")
-        remarks += check_new_names(self._listing, (site.name for site in sites_of(texts[0])), take_over)
+        remarks += self._listing.check_new_names((site.name for site in sites_of(texts[0])), take_over)
         dry_run.reservation.json = append_copies(texts[0], make_copies(customer.key.public_key, made.plaintexts))
         return NewOrder(dry_run, remarks, spec.metadata)
 
@@ -354,7 +354,7 @@ class App:
         remarks = [*(made.remarks if change.text else ()), *local, *change.remarks]
         sites = sites_after(manager, change)
         added = {site.name for site in sites} - {site.name for site in present.latest_sites()}
-        remarks += check_new_names(self._listing, added, take_over)
+        remarks += self._listing.check_new_names(added, take_over)
         return replace(change, remarks=remarks, sites=sites)
 
     def _refuse_overtaken(self, change: Change) -> None:

@@ -20,7 +20,7 @@ from ...errors import Conflict
 from ...launcher import start
 from ...server import Gedis, Http, new_secret
 from ...signing import Key, sign, sign_result
-from .._entries import sign_reservation
+from .._lazy import apps
 from .._simulation import Simulation, offer_everything
 
 if TYPE_CHECKING:
@@ -137,7 +137,7 @@ class DemoGrid:
                 self.manager.sign_change_paid(signature=signature, reservation_id=made.id, tid=tid, number=number)
             elif task.who in keys and task.does in ("sign_farmer", "sign_extend_paid"):
                 purpose = task.does.removeprefix("sign_").replace("_", "-")
-                sign_reservation(self.manager, made, purpose, int(task.who), keys[task.who])
+                apps.sign_reservation(self.manager, made, purpose, int(task.who), keys[task.who])
 
     def _work(self, made: Reservation, fails: str = "") -> None:
         """Let the nodes of the demo do what a reservation waits for. With ``fails``, its first container fails."""
@@ -233,12 +233,12 @@ class DemoGrid:
         farmers = dict.fromkeys(self._nodes[workload.node_id][1] for workload in workloads)
         signatures = [("customer", order.customer), *(("provision", name) for name in order.signers[:2])]
         for purpose, name in (*signatures, *(("farmer", name) for name in farmers)):
-            sign_reservation(self.manager, made, purpose, *self._people[name])
+            apps.sign_reservation(self.manager, made, purpose, *self._people[name])
             yield
         self._work(made, order.fails)
         yield
         if order.gone >= 0:
-            sign_reservation(self.manager, made, "delete", *self._people[order.customer])
+            apps.sign_reservation(self.manager, made, "delete", *self._people[order.customer])
             yield
             for workload in workloads[: order.gone]:
                 self.manager.workload_deleted(workload_id=workload.workload_id, node_id=workload.node_id)

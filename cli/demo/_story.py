@@ -28,7 +28,7 @@ from ...errors import Conflict, PermissionDenied, Unavailable, WorkloadManagerEr
 from ...launcher import start
 from ...models.manager import Manager
 from ...node import Machine, Options, problems
-from .._entries import sign_reservation
+from .._lazy import apps
 from .._simulation import offer_everything, simulated_report
 from .._text import Style, on_screen, paint
 
@@ -266,7 +266,7 @@ class Story:
         self._step("customer", f"registers reservation {self._reservation.id}: 4 workloads on 2 nodes")
 
     def _signs(self, person: Person, purpose: str, what: str) -> None:
-        reply = sign_reservation(person.calls, self._reservation, purpose, person.tid, person.key)
+        reply = apps.sign_reservation(person.calls, self._reservation, purpose, person.tid, person.key)
         self._step(person.name, f"{what}: {len(reply.signed)} of {reply.needed}")
 
     def _nodes_deploy(self) -> None:
@@ -304,7 +304,7 @@ class Story:
         result = {"state": 1, "signature": signing.sign_result(south.key, state=1)}
 
         def forge() -> None:
-            sign_reservation(outsider.calls, made, "delete", self._customer.tid, outsider.key)
+            apps.sign_reservation(outsider.calls, made, "delete", self._customer.tid, outsider.key)
 
         def reuse() -> None:
             outsider.calls.sign_delete(reservation_id=made.id, tid=agreed.tid, signature=seen)

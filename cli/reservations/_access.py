@@ -7,8 +7,6 @@ import os
 import re
 import socket
 from collections.abc import Iterator
-from contextlib import suppress
-from ipaddress import ip_address, ip_network
 from itertools import chain, count
 from pathlib import Path
 from shlex import quote
@@ -17,8 +15,9 @@ from typing import TYPE_CHECKING, Annotated
 from typer import Option
 
 from ...errors import InputError, WorkloadManagerError, printable
-from .._files import open_output, read_private, refuse_existing
-from .._lazy import rules
+from ...private_files import read_private
+from .._files import open_output, refuse_existing
+from .._lazy import client, rules
 from .._session import Session
 from ._sites import say_urls
 
@@ -87,23 +86,6 @@ def connect_command(path: Path) -> str:
     return f"sudo wg-quick up {quote(str(path.resolve()))}"
 
 
-def source_address(other: str) -> str:
-    """Return the source address of the route to a host; empty if there is no route. This sends no packet."""
-    family = socket.AF_INET6 if ":" in other else socket.AF_INET
-    with suppress(OSError), socket.socket(family, socket.SOCK_DGRAM) as probe:
-        probe.connect((other, 9))
-        return str(probe.getsockname()[0])
-    return ""
-
-
-def is_connected(data: Data) -> bool:
-    """Return whether this computer is in the network of a reservation, as one of its peers."""
-    ranges = [ip_network(text, strict=False) for peer in rules.client_peers(data) for text in peer.allowed_iprange]
-    nodes = (rules.node_address(part.iprange) for network in data.networks for part in network.network_resources)
-    own = [ip_address(address) for address in map(source_address, nodes) if address]
-    return any(address in subnet for address in own for subnet in ranges)
-
-
 def access_files(session: Session) -> Iterator[tuple[Path, str, str]]:
     """Yield the path, the content and the public key of each wg-quick file in the folder of the keys."""
     for path in sorted(session.keyring().folder.glob(f"*{SUFFIX}")):
@@ -143,7 +125,7 @@ def say_how_to_reach(session: Session, reply: ReservationWithStatus) -> None:
     outside = list(map(add_name, outer))
     if outside:
         session.show(printable(f"It answers everybody at {', '.join(outside)}"))
-    if inside and not is_connected(data):
+    if inside and not client.is_connected(data):
         where = "in its network, at"
         if hint := connect_hint(session, data):
             session.show(f"To reach it, connect this computer to its network: {hint}")

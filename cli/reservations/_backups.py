@@ -1,17 +1,14 @@
-"""What the commands share about backups: their options, the login at a store, and the lines about them."""
+"""What the commands share about backups: the line about the last one, and earlier keys."""
 
 from __future__ import annotations
 
-import os
-from collections.abc import Mapping
-from pathlib import Path
 from time import time
 from typing import TYPE_CHECKING, Annotated
 
 from typer import Option
 
-from ...errors import InputError, WorkloadManagerError, printable
-from .._lazy import drafts, rules, signing
+from ...errors import WorkloadManagerError
+from .._lazy import drafts, rules
 from .._session import Session
 from .._text import Style
 
@@ -21,68 +18,11 @@ if TYPE_CHECKING:
 OLD_KEY = "The key that you had when the backup was taken, if you have replaced it since."
 OldKey = Annotated[str, Option("--old-key", metavar="KEY", help=OLD_KEY)]
 
-_FLAGS = {
-    "to": "--backup",
-    "every": "--backup-every",
-    "max_pause": "--max-pause",
-    "keep": "--backup-keep",
-    "memory": "--backup-memory",
-    "image": "--backup-image",
-}
-_CERTIFICATE = "RESTIC_CACERT"
-_MAX_CERTIFICATE = 32 * 1024
-
-
-def read_choice(typed: Mapping[str, str], in_file: drafts.BackupSettings | None = None) -> drafts.BackupChoice:
-    """Return what the flags ask for, which are ``typed`` by the names of the settings. They win over the file."""
-    settings = in_file or drafts.BackupSettings()
-    for name, text in typed.items():
-        try:
-            settings = settings.with_setting(name, text)
-        except InputError as error:
-            raise InputError(error.message, path=_FLAGS[name]) from error
-    return drafts.BackupChoice(settings, os.environ, read_certificate() if settings.to else b"")
-
-
-def read_certificate() -> bytes:
-    """Return the certificate that restic's variable names; empty if it is not set."""
-    name = os.environ.get(_CERTIFICATE, "")
-    if not name:
-        return b""
-    try:
-        with Path(name).open("rb") as file:
-            content = file.read(_MAX_CERTIFICATE + 1)
-    except OSError as error:
-        raise InputError(f"{printable(name)} cannot be read: {error.strerror}", path=_CERTIFICATE) from error
-    if len(content) > _MAX_CERTIFICATE or b"BEGIN CERTIFICATE" not in content:
-        raise InputError(f"{printable(name)} is no PEM file of up to 32 KiB with a certificate", path=_CERTIFICATE)
-    return content
-
-
-def open_url(url: str, key: signing.Key) -> drafts.Repository:
-    """Return the repository with a URL. Its password is derived from the key, unless restic's variable has one."""
-    return drafts.read_repository_url(url, key, os.environ, read_certificate())
-
-
-def list_keys(session: Session, customer: drafts.Customer, old_key: str) -> list[signing.Key]:
-    """Return the keys that may open a customer's backups."""
-    return [customer.key, session.key(old_key)] if old_key else [customer.key]
-
 
 def say_last_backup(session: Session, reply: ReservationWithStatus) -> None:
     """Say how old the last backup of an app with backups is."""
     if reply.status.backup.repository:
         session.note(f"{rules.describe_last_backup(reply.status.backup, int(time()))}.", "")
-
-
-def say_repositories(session: Session, reply: ReservationWithStatus) -> None:
-    """Say what the deletion of a reservation means for backups."""
-    reservation = reply.reservation
-    if reply.status.backup.repository:
-        session.note(f"Its backups stay, until: {session.command_line(f'backup delete {reservation.id}')}", "")
-    if drafts.is_store(reservation, reply.status):
-        for url in drafts.BackupStore(reservation, reply.status).repositories:
-            session.note(f"The backups in {url} are deleted with this store.", Style.WARNING)
 
 
 def hand_over_secrets(session: Session, tid: int, old_key: str, new_key: str) -> None:

@@ -1,8 +1,9 @@
-"""What the commands that change an app share: the plan, the question, the signatures and the wait."""
+"""What the commands that change an app share: their options, their questions, and their last lines."""
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterable
+from collections.abc import Iterator, Mapping
+from contextlib import contextmanager
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Annotated, Any
 
@@ -11,20 +12,21 @@ from typer import Option
 
 from ...errors import Conflict, InputError
 from .._command import OTHERS_SIGN
-from .._entries import sign_reservation, with_current_revision
-from .._lazy import drafts
+from .._lazy import apps, drafts
 from .._session import Session
-from .._text import NOT_SET, Style
+from .._text import NOT_SET
+from ._access import access_file_of, access_folder_problem, write_access_file
 from ._confirming import next_signature
-from ._expiry import refuse_expired
-from ._money import cost_of, say_how_to_pay
+from ._ended_access import marked, remove_ended_access
+from ._money import say_how_to_pay
 from ._overview import is_stopped
-from ._revision_signing import answer_revision, say_plan
-from ._sites import say_records
-from ._waiting import await_running, say_that_it_runs, say_warnings
+from ._plans import PlanPrinter, Result
+from ._progress import choose_display
+from ._sites import naming_node_options
+from ._waiting import adding_advice, say_that_it_runs
 
 if TYPE_CHECKING:
-    from ...models.replies import ReservationWithStatus
+    from ...models.replies import SigningProgress
 
 Yes = Annotated[bool, Option("--yes", "-y", help="Sign without asking.")]
 DryRun = Annotated[bool, Option("--dry-run", help="Only show the plan; sign and store nothing.")]
@@ -33,8 +35,8 @@ its code, as web:/app; can be repeated."""
 DeleteData = Annotated[list[str] | None, Option(metavar="NAME", help=DELETE_DATA)]
 HIDE_DATA = "Go on although data of this service goes out of sight, as the plan says; can be repeated."
 HideData = Annotated[list[str] | None, Option(metavar="SERVICE", help=HIDE_DATA)]
-OF_RESERVATION = ("sign_provision", "sign_farmer")
-OF_REVISION = ("sign_change", "sign_change_paid")
+Duration = Annotated[str, Option("--for", metavar="TIME", help="How long a new one runs; by default 30d.")]
+Farm = Annotated[str, Option("--farm", metavar="ID|NAME", help="The farm of a new reservation.")]
 
 
 def confirm(session: Session, question: str, *, yes: bool) -> None:
@@ -49,136 +51,130 @@ def confirm(session: Session, question: str, *, yes: bool) -> None:
 
 @dataclass
 class Run:
-    """One run of a command such as ``up``, ``down`` or ``move``, with the customer who signs.
+    """One run of a command such as ``up``, ``down`` or ``move``. It connects an `apps.Client` to the terminal.
 
     Attributes:
-        document: what ``--json`` prints at the end, beside the status.
+        access: where the file for wg-quick goes once the plan is signed: empty for beside the keys, None for nowhere.
+        signatures: who has signed, after a deletion or an extension.
     """
 
     session: Session
     customer: drafts.Customer
-    yes: bool
-    dry_run: bool
-    timeout: float
-    document: dict[str, Any] = field(default_factory=lambda: {"plan": [], "prices": [], "remarks": []})
+    yes: bool = False
+    dry_run: bool = False
+    timeout: float = 0
+    access: str | None = None
+    signatures: SigningProgress = field(init=False)
 
-    def remark(self, remarks: Iterable[str]) -> None:
-        """Print warnings for the customer, and add them to the JSON output."""
-        for remark in remarks:
-            self.document["remarks"].append(remark)
-            self.session.note(remark, Style.WARNING)
+    def __post_init__(self) -> None:
+        self.printer = PlanPrinter(self.session, self.customer.tid)
 
-    def ends_here(self, reservation_id: int = 0) -> bool:
-        """Return True for a dry run, after printing its last line."""
+    @contextmanager
+    def open_client(self, old_key: str = "", variables: Mapping[str, str] | None = None) -> Iterator[apps.Client]:
+        """Yield her client. If others have to sign, say who, and end the command with `OTHERS_SIGN`."""
+        session = self.session
+        self._client = apps.Client(
+            session.manager,
+            self.customer.key,
+            tid=self.customer.tid,
+            old_key=session.key(old_key) if old_key else None,
+            variables=variables,
+            on_event=self._show_event,
+            timeout=self.timeout,
+            dry_run=self.dry_run,
+            display=choose_display(session),
+        )
+        try:
+            with naming_node_options(), adding_advice(session):
+                yield self._client
+        except apps.ConsentNeeded as refusal:
+            self._show(refusal.plan)
+            if not self.dry_run:
+                raise
+        except apps.SignaturesNeeded as waiting:
+            self._say_who_is_awaited(waiting.app)
+            raise typer.Exit(OTHERS_SIGN) from None
+
+    def review(self, plan: apps.Plan[Result], question: str = "") -> bool:
+        """Show a plan, and ask for it. Return False for a dry run."""
+        self._show(plan)
         if self.dry_run:
-            document = {"outcome": "dry run", "reservation_id": reservation_id, **self.document}
-            self.session.say(document, "Nothing is signed.")
-        return self.dry_run
+            return False
+        if plan.needs_confirmation:
+            usual = "Order it?" if isinstance(plan, apps.OrderPlan) else "Sign it?"
+            confirm(self.session, question or usual, yes=self.yes)
+        return True
 
-    def show(self, change: drafts.Change, what: str = "") -> None:
-        """Show the plan of a revision, what it costs, and who has to sign."""
-        session = self.session
-        present = change.present
-        refuse_expired(present.reply)
-        dry_run = change.dry_run
-        name = f" ({present.current.name})" if present.current.name else ""
-        if dry_run is not None:
-            say_plan(session, f"Revision {present.next} of reservation {present.id}{name}{what}:", dry_run)
-            self.document["plan"] += dry_run.plan
-            self.document["prices"] += dry_run.prices
-        elif not change.postponed:
-            waiting = f"revision {present.waiting.number} of " if present.waiting else ""
-            session.note(f"Nothing differs from {waiting}reservation {present.id}{name}.", "")
-        self.document["sites"] = [
-            {name: getattr(site, name) for name in site.__struct_fields__} for site in change.sites
-        ]
-        say_records(session, [site for site in change.sites if site.status != "ok"])
-        self.remark(map(str, change.data))
-        self.remark(change.remarks)
-        later = "is deleted with its data, by a further revision, once nothing mounts it"
-        self.remark(f"Volume {volume} {later}." for volume in change.postponed)
-        if dry_run is None:
-            return
-        lost = (step for step in dry_run.plan if (step.action, step.kind) == ("remove", "volume"))
-        self.remark(f"The data of volume {step.name or step.workload_id} is deleted for good." for step in lost)
-        if present.waiting:
-            self.remark([f"This takes back revision {present.waiting.number}, which waits, with its signatures."])
-        if price := cost_of(dry_run.prices):
-            session.note(f"The added capacity costs {price}.", "")
-        elif not dry_run.farmers:
-            session.note("It costs nothing more.", "")
-        self.say_who_signs(dry_run.farmers, dry_run.signers)
-
-    def send(self, change: drafts.Change) -> ReservationWithStatus:
-        """Sign a revision in all roles that the customer has, and return the reservation with its status."""
-        if change.text:
-            change.sign(self.session.manager, self.customer)
-        return self.sign_the_rest(change.present.id, change.awaited)
-
-    def send_beside(self, change: drafts.Change) -> ReservationWithStatus:
-        """Sign a revision of another reservation than that of the plan. Ask again if its base may be forged."""
-        if change.text and not change.present.is_own:
-            self.remark(change.remarks)
-            confirm(self.session, "Sign this, too?", yes=self.yes)
-        return self.send(change)
-
-    def own_tasks(self, reply: ReservationWithStatus) -> list[str]:
-        """Return the calls with which the customer can sign now, as a co-signer or a farmer."""
-        own = (task.does for task in reply.status.tasks if task.who == str(self.customer.tid))
-        return [call for call in own if call in (*OF_RESERVATION, *OF_REVISION)]
-
-    def sign_the_rest(self, reservation_id: int, revision: tuple[int, str] = (0, "")) -> ReservationWithStatus:
-        """Add the customer's signatures as a co-signer and a farmer, and return the reservation with its status.
-
-        ``revision`` is the number and the text of the only revision that may be signed.
-        """
-        session = self.session
-        manager = self.session.manager
-        while True:
-            reply = with_current_revision(manager).reservation_get(reservation_id=reservation_id, status=True)
-            call = next(iter(self.own_tasks(reply)), "")
-            purpose = call.removeprefix("sign_").replace("_", "-")
-            if call in OF_RESERVATION:
-                sign_reservation(manager, reply.reservation, purpose, *self.customer)
-            elif call and reply.status.waiting == revision[0]:
-                answer_revision(session, reservation_id, revision, purpose, self.customer)
-            else:
-                return reply
-
-    def say_who_signs(self, farmers: Collection[int], signers: Collection[int]) -> None:
-        """Print who else has to sign, and whether the customer also signs as a farmer."""
-        if self.customer.tid in farmers:
-            self.session.note("You are its farmer, and sign for that, too.")
-        if others := [tid for tid in dict.fromkeys((*signers, *farmers)) if tid != self.customer.tid]:
-            self.session.note(f"It needs further signatures: {', '.join(map(self.session.name_of, others))}.", "")
-
-    def wait(self, reply: ReservationWithStatus, *, only: Collection[str] = ()) -> ReservationWithStatus:
-        """Return a reservation once it runs. If others have to sign first, say who, and end with `OTHERS_SIGN`.
-
-        ``only`` is as for `await_running`.
-        """
-        session = self.session
-        if any(task.does in (*OF_RESERVATION, *OF_REVISION) for task in reply.status.tasks):
-            colon = ":" if 0 < reply.status.waiting < NOT_SET else ""
-            state = f"{colon} {reply.status.summary}"
-            session.say(self._ending("waiting", reply), f"Reservation {reply.reservation.id}{state}.")
-            say_how_to_pay(session, reply)
-            session.next_step(next_signature(session, reply))
-            raise typer.Exit(OTHERS_SIGN)
-        if any(workload.status == "pending" for workload in reply.status.workloads):
-            say_warnings(session, reply)  # such as that its node is offline
-        return await_running(session, reply.reservation.id, self.timeout, only=only)
-
-    def finish(self, reply: ReservationWithStatus) -> None:
-        """Say that a reservation runs, and how to reach it."""
+    def carry_out(self, plan: apps.Plan[apps.App], question: str = "") -> apps.App | None:
+        """Review and apply a plan, and say how to reach its app. Return that app; None for a dry run."""
+        if not self.review(plan, question):
+            return None
+        app = plan.apply()
         if self.session.as_json:
-            outcome = "stopped" if is_stopped(reply) else "running"
-            self.session.result(self._ending(outcome, reply))
+            outcome = "stopped" if is_stopped(app) else "running"
+            self.printer.document["sites"] = app.status.sites
+            self.session.result(self.make_document(outcome, app.id) | {"status": app.status})
         else:
-            say_how_to_pay(self.session, reply)
-            say_that_it_runs(self.session, reply)
+            say_how_to_pay(self.session, app)
+            say_that_it_runs(self.session, app)
+        return app
 
-    def _ending(self, outcome: str, reply: ReservationWithStatus) -> dict[str, Any]:
-        sites = {"sites": reply.status.sites} if outcome != "waiting" else {}
-        about = {"outcome": outcome, "reservation_id": reply.reservation.id}
-        return {**about, **self.document, **sites, "status": reply.status}
+    def make_document(self, outcome: str, reservation_id: int) -> dict[str, Any]:
+        """Return what ``--json`` prints."""
+        return {"outcome": outcome, "reservation_id": reservation_id, **self.printer.document}
+
+    def _show(self, plan: apps.Plan[Result]) -> None:
+        self.printer.show(plan)
+        if self.dry_run:
+            self.session.say(self.make_document("dry run", plan.reservation_id), "Nothing is signed.")
+
+    def _show_event(self, event: apps.Event) -> None:
+        match event:
+            case apps.Question():
+                confirm(self.session, event.text, yes=self.yes)
+            case apps.Notice():
+                self.printer.warn([event.text])
+            case apps.FurtherPlan():
+                self.printer.show(event.plan)
+            case apps.Signed():
+                if event.signatures:
+                    self.signatures = event.signatures
+                if self.access is not None:
+                    self._keep_access(event.app, self.access)
+            case apps.Step():
+                self.session.note(event.text, "")
+            case _:
+                self.session.note(event.text)
+
+    def _say_who_is_awaited(self, app: apps.App) -> None:
+        session = self.session
+        subject = f"Reservation {app.id}"
+        if 0 < app.status.waiting < NOT_SET:
+            subject += ":"
+        session.say(self.make_document("waiting", app.id) | {"status": app.status}, f"{subject} {app.status.summary}.")
+        say_how_to_pay(session, app)
+        session.next_step(next_signature(session, app))
+
+    def _keep_access(self, app: apps.App, file: str) -> None:
+        """Write the file for wg-quick, unless this computer has it."""
+        data = app.reservation.data_reservation
+        if file or not access_file_of(self.session, data):
+            self._write_access(app, file)
+        if path := file or access_file_of(self.session, data):
+            self.printer.document["access"] = str(path)
+
+    def _write_access(self, app: apps.App, file: str) -> None:
+        session = self.session
+        warn = self.printer.warn
+        text = self._client.make_access_file(app)
+        if not text:
+            if file:
+                warn(["--access writes no file: up did not put your computer into this network."])
+        elif file:
+            warn([write_access_file(session, file, "", text)])
+        elif problem := access_folder_problem(session):
+            warn([f"The file that connects this computer cannot be kept: {problem}; name one with --access."])
+        else:
+            remove_ended_access(session)
+            network = app.reservation.data_reservation.networks[0]
+            write_access_file(session, "", network.name, marked(text, app.reservation))

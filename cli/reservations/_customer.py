@@ -67,10 +67,9 @@ def list_reservation_ids(session: Session, tid: int) -> dict[str, int]:
     return {status.name.lower(): reservation.id for reservation, status in best_last if status.name}
 
 
-def open_reservation(session: Session, key: str, reservation_id: int) -> tuple[drafts.Customer, drafts.RevisionBase]:
-    """Return the customer of a reservation, and the base of its next revision."""
-    customer = find_customer(session, key, revisions_of(session, reservation_id, current=True).customer_tid)
-    return customer, drafts.read_present(session.manager, reservation_id, customer)
+def find_customer_of(session: Session, key: str, reservation_id: int) -> drafts.Customer:
+    """Return the customer of a reservation that is about to get a revision."""
+    return find_customer(session, key, revisions_of(session, reservation_id, current=True).customer_tid)
 
 
 def _find_key(session: Session, tid: int) -> str:

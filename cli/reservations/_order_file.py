@@ -11,10 +11,10 @@ from time import time
 
 from ...errors import InputError, NotFound, PermissionDenied, WorkloadManagerError
 from .._files import STANDARD, read_text
-from .._lazy import drafts, signing
+from .._lazy import apps, drafts, signing
 from .._session import Session
 from ._access import access_folder_problem
-from ._registries import asks_registries, given_logins
+from ._registries import given_logins
 
 
 def read_order(
@@ -39,7 +39,7 @@ def read_order(
         with_access=access is not None,
     )
     sources = replace(
-        sources_for(Path() if is_stdin else Path(file).parent, logins, requirements),
+        apps.make_sources(Path() if is_stdin else Path(file).parent, os.environ, requirements, given_logins(logins)),
         customer=lambda: _own_tid(session, key),
     )
     order = drafts.Order(session.manager, text, "stdin" if is_stdin else file, int(time()), sources)
@@ -57,19 +57,6 @@ def read_order(
         _refuse_other_key(session, order.customer_tid, key.public_key)
         order.unsign()
     return order
-
-
-def sources_for(folder: Path, logins: Sequence[str], requirements: drafts.Requirements) -> drafts.Sources:
-    """Return the local inputs for a file in a folder. ``logins`` are those of ``--registry-login``."""
-    from ._stored_logins import stored_login  # slow to load
-
-    return drafts.Sources(
-        variables={name: value for name, value in os.environ.items() if not name.startswith("WORKLOADMANAGER_")},
-        read_file=drafts.files_in(folder),
-        logins=drafts.Logins(given_logins(logins), stored_login),
-        asks_registries=asks_registries(),
-        requirements=requirements,
-    )
 
 
 def _own_tid(session: Session, key: signing.Key | None) -> int:

@@ -6,9 +6,10 @@ from collections.abc import Mapping, Sequence
 from typing import TYPE_CHECKING
 
 from ...errors import printable
+from ...words import is_in
 from .._lazy import rules
 from .._session import Session
-from .._text import NOT_SET, RESERVATION_COLUMNS, Column, is_in, minute, status_of, table
+from .._text import NOT_SET, RESERVATION_COLUMNS, Column, minute, status_of, table
 from ._money import end_of, summary_of
 
 if TYPE_CHECKING:

@@ -1,4 +1,4 @@
-"""The options about image registries: ``--registry-login``, and whether registries are asked at all."""
+"""The option ``--registry-login``, which gives a node the login at an image registry."""
 
 from __future__ import annotations
 
@@ -8,25 +8,18 @@ from typing import Annotated
 
 from typer import Option
 
-from ...amounts import truth_in
 from ...errors import InputError, printable
 from .._lazy import rules
 
-CHECK_IMAGES = "WORKLOADMANAGER_CHECK_IMAGES"
 PASSWORD = "WORKLOADMANAGER_REGISTRY_PASSWORD"  # noqa: S105 - the name of a variable
 LOGIN = """Send a login for the images at this registry to their node: that of podman or docker, or with USER@ one whose
 password is read from WORKLOADMANAGER_REGISTRY_PASSWORD or the terminal; can be repeated."""
 RegistryLogins = Annotated[list[str] | None, Option(metavar="[USER@]REGISTRY", help=LOGIN)]
 
 
-def asks_registries() -> bool:
-    """Return whether commands may ask registries about the images of a reservation."""
-    return truth_in(os.environ.get(CHECK_IMAGES, "")) is not False
-
-
-def given_logins(texts: Iterable[str]) -> dict[str, rules.RegistryLogin]:
+def given_logins(texts: Iterable[str]) -> dict[str, tuple[str, str]]:
     """Return the logins of ``--registry-login [USER@]REGISTRY`` by registry."""
-    from ._stored_logins import normalize_registry, stored_login  # slow to load
+    from ...apps.local._stored_logins import normalize_registry, stored_login  # slow to load
 
     logins = {}
     option = "--registry-login"
@@ -40,7 +33,7 @@ def given_logins(texts: Iterable[str]) -> dict[str, rules.RegistryLogin]:
         login = rules.RegistryLogin(user, _password(user, registry)) if user else stored_login(f"{registry}/image")
         if login is None:
             raise InputError(f"podman and docker have no login at {registry}; give USER@{registry}", path=option)
-        logins[registry] = login
+        logins[registry] = (login.username, login.password)
     return logins
 
 

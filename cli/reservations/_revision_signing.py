@@ -13,7 +13,7 @@ from typer import Option
 
 from ...errors import Conflict, InputError, WorkloadManagerError, printable
 from ...words import date
-from .._lazy import drafts, signing
+from .._lazy import apps, drafts, signing
 from .._session import Session
 from .._text import INDENT, Style, paint
 from ._confirming import Asked, Expected, agrees, is_amount, repeat_signer
@@ -59,29 +59,6 @@ def say_plan(session: Session, heading: str, revision: Revision) -> None:
             session.show(f"{INDENT}no workload changes")
 
 
-def answer_revision(
-    session: Session,
-    reservation_id: int,
-    revision: tuple[int, str],
-    purpose: str,
-    signer: tuple[int, signing.Key],
-    *,
-    reason: str = "",
-) -> SigningProgress:
-    """Sign a revision, given by its number and its text, and send the signature. ``reason`` is for declining."""
-    number, text = revision
-    tid, key = signer
-    signature = signing.sign(key, purpose, json=text, reservation_id=reservation_id, tid=tid, number=number)
-    manager = session.manager
-    if purpose == "decline":
-        return manager.sign_decline(
-            reservation_id=reservation_id, tid=tid, signature=signature, revision=number, reason=reason
-        )
-    if purpose == "change-paid":
-        return manager.sign_change_paid(reservation_id=reservation_id, tid=tid, signature=signature, number=number)
-    return manager.sign_change(reservation_id=reservation_id, tid=tid, signature=signature, number=number)
-
-
 def sign_revision(
     session: Session, reservation_id: int, named: int, purpose: str, signer: tuple[int, signing.Key], expected: Expected
 ) -> SigningProgress:
@@ -115,7 +92,7 @@ def sign_revision(
     if replaces and not (named or (farmer and expected.amount) or agrees(session, change)):
         command = f"reservation sign {purpose} {reservation_id}{repeat_signer(session)} --revision {number}"
         raise Conflict(f"{change}; nothing is signed without its number", path="--revision", next_step=command)
-    return answer_revision(session, reservation_id, (number, revision.json), purpose, signer)
+    return apps.sign_revision(session.manager, reservation_id, (number, revision.json), purpose, signer)
 
 
 def _awaited(reply: ReservationWithStatus, farmer: int) -> int:
@@ -168,6 +145,8 @@ def decline_revision(
 ) -> None:
     """Decline the capacity that a revision adds, as a farmer."""
     (revision,) = revisions_of(session, reservation_id, number=number).revisions
-    reply = answer_revision(session, reservation_id, (number, revision.json), "decline", signer, reason=reason)
+    reply = apps.sign_revision(
+        session.manager, reservation_id, (number, revision.json), "decline", signer, reason=reason
+    )
     say_plan(session, f"Revision {number} of reservation {reservation_id}:", revision)
     session.say(reply, f"Declined; reservation {reservation_id} goes on as it is.")

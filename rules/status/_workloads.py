@@ -102,6 +102,17 @@ def list_ended_nodes(workloads: Sequence[StatusWorkload]) -> set[str]:
     return {workload.node_id for workload in workloads if workload.ended or workload.status == "deleted"}
 
 
+def summarize_workload(workload: StatusWorkload) -> str:
+    """Return the status of a workload in one word, which tells a stopped or offline one from one that runs."""
+    if workload.offline:
+        return "offline"
+    if workload.stopped and not workload.done:
+        return "expired" if workload.suspended else "stopped"
+    if workload.reverted:
+        return "reverted"
+    return "done" if workload.done else workload.status
+
+
 def is_stopped(data: Data, workloads: Sequence[WorkloadStatus | StatusWorkload], backup_id: str = "") -> bool:
     """Return whether all services of a reservation are stopped, but for jobs that are done.
 

@@ -10,7 +10,7 @@ from pathlib import Path
 import pytest
 
 from workloadmanager.cli import main
-from workloadmanager.cli._key_files import parse  # no doorway: key files are the command line's own
+from workloadmanager.key_files import parse
 from workloadmanager.signing import Key
 
 from .conftest import ALICE, COMMAND, NODE, Finished, key_file, private

@@ -4,18 +4,24 @@ from collections.abc import Sequence
 
 from starlette.datastructures import QueryParams
 
-from ... import drafts, rules
+from ... import apps, rules
 from ...actors import sees_secrets
 from ...errors import Conflict, InputError, PermissionDenied, WorkloadManagerError
 from ...rules import BackupStatus, Case, NextAction, Snapshot
 from ...words import size
-from ..change._page import about, changeable, may_change
+from ..change._page import about, changeable, make_planner, may_change
 from ..change._review import own_review
 from ..page._labels import in_page_words, sentence_of
 from ..page._site import PageData, PageRequest
 from ..page._twins import find_namesakes
 
-_NO_PASSWORD = "Its machine no longer has the password of these backups."  # noqa: S105 - a sentence
+_OBSTACLES: dict[apps.RestoreObstacle, str] = {
+    "ended": "This app has ended.",
+    "lost": "Its machine was marked as lost.",
+    "offline": "Its machine does not answer.",
+    "expired": "This app has expired. Extend it to restore it where it is.",
+    "no password": "Its machine no longer has the password of these backups.",
+}
 
 
 def backups_page(page: PageRequest) -> PageData:
@@ -28,12 +34,12 @@ def backups_page(page: PageRequest) -> PageData:
     problem = ""
     try:
         if given.get("do") == "review":
-            return _review_restore(page, backup, given)
+            return _review_restore(page, given)
         if given.get("do") == "off":
             return _review_turning_off(page)
     except (Conflict, InputError) as error:
         problem = describe_refusal(error)
-    obstacle = _explain_no_restore(page, case, backup)
+    obstacle = _explain_no_restore(make_planner(page))
     is_own = may_change(page)
     return {
         **about(page),
@@ -67,28 +73,19 @@ def _list_snapshots(snapshots: Sequence[Snapshot]) -> list[tuple[Snapshot, str]]
     return [(snapshot, size(max(snapshot.size / 2**20, 0.1), "MiB")) for snapshot in reversed(snapshots)]
 
 
-def _explain_no_restore(page: PageRequest, case: Case, backup: BackupStatus) -> str:
+def _explain_no_restore(planner: apps.Planner) -> str:
     """Return why the listed snapshots cannot be restored in place; empty if they can."""
-    hosts = {container.node_id for container in case.reservation.data_reservation.containers}
-    settings = _get_settings(case)
-    if case.state > NextAction.deploy:
-        return "This app has ended."
-    if hosts & case.lost_nodes():
-        return "Its machine was marked as lost."
-    if any(map(page.offline_for, hosts)):
-        return "Its machine does not answer."
-    if case.has_expired:
-        return "This app has expired. Extend it to restore it where it is."
-    if settings is None or settings.to != backup.repository:
-        return _NO_PASSWORD
-    return ""
+    obstacle = planner.find_restore_obstacle()
+    return _OBSTACLES[obstacle] if obstacle else ""
 
 
 def _build_command(page: PageRequest, case: Case, obstacle: str) -> PageData:
     """Return the command that restores an app as a new one. It has the id if the name can mean another app."""
     reservation = case.reservation
     name = "" if find_namesakes(page, case) else case.terms.name
-    where = "--name copy" if obstacle == _NO_PASSWORD else "--node NODE"  # the second would stop an app that works
+    where = "--node NODE"
+    if obstacle == _OBSTACLES["no password"]:  # --node would stop an app that works
+        where = "--name copy"
     return page.command(f"restore {name or reservation.id} {where}", reservation.customer_tid)
 
 
@@ -99,31 +96,21 @@ def _describe_earlier(page: PageRequest, case: Case, backup: BackupStatus) -> Pa
     return page.command(f"backup list {case.reservation.id}", case.reservation.customer_tid)
 
 
-def _review_restore(page: PageRequest, backup: BackupStatus, given: QueryParams) -> PageData:
-    manager, present = changeable(page)
-    if obstacle := _explain_no_restore(page, page.case, backup):
+def _review_restore(page: PageRequest, given: QueryParams) -> PageData:
+    planner = changeable(page)
+    if obstacle := _explain_no_restore(planner):
         raise Conflict(obstacle.removesuffix("."))
     typed = {name: given.get(name, "") for name in ("snapshot", "data-only", "discard-present")}
-    listed = {snapshot.snapshot_id: snapshot for snapshot in present.reply.status.backup.snapshots}
-    snapshot = listed.get(typed["snapshot"])
-    if snapshot is None:
-        raise InputError("choose one of these backups")
-    change = drafts.restore_in_place(
-        manager,
-        present,
-        None,
-        snapshot,
-        page.now,
-        data_only=bool(typed["data-only"]),
-        discard_present=bool(typed["discard-present"]),
+    plan = planner.plan_restore(
+        typed["snapshot"], data_only=bool(typed["data-only"]), discard_present=bool(typed["discard-present"])
     )
-    if not change.text:
+    if not plan.text:
         raise Conflict("the version that waits for signatures restores this backup already")
-    return own_review(page, change, "Restore", [*typed.items()], remarks=[*map(in_page_words, change.remarks)])
+    return own_review(page, plan, "Restore", [*typed.items()], remarks=[*map(in_page_words, plan.change.remarks)])
 
 
 def _review_turning_off(page: PageRequest) -> PageData:
-    change = drafts.set_backups(*changeable(page), None, page.now)
-    if not change.text:
+    plan = changeable(page).plan_backups(None)
+    if not plan.text:
         raise Conflict("its backups are off already, or will be with the version that waits for signatures")
-    return own_review(page, change, "Turn off the backups of", [])
+    return own_review(page, plan, "Turn off the backups of", [])

@@ -10,10 +10,9 @@ from urllib.parse import urlencode
 
 from starlette.datastructures import QueryParams
 
-from ... import drafts, rules
-from ...drafts import Backups, BackupStore, Credentials, Destination, Repository, RevisionBase
+from ... import apps, drafts, rules
+from ...drafts import Backups, BackupStore, Credentials, Destination, Repository
 from ...errors import Conflict, InputError
-from ...models.manager import Manager
 from ...words import DAY, HOUR, count_seconds, span
 from ..change._page import about, changeable
 from ..change._review import own_review
@@ -32,7 +31,7 @@ _REPOSITORY_NAME = re.compile(r"[a-z0-9][a-z0-9-]{0,62}")
 
 def setup_page(page: PageRequest) -> PageData:
     """Return the data of the form, or of a review if the submitted form is valid."""
-    form = _SetupForm(page, *changeable(page))
+    form = _SetupForm(page, changeable(page))
     errors = {}
     if page.form and page.form.get("do") == "review":
         try:
@@ -66,15 +65,14 @@ class _SetupForm:
         values: the fields that a page may show again.
     """
 
-    def __init__(self, page: PageRequest, manager: Manager, present: RevisionBase) -> None:
+    def __init__(self, page: PageRequest, planner: apps.Planner) -> None:
         self._page = page
-        self._manager = manager
-        self._present = present
+        self._planner = planner
         self._posted = page.form or QueryParams()
         options = page.case.backup_options
         self.settings = options.backup if options and options.backup else rules.Backup(to="")
-        stores = drafts.list_stores(manager, page.case.reservation.customer_tid)
-        self.stores = {str(store.reservation.id): store for store in stores if store.reservation.id != present.id}
+        stores = drafts.list_stores(planner.manager, page.case.reservation.customer_tid)
+        self.stores = {str(store.reservation.id): store for store in stores if store.reservation.id != planner.base.id}
         defaults = {
             "place": _SAME if self.settings.to else next(iter(self.stores), _OWN_SERVER),
             "every": str(self.settings.every),
@@ -98,31 +96,25 @@ class _SetupForm:
             page.number("pause", self._posted),
             keep_days=page.number("keep", self._posted),
         )
-        change = drafts.set_backups(self._manager, self._present, backups, page.now)
-        if not change.text:
+        plan = self._planner.plan_backups(backups, store)
+        if plan.reservation_id != self._planner.base.id:
+            return self._review_admission(plan)
+        if not plan.text:
             raise Conflict("nothing differs, so there is nothing to sign")
-        if store and repository:
-            store.check_running()
-            if repository.url not in store.repositories:
-                return self._review_admission(store, repository)
-            if any(workload.status != "ok" or workload.reverted for workload in store.status.workloads):
-                raise Conflict(f"the store {store.name} has not started with the new login yet; try again in a moment")
         verb = "Change the backups of" if self.settings.to else "Turn on backups for"
-        remarks = [in_backup_words(in_page_words(remark)) for remark in change.remarks]
-        return own_review(page, change, verb, [*self.values.items()], remarks=remarks)
+        remarks = [in_backup_words(in_page_words(remark)) for remark in plan.change.remarks]
+        return own_review(page, plan, verb, [*self.values.items()], remarks=remarks)
 
-    def _review_admission(self, store: BackupStore, repository: Repository) -> PageData:
+    def _review_admission(self, plan: apps.ChangePlan) -> PageData:
         page = self._page
-        present = drafts.read_present(self._manager, store.reservation.id, None)
-        change = drafts.admit(self._manager, present, repository, page.now)
         chosen = urlencode({name: self.values[name] for name in ("place", "every", "pause", "keep")})
         app = line_of(page.case)
         return own_review(
-            page.with_case(store.reservation.id),
-            change,
+            page.with_case(plan.reservation_id),
+            plan,
             f"Give {app} a login at",
             [*self.values.items()],
-            after=f"/reservations/{self._present.id}/backups/setup?{chosen}",
+            after=f"/reservations/{self._planner.base.id}/backups/setup?{chosen}",
             remarks=[f"This is the first of two signatures. The second one sends the backups of {app} there."],
         )
 

@@ -5,10 +5,9 @@ from collections import defaultdict
 
 from starlette.datastructures import QueryParams
 
-from ... import drafts
-from ...drafts import Change, Pasted, Project, RevisionBase
-from ...errors import Conflict, Problem, WorkloadManagerError
-from ...models.manager import Manager
+from ... import apps, drafts
+from ...drafts import Pasted, Project
+from ...errors import Problem, WorkloadManagerError
 from ..order._form import at_line
 from ..order._secrets import VARIABLE, boxed, with_secrets, without_secrets
 from ..order._variables import TYPE_PASSWORD, Variables
@@ -26,15 +25,15 @@ _DELETES_DATA = (
 
 def compose_page(page: PageRequest) -> PageData:
     """Return the data of the form, or of the review if the submitted file is valid."""
-    manager, present = changeable(page)
+    planner = changeable(page)
     owner = str(page.caller)
     given = with_secrets(page.form or QueryParams(), owner)
-    form = _FileForm(manager, present, given)
+    form = _FileForm(planner, given)
     is_sent = given.get("do") == "review"
-    if is_sent and (change := form.revise(page.now)):
+    if is_sent and (plan := form.revise()):
         fields = QueryParams([(name, text) for name, text in given.multi_items() if name != "do"])
-        remarks = [*form.list_notes(), *map(_reword_remark, change.remarks)]
-        return own_review(page, change, "Change", without_secrets(fields, owner), remarks=remarks)
+        remarks = [*form.list_notes(), *map(_reword_remark, plan.change.remarks)]
+        return own_review(page, plan, "Change", without_secrets(fields, owner), remarks=remarks)
     kept = boxed(form.variables.secrets(), owner)
     return {**about(page), "form": form, "errors": form.errors, "is_sent": is_sent, "kept": kept}
 
@@ -47,10 +46,8 @@ class _FileForm:
         questions: the name, the value and the label of each tick that she has to set to go on.
     """
 
-    def __init__(self, manager: Manager, present: RevisionBase, given: QueryParams) -> None:
-        self._manager = manager
-        self._present = present
-        self._tid = present.reply.reservation.customer_tid
+    def __init__(self, planner: apps.Planner, given: QueryParams) -> None:
+        self._planner = planner
         self.given = given
         self.text = given.get("file", "")
         self.variables = Variables(given)
@@ -58,7 +55,8 @@ class _FileForm:
         self.questions = list[tuple[str, str, str]]()
         self.pasted = Pasted(None, [], [])
         if self.text.strip():
-            self.pasted = drafts.read_pasted(self.text, self.variables.values, drafts.read_deployed(present.current))
+            deployed = drafts.read_deployed(planner.base.current)
+            self.pasted = drafts.read_pasted(self.text, self.variables.values, deployed)
 
     def list_problems(self) -> list[str]:
         """Return what is wrong in the file, each with its line."""
@@ -69,53 +67,38 @@ class _FileForm:
         project = self.pasted.project
         if project is None:
             return []
-        current = self._present.current
+        current = self._planner.base.current
         published = [current.get_options(site.workload_id).get("name", "") for site in current.sites]
         notes = [at_line(note) for note in project.notes_without_ports(published)]
         if project.backup != drafts.BackupSettings():
             notes.append("“backup” in the file is ignored: the backups of the app stay as they are.")
         return notes
 
-    def revise(self, now: int) -> Change | None:
+    def revise(self) -> apps.ChangePlan | None:
         """Return the revision that makes the app match the file; None after recording why there is none."""
         if self.pasted.project is None:
             self.errors["file"] = "Correct what is listed below." if self.text.strip() else "Paste your file here."
             return None
         try:
-            change = self._draft(self.pasted.project, now)
+            plan = self._plan(self.pasted.project)
         except WorkloadManagerError as error:
             for problem in dict.fromkeys(error.problems):
                 self._record(problem)
             return None
-        if not change.text:
+        if not plan.text:
             self.errors["file"] = "Nothing differs, so there is nothing to sign."
         elif any(value not in self.given.getlist(name) for name, value, _ in self.questions):
             self.errors["file"] = "Correct the file, or tick below that you mean it."
-        return None if self.errors else change
+        return None if self.errors else plan
 
-    def _draft(self, project: Project, now: int) -> Change:
-        present = self._present
-        app = drafts.App(self._manager, project, "", now, drafts.Sources(), present.current.name or "app", "")
-        app.find(self._tid)  # for the web addresses of her other apps
-        if doubt := self._doubt_project(app, project):
+    def _plan(self, project: Project) -> apps.ChangePlan:
+        if doubt := self._planner.doubt_project(project):
             self.questions.append(("same", "yes", f"This is the file of this app, although {doubt}."))
-        change = app.revise(None, present.id)
-        if present.current.backup:
-            change = drafts.add_review(self._manager, change)
-        for folder in change.unasked:
+        plan = self._planner.plan_project(project)
+        for folder in plan.change.unasked:
             label = f"{in_disk_words(str(folder))} Go on without that data."
             self.questions.append(("hide", f"{folder.workload_id}:{folder.path}", label))
-        return change
-
-    def _doubt_project(self, app: drafts.App, project: Project) -> str:
-        """Return why a file seems to be that of another app; empty if it does not."""
-        if project.name:
-            return "" if project.name == self._present.current.name else f"it has the name {project.name}"
-        try:
-            app.refuse_other_project(self._present.reply.reservation, self._present.reply.status)
-        except Conflict:
-            return "it has other services, images or disks"
-        return ""
+        return plan
 
     def _record(self, problem: Problem) -> None:
         if any(variable.name == problem.path for variable in self.pasted.variables):

@@ -63,20 +63,20 @@ def device_page(page: PageRequest) -> PageData:
     """Return the form for a new device, the page of the device in the URL, or the review of either."""
     if public_key := page.request.query_params.get("key"):
         return _one_device(page, public_key)
-    manager, present = changeable(page)
+    planner = changeable(page)
     typed = {name: page.form.get(name, "") if page.form else "" for name in ("name", "public_key", "do")}
     errors = {}
     obstacle = ""
     local = ""
     try:
-        _, local = drafts.entrance(manager, present)
+        _, local = drafts.entrance(planner.manager, planner.base)
     except Conflict as error:
         obstacle = as_sentence(error.message)
     try:
         if typed.pop("do") == "review" and not obstacle:
-            change = drafts.add_device(manager, present, typed["name"], typed["public_key"], page.now)
+            plan = planner.plan_new_device(typed["name"], typed["public_key"])
             after = _path(page.case, typed["public_key"])
-            return own_review(page, change, "Add a device to", [*typed.items()], after=after)
+            return own_review(page, plan, "Add a device to", [*typed.items()], after=after)
     except WorkloadManagerError as error:
         errors["name" if error.path == "name" else "all"] = as_sentence(error.problems[0].message)
     data = {"errors": errors, "is_sent": bool(errors), "obstacle": obstacle, "local": local}
@@ -91,10 +91,10 @@ def _one_device(page: PageRequest, public_key: str) -> PageData:
     if (device := next((each for each in devices_of(page, case) if each.public_key == public_key), None)) is None:
         raise NotFound("this app has no such device; it may have been removed")
     if page.form and page.form.get("do") == "review":
-        change = drafts.remove_device(*changeable(page), public_key, page.now)
-        if not change.text:
+        plan = changeable(page).plan_device_removal(public_key)
+        if not plan.text:
             raise Conflict("the version that waits for signatures removes this device already")
-        return own_review(page, change, "Remove a device from", [])
+        return own_review(page, plan, "Remove a device from", [])
     node_of = calls_of(page).directory.get_node
     return {
         **about(page),

@@ -4,7 +4,7 @@ from collections.abc import Iterator
 
 from starlette.datastructures import QueryParams
 
-from ... import drafts, rules
+from ... import apps, drafts, rules
 from ...actors import Role
 from ...drafts import RevisionBase
 from ...errors import Conflict, PermissionDenied, WorkloadManagerError
@@ -12,7 +12,7 @@ from ...models.manager import Manager
 from ...rules import NextAction
 from ...words import as_sentence
 from ..page._draft_manager import calls_of
-from ..page._labels import title_of
+from ..page._labels import in_page_words, title_of
 from ..page._site import PageData, PageRequest
 from ._diff import in_short, name_of
 from ._form import ChangeForm
@@ -28,22 +28,27 @@ def may_change(page: PageRequest) -> bool:
     return page.caller.role is Role.guest or page.caller.tid == page.case.reservation.customer_tid
 
 
-def changeable(page: PageRequest) -> tuple[Manager, RevisionBase]:
-    """Return the manager for drafts, and the current revision of the app.
+def changeable(page: PageRequest) -> apps.Planner:
+    """Return the planner of the app, for a page that changes it.
 
     Raises:
         PermissionDenied: the user is not its customer.
         Conflict: it has not started, or has ended.
     """
     case = page.case
-    manager = calls_of(page)
     if not may_change(page):
         raise PermissionDenied(f"only {page.person(case.reservation.customer_tid)} can change this app")
     if case.state < NextAction.deploy:
         raise Conflict("this app can change once it is signed and paid; until then, cancel it and order it again")
     if case.state > NextAction.deploy:
         raise Conflict("this app has ended, so it cannot change")
-    return manager, drafts.read_present(manager, case.reservation.id, None)
+    return make_planner(page)
+
+
+def make_planner(page: PageRequest) -> apps.Planner:
+    """Return the planner of the app, which makes its calls as the user of the page."""
+    manager = calls_of(page)
+    return apps.Planner(manager, drafts.read_present(manager, page.case.reservation.id, None), page.now)
 
 
 def about(page: PageRequest) -> PageData:
@@ -54,20 +59,22 @@ def about(page: PageRequest) -> PageData:
 
 def change_page(page: PageRequest) -> PageData:
     """Return the data of the form, or of the review if the submitted form is valid."""
-    manager, present = changeable(page)
+    planner = changeable(page)
+    present = planner.base
     given = page.form or QueryParams()
     shown = str(present.current.number)
     is_stale = given.get("version", shown) != shown
-    form = ChangeForm(manager, present, QueryParams() if is_stale else given)
+    form = ChangeForm(planner.manager, present, QueryParams() if is_stale else given)
     is_sent = given.get("do") == "review"
     if is_stale:
         form.errors["all"] = f"The app was changed meanwhile. The form now has version {shown}: type your change again."
     elif is_sent:
         try:
             edits = form.edits()
-            if not form.errors and (change := drafts.edit(manager, present, edits, page.now)).text:
+            if not form.errors and (plan := planner.plan_edits(edits)).text:
                 typed = [*form.values.items(), ("version", shown)]
-                return own_review(page, change, "Change", typed, remarks=list(_describe_moves(edits, change)))
+                remarks = [*map(in_page_words, plan.change.remarks), *_describe_moves(edits, plan.change)]
+                return own_review(page, plan, "Change", typed, remarks=remarks)
         except WorkloadManagerError as error:
             form.note(error)
         if not form.errors:
@@ -125,17 +132,17 @@ def _domains(page: PageRequest) -> list[str]:
 
 def rollback_page(page: PageRequest) -> PageData:
     """Return the list of earlier revisions, or the review of a rollback to one of them."""
-    manager, present = changeable(page)
-    versions = list(_versions(manager, present))
+    planner = changeable(page)
+    versions = list(_versions(planner.manager, planner.base))
     to = page.number("to", page.form)
     problem = ""
     if page.form and page.form.get("do") == "review":
         try:
             problem = "Choose one of these versions."
             if any(each["number"] == to for each in versions):
-                _, change = drafts.rollback(manager, present, None, page.now, to=to)
-                if change.text:
-                    return own_review(page, change, "Roll back", [("to", str(to))], back_to=to)
+                plan = planner.plan_rollback(to)
+                if plan.text:
+                    return own_review(page, plan, "Roll back", [("to", str(to))], back_to=to)
                 problem = f"The services of version {to} run or wait already, so there is nothing to sign."
         except WorkloadManagerError as error:
             problem = " ".join(as_sentence(each.message) for each in error.problems)

@@ -6,7 +6,7 @@ from typing import NamedTuple
 
 from markupsafe import Markup
 
-from ... import drafts, rules
+from ... import apps, drafts, rules
 from ...actors import sees_secrets
 from ...errors import Conflict, WorkloadManagerError
 from ...rules import Answer, Case, Growth, NextAction, PaymentState, Proposal, Purpose, Resources, RevisionAnswered
@@ -32,7 +32,7 @@ _NO_WAY_BACK = Markup("<strong>Data is not rolled back</strong>")
 
 def own_review(
     page: PageRequest,
-    change: drafts.Change,
+    plan: apps.ChangePlan,
     verb: str,
     typed: Sequence[tuple[str, str]],
     *,
@@ -47,7 +47,8 @@ def own_review(
     target of a rollback. ``only`` has the services that the question names.
     """
     case = page.case
-    text = change.text
+    change = plan.change
+    text = plan.text
     number = change.present.next
     now = page.deadline_time
     tid = case.reservation.customer_tid
@@ -62,7 +63,7 @@ def own_review(
     review = _review(page, ahead, number, (Purpose.change, tid), text, proposal, change.data)
     services = " and ".join(name_of(case, service) for service in sorted(only))
     subject = f"{services} of {line_of(case)}" if services else line_of(case)
-    button = "Sign, and go on without that data" if review["hidden"] else "Sign the change"
+    button = "Sign, and go on without that data" if plan.objection or review["hidden"] else "Sign the change"
     return {
         **review,
         "question": f"{verb} {subject}?",

@@ -1,11 +1,9 @@
 """Update…, Restart…, Stop… and Start…: changes that need no form, so their link leads straight to the review."""
 
-from collections.abc import Callable, Collection
 from typing import NamedTuple
 
-from ... import drafts
+from ... import apps
 from ...errors import Conflict, NotFound
-from ...models.manager import Manager
 from ..page._site import PageData, PageRequest, Redirect
 from ._page import changeable
 from ._review import own_review
@@ -16,16 +14,16 @@ _FRESH = (
 
 
 class _Action(NamedTuple):
-    build: Callable[[Manager, drafts.RevisionBase, Collection[int], int], drafts.Change]
+    name: apps.Action
     remarks: tuple[str, ...]
     why_not: str  # if it would change nothing
 
 
 _ACTIONS = {
-    "update": _Action(drafts.update_containers, (_FRESH,), "only an image with a tag and no digest can be updated"),
-    "restart": _Action(drafts.restart_containers, (_FRESH,), "what is stopped or done does not restart"),
-    "stop": _Action(drafts.stop_containers, ("Its files, its addresses and its price stay.",), "it is stopped already"),
-    "start": _Action(drafts.start_containers, (), "it is not stopped"),
+    "update": _Action("update", (_FRESH,), "only an image with a tag and no digest can be updated"),
+    "restart": _Action("restart", (_FRESH,), "what is stopped or done does not restart"),
+    "stop": _Action("stop", ("Its files, its addresses and its price stay.",), "it is stopped already"),
+    "start": _Action("start", (), "it is not stopped"),
 }
 
 
@@ -39,14 +37,15 @@ def services_page(page: PageRequest) -> PageData:
     verb = page.request.query_params.get("do", "")
     if verb not in _ACTIONS:
         raise NotFound("services can only be updated, restarted, stopped or started")
-    manager, present = changeable(page)
+    planner = changeable(page)
+    present = planner.base
     if page.form is not None:
         raise Redirect(f"/reservations/{present.id}")
     action = _ACTIONS[verb]
     names = page.request.query_params.getlist("service")
-    numbers = drafts.find_containers(present, names, with_dependencies=verb == "start")
-    change = action.build(manager, present, numbers, page.now)
-    if not change.text:
+    numbers = planner.find_services(action.name, names)
+    plan = planner.plan_action(action.name, numbers)
+    if not plan.text:
         reason = f"version {present.waiting.number} waits for signatures" if present.waiting else action.why_not
         raise Conflict(f"there is nothing to sign: {reason}")
-    return own_review(page, change, verb.capitalize(), [], remarks=action.remarks, only=numbers if names else ())
+    return own_review(page, plan, verb.capitalize(), [], remarks=action.remarks, only=numbers if names else ())

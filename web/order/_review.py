@@ -7,6 +7,7 @@ from secrets import token_urlsafe
 
 from starlette.datastructures import QueryParams
 
+from ...apps import warn_of_takeovers
 from ...drafts import DATA, append_copies, compute_payment_deadline, dns_records, label_from
 from ...models.manager import Manager
 from ...models.replies import ReservationWithStatus, StatusSite
@@ -63,7 +64,8 @@ def review(page: PageRequest, calls: Manager, form: OrderForm, offer: Offer, sec
     after = with_signature(case, Purpose.customer, tid, now)
     text = signed_bytes("bound", json=made.json, purpose=Purpose.customer, reservation_id=0, tid=tid)
     warnings = warnings_in(page, case) if checked.status.warnings else []
-    remarks = [*_limits(form, offer), *_worded(page, offer, draft.remarks), *_describe_backups(case)]
+    takeovers = warn_of_takeovers(calls, tid, [site.name for site in checked.status.sites])
+    remarks = [*_limits(form, offer), *_worded(page, offer, [*draft.remarks, *takeovers]), *_describe_backups(case)]
     secrets = form.secrets()
     others = [pair for pair in form.given.multi_items() if pair[0] not in _OWN and pair[0] not in secrets]
     fields = QueryParams([*others, *secrets.multi_items()])

@@ -16,7 +16,7 @@ from ....errors import NotFound, Unavailable, WorkloadManagerError, printable
 from ..._command import NO_JSON, REFUSED, command
 from ..._lazy import client, rules
 from ..._session import Session
-from ...reservations._access import connect_hint, is_connected
+from ...reservations._access import connect_hint
 from ...reservations._customer import OwnKey
 from ._services import Services, read_services, select_services
 from ._up_files import Name, Owner
@@ -143,7 +143,7 @@ def _copy_lines(read: Reader, prefix: str, write: Write) -> None:
 @contextmanager
 def _open_logs(target: Target, request: client.ssh_protocol.Logs) -> Iterator[Reader]:
     """Yield the reader of a workload's logs: over SSH, or else inside its network. It does not use the server."""
-    _ = target.status
+    _ = target.remote.status
     try:
         connection = target.connect()
     except WorkloadManagerError as error:
@@ -165,15 +165,15 @@ def _read_in_tunnel(address: str, gwid: str, request: client.ssh_protocol.Logs, 
 def _address_in_tunnel(target: Target, without: WorkloadManagerError) -> str:
     """Return the address of a workload's node in its network. An error also says why SSH failed."""
     gwid = target.gwid
-    node_id = target.status.node_id
-    found = [(reservation.data_reservation, target.address) for reservation, _ in target.networks]
+    node_id = target.remote.status.node_id
+    found = [(reservation.data_reservation, target.remote.address) for reservation, _ in target.remote.networks]
     beside = [(address, data) for data, own in found if (address := rules.node_address_beside(data, node_id, own))]
     refusal: WorkloadManagerError
-    if not target.address:
+    if not target.remote.address:
         refusal = NotFound(f"{gwid} has no logs: only containers and running 0-dbs have them")
     elif not beside:
         refusal = NotFound(f"the network of {gwid} is not there any more")
-    elif is_connected(beside[0][1]):
+    elif client.is_connected(beside[0][1]):
         return beside[0][0]
     elif hint := connect_hint(target.session, beside[0][1]):
         refusal = Unavailable(f"this computer is not connected to the network of {gwid}: {hint}")

@@ -5,29 +5,18 @@ from __future__ import annotations
 from collections.abc import Callable
 from contextlib import suppress
 from enum import StrEnum
+from time import time
 from typing import TYPE_CHECKING, Annotated, Any, TypedDict
 
 from typer import Argument, Option
 
 from ....errors import InputError, PermissionDenied, WorkloadManagerError
+from ....words import is_in
 from ..._command import Cursor, Epoch, Limit, ReservationId, Signer, Timeout, command
-from ..._entries import (
-    StatusReply,
-    counted_signatures,
-    epoch_of,
-    offline_warnings,
-    sign_reservation,
-    with_current_revision,
-)
-from ..._lazy import drafts, rules, schema, signing
+from ..._entries import StatusReply, counted_signatures, epoch_of
+from ..._lazy import apps, drafts, rules, schema, signing
 from ..._session import Session
-from ..._text import (
-    HISTORY_COLUMNS,
-    Style,
-    is_in,
-    paint,
-    table,
-)
+from ..._text import HISTORY_COLUMNS, Style, paint, table
 from ...reservations._access import Access, NoAccess, check_access_file, say_how_to_reach, write_access_file
 from ...reservations._confirming import Amount, Expected, Extension, check_reservation, next_signature
 from ...reservations._containers import current_text, say_containers, say_options
@@ -127,7 +116,7 @@ def register(
         reason = "--once avoids a second reservation" if is_new else "nothing new is registered"
         session.note(f"The same was ordered before, as reservation {earlier}: {reason}.")
     node_ids = {placement.node_id for placement in rules.placements_of(registered.data_reservation)}
-    for remark in () if session.as_json else offline_warnings(manager, node_ids):
+    for remark in () if session.as_json else apps.warn_of_offline_nodes(manager, node_ids, int(time())):
         session.note(remark)
     if not dry_run:
         otherwise = "" if wait else f"reservation get {registered.id}"
@@ -158,7 +147,7 @@ def _show_and_sign(
     say_warnings(session, reply)
     say_costs(session, [payment for payment in payments_in(reply) if is_initial(payment)])
     if key is not None and not registered.customer_signature:
-        sign_reservation(session.manager, registered, Purpose.customer, registered.customer_tid, key)
+        apps.sign_reservation(session.manager, registered, Purpose.customer, registered.customer_tid, key)
         registered = session.manager.reservation_get(reservation_id=registered.id)
         reply = _read_again(session, registered.id)
     session.result(_with_remarks(registered, remarks), describe_state(registered, reply))
@@ -173,7 +162,7 @@ def _with_remarks(reservation: Reservation, remarks: list[str]) -> object:
 @command("reservation get", "12 --history")
 def get(session: Session, reservation: ReservationId, *, history: History = False) -> None:
     """Show how a reservation is doing and where it answers, then its parts. Only --json shows its secrets."""
-    calls = with_current_revision(session.manager)
+    calls = session.current_calls
     with_history = calls.reservation_get(reservation_id=reservation, history=True, status=True) if history else None
     reply = with_history or calls.reservation_get(reservation_id=reservation, history=False, status=True)
     if session.as_json:
@@ -242,7 +231,7 @@ def list_reservations(
         filters["node_id"] = drafts.node_of(manager, node)
     if farm:
         filters["farm_id"] = drafts.farm_of(manager, farm)
-    reply = with_current_revision(manager).reservation_list(
+    reply = session.current_calls.reservation_list(
         state=[str(wanted) for wanted in state or ()], status=True, **filters
     )
     found = reply.reservations
@@ -294,7 +283,7 @@ def sign(
         reply = answer_request(session, before, purpose, (signer, pair), expected)
     else:
         _show_what_is_signed(session, wanted, purpose, signer, expected)
-        reply = sign_reservation(manager, wanted, purpose, signer, pair)
+        reply = apps.sign_reservation(manager, wanted, purpose, signer, pair)
     session.say(reply, f"{counted_signatures(session, reply)}; reservation {reservation} {is_in(reply.next_action)}.")
     after = _read_again(session, reservation)
     say_end(session, after)

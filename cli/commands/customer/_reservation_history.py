@@ -3,24 +3,18 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
-from functools import partial
-from pathlib import Path
-from time import time
 from typing import TYPE_CHECKING, Annotated
 
 from typer import Argument, Option
 
 from ..._command import ReservationId, Timeout, command
-from ..._lazy import drafts
 from ..._session import Session
 from ..._text import Column, minute
-from ...reservations._changing import DeleteData, DryRun, HideData, Run, Yes, confirm
+from ...reservations._changing import DeleteData, DryRun, HideData, Run, Yes
 from ...reservations._confirming import next_signature
-from ...reservations._customer import OwnKey, find_reservation_id, open_reservation
+from ...reservations._customer import OwnKey, find_customer_of, find_reservation_id
 from ...reservations._money import total_of
-from ...reservations._order_file import sources_for
 from ...reservations._revision_signing import revisions_of
-from ._workload_tools import list_written
 
 if TYPE_CHECKING:
     from ....models.replies import Revision
@@ -74,22 +68,8 @@ def rollback(
 
     This signs a new revision, with the exit statuses of up. Volumes stay as they are. A later up runs its file again.
     """
-    customer, present = open_reservation(session, key, find_reservation_id(session, key, reservation.strip()))
-    sources = sources_for(Path(), (), drafts.Requirements())
-    number, change = drafts.rollback(
-        session.manager, present, customer, int(time()), to=to, delete_data=delete_data or (), sources=sources
-    )
-    change = drafts.inspect_code_folders(change, partial(list_written, session, key))
-    run = Run(session, customer, yes, dry_run, timeout)
-    run.show(change, f", with the containers of revision {number}")
-    if change.text:
-        run.remark(["Data is not rolled back: the earlier programs get what later versions wrote."])
-    else:
-        run.remark([f"Revision {number} has the same containers; name another one with --to."])
-    if run.ends_here(present.id):
-        return
-    drafts.check_hidden_data(change, hide_data or ())
-    drafts.check_code_folders(change, delete_data or ())
-    if change.text or run.own_tasks(present.reply):
-        confirm(session, "Sign it?", yes=yes)
-    run.finish(run.wait(run.send(change)))
+    reservation_id = find_reservation_id(session, key, reservation.strip())
+    run = Run(session, find_customer_of(session, key, reservation_id), yes, dry_run, timeout)
+    with run.open_client() as client:
+        plan = client.plan_rollback(reservation_id, to=to, hide_data=hide_data or (), delete_data=delete_data or ())
+        run.carry_out(plan)

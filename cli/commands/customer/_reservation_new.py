@@ -9,6 +9,7 @@ from dataclasses import replace
 from itertools import chain
 from pathlib import Path
 from shlex import quote
+from time import time
 from typing import TYPE_CHECKING, Annotated, NamedTuple, TypeAlias
 
 import typer
@@ -17,12 +18,10 @@ from typer import Argument, Option
 from ....amounts import duration_in, millicores_in, size_in
 from ....errors import InputError, NotFound, Unavailable, WorkloadManagerError, printable
 from ..._command import command
-from ..._entries import offline_warnings
 from ..._files import STANDARD, open_output, read_text, refuse_existing
-from ..._lazy import drafts, rules
+from ..._lazy import apps, drafts, rules
 from ..._session import Session
 from ...reservations._access import Access, NoAccess, access_folder_problem, check_access_file, write_access_file
-from ...reservations._registries import asks_registries
 from ...reservations._sites import Gateway, naming_node_options
 
 if TYPE_CHECKING:
@@ -134,7 +133,7 @@ def _draft(session: Session, customer_tid: int, requirements: drafts.Requirement
         raise InputError(IN_A_NETWORK, path="--gateway")
     try:
         with naming_node_options():
-            draft = drafts.draft_of(session.manager, customer_tid, requirements, asks_registries=asks_registries())
+            draft = drafts.draft_of(session.manager, customer_tid, requirements, asks_registries=apps.asks_registries())
     except InputError as error:
         of_images = [problem for problem in error.errors if problem.path.endswith(".flist")]
         InputError.raise_if_any(replace(problem, path="--container") for problem in of_images)
@@ -165,7 +164,7 @@ def _draft(session: Session, customer_tid: int, requirements: drafts.Requirement
         if "capacity" in part:
             memory = part["capacity"]["memory"]
             part["capacity"]["memory"] = f"{memory} MiB" if memory % 1024 else f"{memory // 1024} GiB"
-    draft.remarks.extend(offline_warnings(session.manager, node_ids))
+    draft.remarks.extend(apps.warn_of_offline_nodes(session.manager, node_ids, int(time())))
     return draft
 
 

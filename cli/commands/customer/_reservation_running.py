@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from contextlib import suppress
 from decimal import Decimal
 from time import monotonic, time
 from typing import TYPE_CHECKING, Annotated
@@ -9,27 +10,24 @@ from typing import TYPE_CHECKING, Annotated
 import typer
 from typer import Option
 
-from ....amounts import duration_in, moment_in, money_in
+from ....amounts import money_in
 from ....errors import Conflict, InputError, printable
+from ....words import is_in
 from ..._command import Interval, ReservationId, Signer, Timeout, command
-from ..._entries import counted_signatures, sign_reservation
-from ..._lazy import drafts, rules, signing
+from ..._entries import counted_signatures
+from ..._lazy import apps, drafts, rules, signing
 from ..._session import Session
-from ..._text import Style, is_in, paint, time_text
-from ...reservations._changing import confirm
+from ..._text import Style, paint, time_text
+from ...reservations._changing import Run, confirm
 from ...reservations._confirming import Amount, Expected, Extension, checked_request
 from ...reservations._customer import OwnKey, find_signer
 from ...reservations._ended_access import remove_ended_access
-from ...reservations._expiry import describe_expiry
-from ...reservations._money import cost_of, is_free, revision_of, say_how_to_pay
-from ...reservations._progress import Progress
+from ...reservations._money import say_how_to_pay
 from ...reservations._revision_signing import RevisionNumber, decline_revision, waiting_revision
 from ...reservations._waiting import (
-    RUNNING,
     Goal,
     State,
-    follow,
-    has_status,
+    adding_advice,
     poll_history,
     say_that_it_runs,
     say_warnings,
@@ -39,7 +37,6 @@ if TYPE_CHECKING:
     from ....models.replies import (
         HistoryEntry,
         ReservationWithHistoryAndStatus,
-        ReservationWithStatus,
         SigningProgress,
         Status,
     )
@@ -96,12 +93,7 @@ def extend(
     if signer == order.customer_tid and (until or added):
         if amount or extension:
             raise InputError("use --until or --for to ask for an end, or --amount or --extension to confirm a payment")
-        end = _wanted_end(until, added, status)
-        _show_request(session, reply, end)
-        if end > status.ends and not yes:
-            _check_intent(session, reply)
-        answer = _ask_for_end(session, reply, pair, end, is_waiting=bool(waiting))
-        answer = _confirm_at_own_farm(session, reservation, pair) or answer
+        answer = _ask_for_end(Run(session, drafts.Customer(signer, pair), yes), reservation, added, until)
     elif added:
         message = f"only the customer, {session.name_of(order.customer_tid)}, can ask for another end"
         raise InputError(f"{message}; name the end that you expect with --until", path="--for")
@@ -120,7 +112,7 @@ def extend(
     asked = now.status.asked
     state = f"runs until {time_text(ends)}" if ends else is_in(now.reservation.next_action)
     if now.status.kept_until:
-        state = describe_expiry(now)
+        state = apps.describe_expiry(now)
     later = f", and its customer asks for {time_text(asked)}" if 0 < ends < asked else ""
     session.say(answer, f"{counted_signatures(session, answer)}; reservation {reservation} {state}{later}.")
     awaited = [session.name_of(int(task.who)) for task in now.status.tasks if task.does == "sign_extend_paid"]
@@ -130,56 +122,19 @@ def extend(
     session.next_step(f"reservation get {reservation}")
 
 
-def _show_request(session: Session, reply: ReservationWithStatus, end: int) -> None:
-    """Say what a request for an end costs, and what else it does."""
-    order = reply.reservation
-    status = reply.status
-    preview = session.manager.reservation_get(reservation_id=order.id, status=True, until=end)
-    if status.kept_until and end > status.ends:
-        session.note(f"The added time counts from its old end, {time_text(status.ends)}.")
-    if price := cost_of(preview.status.added):
-        session.note(f"The added time costs {price}.")
-    elif end > status.ends and is_free(status.payments):
-        session.note("The added time is free.")
-    say_warnings(session, preview)
+def _ask_for_end(run: Run, reservation_id: int, duration: str, until: str) -> SigningProgress:
+    """Sign the customer's request. At a terminal, ask before one that is likely a mistake.
 
-
-def _check_intent(session: Session, reply: ReservationWithStatus) -> None:
-    """Ask before an extension that is likely a mistake.
-
-    Without a terminal, only a replaced app is refused. Any other could expire while its script fails unnoticed.
+    Elsewhere, only a replaced app is refused. Any other could expire while its script fails unnoticed.
     """
-    status = reply.status
-    withdraws_revision = status.waiting > 0 and status.waiting in map(revision_of, status.payments)
-    if session.can_ask and (status.replaced_by or withdraws_revision):
-        confirm(session, "Extend it all the same?", yes=False)
-    elif status.replaced_by:
-        message = f"reservation {status.replaced_by} has replaced reservation {reply.reservation.id}"
-        advice = "extend that one, or give --yes to keep the old data longer"
-        raise Conflict(f"{message}; {advice}", next_step=f"reservation extend {status.replaced_by} --for 30d")
-
-
-def _ask_for_end(
-    session: Session, reply: ReservationWithStatus, key: signing.Key, end: int, *, is_waiting: bool
-) -> SigningProgress:
-    """Sign a request for an end as the customer. The same request again adds nothing."""
-    order = reply.reservation
-    status = reply.status
-    number = status.requests if is_waiting and end == status.asked else status.requests + 1
-    return sign_reservation(session.manager, order, "extend", order.customer_tid, key, number=number, until=end)
-
-
-def _confirm_at_own_farm(session: Session, reservation_id: int, key: signing.Key) -> SigningProgress | None:
-    """Confirm the customer's request as a farmer, if it waits for her own farm."""
-    reply = session.manager.reservation_get(reservation_id=reservation_id, status=True)
-    order = reply.reservation
-    status = reply.status
-    if not any((task.does, task.who) == ("sign_extend_paid", str(order.customer_tid)) for task in status.tasks):
-        return None
-    session.note("You are its farmer, and sign for that, too.")
-    return sign_reservation(
-        session.manager, order, "extend-paid", order.customer_tid, key, number=status.requests, until=status.asked
-    )
+    session = run.session
+    with run.open_client() as client, suppress(apps.SignaturesNeeded):
+        plan = client.plan_extend(reservation_id, duration=duration, until=until, yes=run.yes or session.can_ask)
+        run.printer.show(plan)
+        if plan.needs_confirmation and session.can_ask:
+            confirm(session, "Extend it all the same?", yes=run.yes)
+        plan.apply()
+    return run.signatures
 
 
 def answer_request(
@@ -193,19 +148,7 @@ def answer_request(
     asked = checked_request(session, reply, signer[0], expected, as_farmer=purpose == "extend-paid")
     say_warnings(session, reply)
     order = reply.reservation
-    return sign_reservation(session.manager, order, purpose, *signer, number=asked.number, until=asked.until)
-
-
-def _wanted_end(until: str, added: str, status: Status) -> int:
-    """Return the end that the options ask for, as Unix time."""
-    if until and added:
-        raise InputError("use --until or --for, but not both")
-    end = moment_in(until) if until else duration_in(added)
-    if end is None:
-        option = "--until" if until else "--for"
-        example = "2027-03-01" if until else "30d"
-        raise InputError(f'"{printable(until or added)}" is not clear; write it as {example}', path=option)
-    return end + status.ends if added else end
+    return apps.sign_reservation(session.manager, order, purpose, *signer, number=asked.number, until=asked.until)
 
 
 @command("reservation decline", '7 --reason "no disks left"', "7 --revision 3")
@@ -224,7 +167,7 @@ def decline(
         decline_revision(session, reservation, number, (signer, pair), reason)
         return
     order = session.manager.reservation_get(reservation_id=reservation)
-    reply = sign_reservation(session.manager, order, "decline", signer, pair, reason=reason)
+    reply = apps.sign_reservation(session.manager, order, "decline", signer, pair, reason=reason)
     session.say(reply, f"Declined; reservation {reservation} {is_in(reply.next_action)}.")
 
 
@@ -275,22 +218,23 @@ def watch(
     """Print a line for each change of a reservation and for what its nodes do, until it reaches a final state."""
     wanted = frozenset(map(str, until or (State.invalid, State.deleted)))
     seen = 0
-    polls = poll_history(session, reservation, needs_status=RUNNING in wanted)
-    progress = Progress()
-    for reply in follow(session, polls, wanted, timeout=timeout, interval=interval):
-        for entry in () if session.as_json else reply.history[seen:]:
-            session.show(_happened(session, entry))
-        if has_status(reply) and not session.as_json:
-            progress.update(reply, monotonic())
-            messages = [f"{line.label}: {line.message}" for line in progress.take_new_lines() if line.message]
-            for message in (*dict.fromkeys(messages), *progress.take_new_retries()):
-                session.show(f"{paint(Style.DIM, time_text(int(time())))}  {printable(message)}")
-        seen = len(reply.history)
+    polls = poll_history(session, reservation, needs_status=Goal.running in wanted)
+    progress = apps.Tracker()
+    with adding_advice(session):
+        for reply in apps.follow(session.manager, polls, wanted, timeout=timeout, interval=interval):
+            for entry in () if session.as_json else reply.history[seen:]:
+                session.show(_happened(session, entry))
+            if apps.has_status(reply) and not session.as_json:
+                progress.update(reply, monotonic())
+                messages = [f"{line.label}: {line.message}" for line in progress.take_new_lines() if line.message]
+                for message in (*dict.fromkeys(messages), *progress.take_new_retries()):
+                    session.show(f"{paint(Style.DIM, time_text(int(time())))}  {printable(message)}")
+            seen = len(reply.history)
     if session.as_json:
         session.result(reply.reservation)
-    elif has_status(reply) and str(reply.reservation.next_action) not in wanted:
+    elif apps.has_status(reply) and str(reply.reservation.next_action) not in wanted:
         say_that_it_runs(session, reply)
-    elif has_status(reply):
+    elif apps.has_status(reply):
         say_how_to_pay(session, reply)
     remove_ended_access(session, reply.reservation)
 

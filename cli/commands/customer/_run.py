@@ -12,13 +12,13 @@ from typer import Argument, Exit, Option
 
 from ....errors import InputError, printable
 from ..._command import NO_JSON, command
-from ..._lazy import client
+from ..._lazy import apps, client
 from ..._session import Session
 from ...reservations._customer import OwnKey
 from ._services import OneService, select_service
 from ._up_files import Name, Owner
 from ._workload_streams import chunks_of, raw_terminal, writer_of
-from ._workload_tools import advising_of_older_node, open_connection
+from ._workload_tools import open_connection
 
 User = Annotated[str, Option("--user", "-u", metavar="USER[:GROUP]", help="By default the container's.")]
 NoTty = Annotated[bool, Option("--no-tty", "-T", help="Give it no terminal, also if this is one.")]
@@ -63,7 +63,7 @@ def run(
         raise InputError("name the command; example: run web -- migrate", path="COMMAND")
     request = client.ssh_protocol.Run(tuple(map(os.fsencode, argv or ())), _check_user(user), os.fsencode(entrypoint))
     workload = select_service(Owner(session, key), service, name)
-    with advising_of_older_node("use `workloadmanager exec` while the service runs"):
+    with apps.advising_of_older_node("use `workloadmanager exec` while the service runs"):
         _run_command(session, workload, key, request, no_tty=no_tty)
 
 

@@ -9,7 +9,6 @@ from typing import TYPE_CHECKING, Annotated, NamedTuple
 from typer import Argument
 
 from ....errors import InputError, NotFound, printable
-from ..._entries import with_current_revision
 from ..._file_option import get_files
 from ..._lazy import drafts, rules
 from ..._session import Session
@@ -83,7 +82,7 @@ def select_service(owner: Owner, typed: str, name: str) -> str:
 def read_services(session: Session, selection: Selection) -> tuple[ReservationWithStatus, list[Service]]:
     """Return the reservation of a selection with its status, and the selected services in the order of its file."""
     reservation_id = selection.reservation_id
-    reply = with_current_revision(session.manager).reservation_get(reservation_id=reservation_id, status=True)
+    reply = session.current_calls.reservation_get(reservation_id=reservation_id, status=True)
     statuses = {workload.workload_id: workload for workload in reply.status.workloads}
     services = {}
     for container in reply.reservation.data_reservation.containers:

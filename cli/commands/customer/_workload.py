@@ -11,12 +11,13 @@ from typing import TYPE_CHECKING, Annotated, Any, TypedDict
 from typer import Option
 
 from ....errors import InputError, WorkloadManagerError
+from ....words import is_in
 from ..._command import Cursor, Epoch, Limit, command
 from ..._entries import epoch_of
 from ..._files import read_text
 from ..._lazy import drafts, signing
 from ..._session import Session
-from ..._text import WORKLOAD_COLUMNS, Column, is_in, status_of
+from ..._text import WORKLOAD_COLUMNS, Column, status_of
 from . import _workload_tools  # noqa: F401 - it declares commands
 from ._workload_target import Gwid, gwid_of
 

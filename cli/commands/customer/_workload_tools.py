@@ -7,7 +7,7 @@ import re
 import sys
 from collections.abc import Iterator
 from contextlib import contextmanager
-from typing import Annotated, TypeVar
+from typing import Annotated
 
 from typer import Argument, Option
 
@@ -15,7 +15,7 @@ from ....errors import InputError, Unavailable, printable
 from ....words import size
 from ..._command import NO_JSON, PROGRAM, command
 from ..._files import STANDARD, open_input
-from ..._lazy import client
+from ..._lazy import apps, client
 from ..._session import Session
 from ..._text import Column, table
 from ...reservations._customer import OwnKey
@@ -28,11 +28,9 @@ from ._workload_streams import (
 )
 from ._workload_target import Gwid, Target
 
-Answer = TypeVar("Answer")
 Folder = Annotated[str, Argument(metavar="FOLDER", help="The folder in the container, as /data.")]
 PORTS = "A port of this computer and one of the container, as 8080:80. One number is both; 0:80 takes a free port."
 MAX_PORT = 65_535
-MAX_REPORT = 2**20  # bytes
 
 
 @contextmanager
@@ -42,17 +40,6 @@ def open_connection(session: Session, gwid: str, key: str) -> Iterator[client.Ss
         connection = Target(session, gwid, key).connect()
     with connection:
         yield connection
-
-
-@contextmanager
-def advising_of_older_node(advice: str) -> Iterator[None]:
-    """Say what to do if a node does not know a request. Released nodes send no other sign of it than this message."""
-    try:
-        yield
-    except InputError as error:
-        if error.message.startswith("the node does not understand"):
-            raise Unavailable(f"its node has an older version, which cannot do this; {advice}") from error
-        raise
 
 
 @command(
@@ -104,7 +91,7 @@ def import_archive(
     with open_input(file) as stream:
         archive = Archive(stream, "the input" if file == STANDARD else file)
         advice = "--live imports under the running program"
-        with advising_of_older_node(advice), open_connection(session, gwid, key) as connection:
+        with apps.advising_of_older_node(advice), open_connection(session, gwid, key) as connection:
             run_tool(connection, request, stdin=archive)
     session.say(None, f"Imported it into {folder} of {connection.gwid}.")
 
@@ -121,7 +108,7 @@ def usage(session: Session, gwid: Gwid, *, key: OwnKey = "") -> None:
     import msgspec  # slow to load
 
     with open_connection(session, gwid, key) as connection:
-        report = _ask_node(connection, client.ssh_protocol.Usage(), client.ssh_protocol.UsageReport)
+        report = apps.ask_node(connection, client.ssh_protocol.Usage(), client.ssh_protocol.UsageReport)
     sizes = {"memory": report.memory} | {f"disk {mountpoint}": amount for mountpoint, amount in report.disks.items()}
     rows = [("cores", f"{report.cores.used:.2f}", f"{report.cores.limit:g}", report.cores)]
     rows += [(name, _size(amount.used), _size(amount.limit), amount) for name, amount in sizes.items()]
@@ -136,25 +123,6 @@ def usage(session: Session, gwid: Gwid, *, key: OwnKey = "") -> None:
     session.result({"workload_id": connection.gwid, **msgspec.to_builtins(report)}, table(columns, rows))
     if not report.running:
         session.note(f"{connection.gwid} does not run.")
-
-
-def list_written(session: Session, key: str, gwid: str, folder: str, ignored: tuple[str, ...]) -> list[str]:
-    """Return examples of the files that a container has written in a folder, and not to a volume."""
-    request = client.ssh_protocol.Written(os.fsencode(folder), ignored)
-    with advising_of_older_node("ask its farmer to upgrade it"), Target(session, gwid, key).connect() as connection:
-        return [name.decode(errors="replace") for name in _ask_node(connection, request, list[bytes])]
-
-
-def _ask_node(connection: client.SshConnection, request: client.ssh_protocol.Request, kind: type[Answer]) -> Answer:
-    """Run a tool that answers with JSON."""
-    import msgspec  # slow to load
-
-    text = bytearray()
-    run_tool(connection, request, lambda data: text.extend(data[: MAX_REPORT - len(text)]))
-    try:
-        return msgspec.json.decode(text, type=kind)
-    except msgspec.DecodeError as error:
-        raise Unavailable(f"the answer of the node cannot be read: {error}") from error
 
 
 def _size(amount: float) -> str:

@@ -13,9 +13,10 @@ from typer import Argument
 from ....errors import Unavailable, WorkloadManagerError, printable
 from ..._command import command
 from ..._lazy import address, client, host
+from ..._option_groups import with_option_group
 from ..._session import Session
 from ._node_gateway import gateway_warnings
-from ._node_options import NodeOptions, with_node_options
+from ._node_options import NodeOptions
 from ._node_run import CONNECTION, as_root, key_in, own_program, refuse_machine, warn_of_nat
 from ._node_unit import LOG, NAME, has_systemd, last_lines, refuse_another_node, start_unit, unit_runs
 
@@ -34,7 +35,7 @@ POLL_INTERVAL = 0.5  # seconds between two checks
     "https://grid.example TOKEN --gateway-domain gw.example --memory 16GiB",
     shared=("as_json",),
 )
-@with_node_options
+@with_option_group
 def join_farm(
     session: Session,
     url: Annotated[str, Argument(metavar="URL", help="The address of the dashboard, or that of the server.")],

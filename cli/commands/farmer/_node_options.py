@@ -1,13 +1,11 @@
 """The options of a real node, which ``node run`` uses and ``node join`` passes on (``docs/nodes.md``)."""
 
 import os
-from collections.abc import Callable
 from dataclasses import dataclass, fields
 from functools import partial
-from inspect import signature
 from ipaddress import IPv4Address, IPv6Network
 from pathlib import Path
-from typing import TYPE_CHECKING, Annotated, Any
+from typing import TYPE_CHECKING, Annotated
 
 from typer import Option
 
@@ -98,23 +96,6 @@ class NodeOptions:
                     raise InputError(f'"{printable(text)}" has a control character', path=option)
                 argv.append(f"{option}={text}")
         return argv
-
-
-def with_node_options(function: Callable[..., None]) -> Callable[..., None]:
-    """Let a command take each field of `NodeOptions` as an option, and get them together as its argument ``typed``."""
-    own = signature(function, eval_str=True)
-    together = signature(NodeOptions).parameters
-
-    def flat(**given: Any) -> None:  # noqa: ANN401 - typer has converted them
-        typed = NodeOptions(**{name: given.pop(name) for name in together})
-        function(**given, typed=typed)
-
-    groups = (together.values() if name == "typed" else [parameter] for name, parameter in own.parameters.items())
-    parameters = [parameter for group in groups for parameter in group]
-    flat.__doc__ = function.__doc__
-    flat.__annotations__ = {parameter.name: parameter.annotation for parameter in parameters}
-    vars(flat)["__signature__"] = own.replace(parameters=parameters)
-    return flat
 
 
 def _folder(folder: Path) -> Path:

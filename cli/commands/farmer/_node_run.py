@@ -24,11 +24,11 @@ from ....errors import InputError, PermissionDenied, Unavailable, WorkloadManage
 from ....models.node_lookup import look_up_node
 from ..._command import NO_SETTINGS, InFarm, command
 from ..._lazy import client, drafts, host, server, signing
+from ..._option_groups import with_option_group
 from ..._session import Session
 from ..._text import is_journal
-from ...reservations._access import source_address
 from ._node_gateway import Domain, Listen, gateway_options, gateway_warnings
-from ._node_options import NODE_FOLDER, SSH_PORT, NodeFolder, NodeOptions, SshPort, with_node_options
+from ._node_options import NODE_FOLDER, SSH_PORT, NodeFolder, NodeOptions, SshPort
 
 if TYPE_CHECKING:
     from ....models.manager import Manager
@@ -122,7 +122,7 @@ def use_files_of_caller(session: Session) -> None:
     "--farm green-valley --memory 16GiB --ssd 500GiB",
     "--farm green-valley --gateway-domain gw.example --name-price 0.50",
 )
-@with_node_options
+@with_option_group
 def run(
     session: Session,
     *,
@@ -262,7 +262,7 @@ def _test_containers(session: Session, folder: Path, farm: str) -> None:
 
 
 def _address(typed: NodeOptions) -> str:
-    return typed.address or next(filter(None, map(source_address, INTERNET)), "127.0.0.1")
+    return typed.address or next(filter(None, map(client.source_address, INTERNET)), "127.0.0.1")
 
 
 def warn_of_nat(session: Session, typed: NodeOptions) -> None:
@@ -274,11 +274,11 @@ def warn_of_nat(session: Session, typed: NodeOptions) -> None:
 
 def key_in(folder: Path) -> signing.Key:
     """Return the key of the node in a folder. The first call makes it."""
-    from ..._key_files import Keyring
+    from ..._key_files import Keyring, open_key
 
     keyring = Keyring(folder)
     keyring.ensure(KEY, no_passphrase=True)
-    return keyring.get(KEY).open(KEY)
+    return open_key(keyring.get(KEY), KEY)
 
 
 def manager_for_node(session: Session, key: signing.Key, farm: str) -> Manager:

@@ -149,7 +149,7 @@ def test_a_move_runs_again_if_the_app_was_changed_after_its_stop(choir, monkeypa
         time.sleep(seconds)
 
     choir.switch_off(choir.north)
-    monkeypatch.setattr("workloadmanager.cli.reservations._waiting.sleep", sleep)
+    monkeypatch.setattr("workloadmanager.apps._waiting.sleep", sleep)
     refuse(choir, MOVE, "run the move again")
     choir.sign(MOVE)
     assert choir.has_all_rows(3)

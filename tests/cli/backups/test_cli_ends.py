@@ -33,7 +33,7 @@ def test_an_app_that_outlives_its_store_says_so_until_the_store_is_extended(choi
 
 
 def test_a_store_whose_gateway_has_lapsed_is_bought_back_for_a_restore(grid, monkeypatch):
-    monkeypatch.setattr("workloadmanager.cli.commands.backups._copying.time", grid.clock)
+    monkeypatch.setattr("workloadmanager.apps._context.time", grid.clock)
     east = Node(grid, 4, "east")
     with east.agent:
         grid.nodes += (east,)
@@ -74,7 +74,7 @@ def test_an_app_of_which_only_the_gateway_was_extended_is_neither_awaited_nor_so
 
 
 def test_an_app_whose_gateway_has_lapsed_moves_to_another_one(grid, monkeypatch):
-    monkeypatch.setattr("workloadmanager.cli.commands.backups._copying.time", grid.clock)
+    monkeypatch.setattr("workloadmanager.apps._context.time", grid.clock)
     east = Node(grid, 4, "east", gateway="east.example")
     with east.agent:
         grid.nodes += (east,)

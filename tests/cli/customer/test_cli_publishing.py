@@ -149,7 +149,7 @@ def test_the_records_of_own_domains_come_before_the_question(shop):
 
 
 def test_a_name_that_is_not_served_is_waited_for_and_then_reported_with_its_record(shop, monkeypatch):
-    monkeypatch.setattr("workloadmanager.cli.reservations._waiting.NAME_TIMEOUT", 0.3)
+    monkeypatch.setattr("workloadmanager.apps._waiting.NAME_TIMEOUT", 0.3)
     shop.gateway.lacking = {"www.choir.example"}
     finished = shop.run("up --yes --key alice --publish web=www.choir.example", 1)
     assert "The gateway retries: " in finished.out

@@ -110,7 +110,7 @@ def break_web(shop, monkeypatch):
     """Replace SSH: the first service fails at its `login` or in its `tool`, and the second one answers."""
 
     def replace_ssh(step, error):
-        def connect(target):
+        def connect(target, _customer):
             name = target.status.name
 
             def run(_request, write, _write_error, **_):
@@ -124,7 +124,7 @@ def break_web(shop, monkeypatch):
             return Connection(gwid=target.gwid, run=run)
 
         error.add_note("Ask its farmer.")
-        monkeypatch.setattr("workloadmanager.cli.commands.customer._workload_target.Target.connect", connect)
+        monkeypatch.setattr("workloadmanager.apps.RemoteWorkload.connect", connect)
 
     assert list(list_states(shop)) == ["web", "db"]
     return replace_ssh

@@ -27,8 +27,8 @@ def meanwhile(monkeypatch):
             if left:
                 left.pop(0)()
 
-        monkeypatch.setattr("workloadmanager.cli.reservations._waiting.sleep", pause)
-        monkeypatch.setattr("workloadmanager.cli.reservations._waiting.monotonic", lambda: clock[0])
+        monkeypatch.setattr("workloadmanager.apps._waiting.sleep", pause)
+        monkeypatch.setattr("workloadmanager.apps._waiting.monotonic", lambda: clock[0])
         return clock
 
     return plan
@@ -70,7 +70,7 @@ def test_a_failure_ends_the_wait_with_the_message_of_the_node(cli, order, meanwh
 
 
 def test_who_waits_too_long_is_told_who_has_to_act(cli, order, meanwhile, monkeypatch):
-    monkeypatch.setattr("workloadmanager.cli.reservations._waiting.POLL_INTERVAL", 200)
+    monkeypatch.setattr("workloadmanager.apps._waiting.POLL_INTERVAL", 200)
     meanwhile()
     finished = cli(*REGISTER, "--timeout", "600", stdin=order)
     assert finished.status == 1

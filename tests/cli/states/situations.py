@@ -14,7 +14,7 @@ import pytest
 from support.world import Clock
 
 import workloadmanager
-from workloadmanager import drafts
+from workloadmanager import apps, drafts
 from workloadmanager.server import Gedis
 from workloadmanager.signing import sign
 
@@ -250,7 +250,8 @@ CASES = [
 def inject_time(patch, situation):
     """Let the loaded commands use the grid's clock, and count each of their sleeps as a second."""
     replacements = {"time": situation.grid.clock, "sleep": situation.sleep, "monotonic": lambda: situation.sleeps}
-    modules = [module for name, module in sys.modules.items() if name.startswith("workloadmanager.cli.")]
+    folders = (f"{apps.__name__}.", "workloadmanager.cli.")
+    modules = [module for name, module in sys.modules.items() if name.startswith(folders)]
     for module in modules:
         for name, replacement in replacements.items():
             if vars(module).get(name) is getattr(time, name):

@@ -39,8 +39,8 @@ def report(shop, monkeypatch):
                 else:
                     send_result(shop, workload.workload_id, failure if is_web else "")
 
-        monkeypatch.setattr("workloadmanager.cli.reservations._waiting.sleep", pause)
-        monkeypatch.setattr("workloadmanager.cli.reservations._waiting.monotonic", lambda: clock[0])
+        monkeypatch.setattr("workloadmanager.apps._waiting.sleep", pause)
+        monkeypatch.setattr("workloadmanager.apps._waiting.monotonic", lambda: clock[0])
 
     return plan
 

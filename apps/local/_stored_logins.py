@@ -12,8 +12,8 @@ from pathlib import Path
 
 import msgspec
 
+from ... import rules
 from ...errors import InputError
-from .._lazy import rules
 
 HELPER_TIMEOUT = 30.0  # seconds, in which somebody may have to unlock a key chain
 _DOCKER_HUB = "https://index.docker.io/v1/"  # as docker names it

@@ -1,0 +1,77 @@
+"""Plans, guards and carries out the operations on an app, for programs, commands and pages (``docs/apps.md``).
+
+    Client.plan_…  →  Plan  →  Plan.apply  →  App
+
+Every guard runs when the plan is made. Nothing here prints, asks or exits. Begin with `_client` and `operations`.
+
+    _client                  `Client`, which has a method for each operation
+    _plans, _events, _errors what a caller gets
+    _planner, _guards        plan and guard revisions; without a key, for the dashboard
+    operations/              the steps of each operation
+    _context, _signing       how steps sign
+    _waiting, _progress      how they wait
+    _routes, _tools          what they ask a node itself
+    local/                   what they read on this computer
+
+The names that are imported with ``as`` are for the command line and the dashboard alone.
+"""
+
+from ..key_files import read_key
+from ._app import App
+from ._app import label_workload as label_workload
+from ._client import Client
+from ._errors import Failure, NotServed, SignaturesNeeded, WorkloadsFailed
+from ._errors import NodeUnreachable as NodeUnreachable
+from ._events import Event, Notice, Progress, Question, Signed, Step
+from ._guards import describe_expiry as describe_expiry
+from ._guards import warn_of_takeovers as warn_of_takeovers
+from ._planner import Action as Action
+from ._planner import Planner as Planner
+from ._planner import RestoreObstacle as RestoreObstacle
+from ._plans import ChangePlan, ConsentNeeded, DeletionPlan, ExtensionPlan, FurtherPlan, OrderPlan, Plan
+from ._progress import Display as Display
+from ._progress import Line as Line
+from ._progress import Tracker as Tracker
+from ._progress import report_progress as report_progress
+from ._routes import RemoteWorkload as RemoteWorkload
+from ._signing import sign_reservation as sign_reservation
+from ._signing import sign_revision as sign_revision
+from ._tools import advising_of_older_node as advising_of_older_node
+from ._tools import ask_node as ask_node
+from ._waiting import await_running as await_running
+from ._waiting import follow as follow
+from ._waiting import has_status as has_status
+from .local._files import File
+from .local._files import describe_note as describe_note
+from .local._files import draft_file as draft_file
+from .local._files import find_files as find_files
+from .local._files import open_files as open_files
+from .local._files import read_project as read_project
+from .local._sources import asks_registries as asks_registries
+from .local._sources import make_sources as make_sources
+from .local._sources import open_repository as open_repository
+from .operations._ordering import warn_of_offline_nodes as warn_of_offline_nodes
+
+__all__ = [
+    "App",
+    "ChangePlan",
+    "Client",
+    "ConsentNeeded",
+    "DeletionPlan",
+    "Event",
+    "ExtensionPlan",
+    "Failure",
+    "File",
+    "FurtherPlan",
+    "NotServed",
+    "Notice",
+    "OrderPlan",
+    "Plan",
+    "Progress",
+    "Question",
+    "SignaturesNeeded",
+    "Signed",
+    "Step",
+    "WorkloadsFailed",
+    "read_key",
+]

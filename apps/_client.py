@@ -1,0 +1,277 @@
+"""`Client`: the operations on apps for one customer (``docs/apps.md``)."""
+
+import os
+from collections.abc import Mapping, Sequence
+from dataclasses import replace
+
+from .. import drafts, rules
+from ..errors import Conflict, InputError, NotFound
+from ..models.manager import Manager
+from ..signing import Key
+from ._app import App
+from ._context import Context
+from ._events import OnEvent
+from ._planner import Consent
+from ._plans import Plan
+from ._progress import Display
+from .local._files import Files, open_files
+from .local._sources import Logins
+from .operations import _backups, _lifetime, _move, _restore, _services, _up
+from .operations._copying import NewHome
+from .operations._ordering import Placement
+
+AppRef = App | str | int
+"""An app, its name, or the id of its reservation."""
+Names = str | Sequence[str]
+"""One value of a flag that can be repeated, or several."""
+
+
+class Client:
+    """Plans the operations of one customer. Keywords are the flags of the commands, and take the same texts.
+
+    Args:
+        manager: the result of `start` or `connect`.
+        key: her key, which signs. It never leaves this process.
+        tid: her threebot id; by default that of the only user with the key.
+        old_key: the key that she had when a backup was taken, if she has replaced it since.
+        variables: what files and backups read in place of ``os.environ``.
+        on_event: gets each `Event`, in the thread of the caller.
+        timeout: the seconds that each wait for a node may take; 0 for no limit.
+        dry_run: whether it only makes plans. Then it builds nothing, and its plans cannot be applied.
+        display: shows the waits for nodes in place of `Progress` events, as the command line does at a terminal.
+    """
+
+    def __init__(
+        self,
+        manager: Manager,
+        key: Key,
+        *,
+        tid: int = 0,
+        old_key: Key | None = None,
+        variables: Mapping[str, str] | None = None,
+        on_event: OnEvent | None = None,
+        timeout: float = 0,
+        dry_run: bool = False,
+        display: Display | None = None,
+    ) -> None:
+        self._context = Context(
+            manager=manager,
+            customer=drafts.Customer(tid or _find_holder(manager, key), key),
+            keys=[key, old_key] if old_key else [key],
+            variables=os.environ if variables is None else variables,
+            on_event=on_event or (lambda _: None),
+            display=display,
+            timeout=timeout,
+            dry_run=dry_run,
+        )
+
+    def get(self, app: AppRef) -> App:
+        """Return one of her apps as it is now, also if it is over."""
+        return self._context.find_app(_as_text(app))
+
+    def plan_up(
+        self,
+        file: Files = "",
+        *,
+        name: str = "",
+        node: str = "",
+        farm: str = "",
+        gateway: str = "",
+        duration: str = "",
+        publish: Names = (),
+        unpublish: Names = (),
+        take_over: Names = (),
+        profile: Names = (),
+        image: Mapping[str, str] | None = None,
+        cpu: Mapping[str, float | str] | None = None,
+        memory: Mapping[str, str] | None = None,
+        volume_size: Mapping[str, str] | None = None,
+        build: bool = False,
+        pull: bool = False,
+        registry: str = "",
+        registry_login: Logins | None = None,
+        backup: str = "",
+        backup_every: str = "",
+        backup_keep: str = "",
+        backup_memory: str = "",
+        backup_image: str = "",
+        max_pause: str = "",
+        hide_data: Names = (),
+        delete_data: Names = (),
+        no_access: bool = False,
+    ) -> Plan[App]:
+        """Plan to order a file, or to change its app to match it. This builds and pushes the images that it needs."""
+        choices = drafts.Choices(
+            name=name,
+            profiles=_as_list(profile),
+            publish=_as_list(publish),
+            registry=registry,
+            images=_as_texts(image),
+            cpus=_as_texts(cpu),
+            memory=_as_texts(memory),
+            volume_sizes=_as_texts(volume_size),
+        )
+        backups = {"to": backup, "every": backup_every, "max_pause": max_pause}
+        backups |= {"keep": backup_keep, "memory": backup_memory, "image": backup_image}
+        options = _up.UpOptions(
+            choices=choices,
+            placement=Placement(node=node, farm=farm, gateway=gateway, duration=duration, no_access=no_access),
+            backups=backups,
+            consent=Consent(_as_list(hide_data), _as_list(delete_data)),
+            unpublish=_as_list(unpublish),
+            take_over=_as_list(take_over),
+            logins=registry_login,
+            build=build,
+            pull=pull,
+        )
+        return _up.plan_up(self._begin(), open_files(file, self._context.variables), options)
+
+    def plan_down(self, app: AppRef) -> Plan[App]:
+        """Plan to delete an app with its data. A co-signer names it by its id. `Plan.apply` waits for no node."""
+        return _lifetime.plan_down(self._begin(), self._find_id(app))
+
+    def plan_stop(self, app: AppRef, services: Names = ()) -> Plan[App]:
+        """Plan to stop some services, or all. Files, addresses and price stay."""
+        return _services.plan_stop_or_start(self._begin(), "stop", self._find_id(app), _as_list(services))
+
+    def plan_start(self, app: AppRef, services: Names = ()) -> Plan[App]:
+        """Plan to start some services and those that they depend on, or all."""
+        return _services.plan_stop_or_start(self._begin(), "start", self._find_id(app), _as_list(services))
+
+    def plan_rollback(self, app: AppRef, *, to: int = 0, hide_data: Names = (), delete_data: Names = ()) -> Plan[App]:
+        """Plan to run the containers of an earlier revision again; by default of the last that ran completely."""
+        consent = Consent(_as_list(hide_data), _as_list(delete_data))
+        return _services.plan_rollback(self._begin(), self._find_id(app), to, consent)
+
+    def plan_extend(self, app: AppRef, *, duration: str = "", until: str = "", yes: bool = False) -> Plan[App]:
+        """Plan to run an app for a further ``duration``, or ``until`` a date. A replaced app needs ``yes``."""
+        return _lifetime.plan_extend(self._begin(), self._find_id(app), duration, until, keep_replaced=yes)
+
+    def plan_move(
+        self,
+        app: AppRef,
+        *,
+        node: str = "",
+        farm: str = "",
+        gateway: str = "",
+        duration: str = "",
+        backup: str = "",
+        hide_data: Names = (),
+    ) -> Plan[App]:
+        """Plan to move an app with backups to another node, or to go on with that. Its old reservation is stopped."""
+        context = self._begin()
+        home = NewHome.read(context, Placement(node=node, farm=farm, gateway=gateway, duration=duration), backup)
+        return _move.plan_move(context, _as_text(app), home, _as_list(hide_data))
+
+    def plan_restore(
+        self,
+        app: AppRef,
+        *,
+        at: str = "",
+        source: AppRef = "",
+        name: str = "",
+        node: str = "",
+        farm: str = "",
+        gateway: str = "",
+        duration: str = "",
+        backup: str = "",
+        data_only: bool = False,
+        discard_present: bool = False,
+        hide_data: Names = (),
+        delete_data: Names = (),
+    ) -> Plan[App]:
+        """Plan to restore a snapshot: in place, as a new app with a ``name``, or on another ``node`` or ``farm``."""
+        options = _restore.RestoreOptions(
+            source=_as_text(source or app),
+            at=at,
+            new_name=name,
+            placement=Placement(node=node, farm=farm, gateway=gateway, duration=duration),
+            backup=backup,
+            consent=Consent(_as_list(hide_data), _as_list(delete_data)),
+            data_only=data_only,
+            discard_present=discard_present,
+        )
+        return _restore.plan_restore(self._begin(), _as_text(app), options)
+
+    def plan_backup_store(
+        self,
+        name: str,
+        *,
+        size: str = "",
+        node: str = "",
+        farm: str = "",
+        gateway: str = "",
+        duration: str = "",
+        image: str = "",
+    ) -> Plan[App]:
+        """Plan to order a place for backups, or to enlarge it."""
+        placement = Placement(node=node, farm=farm, gateway=gateway, duration=duration, no_access=True)
+        return _backups.plan_store(self._begin(), name, size, image, placement)
+
+    def plan_backup_delete(self, app: AppRef) -> Plan[str]:
+        """Plan to delete the snapshots of an app that takes no more, or those at a URL. The result is their URL."""
+        return _backups.plan_deletion(self._begin(), _as_text(app))
+
+    def restart(self, app: AppRef, services: Names = ()) -> list[str]:
+        """Restart some services at their node, or all that run, and return their global ids. Nothing is signed."""
+        return _services.restart(self._begin_without_plan(), self._find_id(app), _as_list(services))
+
+    def back_up(self, app: AppRef) -> rules.Snapshot:
+        """Take one more snapshot, and wait for it."""
+        return _backups.back_up(self._begin_without_plan(), self.get(app))
+
+    def list_snapshots(self, app: AppRef) -> list[drafts.Point]:
+        """Return the snapshots of an app, or those at a URL. The last has the newest data."""
+        return _backups.list_snapshots(self._context, _as_text(app))
+
+    def find_repository(self, app: AppRef) -> drafts.Repository:
+        """Return the ``url`` of an app's repository, and the ``variables`` with which restic opens it."""
+        return _backups.find_repository(self._context, _as_text(app))
+
+    def make_access_file(self, app: App) -> str:
+        """Return the text for wg-quick that connects her computer to an app's network; empty if it is not in it."""
+        context = self._context
+        data = app.reservation.data_reservation
+        return drafts.access_of(data, context.customer.seed, context.manager.directory.get_node)
+
+    def _begin(self) -> Context:
+        """Return the context of a new operation."""
+        return replace(self._context, warned=[])
+
+    def _begin_without_plan(self) -> Context:
+        if self._context.dry_run:
+            raise Conflict("this has no plan, so a client for dry runs cannot do it")
+        return self._begin()
+
+    def _find_id(self, app: AppRef) -> int:
+        text = _as_text(app).strip()
+        if text.isdecimal():
+            return int(text)
+        return self.get(text).id
+
+
+def _find_holder(manager: Manager, key: Key) -> int:
+    holders = [user.id for user in manager.phonebook.list() if user.pubkey == key.public_key]
+    if not holders:
+        raise NotFound("no user in the phonebook has this key; add the user first")
+    if len(holders) > 1:
+        raise InputError(f"is needed, as the users {', '.join(map(str, holders))} share this key", path="tid")
+    return holders[0]
+
+
+def _as_text(app: AppRef) -> str:
+    if isinstance(app, App):
+        return str(app.id)
+    return str(app)
+
+
+def _as_list(names: Names) -> list[str]:
+    if not names:
+        return []
+    if isinstance(names, str):
+        return [names]
+    return list(names)
+
+
+def _as_texts(values: Mapping[str, object] | None) -> dict[str, str]:
+    return {name: str(value) for name, value in (values or {}).items()}

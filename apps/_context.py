@@ -1,0 +1,124 @@
+"""What the steps of an operation share: who signs, who hears of them, and how they sign and wait."""
+
+from collections.abc import Collection, Iterable, Mapping, Sequence
+from dataclasses import dataclass, field
+from time import time
+
+from .. import drafts
+from ..errors import PermissionDenied
+from ..models.manager import Manager
+from ..models.replies import ReservationWithStatus
+from ..signing import Key
+from ..words import as_sentence
+from ._app import App, as_app, read_app
+from ._errors import SignaturesNeeded
+from ._events import Notice, OnEvent, Question, Signed
+from ._progress import Display, report_progress
+from ._signing import sign_reservation, sign_revision
+from ._waiting import await_running
+
+_RESERVATION_CALLS = ("sign_provision", "sign_farmer")
+_SIGNING_CALLS = (*_RESERVATION_CALLS, "sign_change", "sign_change_paid")
+
+
+def list_own_tasks(app: ReservationWithStatus, tid: int) -> list[str]:
+    """Return the calls with which a customer can sign now, as a co-signer or a farmer."""
+    return [task.does for task in app.status.tasks if task.who == str(tid) and task.does in _SIGNING_CALLS]
+
+
+@dataclass(frozen=True, kw_only=True, repr=False)
+class Context:
+    """One operation of a customer. `Client` documents the fields."""
+
+    manager: Manager
+    customer: drafts.Customer
+    keys: Sequence[Key]  # hers, and then one that she had before
+    variables: Mapping[str, str]
+    on_event: OnEvent
+    display: Display | None
+    timeout: float
+    dry_run: bool
+    warned: list[str] = field(default_factory=list)
+
+    @property
+    def now(self) -> int:
+        """The Unix time."""
+        return int(time())
+
+    def warn(self, warnings: Iterable[str]) -> None:
+        """Tell the customer the warnings that she has not got yet."""
+        for warning in warnings:
+            if warning not in self.warned:
+                self.warned.append(warning)
+                self.on_event(Notice(warning))
+
+    def require_customer(self, tid: int) -> None:
+        """Refuse a file or a reservation of another customer."""
+        if tid != self.customer.tid:
+            raise PermissionDenied(f"this is not the key of the customer, threebot {tid}", path="--key")
+
+    def find_app(self, name: str) -> App:
+        """Return one of her apps by its name or its id, also if it is over."""
+        return as_app(drafts.find_app(self.manager, self.customer.tid, name))
+
+    def read_base(self, reservation_id: int) -> drafts.RevisionBase:
+        """Return what the next revision of one of her apps builds on."""
+        base = drafts.read_present(self.manager, reservation_id, self.customer)
+        self.require_customer(base.reply.reservation.customer_tid)
+        return base
+
+    def sign_order(self, order: drafts.NewOrder) -> App:
+        """Register a reservation, and sign it in all roles that the customer has."""
+        app = self.sign_in_other_roles(order.sign(self.manager, self.customer))
+        self.on_event(Signed(f"Reservation {app.id} is signed.", app))
+        return app
+
+    def sign_planned(self, change: drafts.Change) -> App:
+        """Sign the revision that the plan has shown."""
+        app = self.sign_change(change)
+        self.on_event(Signed(f"Reservation {app.id} is signed as planned.", app))
+        return app
+
+    def sign_change(self, change: drafts.Change) -> App:
+        """Sign a revision in all roles that the customer has."""
+        if change.text:
+            change.sign(self.manager, self.customer)
+        return self.sign_in_other_roles(change.present.id, change.awaited)
+
+    def sign_unseen(self, change: drafts.Change) -> App:
+        """Sign a revision of another reservation than that of the plan. Ask first if its base may be forged."""
+        if change.text and not change.present.is_own:
+            self.warn(change.remarks)
+            self.on_event(Question("Sign this, too?"))
+        return self.sign_change(change)
+
+    def sign_in_other_roles(self, reservation_id: int, revision: tuple[int, str] = (0, "")) -> App:
+        """Add the customer's signatures as a co-signer and a farmer.
+
+        ``revision`` is the number and the text of the only revision that may be signed.
+        """
+        while True:
+            app = read_app(self.manager, reservation_id)
+            calls = list_own_tasks(app, self.customer.tid)
+            if not calls:
+                return app
+            purpose = calls[0].removeprefix("sign_").replace("_", "-")
+            if calls[0] in _RESERVATION_CALLS:
+                sign_reservation(self.manager, app.reservation, purpose, *self.customer)
+            elif app.status.waiting == revision[0]:
+                sign_revision(self.manager, reservation_id, revision, purpose, self.customer)
+            else:
+                return app
+
+    def wait(self, app: App, *, only: Collection[str] = ()) -> App:
+        """Return an app once it runs. ``only`` is as for `await_running`.
+
+        Raises:
+            SignaturesNeeded: others have to sign first.
+        """
+        if signers := [int(task.who) for task in app.status.tasks if task.does in _SIGNING_CALLS]:
+            raise SignaturesNeeded(app, signers)
+        if any(workload.status == "pending" for workload in app.status.workloads):
+            self.warn(map(as_sentence, app.status.warnings))  # such as that its node is offline
+        display = self.display or report_progress(self.on_event)
+        return await_running(self.manager, app.id, self.timeout, display, only=only)

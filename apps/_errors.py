@@ -1,0 +1,90 @@
+"""The errors of operations that carry more than a message."""
+
+from collections.abc import Sequence
+from typing import Any, NamedTuple
+
+from ..errors import Conflict, Unavailable, WorkloadManagerError, printable
+from ..models.documents import Data
+from ..models.replies import StatusSite
+from ._app import App
+
+
+class SignaturesNeeded(WorkloadManagerError):
+    """The customer has signed, and co-signers or farmers have to follow.
+
+    Attributes:
+        app: the app that waits for them. That can also be a backup store, or the copy of a move.
+        signers: the threebot ids of those who can sign now.
+    """
+
+    kind = "conflict"
+
+    def __init__(self, app: App, signers: Sequence[int]) -> None:
+        message = f"reservation {app.id} waits for the signatures of others"
+        super().__init__(message, next_step=f"reservation get {app.id}")
+        self.app = app
+        self.signers = list(dict.fromkeys(signers))
+
+
+class Failure(NamedTuple):
+    """A workload that failed, or whose change was reverted."""
+
+    label: str  # as ``7/db``
+    message: str  # of its node; the lines after the first quote its log
+    is_reverted: bool = False
+    has_logs: bool = False
+    is_backup: bool = False
+
+    def __str__(self) -> str:
+        outcome = "went back to its earlier version" if self.is_reverted else "failed"
+        return f"{self.label} {outcome}: {self.message or 'no reason given'}"
+
+
+class WorkloadsFailed(Conflict):
+    """Nodes could not run what was signed. The notes of the error quote the logs.
+
+    Attributes:
+        failures: a `Failure` for each of these workloads.
+    """
+
+    def __init__(self, reservation_id: int, failures: Sequence[Failure]) -> None:
+        self.failures = list(failures)
+        stopped = [failure for failure in failures if not failure.is_reverted]
+        self._heading = f"reservation {reservation_id} does not run"
+        if not stopped:
+            self._heading += " as it was changed"
+        next_step = f"reservation get {reservation_id}"
+        if with_logs := [failure for failure in stopped if failure.has_logs]:
+            next_step = f"logs {with_logs[0].label} -n 100"
+        first_lines = [str(failure).partition("\n")[0] for failure in failures]
+        super().__init__(f"{self._heading}: {'; '.join(first_lines)}", next_step=next_step)
+        for failure in failures:
+            for line in str(failure).splitlines()[1:]:
+                self.add_note(f"  {printable(line)}")
+
+    def as_dict(self) -> dict[str, Any]:
+        """Return the error as plain data. That has no notes, so its message includes the logs."""
+        return Conflict(f"{self._heading}: {'; '.join(map(str, self.failures))}").as_dict()
+
+
+class NotServed(Conflict):
+    """An app runs, but its gateway could not serve some public names so far.
+
+    Attributes:
+        sites: these names, with the reasons.
+    """
+
+    def __init__(self, reservation_id: int, sites: Sequence[StatusSite]) -> None:
+        names = ", ".join(site.name for site in sites)
+        reasons = "; ".join(dict.fromkeys(site.message for site in sites))
+        super().__init__(
+            f"reservation {reservation_id} is not served at {names} yet, and its gateway goes on trying: {reasons}",
+            next_step=f"reservation watch {reservation_id} --until running",
+        )
+        self.sites = list(sites)
+
+
+class NodeUnreachable(Unavailable):
+    """No SSH route leads to a node. ``tunnel`` is the reservation whose network this computer could still join."""
+
+    tunnel: Data | None = None

@@ -1,0 +1,45 @@
+"""What an operation tells its caller while it works."""
+
+from collections.abc import Callable
+from dataclasses import dataclass
+
+from ..errors import printable
+from ..models.replies import SigningProgress
+from ._app import App
+
+
+@dataclass(frozen=True)
+class Event:
+    """The base of all events of an operation. It prints as one line."""
+
+    text: str
+
+    def __str__(self) -> str:
+        return printable(self.text)
+
+
+class Step(Event):
+    """A major step begins or is done."""
+
+
+class Progress(Event):
+    """A detail: what a node does, or a line of a build's output."""
+
+
+class Notice(Event):
+    """Something that the customer should know, like the `Plan.warnings`."""
+
+
+class Question(Event):
+    """The operation is about to do something that its plan could not show. Raise an exception to stop it."""
+
+
+@dataclass(frozen=True)
+class Signed(Event):
+    """The server has the signature of the plan."""
+
+    app: App
+    signatures: SigningProgress | None = None  # who has signed a deletion or an extension
+
+
+OnEvent = Callable[[Event], object]

@@ -1,0 +1,43 @@
+"""The guards that several operations share. Each raises the refusal, with the way that works."""
+
+from collections.abc import Collection
+
+from .. import drafts
+from ..errors import Conflict
+from ..models.manager import Manager
+from ..models.replies import ReservationWithStatus
+from ..words import date
+from ._app import describe_dead_node
+
+
+def refuse_expired(app: ReservationWithStatus) -> None:
+    """Refuse an app if it, or any of its containers, is in its grace period."""
+    if app.status.expired or any(workload.suspended for workload in app.status.workloads):
+        message = f"reservation {app.reservation.id} {describe_expiry(app)}: extend it first, or delete it"
+        raise Conflict(message, next_step=f"reservation extend {app.reservation.id} --for 30d")
+
+
+def describe_expiry(app: ReservationWithStatus) -> str:
+    """Return the two dates of a grace period, as the predicate of a sentence."""
+    status = app.status
+    verb = "expired" if status.expired else "has a part that expired"
+    return f"{verb} at {date(status.ends)}, and keeps its data until {date(status.kept_until)}"
+
+
+def require_backups(app: ReservationWithStatus) -> None:
+    """Refuse an app that takes no backups."""
+    if not app.status.backup.workload_id:
+        raise Conflict(f"reservation {app.reservation.id} takes no backups", next_step="up --backup STORE")
+
+
+def refuse_restore_on_dead_node(manager: Manager, app: ReservationWithStatus) -> None:
+    """Refuse a restore in place that no node would carry out."""
+    if reasons := describe_dead_node(manager, app):
+        raise Conflict(f"{reasons}; restore it on another one", next_step=f"restore {app.reservation.id} --node NODE")
+
+
+def warn_of_takeovers(manager: Manager, tid: int, new_names: Collection[str]) -> list[str]:
+    """Return a warning for each new public name that one of a customer's apps has now."""
+    if not new_names:
+        return []
+    return drafts.list_reservations(manager, tid).check_new_names(new_names, agreed=list(new_names))

@@ -1,0 +1,237 @@
+"""Plans the revisions of one app, and guards them. It needs no key, so the dashboard uses it, too."""
+
+from collections.abc import Collection, Iterator, Sequence
+from dataclasses import dataclass, field, replace
+from functools import partial
+from typing import Literal
+
+from .. import drafts, rules
+from ..drafts.revisions._data import add_data_plan
+from ..errors import Conflict, InputError
+from ..models.manager import Manager
+from ._app import find_absent_nodes, is_live, select_own_workloads
+from ._context import Context, list_own_tasks
+from ._guards import refuse_expired, refuse_restore_on_dead_node, warn_of_takeovers
+from ._plans import ChangePlan
+from ._tools import list_written
+
+Action = Literal["update", "restart", "stop", "start"]
+RestoreObstacle = Literal["ended", "lost", "offline", "expired", "no password"]
+
+_ACTIONS = {
+    "update": drafts.update_containers,
+    "restart": drafts.restart_containers,
+    "stop": drafts.stop_containers,
+    "start": drafts.start_containers,
+}
+
+
+@dataclass(frozen=True)
+class Consent:
+    """The data that a customer gives up, as in ``--hide-data`` and ``--delete-data``."""
+
+    hide_data: Sequence[str] = ()
+    delete_data: Sequence[str] = ()
+
+
+@dataclass(frozen=True)
+class Planner:
+    """Plans the next revision of an app.
+
+    Without ``customer``, it trusts the server's texts and asks no node. A plan that lacks her consent has an
+    ``objection``, which whoever shows the plan has to put to her.
+    """
+
+    manager: Manager
+    base: drafts.RevisionBase
+    now: int
+    customer: drafts.Customer | None = None
+    consent: Consent = field(default_factory=Consent)
+
+    def plan(self, change: drafts.Change, reason: str = "") -> ChangePlan:
+        """Return the plan of a revision, after the guards that all revisions share. ``reason`` ends its summary."""
+        base = change.present
+        refuse_expired(base.reply)
+        if self.customer:
+            change = drafts.inspect_code_folders(change, partial(list_written, self.manager, self.customer))
+        objection = self._find_objection(change)
+        if objection is None:
+            change = replace(change, unasked=[])
+        own_tasks = list_own_tasks(base.reply, base.reply.reservation.customer_tid)
+        return ChangePlan(
+            summary=_summarize(change, reason),
+            reservation_id=base.id,
+            warnings=list(_iter_warnings(change)),
+            prices=change.dry_run.prices if change.dry_run else (),
+            text=change.text,
+            needs_confirmation=bool(change.text or change.postponed or own_tasks),
+            objection=objection,
+            change=change,
+        )
+
+    def _find_objection(self, change: drafts.Change) -> Conflict | None:
+        try:
+            drafts.check_hidden_data(change, self.consent.hide_data)
+            drafts.check_code_folders(change, self.consent.delete_data)
+        except Conflict as objection:
+            return objection
+        return None
+
+    def find_services(self, action: Action, names: Collection[str]) -> set[int]:
+        """Return the ids of the services that an action concerns; of all if none is named."""
+        return drafts.find_containers(self.base, names, with_dependencies=action == "start")
+
+    def plan_action(self, action: Action, workload_ids: Collection[int]) -> ChangePlan:
+        """Plan to update, restart, stop or start some services."""
+        change = _ACTIONS[action](self.manager, self.base, workload_ids, self.now)
+        if action in ("update", "restart"):
+            change = self._add_data_plan(change)
+        return self.plan(change)
+
+    def plan_edits(self, edits: drafts.Edits) -> ChangePlan:
+        """Plan to change single fields, as a form does."""
+        change = self._add_data_plan(drafts.edit(self.manager, self.base, edits, self.now))
+        remarks = list[str]()
+        if change.text:
+            names = {site.name for site in rules.sites_of(change.text)}
+            names -= {site.name for site in self.base.latest_sites()}
+            remarks = warn_of_takeovers(self.manager, self.base.reply.reservation.customer_tid, names)
+        return self.plan(replace(change, remarks=remarks))
+
+    def _add_data_plan(self, change: drafts.Change) -> drafts.Change:
+        """Return a change with what it does to data, as far as its node has reported the folders of its images."""
+        return add_data_plan(self.manager, change, lambda _container: None, is_from_file=False)
+
+    def doubt_project(self, project: drafts.Project) -> str:
+        """Return why a pasted Compose file seems to be that of another app; empty if it does not."""
+        if project.name:
+            return "" if project.name == self.base.current.name else f"it has the name {project.name}"
+        try:
+            self._draft_project(project).refuse_other_project(self.base.reply.reservation, self.base.reply.status)
+        except Conflict:
+            return "it has other services, images or disks"
+        return ""
+
+    def plan_project(self, project: drafts.Project) -> ChangePlan:
+        """Plan to make the app match a pasted Compose file."""
+        draft = self._draft_project(project)
+        draft.find(self.base.reply.reservation.customer_tid)  # for the public names of her other apps
+        change = draft.revise(self.customer, self.base.id)
+        if self.base.current.backup:
+            change = drafts.add_review(self.manager, change)
+        return self.plan(change)
+
+    def _draft_project(self, project: drafts.Project) -> drafts.App:
+        return drafts.App(self.manager, project, "", self.now, drafts.Sources(), self.base.current.name or "app", "")
+
+    def plan_rollback(self, to: int, sources: drafts.Sources | None = None) -> ChangePlan:
+        """Plan to run the containers of an earlier revision again; for 0, of the last one that ran completely."""
+        number, change = drafts.rollback(
+            self.manager,
+            self.base,
+            self.customer,
+            self.now,
+            to=to,
+            delete_data=self.consent.delete_data,
+            sources=sources,
+        )
+        plan = self.plan(change, f", with the containers of revision {number}")
+        if plan.text:
+            plan.warnings.append("Data is not rolled back: the earlier programs get what later versions wrote.")
+        else:
+            plan.warnings.append(f"Revision {number} has the same containers; name another one with --to.")
+        return plan
+
+    def plan_new_device(self, name: str, public_key: str) -> ChangePlan:
+        """Plan to let a device into the network of the app."""
+        return self.plan(drafts.add_device(self.manager, self.base, name, public_key, self.now))
+
+    def plan_device_removal(self, public_key: str) -> ChangePlan:
+        """Plan to take a device out of the network of the app."""
+        return self.plan(drafts.remove_device(self.manager, self.base, public_key, self.now))
+
+    def plan_backups(self, backups: drafts.Backups | None, store: drafts.BackupStore | None = None) -> ChangePlan:
+        """Plan to change the backups of the app, or for None to turn them off.
+
+        If their ``store`` lacks the login of the repository, this returns the store's plan, which has to come first.
+        """
+        plan = self.plan(drafts.set_backups(self.manager, self.base, backups, self.now))
+        if not (plan.text and store and backups and backups.repository):
+            return plan
+        store.check_running()
+        if backups.repository.url not in store.repositories:
+            store_base = drafts.read_present(self.manager, store.reservation.id, self.customer)
+            return self.plan(drafts.admit(self.manager, store_base, backups.repository, self.now))
+        if any(workload.status != "ok" or workload.reverted for workload in store.status.workloads):
+            raise Conflict(f"the store {store.name} has not started with the new login yet; try again in a moment")
+        return plan
+
+    def find_restore_obstacle(self) -> RestoreObstacle | None:
+        """Return why the snapshots that the app lists cannot be restored in place without her key."""
+        app = self.base.reply
+        if not is_live(app):
+            return "ended"
+        absences = find_absent_nodes(select_own_workloads(app)).values()
+        if "lost" in absences:
+            return "lost"
+        if absences:
+            return "offline"
+        if app.status.expired:
+            return "expired"
+        container = self.base.current.backup
+        settings = rules.options_in({"options": container.options}).backup if container else None
+        if settings is None or settings.to != app.status.backup.repository:
+            return "no password"
+        return None
+
+    def plan_restore(self, snapshot_id: str, *, data_only: bool, discard_present: bool) -> ChangePlan:
+        """Plan to restore one of the snapshots that the app lists, in place."""
+        refuse_restore_on_dead_node(self.manager, self.base.reply)
+        if self.find_restore_obstacle() == "no password":
+            raise Conflict("its node no longer has the password of these backups")
+        snapshots = {snapshot.snapshot_id: snapshot for snapshot in self.base.reply.status.backup.snapshots}
+        if snapshot_id not in snapshots:
+            raise InputError("choose one of these backups")
+        change = drafts.restore_in_place(
+            self.manager,
+            self.base,
+            self.customer,
+            snapshots[snapshot_id],
+            self.now,
+            data_only=data_only,
+            discard_present=discard_present,
+        )
+        return self.plan(change)
+
+
+def make_planner(context: Context, base: drafts.RevisionBase, consent: Consent | None = None) -> Planner:
+    """Return the planner of an operation that has the customer's key."""
+    return Planner(context.manager, base, context.now, context.customer, consent or Consent())
+
+
+def _summarize(change: drafts.Change, reason: str) -> str:
+    base = change.present
+    subject = f"reservation {base.id}"
+    if base.current.name:
+        subject += f" ({base.current.name})"
+    if change.dry_run:
+        return f"Revision {base.next} of {subject}{reason}"
+    if change.postponed:
+        return f"Volumes of {subject} wait for their deletion"
+    if base.waiting:
+        return f"Nothing differs from revision {base.waiting.number} of {subject}"
+    return f"Nothing differs from {subject}"
+
+
+def _iter_warnings(change: drafts.Change) -> Iterator[str]:
+    yield from map(str, change.data)
+    yield from change.remarks
+    for volume in change.postponed:
+        yield f"Volume {volume} is deleted with its data, by a further revision, once nothing mounts it."
+    if change.dry_run is None:
+        return
+    for step in change.dry_run.plan:
+        if step.action == "remove" and step.kind == "volume":
+            yield f"The data of volume {step.name or step.workload_id} is deleted for good."
+    if waiting := change.present.waiting:
+        yield f"This takes back revision {waiting.number}, which waits, with its signatures."

@@ -1,0 +1,133 @@
+"""Tracks what nodes do while an operation waits, as a line for each service."""
+
+from collections.abc import Callable, Collection
+from contextlib import AbstractContextManager, nullcontext
+from functools import partial
+from typing import NamedTuple
+
+from .. import rules
+from ..models.replies import ReservationWithStatus, StatusWorkload
+from ..rules.status._workloads import summarize_workload
+from ..words import duration
+from ._app import label_workload
+from ._events import OnEvent, Progress
+
+_BYTES_INTERVAL = 10  # seconds between two events about one pull
+_STATES = {"ok": "running", "error": "failed", "pending": "waiting for its node"}
+_BUSY = ("waiting", "pending")
+
+
+class Line(NamedTuple):
+    """The progress of a workload on one node."""
+
+    label: str
+    node_id: str
+    status: str  # as `summarize_workload` returns it
+    message: str  # what its node does, while it is pending
+    seconds: int  # how long the operation has waited for it
+
+    @property
+    def is_busy(self) -> bool:
+        return self.status in _BUSY
+
+    @property
+    def text(self) -> str:
+        return self.message or _STATES.get(self.status, self.status)
+
+
+class Tracker:
+    """Follows the status of a reservation. With ``only``, it leaves out the services with other global ids.
+
+    Attributes:
+        summary: that of the status.
+        lines: one for each service, and for each other workload that its node is reporting on.
+        retries: why gateways do not serve names yet.
+    """
+
+    def __init__(self, only: Collection[str] = ()) -> None:
+        self.summary = ""
+        self.lines: list[Line] = []
+        self.retries: list[str] = []
+        self._only = only
+        self._now = 0.0
+        self._began: dict[tuple[str, str], float] = {}
+        self._ended: dict[tuple[str, str], float] = {}
+        self._reported: dict[tuple[str, str], tuple[str, float]] = {}  # the last text of each line, and its time
+        self._reported_retries: list[str] = []
+
+    @property
+    def has_waited(self) -> bool:
+        """Whether any of its lines was busy."""
+        return bool(self._began)
+
+    def update(self, reply: ReservationWithStatus, now: float) -> None:
+        """Read a status, at a value of `time.monotonic`."""
+        data = reply.reservation.data_reservation
+        services = {
+            rules.format_gwid(reply.reservation.id, service.workload_id)
+            for kind in (data.containers, data.zdbs, data.kubernetes)
+            for service in kind
+        }
+        if self._only:
+            services &= set(self._only)
+        self._now = now
+        self.summary = reply.status.summary
+        self.lines = []
+        for workload in reply.status.workloads:
+            message = workload.message if workload.status == "pending" else ""
+            if message or workload.workload_id in services:
+                seconds = self._count_seconds(workload)
+                status = summarize_workload(workload)
+                self.lines.append(Line(label_workload(workload), workload.node_id, status, message, seconds))
+        reasons = dict.fromkeys(site.message for site in reply.status.sites if site.status == "error")
+        self.retries = [f"The gateway retries: {reason}" for reason in reasons]
+
+    def take_new_lines(self) -> list[Line]:
+        """Return the lines that have changed since they were last returned. More bytes count only now and then.
+
+        There are none until a node says what it does: what runs at once needs no progress.
+        """
+        if not self._reported and not any(line.message for line in self.lines):
+            return []
+        new = []
+        for line in self.lines:
+            key = (line.label, line.node_id)
+            text, time = self._reported.get(key, ("", 0.0))
+            is_too_soon = rules.parse_pull(text) and rules.parse_pull(line.text) and self._now - time < _BYTES_INTERVAL
+            if line.text != text and not is_too_soon:
+                self._reported[key] = (line.text, self._now)
+                new.append(line)
+        return new
+
+    def take_new_retries(self) -> list[str]:
+        """Return the `retries` that were not there at the last call."""
+        new = [retry for retry in self.retries if retry not in self._reported_retries]
+        self._reported_retries = self.retries
+        return new
+
+    def _count_seconds(self, workload: StatusWorkload) -> int:
+        key = (workload.workload_id, workload.node_id)
+        if workload.status in _BUSY:
+            self._ended.pop(key, None)
+            return int(self._now - self._began.setdefault(key, self._now))
+        ended = self._ended.setdefault(key, self._now)
+        return int(ended - self._began.get(key, ended))
+
+
+Display = Callable[[Tracker], AbstractContextManager[Callable[[], None]]]
+"""Is entered for each wait. It yields the function that shows the tracker after each poll."""
+
+
+def report_progress(on_event: OnEvent) -> Display:
+    """Return the display that sends an event for each line that changes."""
+    return lambda tracker: nullcontext(partial(_send_changes, tracker, on_event))
+
+
+def _send_changes(tracker: Tracker, on_event: OnEvent) -> None:
+    for line in tracker.take_new_lines():
+        text = f"{line.label}: {line.text}"
+        if line.seconds:
+            text += f" ({duration(line.seconds)})"
+        on_event(Progress(text))
+    for retry in tracker.take_new_retries():
+        on_event(Progress(retry))

@@ -1,0 +1,168 @@
+"""Finds the SSH routes from this computer to the node of a workload."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator
+from contextlib import suppress
+from functools import cached_property
+from ipaddress import ip_address
+
+from .. import client, drafts, rules
+from ..client import ssh_protocol
+from ..errors import Conflict, InputError, NotFound, PermissionDenied, Unavailable
+from ..models.documents import Container, Network, NetworkResource, Reservation
+from ..models.manager import Manager, with_current_revision
+from ..models.replies import StatusWorkload
+from ..words import is_in
+from ._app import read_app
+from ._errors import NodeUnreachable
+
+_MAX_HUBS = 3
+_NO_ADDRESS = ("", "0.0.0.0", "::")  # noqa: S104 - nothing is bound
+
+
+class RemoteWorkload:
+    """A workload at its node, by its global id.
+
+    Attributes:
+        app: the app that it belongs to.
+    """
+
+    def __init__(self, manager: Manager, gwid: str) -> None:
+        self._manager = manager
+        self.gwid = gwid
+        self.app = read_app(manager, rules.parse_gwid(gwid).reservation_id)
+
+    def connect(self, customer: drafts.Customer) -> client.SshConnection:
+        """Log in at its node. The server is not used after this."""
+        routes = self.routes
+        try:
+            return client.SshConnection(customer.key, routes)
+        except PermissionDenied as error:
+            error.add_note(
+                "Its node may not have it yet. If your key replaces a lost one, ask the farmer to run "
+                f"`workloadmanager node trust {customer.tid}` on the node."
+            )
+            raise
+        except Unavailable as error:
+            raise self._explain_failure(error) from error
+
+    @cached_property
+    def status(self) -> StatusWorkload:
+        """What the status of its reservation says of it."""
+        for workload in self.app.status.workloads:
+            if workload.workload_id == self.gwid:
+                return workload
+        raise NotFound(f"reservation {self.app.id} has no workload {self.gwid}", next_step="workload list")
+
+    @cached_property
+    def address(self) -> str:
+        """Its own address in its first network; empty if it has none."""
+        if self._container and self._container.network_connection:
+            return self._container.network_connection[0].ipaddress
+        return re.sub(r":[0-9]+$", "", self.status.address).strip("[]")  # a 0-db has a port
+
+    @cached_property
+    def networks(self) -> list[tuple[Reservation, Network]]:
+        """The networks of its customer that its node is in, each after its reservation. Its own comes first."""
+        own = self.app.reservation
+        listed = with_current_revision(self._manager).reservation_list(customer_tid=own.customer_tid, state="deploy")
+        others = [reservation for reservation in listed.reservations if reservation.id != own.id]
+        joined = [
+            (reservation, network)
+            for reservation in (own, *others)
+            for network in reservation.data_reservation.networks
+            if any(resource.node_id == self.status.node_id for resource in network.network_resources)
+        ]
+        if self._container is None:
+            return joined
+        own_names = [connection.network_id for connection in self._container.network_connection]
+        return sorted(joined, key=lambda pair: pair[1].name not in own_names)
+
+    @cached_property
+    def routes(self) -> list[tuple[ssh_protocol.Hop, ...]]:
+        """The routes to its node, the best first: the tunnel, public addresses, hubs, addresses in a LAN."""
+        self._require_deployed()
+        node_id = self.status.node_id
+        direct = self._list_direct_hops(node_id)
+        if not direct:
+            reason = "it is simulated or older, its farmer has turned SSH off, or the server is older"
+            raise Unavailable(f"the node of {self.gwid} offers no tools: {reason}")
+        tunnels = []
+        through_hubs: list[tuple[ssh_protocol.Hop, ...]] = []
+        for reservation, network in self.networks:
+            resource = next(resource for resource in network.network_resources if resource.node_id == node_id)
+            address = rules.node_address(resource.iprange)
+            inner = ssh_protocol.Hop(address, ssh_protocol.NETWORK_PORT, node_id, self.gwid)
+            if client.is_connected(reservation.data_reservation):
+                tunnels.append((inner,))
+            if len(through_hubs) < _MAX_HUBS:
+                through_hubs += [(hub, inner) for hub in self._iter_hubs(reservation.id, network, resource)]
+        public = [(hop,) for hop in direct if not _is_local(hop.host)]
+        local = [(hop,) for hop in direct if _is_local(hop.host)]
+        return [*tunnels[:1], *public, *through_hubs[:_MAX_HUBS], *local]
+
+    @cached_property
+    def _container(self) -> Container | None:
+        workload_id = rules.parse_gwid(self.gwid).workload_id
+        for container in self.app.reservation.data_reservation.containers:
+            if container.workload_id == workload_id:
+                return container
+        return None
+
+    def _require_deployed(self) -> None:
+        state = str(self.app.reservation.next_action)
+        if state not in ("deploy", "delete") or self.status.status == "deleted":
+            reason = "it is deleted" if state == "deploy" else f"its reservation {is_in(state)}"
+            raise Conflict(f"{self.gwid} is on no node: {reason}", next_step=f"reservation get {self.app.id}")
+
+    def _iter_hubs(self, reservation_id: int, network: Network, own: NetworkResource) -> Iterator[ssh_protocol.Hop]:
+        """Yield the peers of a node that have a public endpoint, as SSH jump hosts."""
+        user = rules.format_gwid(reservation_id, network.workload_id)
+        endpoints = {peer.public_key: peer.endpoint.rpartition(":")[0].strip("[]") for peer in own.peers}
+        hubs = [resource for resource in network.network_resources if endpoints.get(resource.wireguard_public_key)]
+        for hub in hubs[:_MAX_HUBS]:
+            if port := self._find_ssh_port(hub.node_id):
+                yield ssh_protocol.Hop(endpoints[hub.wireguard_public_key], port, hub.node_id, user)
+
+    def _list_direct_hops(self, node_id: str) -> list[ssh_protocol.Hop]:
+        """Return the logins at the addresses that the directory has for a node; none if it takes no SSH."""
+        port = self._find_ssh_port(node_id)
+        if not port:
+            return []
+        node = self._manager.nodes_get(node_id=node_id)
+        addresses = (node.public_config.ipv4, node.address, node.public_config.ipv6)
+        hosts = dict.fromkeys(address.partition("/")[0] for address in addresses)
+        return [ssh_protocol.Hop(host, port, node_id, self.gwid) for host in hosts if host not in _NO_ADDRESS]
+
+    def _find_ssh_port(self, node_id: str) -> int:
+        with suppress(InputError, NotFound):  # an older server
+            for node in self._manager.nodes_find(node_id=node_id).nodes:
+                if node.node_id == node_id:
+                    return node.ssh_port
+        return 0
+
+    def _explain_failure(self, cause: Unavailable) -> NodeUnreachable:
+        """Return the error for routes of which none leads to the node, with what to do."""
+        error = NodeUnreachable(cause.message)
+        is_in_tunnel = False
+        if self.networks:
+            reservation, _ = self.networks[0]
+            is_in_tunnel = client.is_connected(reservation.data_reservation)
+            if not is_in_tunnel:
+                error.tunnel = reservation.data_reservation
+        is_private = all(len(route) == 1 and _is_local(route[0].host) for route in self.routes)
+        if is_private and not is_in_tunnel:
+            advice = "The node has a private address, and no hub in its network takes SSH; order with --gateway NODE."
+        else:
+            advice = "Ask its farmer whether the node runs, and whether a firewall closes the port."
+        error.add_note(advice)
+        return error
+
+
+def _is_local(host: str) -> bool:
+    try:
+        return not ip_address(host).is_global
+    except ValueError:  # a host name
+        return False

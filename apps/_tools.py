@@ -1,0 +1,73 @@
+"""Runs the tools of a node over SSH, for what the server does not know: snapshots, restarts and written files."""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Iterator
+from contextlib import contextmanager
+from typing import TypeVar
+
+import msgspec
+
+from .. import client, drafts, rules
+from ..client import ssh_protocol
+from ..errors import InputError, Unavailable, printable
+from ..models.manager import Manager
+from ._routes import RemoteWorkload
+
+Answer = TypeVar("Answer")
+_MAX_ANSWER = 2**20  # bytes
+_MAX_DIAGNOSTICS = 4096  # bytes
+
+
+@contextmanager
+def advising_of_older_node(advice: str) -> Iterator[None]:
+    """Say what to do if a node does not know a request. Released nodes send no other sign of it than this message."""
+    try:
+        yield
+    except InputError as error:
+        if error.message.startswith("the node does not understand"):
+            raise Unavailable(f"its node has an older version, which cannot do this; {advice}") from error
+        raise
+
+
+def run_tool(connection: client.SshConnection, request: ssh_protocol.Request) -> bytes:
+    """Run a tool, and return its output. If it fails, the notes of the error have its diagnostics."""
+    output = bytearray()
+    diagnostics = bytearray()
+
+    def keep_output(data: bytes) -> None:
+        output.extend(data[: _MAX_ANSWER - len(output)])
+
+    def keep_diagnostics(data: bytes) -> None:
+        diagnostics.extend(data[: _MAX_DIAGNOSTICS - len(diagnostics)])
+
+    if status := connection.run(request, keep_output, keep_diagnostics):
+        error = Unavailable(f"the node of {connection.gwid} has answered with status {status}")
+        for line in diagnostics.decode(errors="replace").splitlines():
+            error.add_note(printable(line))
+        raise error
+    return bytes(output)
+
+
+def ask_node(connection: client.SshConnection, request: ssh_protocol.Request, kind: type[Answer]) -> Answer:
+    """Run a tool that answers with JSON."""
+    try:
+        return msgspec.json.decode(run_tool(connection, request), type=kind)
+    except msgspec.DecodeError as error:
+        raise Unavailable(f"the answer of the node cannot be read: {error}") from error
+
+
+def take_snapshot(connection: client.SshConnection) -> rules.Snapshot:
+    """Let the backup container of a connection take a snapshot, and return that."""
+    return ask_node(connection, ssh_protocol.Backup(), rules.Snapshot)
+
+
+def list_written(
+    manager: Manager, customer: drafts.Customer, gwid: str, folder: str, ignored: tuple[str, ...]
+) -> list[str]:
+    """Return examples of the files that a container has written in a folder, and not to a volume."""
+    request = ssh_protocol.Written(os.fsencode(folder), ignored)
+    workload = RemoteWorkload(manager, gwid)
+    with advising_of_older_node("ask its farmer to upgrade it"), workload.connect(customer) as connection:
+        return [name.decode(errors="replace") for name in ask_node(connection, request, list[bytes])]

@@ -1,0 +1,222 @@
+"""Polls a reservation until it runs or reaches a state, and raises as soon as it no longer can."""
+
+from collections.abc import Collection, Iterator, Sequence
+from copy import copy
+from time import monotonic, sleep
+from typing import TypeGuard, TypeVar
+
+from .. import rules
+from ..errors import Conflict, Unavailable, printable
+from ..models.documents import Data, Reservation
+from ..models.manager import Manager
+from ..models.replies import ReservationWithHistory, ReservationWithStatus, Status, StatusSite, StatusWorkload
+from ..words import as_sentence, is_in
+from ._app import App, describe_absent_nodes, find_absent_nodes, is_live, label_workload, read_app
+from ._errors import Failure, NotServed, WorkloadsFailed
+from ._progress import Display, Tracker
+
+RUNNING = "running"  # the goal that all workloads run, beside the states
+POLL_INTERVAL = 0.2  # seconds
+NAME_TIMEOUT = 120  # seconds that a gateway may retry a name before a wait without a timeout fails
+DELETION_TIMEOUT = 120  # seconds, for a wait without a timeout
+
+Reply = TypeVar("Reply", bound=ReservationWithStatus | ReservationWithHistory)
+
+
+def has_status(reply: ReservationWithStatus | ReservationWithHistory) -> TypeGuard[ReservationWithStatus]:
+    """Return whether a reply has the status, which version 0.1.0 does not report."""
+    return hasattr(reply, "status")
+
+
+def await_running(
+    manager: Manager, reservation_id: int, timeout: float, display: Display, *, only: Collection[str] = ()
+) -> App:
+    """Wait until everything runs, and show what the nodes do meanwhile.
+
+    With ``only``, it waits for the workloads with these global ids, and for no public name.
+    """
+    polls = _poll(manager, reservation_id)
+    tracker = Tracker(only)
+    with display(tracker) as refresh:
+        for app in follow(manager, polls, {RUNNING}, timeout=timeout, interval=POLL_INTERVAL, only=only):
+            tracker.update(app, monotonic())
+            refresh()
+    return app
+
+
+def await_deletion(manager: Manager, reservation_id: int, timeout: float) -> None:
+    """Return once a reservation is over, or the timeout has passed."""
+    deadline = monotonic() + (timeout or DELETION_TIMEOUT)
+    while monotonic() < deadline and manager.reservation_get(reservation_id=reservation_id).next_action in rules.OPEN:
+        sleep(POLL_INTERVAL)
+
+
+def poll_while_live(manager: Manager, reservation_id: int, timeout: float, awaited: str) -> Iterator[App]:
+    """Yield an app in each interval. Raise when it ends, or at the ``timeout`` for what is ``awaited``; 0 is none."""
+    deadline = monotonic() + timeout
+    for app in _poll(manager, reservation_id):
+        yield app
+        hosts = {container.node_id for container in app.reservation.data_reservation.containers}
+        if not is_live(app) or hosts & rules.list_ended_nodes(app.status.workloads):
+            message = f"reservation {reservation_id} has ended while it waited for {awaited}"
+            raise Conflict(message, next_step=f"reservation get {reservation_id}")
+        if timeout and monotonic() > deadline:
+            raise Unavailable(f"after {timeout:g} s, reservation {reservation_id} still waits for {awaited}")
+        sleep(POLL_INTERVAL)
+
+
+def _poll(manager: Manager, reservation_id: int) -> Iterator[App]:
+    while True:
+        yield read_app(manager, reservation_id)
+
+
+def follow(
+    manager: Manager,
+    polls: Iterator[Reply],
+    goals: Collection[str],
+    *,
+    timeout: float,
+    interval: float,
+    only: Collection[str] = (),
+) -> Iterator[Reply]:
+    """Yield one reply of ``polls`` in each interval, until the reservation reaches a goal: a state, or `RUNNING`."""
+    deadline = monotonic() + (timeout or float("inf"))
+    names_deadline = monotonic() + (timeout or NAME_TIMEOUT)
+    for reply in polls:
+        yield reply
+        reservation = reply.reservation
+        status = _narrow(reply.status, only) if has_status(reply) else None
+        if _has_reached(manager, reservation, status, goals):
+            return
+        unserved = _list_unserved(status, goals)
+        if not timeout and (not unserved or _list_awaited_nodes(status)):
+            names_deadline = monotonic() + NAME_TIMEOUT
+        if unserved and str(reservation.next_action) == "deploy" and monotonic() >= names_deadline:
+            raise NotServed(reservation.id, unserved)
+        _refuse_ended(reservation, goals)
+        seconds_left = deadline - monotonic()
+        if seconds_left <= 0:
+            raise _make_timeout_error(reservation, status, timeout)
+        sleep(min(interval, seconds_left))
+
+
+def _has_reached(manager: Manager, reservation: Reservation, status: Status | None, goals: Collection[str]) -> bool:
+    """Return whether a reservation has reached a goal. Raise if it is deployed, and will not run."""
+    state = str(reservation.next_action)
+    if state == "deploy" and (RUNNING in goals or state in goals):
+        _refuse_failures(reservation.id, _find_failures(reservation, status, goals))
+    if state in goals:
+        return True
+    if status is None or state != "deploy" or RUNNING not in goals:
+        return False
+    if _is_running(status):
+        return True
+    _refuse_absent_nodes(manager, reservation.id, status)
+    _refuse_ended_parts(manager, reservation.id, status)
+    return False
+
+
+def _narrow(status: Status, gwids: Collection[str]) -> Status:
+    """Return a status with only some workloads, and no public names; all of it if none is given."""
+    if not gwids:
+        return status
+    narrowed = copy(status)
+    narrowed.workloads = [workload for workload in status.workloads if workload.workload_id in gwids]
+    narrowed.sites = []
+    return narrowed
+
+
+def _is_running(status: Status) -> bool:
+    """Return whether all workloads run, and all names are served."""
+    if status.expired or any(workload.suspended for workload in status.workloads):
+        return False
+    is_served = all(site.status == "ok" for site in status.sites)
+    return is_served and all(workload.status == "ok" and not workload.offline for workload in status.workloads)
+
+
+def _list_unserved(status: Status | None, goals: Collection[str]) -> list[StatusSite]:
+    """Return the awaited names that their gateway retries."""
+    if status is None or RUNNING not in goals:
+        return []
+    return [site for site in status.sites if site.status == "error"]
+
+
+def _list_awaited_nodes(status: Status | None) -> set[str]:
+    if status is None:
+        return set()
+    return {workload.node_id for workload in status.workloads if workload.status == "pending"}
+
+
+def _find_failures(reservation: Reservation, status: Status | None, goals: Collection[str]) -> list[Failure]:
+    """Return the failed workloads, except for the networks of gateways that retry a name."""
+    if status is None:  # the status is better, as a result stays during a retry
+        errors = (result for result in reservation.results if str(result.state) == "error")
+        return [Failure(result.workload_id, result.message) for result in errors]
+    failed = [workload for workload in status.workloads if workload.status == "error"]
+    if RUNNING in goals:
+        failed += [workload for workload in status.workloads if workload.reverted]
+    unserved = _list_unserved(status, goals)
+    return [
+        Failure(
+            label_workload(workload),
+            workload.message,
+            workload.reverted,
+            has_logs=bool(workload.image_digest),
+            is_backup=workload.workload_id == status.backup.workload_id,
+        )
+        for workload in failed
+        if not _is_network_at(workload, unserved, reservation.data_reservation)
+    ]
+
+
+def _is_network_at(workload: StatusWorkload, sites: Sequence[StatusSite], data: Data) -> bool:
+    """Return whether a workload is the network on the gateway of one of ``sites``."""
+    network_ids = {network.workload_id for network in data.networks}
+    is_at_gateway = any(site.node_id == workload.node_id for site in sites)
+    return is_at_gateway and rules.parse_gwid(workload.workload_id).workload_id in network_ids
+
+
+def _refuse_failures(reservation_id: int, failures: Sequence[Failure]) -> None:
+    if len(failures) == 1 and failures[0].is_backup:  # its services may well run
+        message = f"a backup or restore of reservation {reservation_id} has failed: {failures[0].message}"
+        raise Conflict(message, next_step=f"ps {reservation_id}")
+    if failures:
+        raise WorkloadsFailed(reservation_id, failures)
+
+
+def _refuse_absent_nodes(manager: Manager, reservation_id: int, status: Status) -> None:
+    """Raise if all that is left to wait for is on nodes that are lost or offline."""
+    absent = find_absent_nodes(status.workloads)
+    if absent and _list_awaited_nodes(status) <= absent.keys():
+        reasons = describe_absent_nodes(manager, status.workloads)
+        message = f"reservation {reservation_id} does not run in full: {reasons}; ask its farmer"
+        raise Conflict(message, next_step=f"reservation get {reservation_id}")
+
+
+def _refuse_ended_parts(manager: Manager, reservation_id: int, status: Status) -> None:
+    """Raise if all that is left to wait for has ended."""
+    ended = rules.list_ended_nodes(status.workloads)
+    if not ended or not _list_awaited_nodes(status) <= ended:
+        return
+    names = manager.directory.names_of(ended)
+    nodes = ", ".join(sorted(names.get(node_id, node_id) for node_id in ended))
+    message = f"reservation {reservation_id} does not run in full: its part on {nodes} has ended"
+    error = Conflict(message, next_step=f"reservation get {reservation_id}")
+    for warning in status.warnings:
+        error.add_note(printable(as_sentence(warning)))
+    raise error
+
+
+def _refuse_ended(reservation: Reservation, goals: Collection[str]) -> None:
+    hopeful_states = rules.LIVE if set(goals) == {RUNNING} else rules.OPEN
+    if reservation.next_action not in hopeful_states:
+        wanted = " or ".join(sorted(goals))
+        message = f"reservation {reservation.id} ended as {reservation.next_action!s} and cannot reach {wanted}"
+        raise Conflict(message, next_step=f"reservation get {reservation.id}")
+
+
+def _make_timeout_error(reservation: Reservation, status: Status | None, timeout: float) -> Unavailable:
+    message = f"reservation {reservation.id} {is_in(str(reservation.next_action))} after {timeout:g} s"
+    if status:
+        message += f" ({printable(status.summary)})"
+    return Unavailable(f"{message}; retry with a longer --timeout", next_step=f"reservation get {reservation.id}")

@@ -1,0 +1,8 @@
+"""What operations read on the customer's computer. Begin with `_files`.
+
+_files          finds and reads Compose files and order files
+_sources        what they can use beside their content: variables, local files, logins and certificates
+_stored_logins  the logins at registries that podman and docker have stored
+"""
+
+__all__: list[str] = []

@@ -1,0 +1,144 @@
+"""Finds the files of an app as Docker Compose does, and reads them."""
+
+import os
+from collections.abc import Callable, Mapping, Sequence
+from dataclasses import dataclass, field, replace
+from pathlib import Path
+
+from ... import drafts
+from ...errors import InputError, NotFound, Problem, Unavailable, printable
+from ...models.manager import Manager
+from ...text_files import text_of
+
+
+@dataclass(frozen=True)
+class File:
+    """A Compose file or an order file. ``File("shop.yaml", text)`` is one that lies on no disk."""
+
+    source: str  # its name in messages
+    text: str = field(repr=False)
+    path: Path | None = None
+    is_default: bool = False  # whether nobody named it, so that compose.override.yaml counts
+    overlays: Sequence["File"] = ()  # the Compose files to merge into it
+    outer_env: Path | None = None  # another folder, whose .env has named it in COMPOSE_FILE
+
+    @property
+    def folder(self) -> Path:
+        """Where its local files are."""
+        return self.path.parent if self.path else Path()
+
+    @property
+    def is_compose(self) -> bool:
+        """Whether it is a Compose file."""
+        return bool(self.overlays) or drafts.is_compose(self.text, self.source)
+
+
+Files = str | os.PathLike[str] | File | Sequence[str | os.PathLike[str] | File]
+"""A file, several Compose files to merge, or a folder. Empty means this folder, or the nearest above with a file."""
+
+
+def open_files(files: Files, variables: Mapping[str, str]) -> File:
+    """Read the files of an app."""
+    if isinstance(files, File):
+        return files
+    if not files:
+        return _open_folder("", variables)
+    if not isinstance(files, str | os.PathLike):
+        first, *others = map(_read_file, files)
+        return replace(first, overlays=others)
+    if Path(files).is_dir():
+        return _open_folder(os.fspath(files), variables)
+    return _read_file(files)
+
+
+def find_files(folder: str, variables: Mapping[str, str]) -> drafts.ComposeFiles | None:
+    """Return the Compose files of a folder, or else the nearest ones. A named folder wins over ``COMPOSE_FILE``."""
+    if folder:
+        others = {name: text for name, text in variables.items() if name != "COMPOSE_FILE"}
+        return drafts.find_compose_files(Path(folder), others)
+    for candidate in (Path(), *Path.cwd().parents):
+        if found := drafts.find_compose_files(candidate, variables):
+            return found
+    return None
+
+
+def _open_folder(folder: str, variables: Mapping[str, str]) -> File:
+    found = find_files(folder, variables)
+    if found is None:
+        where = f"in {printable(folder)}" if folder else "in this folder or above it"
+        error = NotFound(f"there is no compose.yaml {where}; write one, or name a Compose file or an order file")
+        error.add_note("This one runs a web server: services: {web: {image: nginx}}")
+        raise error
+    return replace(open_files(found.paths, variables), is_default=found.is_default, outer_env=found.outer_env)
+
+
+def _read_file(file: str | os.PathLike[str] | File) -> File:
+    if isinstance(file, File):
+        return file
+    name = os.fspath(file)
+    try:
+        content = Path(name).read_bytes()
+    except (FileNotFoundError, NotADirectoryError) as error:
+        raise NotFound(f"there is no file {printable(name)}") from error
+    except OSError as error:
+        raise Unavailable(f"{name} cannot be read: {error.strerror}") from error
+    return File(name, text_of(content, name), Path(name))
+
+
+def read_project(
+    file: File,
+    choices: drafts.Choices,
+    variables: Mapping[str, str],
+    find_deployed: Callable[[str], drafts.Deployed] | None = None,
+) -> drafts.Project | None:
+    """Return what a Compose file says; None for an order file. ``find_deployed`` looks up an app by its name."""
+    if not file.is_compose:
+        _refuse_choices(file, choices)
+        return None
+    return drafts.read_compose(
+        file.text,
+        file.source,
+        drafts.folder_at(file.folder) if file.path else None,
+        variables,
+        choices,
+        merges_override=file.is_default,
+        may_keep=find_deployed is not None,
+        folder_name=file.folder.resolve().name,
+        find_deployed=find_deployed,
+        overlays=[(overlay.source, overlay.text) for overlay in file.overlays],
+        outer_env=file.outer_env,
+    )
+
+
+def _refuse_choices(file: File, choices: drafts.Choices) -> None:
+    """Refuse the options that an order file does not take."""
+    if choices.publish:
+        options = "--publish is"
+    elif choices.profiles:
+        options = "--profile is"
+    elif choices.registry:
+        options = "--registry is"
+    elif choices.images or choices.cpus or choices.memory or choices.volume_sizes:
+        options = "--image, --cpu, --memory and --volume-size are"
+    else:
+        return
+    raise InputError(f"{options} for Compose files: edit {file.source}")
+
+
+def draft_file(
+    manager: Manager, file: File, project: drafts.Project | None, sources: drafts.Sources, name: str, now: int
+) -> drafts.App:
+    """Return the draft of a file. By default it is named after a Compose file's folder, or after an order file."""
+    default_name = ""
+    if project:
+        default_name = file.folder.resolve().name
+    elif file.path:
+        default_name = file.path.stem
+    return drafts.App(manager, project or file.text, file.source, now, sources, name, default_name)
+
+
+def describe_note(note: Problem) -> str:
+    """Return a note on a Compose file, with the command of its workaround."""
+    if note.next_step:
+        return f"{note}; if it is a website, use {note.next_step}"
+    return str(note)

@@ -1,0 +1,110 @@
+"""Orders backup stores, takes and lists snapshots, and deletes repositories."""
+
+from ... import drafts, rules
+from ...amounts import size_in
+from ...errors import Conflict, InputError
+from .._app import App
+from .._context import Context
+from .._guards import require_backups
+from .._planner import make_planner
+from .._plans import Plan, attach_steps
+from .._routes import RemoteWorkload
+from .._tools import take_snapshot
+from .._waiting import poll_while_live
+from ..local._sources import open_repository
+from ._ordering import Placement, check_placement, make_order_plan
+
+_STORE_SIZE = 50  # GiB
+_REPORT_TIMEOUT = 60  # seconds
+
+
+def plan_store(context: Context, name: str, size: str, image: str, placement: Placement) -> Plan[App]:
+    """Plan to order a backup store, or to enlarge the one with this name."""
+    manager = context.manager
+    name = name.strip().lower()
+    InputError.raise_if_any(rules.check_name(name, "NAME"))
+    if drafts.BackupSettings(name).is_off:
+        raise InputError(f"--backup {name} turns backups off; choose another name", path="NAME")
+    gib = size_in(size, "GiB", path="--size") if size else 0
+    requirements = placement.read_requirements(manager)
+    spec = drafts.make_store_spec(name, gib or _STORE_SIZE, image)
+    draft = drafts.App(manager, spec, "", context.now, drafts.Sources(requirements=requirements), name, "")
+    existing = draft.find(context.customer.tid)
+    if existing is None or existing.next_action not in rules.LIVE:
+        order = draft.plan_order(context.customer, placement.read_seconds())
+        order_plan = make_order_plan(context, name, order)
+        return attach_steps(order_plan, context, lambda context: context.wait(context.sign_order(order)))
+
+    base = context.read_base(existing.id)
+    if not drafts.is_store(base.reply.reservation, base.reply.status):
+        raise Conflict(f"reservation {existing.id} has the name {name}, and is no store; choose another name")
+    check_placement(context, existing, requirements, has_duration=bool(placement.duration))
+    plan = make_planner(context, base).plan(drafts.resize_store(manager, base, gib, image, context.now))
+    return attach_steps(plan, context, lambda context: context.wait(context.sign_planned(plan.change)))
+
+
+def back_up(context: Context, app: App) -> rules.Snapshot:
+    """Take a snapshot, and return it once the server lists it. Before that, a restore would take the one before."""
+    require_backups(app)
+    with RemoteWorkload(context.manager, app.status.backup.workload_id).connect(context.customer) as connection:
+        snapshot = take_snapshot(connection)
+    awaited = f"the report of snapshot {snapshot.id[:8]}, which is taken"
+    for polled in poll_while_live(context.manager, app.id, _REPORT_TIMEOUT, awaited):
+        if any(listed.snapshot_id == snapshot.id for listed in polled.status.backup.snapshots):
+            break
+    return snapshot
+
+
+def find_repository(context: Context, app_or_url: str) -> drafts.Repository:
+    """Return the repository of an app, or the one at a URL, with its password."""
+    if drafts.is_url(app_or_url):
+        return open_repository(app_or_url, context.keys[-1], context.variables)
+    return drafts.find_repository(context.manager, context.keys, context.find_app(app_or_url).id)
+
+
+def list_snapshots(context: Context, app_or_url: str) -> list[drafts.Point]:
+    """Return the snapshots that the server knows of an app, or those in the repository at a URL."""
+    if drafts.is_url(app_or_url):
+        return drafts.fetch_points(context.manager, find_repository(context, app_or_url))
+    return drafts.list_points(context.manager, context.find_app(app_or_url))
+
+
+def plan_deletion(context: Context, app_or_url: str) -> Plan[str]:
+    """Plan to delete all snapshots in a repository. The result is its URL."""
+    manager = context.manager
+    if not app_or_url.strip():
+        raise InputError("name the app whose backups are deleted")
+    repository = find_repository(context, app_or_url)
+    _refuse_if_used(context, repository.url)
+    eviction = None
+    if store := drafts.find_store_of(manager, context.customer.tid, repository.url):
+        eviction = drafts.evict(manager, context.read_base(store.reservation.id), repository.name, context.now)
+    warnings = [f"All snapshots in {repository.url} are deleted for good."]
+    if not drafts.is_url(app_or_url):
+        other_urls = {point.url for point in list_snapshots(context, app_or_url)} - {repository.url}
+        warnings += [f"Its other snapshots stay, until: backup delete {url}" for url in sorted(other_urls)]
+
+    def carry_out(context: Context) -> str:
+        _refuse_if_used(context, repository.url)  # a restore may have begun since the plan was made
+        if eviction:
+            context.wait(context.sign_unseen(eviction))
+        else:
+            drafts.delete_snapshots(repository)
+        return repository.url
+
+    plan = Plan[str](summary=f"Delete the repository {repository.name}", warnings=warnings)
+    return attach_steps(plan, context, carry_out)
+
+
+def _refuse_if_used(context: Context, url: str) -> None:
+    """Refuse a repository that an app writes to, or that has the only backups of a restored app."""
+    for reservation, status in drafts.list_reservations(context.manager, context.customer.tid).entries:
+        if reservation.next_action not in rules.LIVE or not status.backup.workload_id:
+            continue
+        label = f"reservation {reservation.id} ({status.name})"
+        if status.backup.repository == url:
+            raise Conflict(f"{label} still takes its backups there; turn them off first", next_step="up --backup none")
+        if not status.backup.last:
+            restore = context.read_base(reservation.id).current.restore
+            if restore and restore.source == url:
+                raise Conflict(f"{label} is restored from there, and has no backup of its own yet")

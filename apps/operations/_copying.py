@@ -1,0 +1,125 @@
+"""Orders the new reservation of a restore or a move, and waits until it has taken over."""
+
+from collections.abc import Callable, Sequence
+from dataclasses import dataclass, replace
+from pathlib import Path
+from typing import Self
+
+from ... import drafts, rules
+from ...models.replies import ReservationWithStatus
+from .._app import App, is_live, list_hosts, list_own_workloads
+from .._context import Context
+from .._plans import Plan, attach_steps
+from .._signing import sign_reservation
+from ..local._sources import make_sources, read_backup_choice
+from ._ordering import Placement, admit, make_order_plan, review_backups
+
+
+@dataclass(frozen=True)
+class NewHome:
+    """Where the copy of an app runs, for how long, and where its backups go."""
+
+    requirements: drafts.Requirements
+    seconds: int  # 0 for the default
+    backups: drafts.BackupChoice
+
+    @classmethod
+    def read(cls, context: Context, placement: Placement, backup: str) -> Self:
+        """Read what the customer has typed."""
+        requirements = placement.read_requirements(context.manager)
+        return cls(requirements, placement.read_seconds(), read_backup_choice({"to": backup}, context.variables))
+
+    @property
+    def is_named(self) -> bool:
+        """Whether it names a node or a farm."""
+        return bool(self.requirements.nodes or self.requirements.farm_id)
+
+
+@dataclass(frozen=True, kw_only=True)
+class CopyOrder:
+    """What the new reservation is made from."""
+
+    name: str
+    copy: drafts.Copy
+    restore: rules.Restore
+    source: drafts.Repository
+    replaced: App | None = None
+    original_id: int  # the reservation that the snapshot was taken of; 0 if the server does not know it
+    warnings: Sequence[str] = ()
+
+    def plan(self, context: Context, home: NewHome, go_on: Callable[[Context, App], App]) -> Plan[App]:
+        """Plan the new reservation. ``go_on`` has the steps after it is signed."""
+        backups, admission = home.backups.resolve_for_copy(context.manager, context.customer, self.name, self.source)
+        if not context.dry_run:
+            _withdraw_unsigned(context, self.name)
+        order = self._draft(context, home, backups)
+        plan = make_order_plan(context, self.name, order)
+        plan.warnings += [*review_backups(context.manager, order), *self.warnings]
+        if self.replaced and is_live(self.replaced):
+            plan.replaced = self.replaced
+            plan.warnings += drafts.describe_replaced(self.replaced)
+
+        def carry_out(context: Context) -> App:
+            admit(context, admission)
+            return go_on(context, context.sign_order(order))
+
+        return attach_steps(plan, context, carry_out)
+
+    def _draft(self, context: Context, home: NewHome, backups: drafts.Backups) -> drafts.NewOrder:
+        manager = context.manager
+        now = context.now
+        spec = self.copy.make_spec()
+        seconds = home.seconds
+        avoided = frozenset[str]()
+        store = drafts.find_store_of(manager, context.customer.tid, self.source.url)
+        if store:
+            avoided |= store.node_ids
+        if self.replaced:
+            spec = replace(spec, replaces=self.replaced.id)
+            seconds = seconds or max(self.replaced.status.ends - now, drafts.DURATION)
+            avoided |= frozenset(list_hosts(self.replaced.reservation.data_reservation))
+        sources = make_sources(Path(), context.variables, replace(home.requirements, avoided=avoided))
+        draft = drafts.App(manager, spec, "", now, sources, self.name, "")
+        draft.find(context.customer.tid)
+        container = self.copy.make_backup(backups, self.restore, self.source)
+        order = draft.plan_order(context.customer, seconds, take_over=self._list_own_names(), backup=container)
+
+        reservation = order.dry_run.reservation
+        if store:
+            drafts.check_apart(store, list_hosts(reservation.data_reservation)[0])
+        version = drafts.Version.read(manager, reservation.json)
+        warnings = drafts.warn_of_empty_folders(manager, version, self.original_id, sources)
+        if self.restore.preload:
+            warnings += drafts.warn_of_old_node(manager, version)
+        return replace(order, remarks=[*order.remarks, *warnings])
+
+    def _list_own_names(self) -> list[str]:
+        """Return the public names that it may take. Those of an app that is over may belong to another one now."""
+        if self.replaced and is_live(self.replaced):
+            return [site.name for site in self.replaced.status.sites]
+        return []
+
+
+def name_copy(original: ReservationWithStatus) -> str:
+    """Return the name of the reservation that replaces one, which may have none."""
+    return original.status.name or f"app-{original.reservation.id}"
+
+
+def _withdraw_unsigned(context: Context, name: str) -> None:
+    """Take back a copy that was registered, and never signed. It would keep its name for a day."""
+    for reservation, status in drafts.list_reservations(context.manager, context.customer.tid).find_named(name):
+        if status.replaces and str(reservation.next_action) == "create":
+            sign_reservation(context.manager, reservation, "delete", *context.customer)
+
+
+def await_data(context: Context, app: App) -> App:
+    """Wait for the containers and volumes of an app."""
+    return context.wait(app, only=list_own_workloads(app))
+
+
+def await_names(context: Context, app: App) -> App:
+    """Wait for the public names of an app that has its data, unless a published service is stopped."""
+    stopped = {workload.workload_id for workload in app.status.workloads if workload.stopped}
+    if any(site.workload_id in stopped for site in app.status.sites):
+        return app
+    return context.wait(app)

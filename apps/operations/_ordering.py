@@ -1,0 +1,136 @@
+"""What the operations that order a reservation share: its place and duration, its plan, and its login at a store."""
+
+from collections.abc import Collection, Iterator, Mapping
+from contextlib import suppress
+from dataclasses import dataclass, replace
+from typing import Self
+
+from ... import drafts, rules
+from ...amounts import duration_in
+from ...errors import InputError, NotFound, WorkloadManagerError, printable
+from ...models.documents import Reservation
+from ...models.manager import Manager
+from ...models.node_lookup import look_up_nodes
+from ...schema import NOT_SET
+from ...words import as_sentence, date, duration
+from .._app import list_hosts
+from .._context import Context
+from .._events import Progress
+from .._plans import OrderPlan
+
+
+@dataclass(frozen=True, kw_only=True)
+class Placement:
+    """Where a new reservation runs, and for how long, as the customer has typed it."""
+
+    node: str = ""
+    farm: str = ""
+    gateway: str = ""
+    duration: str = ""
+    no_access: bool = False  # whether her computer stays out of its network
+
+    def with_defaults(self, defaults: Mapping[str, str]) -> Self:
+        """Return it with what ``x-workloadmanager`` has for the fields that are empty."""
+        return replace(
+            self,
+            node=self.node or defaults.get("node", ""),
+            farm=self.farm or defaults.get("farm", ""),
+            gateway=self.gateway or defaults.get("gateway", ""),
+            duration=self.duration or defaults.get("for", ""),
+        )
+
+    def read_seconds(self) -> int:
+        """Return the duration; 0 if none is given."""
+        if not self.duration:
+            return 0
+        if seconds := duration_in(self.duration):
+            return seconds
+        raise InputError(f'"{printable(self.duration)}" is not a duration; examples: 30d, "6 months"', path="--for")
+
+    def read_requirements(self, manager: Manager) -> drafts.Requirements:
+        """Return the node, the farm and the gateway that it asks for."""
+        requirements = drafts.Requirements(gateway=self.gateway, with_access=not self.no_access)
+        if self.farm:
+            requirements.farm_id = drafts.farm_of(manager, self.farm)
+        if self.node:
+            requirements.nodes = [self.node]
+        if self.farm and self.node and _find_farm(manager, drafts.node_of(manager, self.node)) != requirements.farm_id:
+            raise InputError(f"{printable(self.node)} is not in the farm {printable(self.farm)}", path="--node")
+        return requirements
+
+
+def _find_farm(manager: Manager, node_id: str) -> int:
+    """Return the farm of a node; 0 for a lost one, which the directory no longer has."""
+    try:
+        return manager.directory.get_node(node_id).farm_id
+    except NotFound:
+        return 0
+
+
+def is_placed(manager: Manager, reservation: Reservation, requirements: drafts.Requirements) -> bool:
+    """Return whether a reservation is on the node and in the farm that the requirements name, if any."""
+    hosts = list_hosts(reservation.data_reservation)
+    if requirements.nodes:
+        return drafts.node_of(manager, requirements.nodes[0]) in hosts
+    if requirements.farm_id:
+        return requirements.farm_id in {_find_farm(manager, node_id) for node_id in hosts}
+    return True
+
+
+def check_placement(
+    context: Context, reservation: Reservation, requirements: drafts.Requirements, *, has_duration: bool
+) -> None:
+    """Refuse another node or farm for a reservation that exists, and warn that its end stays."""
+    if not is_placed(context.manager, reservation, requirements):
+        message = f"reservation {reservation.id} stays on its node; another node needs another reservation, with --name"
+        path = "--node" if requirements.nodes else "--farm"
+        raise InputError(message, path=path, next_step=f"move {reservation.id} --node NODE")
+    if has_duration:
+        context.warn([f"--for counts only the first time. To move the end: reservation extend {reservation.id}"])
+
+
+def make_order_plan(context: Context, name: str, order: drafts.NewOrder) -> OrderPlan:
+    """Return the plan of a new reservation."""
+    manager = context.manager
+    reservation = order.dry_run.reservation
+    data = reservation.data_reservation
+    node_ids = list(dict.fromkeys(placement.node_id for placement in rules.placements_of(data)))
+    node_names = manager.directory.names_of(node_ids)
+    hosts = ", ".join(node_names.get(node_id, node_id) for node_id in list_hosts(data))
+    plan = OrderPlan(
+        summary=f"New reservation {name}, on node {hosts}, until {date(data.expiration_reservation)}",
+        warnings=[*order.remarks, *warn_of_offline_nodes(manager, node_ids, context.now)],
+        text=reservation.json,
+        order=order,
+    )
+    if status := order.dry_run.status:
+        plan.prices = status.prices
+        plan.warnings += map(as_sentence, status.warnings)
+    return plan
+
+
+def warn_of_offline_nodes(manager: Manager, node_ids: Collection[str], now: int) -> Iterator[str]:
+    """Yield a warning for each node that is offline, so that nobody pays for one that is gone."""
+    with suppress(WorkloadManagerError):  # a server may hide its nodes from strangers
+        for node in look_up_nodes(manager, sorted(node_ids)).values():
+            if not drafts.is_online(node):
+                name = node.name or node.node_id
+                since = duration(now - node.seen if node.age == NOT_SET else node.age)
+                yield f"{name} was last seen {since} ago: ask its farmer whether it runs, or use another node."
+
+
+def review_backups(manager: Manager, order: drafts.NewOrder) -> list[str]:
+    """Return the lines about the backups of a new reservation, or raise `Conflict` if they cannot work."""
+    reservation = order.dry_run.reservation
+    ends = reservation.data_reservation.expiration_reservation
+    return drafts.review_backups(manager, reservation, drafts.Version.read(manager, reservation.json), ends)
+
+
+def admit(context: Context, admission: drafts.Admission | None) -> None:
+    """Sign the revision with which a store takes a new repository, and wait until it runs."""
+    if admission is None:
+        return
+    store, repository = admission
+    context.on_event(Progress(f"The store {store.name} gets a login for {repository.name}."))
+    change = drafts.admit(context.manager, context.read_base(store.reservation.id), repository, context.now)
+    context.wait(context.sign_unseen(change))

@@ -1,0 +1,175 @@
+"""`up`: orders a Compose file or an order file, and later changes what runs to what the file says."""
+
+from collections.abc import Callable, Mapping, Sequence
+from dataclasses import dataclass, replace
+from functools import partial
+from typing import TypeVar
+
+from ... import drafts, rules
+from ...errors import Conflict, InputError, Unavailable
+from ...models.documents import Reservation
+from .._app import App
+from .._context import Context
+from .._events import Progress
+from .._guards import refuse_expired
+from .._planner import Consent, make_planner
+from .._plans import FurtherPlan, Plan, attach_steps
+from .._waiting import await_deletion
+from ..local._files import File, describe_note, draft_file, read_project
+from ..local._sources import Logins, make_sources, read_backup_choice
+from ._builds import Builds
+from ._ordering import Placement, admit, check_placement, make_order_plan, review_backups
+
+Placed = TypeVar("Placed")
+
+
+@dataclass(frozen=True, kw_only=True, repr=False)
+class UpOptions:
+    """What a customer asks for beside her file."""
+
+    choices: drafts.Choices
+    placement: Placement
+    backups: Mapping[str, str]  # as typed, by the names of the settings
+    consent: Consent
+    unpublish: Sequence[str]
+    take_over: Sequence[str]
+    logins: Logins | None
+    build: bool
+    pull: bool
+
+
+def plan_up(context: Context, file: File, options: UpOptions) -> Plan[App]:
+    """Plan to change the live reservation of a file, or else to order one."""
+    manager = context.manager
+    tid = context.customer.tid
+    project = read_project(file, options.choices, context.variables, partial(drafts.find_deployed, manager, tid))
+    placement = options.placement.with_defaults(project.defaults if project else {})
+    requirements = placement.read_requirements(manager)
+    sources = make_sources(file.folder, context.variables, requirements, options.logins)
+    draft = draft_file(manager, file, project, sources, options.choices.name, context.now)
+    if draft.customer_tid:
+        context.require_customer(draft.customer_tid)
+    builds = None
+    if project and project.list_built():
+        builds = Builds(project, file.folder, sources, options.build, options.pull)
+    backups = read_backup_choice(options.backups, context.variables, project.backup if project else None)
+    up = _Up(draft, replace(options, take_over=_read_names(options.take_over)), backups, builds)
+    seconds = placement.read_seconds()
+
+    existing = draft.find(tid)
+    context.warn(map(describe_note, draft.notes))
+    if existing is not None and existing.next_action in rules.LIVE:
+        check_placement(context, existing, requirements, has_duration=bool(options.placement.duration))
+        return up.plan_change(context, existing.id)
+    if options.consent.delete_data:
+        raise InputError(f"you have no reservation {draft.name}, so it has no data", path="--delete-data")
+    if options.unpublish:
+        raise InputError(f"you have no reservation {draft.name}, so it has no names", path="--unpublish")
+    return up.plan_order(context, seconds, existing)
+
+
+def _read_names(texts: Sequence[str]) -> list[str]:
+    try:
+        return [drafts.web_name(text) for text in texts]
+    except InputError as error:
+        raise InputError(error.message, path="--take-over") from error
+
+
+@dataclass(frozen=True)
+class _Up:
+    """A file that has been read, on its way to a plan."""
+
+    draft: drafts.App
+    options: UpOptions
+    backups: drafts.BackupChoice
+    builds: Builds | None
+
+    def plan_order(self, context: Context, seconds: int, ending: Reservation | None) -> Plan[App]:
+        """Plan a new reservation. ``ending`` is an earlier one of that name, which is being deleted."""
+        draft = self.draft
+        customer = context.customer
+        backups, admission = self.backups.resolve(context.manager, customer, draft.name)
+        container = backups.apply(None) if backups and backups.repository else None
+        built = None
+        if self.builds:
+            host = self._place(context, partial(draft.choose_host, customer, container), ending)
+            built = self.builds.provide(context, draft, host)
+        make_order = partial(draft.plan_order, customer, seconds, take_over=self.options.take_over, backup=container)
+        order = self._place(context, make_order, ending)
+        plan = make_order_plan(context, draft.name, order)
+        plan.warnings += review_backups(context.manager, order)
+        plan.built = built
+
+        def carry_out(context: Context) -> App:
+            admit(context, admission)
+            return context.wait(context.sign_order(order))
+
+        return attach_steps(plan, context, carry_out)
+
+    def _place(self, context: Context, place: Callable[[], Placed], ending: Reservation | None) -> Placed:
+        """Place a new reservation. An earlier one of that name may hold its capacity or ports until it is deleted."""
+        try:
+            return place()
+        except (InputError, Unavailable):
+            if ending is None or self.draft.has_errors or context.dry_run:
+                raise
+        context.on_event(Progress(f"Waiting until reservation {ending.id}, which had this name, is deleted."))
+        await_deletion(context.manager, ending.id, context.timeout)
+        return place()
+
+    def plan_change(self, context: Context, reservation_id: int) -> Plan[App]:
+        """Plan the revision that makes a reservation match the file."""
+        manager = context.manager
+        options = self.options
+        backups, admission = self.backups.resolve(manager, context.customer, self.draft.name, reservation_id)
+        built = None
+        if self.builds:
+            base = context.read_base(reservation_id)
+            refuse_expired(base.reply)
+            built = self.builds.provide(context, self.draft, drafts.find_host(manager, base))
+        change = self.draft.revise(
+            context.customer,
+            reservation_id,
+            delete_data=options.consent.delete_data,
+            take_over=options.take_over,
+            unpublish=options.unpublish,
+            pull=options.pull,
+            backups=backups,
+        )
+        plan = make_planner(context, change.present, options.consent).plan(drafts.add_review(manager, change))
+        plan.built = built
+
+        def carry_out(context: Context) -> App:
+            admit(context, admission)
+            app = context.sign_planned(plan.change)
+            if change.postponed:
+                return self._delete_volumes(context, app)
+            return context.wait(app)
+
+        return attach_steps(plan, context, carry_out)
+
+    def _delete_volumes(self, context: Context, app: App) -> App:
+        """Wait for the revision that unmounts some volumes, and then delete them by a second one."""
+        if app.status.waiting:
+            context.warn(["Once this revision runs, give the same command again, to delete the data."])
+        context.wait(app)
+        change = self.draft.revise(
+            context.customer, app.id, delete_data=self.options.consent.delete_data, take_over=self.options.take_over
+        )
+        if not _only_deletes(change):
+            message = f"reservation {app.id} was changed meanwhile, so no data is deleted; run up again"
+            raise Conflict(message, next_step=f"reservation history {app.id}")
+        plan = make_planner(context, change.present).plan(replace(change, remarks=[]))
+        context.on_event(FurtherPlan(plan.summary, plan))
+        return context.wait(context.sign_change(plan.change))
+
+
+def _only_deletes(change: drafts.Change) -> bool:
+    """Return whether a revision does no more than to delete volumes, and to take them out of the backups."""
+    if change.postponed:
+        return False
+    if change.dry_run is None:
+        return True
+    services = change.present.current.services
+    other_steps = [step for step in change.dry_run.plan if step.action != "remove"]
+    return all(step.fields == ["volumes"] and step.workload_id not in services for step in other_steps)

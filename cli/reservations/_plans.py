@@ -1,0 +1,130 @@
+"""Shows the plan of an operation, and collects it for ``--json``."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterable
+from typing import Any, TypeVar
+
+from ...errors import printable
+from .._entries import StatusReply
+from .._lazy import apps
+from .._session import Session
+from .._text import Style, paint, time_text
+from ._containers import current_text
+from ._expiry import say_grace
+from ._money import after_deletion, cost_of, is_free, payments_in, say_costs
+from ._preview import workload_lines
+from ._revision_signing import say_plan
+from ._sites import say_records, say_sites
+from ._waiting import say_warning
+
+Result = TypeVar("Result")
+
+
+class PlanPrinter:
+    """Prints plans for the user with a threebot id.
+
+    Attributes:
+        document: what ``--json`` prints of them at the end.
+    """
+
+    def __init__(self, session: Session, tid: int) -> None:
+        self._session = session
+        self._tid = tid
+        self.document: dict[str, Any] = {"plan": [], "prices": [], "remarks": []}
+
+    def show(self, plan: apps.Plan[Result]) -> None:
+        """Show what a plan does, what it costs, and who has to sign."""
+        self.document["prices"] += plan.prices
+        if plan.built is not None:
+            self.document["built"] = plan.built
+        match plan:
+            case apps.OrderPlan():
+                self._show_order(plan)
+            case apps.ChangePlan():
+                self._show_change(plan)
+            case apps.DeletionPlan():
+                self._show_deletion(plan)
+            case apps.ExtensionPlan():
+                self._show_extension(plan)
+            case _:
+                self._session.note(f"{plan.summary}.", "")
+                self.warn(plan.warnings)
+
+    def warn(self, warnings: Iterable[str]) -> None:
+        """Print the warnings that are new."""
+        for warning in warnings:
+            say_warning(self._session, warning)
+            if warning not in self.document["remarks"]:
+                self.document["remarks"].append(warning)
+
+    def _show_order(self, plan: apps.OrderPlan) -> None:
+        session = self._session
+        dry_run = plan.order.dry_run
+        data = dry_run.reservation.data_reservation
+        reply = StatusReply(dry_run.reservation, dry_run.status) if dry_run.status else None
+        self.document["order"] = data
+        self.document["sites"] = reply.status.sites if reply else []
+        self._show_workloads(plan.summary, workload_lines(data, plan.text))
+        say_sites(session, reply)
+        self.warn(plan.warnings)
+        self.warn(f"If you delete it today: {line}" for line in after_deletion(session, plan.replaced, "signers"))
+        say_grace(session, reply)
+        say_costs(session, payments_in(reply))
+        farmers = [payment.farmer_tid for payment in payments_in(reply) if payment.state == "due"]
+        self._say_who_signs(farmers, data.signing_request_provision.signers)
+
+    def _show_change(self, plan: apps.ChangePlan) -> None:
+        session = self._session
+        revision = plan.change.dry_run
+        sites = plan.change.sites
+        if revision is None:
+            session.note(f"{plan.summary}.", "")
+        else:
+            say_plan(session, f"{plan.summary}:", revision)
+            self.document["plan"] += revision.plan
+        self.document["sites"] = [{name: getattr(site, name) for name in site.__struct_fields__} for site in sites]
+        say_records(session, [site for site in sites if site.status != "ok"])
+        self.warn(plan.warnings)
+        if revision is None:
+            return
+        if price := cost_of(plan.prices):
+            session.note(f"The added capacity costs {price}.", "")
+        elif not revision.farmers:
+            session.note("It costs nothing more.", "")
+        self._say_who_signs(revision.farmers, revision.signers)
+
+    def _show_deletion(self, plan: apps.DeletionPlan) -> None:
+        session = self._session
+        app = plan.app
+        self.document = {"remarks": []}
+        self._show_workloads(plan.summary, workload_lines(app.reservation.data_reservation, current_text(session, app)))
+        say_sites(session, app, with_records=False)
+        self.warn(plan.warnings)
+        if app.status.backup.repository:
+            session.note(f"Its backups stay, until: {session.command_line(f'backup delete {app.id}')}", "")
+        self.warn(after_deletion(session, app, "signers"))
+
+    def _show_extension(self, plan: apps.ExtensionPlan) -> None:
+        session = self._session
+        status = plan.app.status
+        is_later = plan.until > status.ends
+        if is_later and status.kept_until:
+            session.note(f"The added time counts from its old end, {time_text(status.ends)}.")
+        if price := cost_of(plan.prices):
+            session.note(f"The added time costs {price}.")
+        elif is_later and is_free(status.payments):
+            session.note("The added time is free.")
+        self.warn(plan.warnings)
+
+    def _show_workloads(self, heading: str, lines: str) -> None:
+        if not self._session.as_json:
+            self._session.show(paint(Style.HEADING, printable(f"{heading}:")))
+            self._session.show(lines)
+
+    def _say_who_signs(self, farmers: Collection[int], signers: Collection[int]) -> None:
+        session = self._session
+        if self._tid in farmers:
+            session.note("You are its farmer, and sign for that, too.")
+        if others := [tid for tid in dict.fromkeys((*signers, *farmers)) if tid != self._tid]:
+            session.note(f"It needs further signatures: {', '.join(map(session.name_of, others))}.", "")
