@@ -4,6 +4,7 @@ import json
 from collections.abc import Collection, Iterable, Iterator, Mapping
 from copy import deepcopy
 from dataclasses import dataclass, field, replace
+from warnings import warn
 
 import msgspec
 
@@ -53,7 +54,9 @@ class Change:
         return 0, ""
 
     def sign(self, manager: Manager, customer: Customer) -> Revision:
-        """Sign it as its customer, send it, and return the reply."""
+        """Sign it as its customer, send it, and return the reply. Data that it hides unasked gets a `UserWarning`."""
+        for folder in self.unasked:
+            warn(f"{folder} workloadmanager.apps refuses such a change without your consent.", stacklevel=2)
         signature = sign(
             customer.key,
             "change",

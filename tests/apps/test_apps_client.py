@@ -156,7 +156,7 @@ def test_a_move_that_waits_for_a_farmer_goes_on_with_the_next_plan(choir, alice)
 
 def test_an_exception_at_a_question_stops_the_operation(choir, alice):
     plan = alice.plan_move("choir", node="south")
-    alice.plan_up(image={"web": "nginx:1.28"}).apply()
+    alice.plan_up(memory={"web": "384MiB"}).apply()
     events = []
 
     def refuse(event):
@@ -166,7 +166,7 @@ def test_an_exception_at_a_question_stops_the_operation(choir, alice):
 
     with pytest.raises(LookupError):
         plan.apply(on_event=refuse)
-    assert "nginx:1.28" in events[-2].plan.text
+    assert "384 MiB" in events[-2].plan.change.dry_run.plan[0].text
     assert choir.north.list_running(2) == ["db", "web"]
 
 

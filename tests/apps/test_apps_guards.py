@@ -65,17 +65,17 @@ def write_postgres_18(grid):
     grid.edit("postgres:15", "postgres:18")
 
 
-def upgrade_to_postgres_18(grid):
-    write_postgres_18(grid)
-    grid.sign("up --hide-data db")
-    grid.north.loose["db"] = ["/var/lib/postgresql"]
-    grid.sign("up --memory db=512MiB")
+def add_a_volume(grid):
+    deploy(grid)
+    grid.edit("files:/files", "files:/files, more:/more")
+    grid.edit("{files: ,", "{files: , more: ,")
+    grid.sign("up")
 
 
 def drop_a_service_with_data(grid):
-    grid.north.loose["db"] = [ROWS]
+    grid.north.loose["web"] = ["/uploads"]
     deploy(grid)
-    grid.edit("  db:", "  cache:")
+    grid.edit("  web:", "  proxy:")
 
 
 def write_another_project(grid):
@@ -84,7 +84,7 @@ def write_another_project(grid):
 
 
 def write_the_name_of_another_app(grid):
-    deploy(grid)
+    deploy(grid, "--publish web=choir")
     deploy(grid, "--name band --publish web=band")
     grid.edit("services:", "x-workloadmanager: {publish: ['web:80=band']}\nservices:")
 
@@ -138,7 +138,7 @@ GUARDS = {
         write_postgres_18, "out of sight", "up", apps.Client.plan_up, "2/compose", paste_file, apps.ConsentNeeded
     ),
     "a rollback hides no data": Guard(
-        upgrade_to_postgres_18,
+        add_a_volume,
         "out of sight",
         "reservation rollback 2 --to 1",
         lambda alice: alice.plan_rollback(2, to=1),
