@@ -178,8 +178,7 @@ class Planner:
             return "offline"
         if app.status.expired:
             return "expired"
-        container = self.base.current.backup
-        settings = rules.options_in({"options": container.options}).backup if container else None
+        settings = self.base.current.backup_options.backup
         if settings is None or settings.to != app.status.backup.repository:
             return "no password"
         return None

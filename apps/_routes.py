@@ -4,15 +4,15 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterator
-from contextlib import suppress
 from functools import cached_property
 from ipaddress import ip_address
 
 from .. import client, drafts, rules
 from ..client import ssh_protocol
-from ..errors import Conflict, InputError, NotFound, PermissionDenied, Unavailable
+from ..errors import Conflict, NotFound, PermissionDenied, Unavailable
 from ..models.documents import Container, Network, NetworkResource, Reservation
 from ..models.manager import Manager, with_current_revision
+from ..models.node_lookup import look_up_node
 from ..models.replies import StatusWorkload
 from ..words import is_in
 from ._app import read_app
@@ -137,11 +137,8 @@ class RemoteWorkload:
         return [ssh_protocol.Hop(host, port, node_id, self.gwid) for host in hosts if host not in _NO_ADDRESS]
 
     def _find_ssh_port(self, node_id: str) -> int:
-        with suppress(InputError, NotFound):  # an older server
-            for node in self._manager.nodes_find(node_id=node_id).nodes:
-                if node.node_id == node_id:
-                    return node.ssh_port
-        return 0
+        node = look_up_node(self._manager, node_id)
+        return node.ssh_port if node else 0
 
     def _explain_failure(self, cause: Unavailable) -> NodeUnreachable:
         """Return the error for routes of which none leads to the node, with what to do."""

@@ -23,6 +23,7 @@ from workloadmanager.actors import CALLS
 FOLDER = Path(__file__).parent.parent / "docs"
 FOR_PROGRAMS = {
     "": "start a workload manager, or connect to one",
+    ".apps": "deploy, change, move, restore and delete apps",
     ".signing": "make keys, sign reservations, and seal secrets",
     ".errors": "catch what a call raises",
     ".threebot": "embed it in a host, and write a package",

@@ -17,13 +17,13 @@ import pytest
 
 REPOSITORY = Path(__file__).resolve().parent.parent
 FOLDERS = (
-    *("actors", "bcdb", "cli", "client", "directory", "drafts", "host", "models", "node"),
+    *("actors", "apps", "bcdb", "cli", "client", "directory", "drafts", "host", "models", "node"),
     *("rules", "schema", "server", "threebot", "web"),
 )
 LAYERS = {
     "errors": 0,
     "configuration": 1,
-    "private_files": 0,
+    "private_files": 1,
     "words": 0,
     "amounts": 1,
     "released": 1,
@@ -37,17 +37,19 @@ LAYERS = {
     "bcdb": 4,
     "actors": 5,
     "directory": 6,
+    "key_files": 6,
     "drafts": 7,
     "host": 7,
-    "web": 8,
     "client": 8,
-    "server": 9,
+    "apps": 9,
+    "web": 10,
+    "server": 11,
     "node": 9,
-    "launcher": 10,
-    "cli": 11,
-    "__main__": 12,
-    "threebot": 12,
-    "": 13,
+    "launcher": 12,
+    "cli": 13,
+    "__main__": 14,
+    "threebot": 14,
+    "": 15,
 }
 COPIED_TO_USERS = Path("cli/shop/test_shop.py")  # it imports as their programs do
 SHARED_MODULE = re.compile(r"(rules|drafts)\.[a-z]\w*\._\w+(\.[A-Za-z]\w*)?")

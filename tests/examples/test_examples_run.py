@@ -58,8 +58,9 @@ def test_each_example_runs_and_ends(name, examples, tmp_path):
 
 
 def test_every_script_is_run(examples):
-    """An example that is added is run too; two have tests of their own."""
-    assert {path.name for path in examples.glob("*.py")} == {*PRINTED, "asyncio_host.py", "fake_node.py"}
+    """An example that is added is run too; three have tests of their own."""
+    others = {"asyncio_host.py", "deploy_and_move.py", "fake_node.py"}
+    assert {path.name for path in examples.glob("*.py")} == {*PRINTED, *others}
 
 
 @pytest.mark.process

@@ -12,7 +12,7 @@ PROGRAM = """
 from typing import Any
 
 import workloadmanager
-from workloadmanager import drafts, package
+from workloadmanager import apps, drafts, package
 from workloadmanager.models.manager import Manager
 from workloadmanager.models.replies import Status
 from workloadmanager.threebot import Event, j
@@ -34,8 +34,12 @@ print(handle.workload_deleted(workload_id="1-1").next_action == "deleted")
 print(client.reservations_list(state=["deploy", 4], limit=None).reservations[0].id)
 print(client.reservation_register(reservation={"customer_tid": 1}).data_reservation.volumes)
 handle.subscribe(lambda event: isinstance(event, Event) and print(event.to_state, workloadmanager.__version__))
+alice = apps.Client(client, apps.read_key("alice.key"), on_event=print)
+print(alice.plan_up("compose.yaml", name="notes", backup="vault").apply().urls)
 """
 TYPOS = {
+    "alice.plan_up('compose.yaml', bakup='vault')": "call-arg",
+    "alice.plan_up('compose.yaml', name=1)": "arg-type",
     "handle.subscribe(lambda event: event.to_state)": "union-attr",
     "j.threebot.package.workloadmanager.start().reservation_lsit()": "attr-defined",
     "handle.reservation_gte(reservation_id=1)": "attr-defined",

@@ -21,7 +21,7 @@ RELEASED = Path(__file__).parent.parent / "released.txt"
 MODULES = (
     *("", ".actors", ".bcdb", ".client", ".directory", ".errors", ".rules", ".schema", ".server", ".signing"),
     *(".threebot", ".threebot.client", ".threebot.directory", ".threebot.gedis", ".threebot.phonebook"),
-    *(".threebot.service", ".drafts"),
+    *(".threebot.service", ".drafts", ".apps"),
 )
 
 
