@@ -26,29 +26,18 @@ class _Identified(msgspec.Struct):
     id: Id
 
 
-def limit_time(seconds: float) -> Watch:
-    """Return a watch that gives a repository some seconds to answer."""
-    deadline = time.monotonic() + seconds
-
-    def watch() -> None:
-        if time.monotonic() > deadline:
-            raise RuntimeError(f"the repository cannot be reached (no answer in {seconds:g} seconds)")
-
-    return watch
-
-
 def open_repository(app: App, restic: Restic) -> None:
     """Open the repository, or fail within seconds. One that the app has never used is initialised if it is missing."""
     url = restic.access.url
     known = app.get_history(url).config_id
     try:
-        output = restic.run("cat", "config", "--no-lock", "--quiet", watch=limit_time(_OPEN_TIMEOUT), patience=2)
+        output = restic.run_within(_OPEN_TIMEOUT, "cat", "config", "--no-lock", "--quiet")
     except ResticError as error:
         if error.status != NO_REPOSITORY:
             raise
         if known:
             raise RuntimeError("the repository is gone; bring it back, or name another one") from error
-        output = restic.run("init", "--json", watch=limit_time(_INIT_TIMEOUT), patience=2)
+        output = restic.run_within(_INIT_TIMEOUT, "init", "--json")
     found = read_message(output.replace(b"\n", b""), _Identified).id
     if found != known:
         app.record_history(url, config_id=found, snapshots=(), last=0, settled=0, damage="", maintained=time.time())

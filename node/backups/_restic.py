@@ -13,7 +13,7 @@ from typing import TypeVar
 import msgspec
 
 from ...rules import container_resources
-from ..containers._probes import kill_marked
+from ..system._exec_processes import ExecTimer, kill_marked
 from ..system._process import spawn
 from ._container import CACHE, BackupContainer
 from ._failures import LOCKED, ResticError
@@ -56,6 +56,16 @@ class Restic:
                     raise
             self._run(("unlock",), watch, patience)
         return self._run(argv, watch, patience)
+
+    def run_within(self, seconds: float, *argv: object) -> bytes:
+        """Run a command that somebody waits for, and give the repository some seconds to answer."""
+        timer = ExecTimer(self.container.task.pid, _MARKER, seconds)
+
+        def watch() -> None:
+            if timer.has_expired():
+                raise RuntimeError(f"the repository cannot be reached (no answer in {seconds:g} seconds)")
+
+        return self.run(*argv, watch=watch, patience=2)
 
     def _run(self, argv: tuple[object, ...], watch: Watch, patience: int) -> bytes:
         task = self.container.task

@@ -10,7 +10,7 @@ from ...rules import GOOD_TAG, SOURCE_PREFIX, VOLUMES_FOLDER, Restore
 from ._app import App
 from ._failures import Interrupted, ResticError, describe_error
 from ._pausing import stop_users
-from ._repository import ensure_repository, limit_time
+from ._repository import ensure_repository
 from ._restic import Restic, read_messages
 from ._snapshots import Snapshots
 from ._state import Overwrite, read_access
@@ -111,7 +111,7 @@ def _list_folders(restic: Restic, snapshot: str) -> set[str]:
     """Return the mounted folders that a snapshot has. Raise unless it is good."""
     argv = ("ls", "--json", "--no-lock", snapshot, VOLUMES_FOLDER)
     try:
-        listed = read_messages(restic.run(*argv, watch=limit_time(_LIST_TIMEOUT), patience=2), _Listed)
+        listed = read_messages(restic.run_within(_LIST_TIMEOUT, *argv), _Listed)
     except ResticError as error:
         if re.search("failed to load snapshot.*not exist", error.errors):
             raise RuntimeError(f"the repository has no snapshot {snapshot[:8]}") from error

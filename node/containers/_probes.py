@@ -2,11 +2,9 @@
 
 import os
 import select
-import signal
 import socket
 import subprocess
 import sys
-import time
 from collections.abc import Iterator
 from contextlib import suppress
 from ipaddress import IPv6Address, ip_address
@@ -17,12 +15,13 @@ import msgspec
 
 from ...rules import Healthcheck
 from ...words import count_seconds
+from ..system._exec_processes import ExecTimer, kill_marked
 from ..system._podman import Podman
 from ..system._process import enter_netns, spawn
-from ..system._tasks import Task, seconds_until
+from ..system._tasks import Task
 
 _DEFAULTS = Healthcheck(interval=30, timeout=30, start_interval=1, retries=3)
-_EXEC_GRACE_PERIOD = 5.0  # seconds that podman may need before the command starts
+_GRACE_PERIOD = 5.0  # seconds that a check gets beyond its timeout, as it shares the processor with others
 _QUOTED_OUTPUT = 400  # bytes
 _MAX_OUTPUT = 2**24  # bytes
 _CANCEL_INTERVAL = 0.2  # seconds
@@ -44,7 +43,7 @@ def run_healthcheck(podman: Podman, task: Task, pid: int, check: Healthcheck) ->
     """Run a health check in a task's container, whose init process is ``pid``. Return why it fails, or ""."""
     argv = check.test[1:] if check.test[0] == "CMD" else ("/bin/sh", "-c", check.test[1])
     marker = f"WORKLOADMANAGER_HEALTHCHECK={token_hex(8)}"
-    deadline = time.monotonic() + check.timeout + _EXEC_GRACE_PERIOD
+    timer = ExecTimer(pid, marker, check.timeout + _GRACE_PERIOD)
     output = b""
     size = 0
     command = ("podman", "exec", "--env", marker, task.workload.name, *argv)
@@ -53,13 +52,13 @@ def run_healthcheck(podman: Podman, task: Task, pid: int, check: Healthcheck) ->
         poll = select.poll()
         poll.register(process.stdout, select.POLLIN)
         try:
-            while seconds_until(deadline) > 0 and size < _MAX_OUTPUT:
+            while not timer.has_expired() and size < _MAX_OUTPUT:
                 task.raise_if_cancelled()
                 if not poll.poll(_CANCEL_INTERVAL * 1000):
                     continue
                 if not (piece := os.read(process.stdout.fileno(), 65_536)):
                     with suppress(subprocess.TimeoutExpired):
-                        return _failure_of(process.wait(max(seconds_until(deadline), 0)), output)
+                        return _failure_of(process.wait(_CANCEL_INTERVAL), output)
                 output = (output + piece)[-_QUOTED_OUTPUT:]
                 size = size + len(piece)
         finally:
@@ -76,15 +75,6 @@ def _failure_of(status: int, output: bytes) -> str:
     if text := output.decode(errors="replace").strip():
         failure += f": {text}"
     return failure
-
-
-def kill_marked(pid: int, marker: str, number: int = signal.SIGKILL) -> None:
-    """Kill a container's processes with ``marker`` in their environment. Killing ``podman exec`` would not."""
-    for process in Path("/proc").glob("[0-9]*"):
-        with suppress(OSError):
-            is_inside = (process / "ns/pid").samefile(f"/proc/{pid}/ns/pid")
-            if is_inside and marker.encode() in (process / "environ").read_bytes():
-                os.kill(int(process.name), number)
 
 
 def listening_ports(pid: int) -> list[int]:

@@ -7,6 +7,7 @@ from datetime import UTC, datetime, timedelta
 import pytest
 from support.machines.backed_up import BACKUP, ROWS, WRITER, Writer, prepare_grid
 from support.machines.hosts import run
+from support.machines.node_faults import Programs
 from support.machines.repositories import LOGIN, PASSWORD
 from support.waiting import until
 
@@ -36,6 +37,18 @@ def set_backup(app, **settings):
     number = app.history().next
     app.run(options={BACKUP: {"backup": {"to": app.url, **settings}}})
     until(lambda: app.snapshots()[-1]["revision"] == number, "a snapshot of that revision")
+
+
+def test_a_repository_is_not_blamed_for_the_time_that_podman_needs_to_start_restic(here):
+    (node,) = here.nodes
+    programs = Programs(node)
+    programs.plant('case "$*" in *"restic cat config"*) sleep 22;; esac')
+    node.restart_agent()
+    try:
+        with Writer(here) as app:
+            assert app.wait()["id"] in app.list_good()
+    finally:
+        programs.repair()
 
 
 def test_volumes_thaw_when_the_agent_is_killed_and_that_snapshot_is_not_good(app):

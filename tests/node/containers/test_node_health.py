@@ -1,5 +1,8 @@
 """When a container counts as running: health checks, what it waits for, and jobs. The tests share one node."""
 
+import fcntl
+import time
+
 import pytest
 from support.machines.images import busybox
 from support.machines.node_faults import Programs
@@ -70,6 +73,20 @@ def test_the_health_check_of_the_image_counts_unless_the_reservation_changes_it(
 def test_a_health_check_that_hangs_fails_after_its_timeout(here, launch):
     check = {"test": ["CMD", "sleep", "600"], "timeout": 1, "retries": 1, **OFTEN}
     assert "health" in here.messages(here.wait(launch(options={"healthcheck": check}), "error"))["1"]
+
+
+@pytest.mark.long
+def test_a_health_check_does_not_fail_while_podman_unpacks_an_image_of_somebody_else(here, launch):
+    """Podman holds the lock of its layers during that time, and starts no command."""
+    (node,) = here.nodes
+    check = {"test": ["CMD", "true"], "timeout": 1, "retries": 1, **OFTEN}
+    reservation = here.wait(launch(options={"healthcheck": check}))
+    (lock,) = node.path(node.folder / "podman/images").glob("*/overlay-layers/layers.lock")
+    with lock.open("r+b") as file:
+        fcntl.lockf(file, fcntl.LOCK_EX)
+        end = time.monotonic() + 45  # a healthy container is checked every 30 seconds
+        until(lambda: time.monotonic() > end or here.status(reservation)["1"] != "ok")
+        assert here.messages(reservation)["1"] == ""
 
 
 def test_containers_wait_until_another_one_has_started_is_healthy_or_has_completed(here, order, container):
