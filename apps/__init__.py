@@ -50,6 +50,8 @@ from .local._files import read_project as read_project
 from .local._sources import asks_registries as asks_registries
 from .local._sources import make_sources as make_sources
 from .local._sources import open_repository as open_repository
+from .local._stored_logins import normalize_registry as normalize_registry
+from .local._stored_logins import stored_login as stored_login
 from .operations._ordering import warn_of_offline_nodes as warn_of_offline_nodes
 
 __all__ = [

@@ -9,7 +9,7 @@ from typing import Annotated
 from typer import Option
 
 from ...errors import InputError, printable
-from .._lazy import rules
+from .._lazy import apps, rules
 
 PASSWORD = "WORKLOADMANAGER_REGISTRY_PASSWORD"  # noqa: S105 - the name of a variable
 LOGIN = """Send a login for the images at this registry to their node: that of podman or docker, or with USER@ one whose
@@ -19,18 +19,16 @@ RegistryLogins = Annotated[list[str] | None, Option(metavar="[USER@]REGISTRY", h
 
 def given_logins(texts: Iterable[str]) -> dict[str, tuple[str, str]]:
     """Return the logins of ``--registry-login [USER@]REGISTRY`` by registry."""
-    from ...apps.local._stored_logins import normalize_registry, stored_login  # slow to load
-
     logins = {}
     option = "--registry-login"
     for text in texts:
         user, _, typed = text.rpartition("@")
-        registry = normalize_registry(typed)
+        registry = apps.normalize_registry(typed)
         if ":" in user:
             raise InputError(f"takes no password, as others could see it; type it, or set {PASSWORD}", path=option)
         if not (rules.is_registry(registry) and rules.registry_of(f"{registry}/image") == registry):
             raise InputError("must end in a registry; examples: ghcr.io, alice@docker.io", path=option)
-        login = rules.RegistryLogin(user, _password(user, registry)) if user else stored_login(f"{registry}/image")
+        login = rules.RegistryLogin(user, _password(user, registry)) if user else apps.stored_login(f"{registry}/image")
         if login is None:
             raise InputError(f"podman and docker have no login at {registry}; give USER@{registry}", path=option)
         logins[registry] = (login.username, login.password)

@@ -43,8 +43,8 @@ def begin_move(grid):
 
 
 def expire(grid):
-    deploy(grid, "--for 2d")
-    pass_days(grid, 3)
+    deploy(grid, "--for 12d")
+    pass_days(grid, 13)
     until(lambda: grid.status(2).expired, "the expiry")
 
 

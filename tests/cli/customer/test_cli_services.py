@@ -124,6 +124,7 @@ def break_web(shop, monkeypatch):
             return Connection(gwid=target.gwid, run=run)
 
         error.add_note("Ask its farmer.")
+        monkeypatch.setattr("workloadmanager.apps.RemoteWorkload.routes", [])
         monkeypatch.setattr("workloadmanager.apps.RemoteWorkload.connect", connect)
 
     assert list(list_states(shop)) == ["web", "db"]
