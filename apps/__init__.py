@@ -24,6 +24,7 @@ from ._errors import Failure, NotServed, SignaturesNeeded, WorkloadsFailed
 from ._errors import NodeUnreachable as NodeUnreachable
 from ._events import Event, Notice, Progress, Question, Signed, Step
 from ._guards import describe_expiry as describe_expiry
+from ._guards import warn_of_deleted_backups as warn_of_deleted_backups
 from ._guards import warn_of_takeovers as warn_of_takeovers
 from ._planner import Action as Action
 from ._planner import Planner as Planner

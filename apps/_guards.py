@@ -41,3 +41,11 @@ def warn_of_takeovers(manager: Manager, tid: int, new_names: Collection[str]) ->
     if not new_names:
         return []
     return drafts.list_reservations(manager, tid).check_new_names(new_names, agreed=list(new_names))
+
+
+def warn_of_deleted_backups(app: ReservationWithStatus) -> list[str]:
+    """Return a warning for each repository that the deletion of an app destroys, if that app is a store."""
+    if not drafts.is_store(app.reservation, app.status):
+        return []
+    store = drafts.BackupStore(app.reservation, app.status)
+    return [f"The backups in {url} are deleted with this store." for url in store.repositories]

@@ -3,7 +3,7 @@
 from collections.abc import Iterator
 from functools import partial
 
-from ... import drafts, rules
+from ... import rules
 from ...amounts import duration_in, moment_in
 from ...errors import Conflict, InputError, PermissionDenied, printable
 from ...models.replies import SigningProgress
@@ -13,6 +13,7 @@ from .._app import App, is_live, name_user, read_app
 from .._context import Context
 from .._errors import SignaturesNeeded
 from .._events import Progress, Signed
+from .._guards import warn_of_deleted_backups
 from .._plans import DeletionPlan, ExtensionPlan, Plan, attach_steps
 from .._signing import sign_reservation
 
@@ -41,9 +42,7 @@ def _iter_losses(app: App) -> Iterator[str]:
     disks = len(data.volumes) + len(data.zdbs)
     if disks and str(app.reservation.next_action) == "deploy":
         yield f"The data of {count(disks, 'volume')} is deleted for good."
-    if drafts.is_store(app.reservation, app.status):
-        for url in drafts.BackupStore(app.reservation, app.status).repositories:
-            yield f"The backups in {url} are deleted with this store."
+    yield from warn_of_deleted_backups(app)
     yield from map(as_sentence, app.status.warnings)
 
 

@@ -12,7 +12,7 @@ from workloadmanager.errors import Conflict, InputError
 
 from ..cli.backups.conftest import COMPOSE
 from ..cli.backups.test_cli_ends import pass_days
-from ..cli.conftest import ALICE
+from ..cli.conftest import ALICE, TIDS
 from ..web.conftest import Page
 
 ROWS = "/var/lib/postgresql/data"
@@ -221,6 +221,23 @@ def test_a_guard_stops_command_program_and_page(grid, alice, open_page, guard):
     assert can_sign(page) == guard.consents_by_signing
 
     assert list_revisions(grid) == revisions
+
+
+def test_command_program_and_page_name_the_backups_that_go_with_a_store(grid, alice, open_page):
+    deploy_with_backups(grid)
+    warning = f"The backups in {grid.status(2).backup.repository} are deleted with this store."
+    assert warning in alice.plan_down("vault").warnings
+    assert warning in open_page(f"/reservations/1/sign?purpose=delete&as={TIDS['alice']}")
+    assert warning in grid.sign("down 1")
+
+
+def test_command_program_and_page_object_to_extending_a_replaced_app(grid, alice, open_page):
+    move(grid)
+    assert "3 has replaced" in grid.ask("reservation extend 2 --for 30d", status=1)
+    with pytest.raises(apps.ConsentNeeded, match="3 has replaced"):
+        alice.plan_extend(2, duration="30d")
+    end = grid.status(2).ends + 3600
+    assert "3 has replaced" in open_page(f"/reservations/2/sign?purpose=extend&as={TIDS['alice']}&until={end}")
 
 
 def test_a_page_offers_the_text_that_a_program_would_sign(grid, alice, open_page, monkeypatch):

@@ -3,7 +3,7 @@
 from collections.abc import Iterable, Iterator
 from datetime import UTC, datetime
 
-from ... import rules
+from ... import apps, rules
 from ...errors import Conflict, InputError
 from ...rules import PURPOSE_OF, Answer, Answered, Case, PaymentState, Purpose
 from ...words import DAY, date
@@ -71,6 +71,9 @@ def sign_page(page: PageRequest) -> PageData:
     summary = [*summary_of(page, case, tid if purpose in (*PAYMENTS, Purpose.decline) else 0, is_whole=bool(json))]
     summary += _terms(page, after, purpose, tid, number)
     remarks = _replaced(page, tid) if purpose in EXTENDING and not is_new else []
+    if purpose is Purpose.delete:
+        app = page.calls.reservation_get(reservation_id=reservation_id, status=True, current=True)
+        remarks += apps.warn_of_deleted_backups(app)
     summary += keep_in_mind(warnings_in(page, case, until if is_new else 0), remarks)
     is_credit = purpose in PAYMENTS and _payments(page, purpose, tid, number)[:1] == [PaymentState.credit]
     closing = (
