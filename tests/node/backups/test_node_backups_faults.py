@@ -68,10 +68,11 @@ def test_a_crash_in_any_step_of_a_backup_leaves_the_app_running_and_its_snapshot
     with app.holding(step) as wait:
         app.back_up_meanwhile()
         wait()
-        app.node.kill_agent()
-        app.wait_for_writes()  # the kernel of this machine outlives the reboot, and so would a freeze
         if reboots:
             app.node.reboot()
+        else:
+            app.node.kill_agent()
+            app.wait_for_writes()
         app.node.start_agent()
     until((app.disk(ROWS) / "count").exists, "the mount of its volume")
     until(lambda: app.node.run("ss", "-Hltn", "sport = 2222"), "the start of the agent")

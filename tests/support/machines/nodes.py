@@ -5,6 +5,7 @@
 
 from __future__ import annotations
 
+import fcntl
 import json
 import os
 import re
@@ -13,7 +14,7 @@ import shutil
 import signal
 import subprocess
 import sys
-from contextlib import contextmanager
+from contextlib import ExitStack, contextmanager, suppress
 from pathlib import Path
 
 from workloadmanager.signing import Key
@@ -26,6 +27,7 @@ PROGRAMS = ("podman", "wg", "nft", "ip", "nsenter", "unshare", "busybox", "curl"
 COMMAND = (sys.executable, "-m", "workloadmanager.cli")
 OTHER_PODMAN = os.environ.get("TEST_PODMAN", "")
 
+_FITHAW = 0xC0045878
 _SET_UP_PODMAN = """
 mkdir -p /etc/containers /var/lib/containers
 mount --bind etc-containers /etc/containers
@@ -174,7 +176,7 @@ class RealNode(PodmanHost):
 
     def reboot(self):
         """Cut the power, and switch it on again, but not its agent. All that was written stays, also without fsync."""
-        super().close()
+        self._cut_power()
         self.process = None
         until(lambda: not self.disks(), "the release of its disks")
         self.boot()
@@ -190,6 +192,26 @@ class RealNode(PodmanHost):
         self.kill_agent()
         self.podman("rm", "--all", "--force", "--time", "0", check=False)  # their cgroups are those of this machine
         sys.stdout.write(self.log.read_text())
+        self._cut_power()
+
+    def _cut_power(self):
+        """End all processes, and thaw what a backup has frozen. This machine's kernel would keep it frozen."""
+        with ExitStack() as stack:
+            disks = []
+            for folder in filter(Path.is_mount, self.path(self.folder).glob("workloads/*/disk")):
+                with suppress(FileNotFoundError):
+                    disks.append(os.open(folder, os.O_RDONLY))
+                    stack.callback(os.close, disks[-1])
+
+            def thaw_disks():
+                has_ended = self._init.poll() is not None
+                for disk in disks:
+                    with suppress(OSError):  # it is not frozen
+                        fcntl.ioctl(disk, _FITHAW)
+                return has_ended
+
+            self._init.stdin.close()
+            until(thaw_disks, "the end of its processes")
         super().close()
 
     @property
