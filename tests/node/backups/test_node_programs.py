@@ -14,7 +14,7 @@ def test_the_example_deploys_changes_moves_and_deletes_an_app_without_the_comman
     farms = Ledger(grid(0), "--trial-time", "1")
     farms.sign("backup store vault --node gate --size 1GiB")
     laptop = farms.grid.laptop
-    arguments = (laptop.environment["WORKLOADMANAGER_CONNECT"], "alice", "alice.seed")
+    arguments = (laptop.environment["WORKLOADMANAGER_CONNECT"], str(farms.grid.world.alice.tid), "alice.seed")
     command = (sys.executable, "-X", "importtime", str(repository / "examples/deploy_and_move.py"), *arguments)
     process = laptop.start(*command, stdout=subprocess.PIPE, stderr=subprocess.PIPE)
     printed, imports = (output.decode() for output in process.communicate(timeout=2 * PATIENCE))
