@@ -74,7 +74,7 @@ def list_hosts(data: Data) -> list[str]:
     return list(dict.fromkeys(placement.node_id for placement in hosted or placements))
 
 
-def list_own_workloads(app: ReservationWithStatus) -> set[str]:
+def list_own_gwids(app: ReservationWithStatus) -> set[str]:
     """Return the global ids of an app's containers and volumes. Its network may still wait for a public name."""
     data = app.reservation.data_reservation
     workload_ids = [container.workload_id for container in data.containers]
@@ -84,7 +84,7 @@ def list_own_workloads(app: ReservationWithStatus) -> set[str]:
 
 def select_own_workloads(app: ReservationWithStatus) -> list[StatusWorkload]:
     """Return the statuses of an app's containers and volumes."""
-    gwids = list_own_workloads(app)
+    gwids = list_own_gwids(app)
     return [workload for workload in app.status.workloads if workload.workload_id in gwids]
 
 

@@ -1,4 +1,4 @@
-"""The guards that several operations share. Each raises the refusal, with the way that works."""
+"""The refusals and warnings that several operations share. Each refusal names the way that works."""
 
 from collections.abc import Collection
 

@@ -1,4 +1,4 @@
-"""Deploy the Compose file of this folder, give its service web more memory, move it, and delete it with its data.
+"""Deploy the compose.yaml of the current folder, give its service web more memory, move it, and delete it all.
 
 python deploy_and_move.py SERVER USER KEY_FILE: it needs the nodes north and south, and her backup store vault.
 """

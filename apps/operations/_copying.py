@@ -7,7 +7,7 @@ from typing import Self
 
 from ... import drafts, rules
 from ...models.replies import ReservationWithStatus
-from .._app import App, is_live, list_hosts, list_own_workloads
+from .._app import App, is_live, list_hosts, list_own_gwids
 from .._context import Context
 from .._plans import Plan, attach_steps
 from .._signing import sign_reservation
@@ -114,7 +114,7 @@ def _withdraw_unsigned(context: Context, name: str) -> None:
 
 def await_data(context: Context, app: App) -> App:
     """Wait for the containers and volumes of an app."""
-    return context.wait(app, only=list_own_workloads(app))
+    return context.wait(app, only=list_own_gwids(app))
 
 
 def await_names(context: Context, app: App) -> App:

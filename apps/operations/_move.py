@@ -98,7 +98,7 @@ class _Move:
         if not self._read(new_id).runs:
             await_data(context, copy)
         new = self._read(new_id)
-        restore = (new.waiting or new.current).restore
+        restore = new.newest.restore
         if restore and restore.preload:
             self._preload(new_id)
             old, snapshot_id = self._stop_and_back_up(self._align(new_id))

@@ -28,6 +28,7 @@ DOORWAYS = (
     ".bcdb",
     ".directory",
     ".drafts",
+    ".apps",
     ".rules",
     ".schema",
     ".threebot",
