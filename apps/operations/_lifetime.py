@@ -47,6 +47,10 @@ def _iter_losses(app: App) -> Iterator[str]:
 
 
 def _delete(app: App, context: Context) -> App:
+    """Sign the deletion, unless the app is no longer the one that the plan has shown."""
+    if read_app(context.manager, app.id).status.revision != app.status.revision:
+        message = f"reservation {app.id} was changed meanwhile, so nothing is deleted; look at its new plan"
+        raise Conflict(message, next_step=f"down {app.id}")
     signatures = sign_reservation(context.manager, app.reservation, "delete", *context.customer)
     app = read_app(context.manager, app.id)
     context.on_event(Signed(f"The deletion of reservation {app.id} is signed.", app, signatures))

@@ -178,6 +178,18 @@ def test_a_plan_is_refused_once_its_app_has_got_another_revision(choir, alice):
     assert choir.status(2).revision == 2
 
 
+def test_a_planned_deletion_is_refused_once_she_has_gone_back_to_that_app(choir, alice):
+    moved = alice.plan_move("choir", node="south").apply()
+    delete_old = alice.plan_down(2)
+    alice.plan_stop(moved).apply()
+    alice.plan_start(2).apply()
+    with pytest.raises(Conflict, match="nothing is deleted") as refusal:
+        delete_old.apply()
+    assert choir.north.list_running(2) == ["db", "web"]
+    choir.sign(refusal.value.next_step)
+    until(lambda: alice.get(2).reservation.next_action == "deleted", "the deletion")
+
+
 def test_of_two_planned_starts_of_one_app_only_the_first_goes_through(choir, alice):
     moved = alice.plan_move("choir", node="south").apply()
     alice.plan_stop(moved).apply()
