@@ -18,7 +18,7 @@ from ..revisions._base import Customer, RevisionBase, Version
 from ..revisions._data import add_data_plan
 from ..revisions._edits import copy_current, seal_for
 from ..revisions._propose import DELETE_DATA, Change, propose
-from ..revisions._rollback import has_changed_since, roll_back_data
+from ..revisions._rollback import add_rollback_data_plan, has_changed_since, roll_back_data
 from ._checks import compare_folders, review_backups, warn_of_old_node
 from ._container import Backups, add_to_revision, carry_over, write_login
 from ._repository import Repository
@@ -145,7 +145,8 @@ def restore_in_place(
     is_foreign = source is not None and all(point.url != source.url for point in list_own_points(present.reply))
     data = copy_current(present)
     remarks = list[str]()
-    if not (data_only or is_foreign) and has_changed_since(manager, present, snapshot.revision):
+    rolls_back = not (data_only or is_foreign) and has_changed_since(manager, present, snapshot.revision)
+    if rolls_back:
         data, remarks = _roll_back(manager, present, customer, snapshot, now)
     elif data_only and not is_foreign and snapshot.revision:
         with suppress(NotFound):  # the server does not keep all revisions
@@ -153,7 +154,10 @@ def restore_in_place(
             remarks = compare_folders(present.current, Version.read(manager, saved.json))
     with _advising_data_only(present, snapshot):
         change = propose(manager, present, write_restore(manager, present, customer, data, restore, source), (), now)
-    change = add_data_plan(manager, change, lambda _container: None, is_from_file=False)
+    if rolls_back:
+        change = add_rollback_data_plan(manager, change, snapshot.revision, lambda _container: None)
+    else:
+        change = add_data_plan(manager, change, lambda _container: None, is_from_file=False)
     return replace(change, remarks=[*change.remarks, *remarks, *warn_of_old_node(manager, present.current)])
 
 

@@ -1,6 +1,6 @@
 """Writes a revision with the containers of an earlier one. Volumes stay as they are, with their data."""
 
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Collection, Iterable, Iterator, Mapping
 from copy import deepcopy
 from dataclasses import replace
 from itertools import count
@@ -9,16 +9,16 @@ from ...errors import Conflict, InputError
 from ...models.fields import ContainerFields, WrittenData
 from ...models.manager import Manager
 from ...models.replies import Revision
-from ...rules import image_form, parse_gwid
+from ...rules import image_form, list_known_folders, parse_gwid
 from ..backups._container import add_to_revision, carry_over
 from ..finishing._images import ImageSettings
 from ..finishing._kept import drop_known
 from ..finishing._sources import Sources
 from ..inputs._defaults import NO_ADDRESS
-from ..inputs._types import RevisionFields
+from ..inputs._types import RevisionFields, as_written_container
 from ._base import Customer, RevisionBase, Version, complete_data, is_signed_by
 from ._code_folders import select_workloads
-from ._data import add_data_plan
+from ._data import FindFolders, add_data_plan
 from ._entries import ContainerEntry, list_revisable_ids
 from ._propose import NOT_OWN, Change, ids_to_delete, propose
 from ._sites import sites_after
@@ -48,7 +48,7 @@ def rollback(
     sources = sources or Sources()
     images = ImageSettings(manager, sources.logins, asks=sources.asks_registries)
     change = propose(manager, present, data, deleted_ids, now)
-    change = add_data_plan(manager, change, images.find_folders, is_from_file=False)
+    change = add_rollback_data_plan(manager, change, number, images.find_folders)
     return number, replace(change, remarks=[*change.remarks, *remarks], sites=sites_after(manager, change))
 
 
@@ -75,6 +75,28 @@ def roll_back_data(
     if customer and present.is_own and not is_signed_by(customer, present.id, revision):
         return data, [NOT_OWN.format(present.id)]
     return data, []
+
+
+def add_rollback_data_plan(manager: Manager, change: Change, number: int, ask_registry: FindFolders) -> Change:
+    """Return a change that goes back to some revision, with what it does to data.
+
+    Its images have lost their tags by being pinned. If no registry answers, those tags can tell where the data is.
+    """
+    (revision,) = manager.reservation_revisions(reservation_id=change.present.id, number=number).revisions
+    digests = read_digests(revision)
+    known_folders = {}
+    for service in Version.read(manager, revision.json, number).services.values():
+        image = service.fields["flist"]
+        pinned_image = pin_image(image, digests.get(service.id, ""))
+        known_folders[pinned_image] = list_known_folders(image)
+
+    def find_folders(container: Mapping[str, object]) -> Collection[str] | None:
+        folders = ask_registry(container)
+        if folders is None:
+            return known_folders.get(as_written_container(container).get("flist") or "")
+        return folders
+
+    return add_data_plan(manager, change, find_folders, is_from_file=False)
 
 
 def read_digests(revision: Revision) -> dict[int, str]:

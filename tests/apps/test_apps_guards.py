@@ -65,6 +65,14 @@ def write_postgres_18(grid):
     grid.edit("postgres:15", "postgres:18")
 
 
+def upgrade_to_postgres_18(grid):
+    grid.north.loose["db"] = [ROWS]
+    deploy_with_backups(grid)
+    grid.edit("postgres:15", "postgres:18")
+    grid.north.loose["db"] = ["/var/lib/postgresql"]
+    grid.sign("up --hide-data db")
+
+
 def add_a_volume(grid):
     deploy(grid)
     grid.edit("files:/files", "files:/files, more:/more")
@@ -148,6 +156,17 @@ GUARDS = {
         on_page="Sign, and go on without that data",
         consents_by_signing=True,
     ),
+    "an earlier image hides no data": Guard(
+        upgrade_to_postgres_18,
+        "out of sight",
+        "reservation rollback 2 --to 1",
+        lambda alice: alice.plan_rollback(2, to=1),
+        "2/rollback",
+        lambda _: {"to": "1"},
+        apps.ConsentNeeded,
+        on_page="Sign, and go on without that data",
+        consents_by_signing=True,
+    ),
     "a removed service takes no data with it": Guard(
         drop_a_service_with_data,
         "--delete-data",
@@ -221,6 +240,16 @@ def test_a_guard_stops_command_program_and_page(grid, alice, open_page, guard):
     assert can_sign(page) == guard.consents_by_signing
 
     assert list_revisions(grid) == revisions
+
+
+def test_a_restore_that_brings_an_earlier_image_back_hides_no_data_unasked(grid, alice, open_page):
+    upgrade_to_postgres_18(grid)
+    snapshot_id = grid.status(2).backup.snapshots[0].snapshot_id
+    assert "--hide-data db" in grid.sign(f"restore 2 --at {snapshot_id}", status=1)
+    with pytest.raises(apps.ConsentNeeded, match="--hide-data db"):
+        alice.plan_restore(2, at=snapshot_id)
+    assert "It takes data out of sight" in open_page("/reservations/2/backups", {"snapshot": snapshot_id})
+    assert "runs as revision 3" in grid.sign(f"restore 2 --at {snapshot_id} --hide-data db")
 
 
 def test_command_program_and_page_name_the_backups_that_go_with_a_store(grid, alice, open_page):
