@@ -25,7 +25,6 @@ from ._errors import NodeUnreachable as NodeUnreachable
 from ._events import Event, Notice, Progress, Question, Signed, Step
 from ._guards import describe_expiry as describe_expiry
 from ._guards import warn_of_deleted_backups as warn_of_deleted_backups
-from ._guards import warn_of_takeovers as warn_of_takeovers
 from ._planner import Action as Action
 from ._planner import Planner as Planner
 from ._planner import RestoreObstacle as RestoreObstacle
@@ -53,6 +52,7 @@ from .local._sources import make_sources as make_sources
 from .local._sources import open_repository as open_repository
 from .local._stored_logins import normalize_registry as normalize_registry
 from .local._stored_logins import stored_login as stored_login
+from .operations._ordering import review_draft as review_draft
 from .operations._ordering import warn_of_offline_nodes as warn_of_offline_nodes
 
 __all__ = [

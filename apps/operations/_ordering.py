@@ -11,11 +11,13 @@ from ...errors import InputError, NotFound, WorkloadManagerError, printable
 from ...models.documents import Reservation
 from ...models.manager import Manager
 from ...models.node_lookup import look_up_nodes
+from ...models.replies import ReservationWithStatus
 from ...schema import NOT_SET
 from ...words import as_sentence, date, duration
 from .._app import list_hosts
 from .._context import Context
 from .._events import Progress
+from .._guards import warn_of_takeovers
 from .._plans import OrderPlan
 
 
@@ -107,6 +109,20 @@ def make_order_plan(context: Context, name: str, order: drafts.NewOrder) -> Orde
         plan.prices = status.prices
         plan.warnings += map(as_sentence, status.warnings)
     return plan
+
+
+def review_draft(
+    manager: Manager, tid: int, name: str, draft: drafts.Draft, copies: dict[str, str]
+) -> tuple[ReservationWithStatus, list[str]]:
+    """Try the order of a form without a key. Return its dry run, which has the text to sign, and its warnings.
+
+    ``copies`` are the customer's own copies of its secrets.
+    """
+    order = {"customer_tid": tid, drafts.DATA: draft.data | {"name": name}}
+    dry_run = manager.reservation_register(reservation=order, dry_run=True, status=True)
+    dry_run.reservation.json = drafts.append_copies(dry_run.reservation.json, copies)
+    takeovers = warn_of_takeovers(manager, tid, [site.name for site in dry_run.status.sites])
+    return dry_run, [*draft.remarks, *takeovers]
 
 
 def warn_of_offline_nodes(manager: Manager, node_ids: Collection[str], now: int) -> Iterator[str]:

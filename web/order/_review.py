@@ -7,8 +7,8 @@ from secrets import token_urlsafe
 
 from starlette.datastructures import QueryParams
 
-from ...apps import warn_of_takeovers
-from ...drafts import DATA, append_copies, compute_payment_deadline, dns_records, label_from
+from ...apps import review_draft
+from ...drafts import compute_payment_deadline, dns_records, label_from
 from ...models.manager import Manager
 from ...models.replies import ReservationWithStatus, StatusSite
 from ...rules import (
@@ -55,17 +55,14 @@ def review(page: PageRequest, calls: Manager, form: OrderForm, offer: Offer, sec
     form.requirements.network = name
     form.requirements.nodes = [node.node_id for node in offer.nodes]  # the price is for these nodes
     draft = form.draft(tid, more, takes_names=all("options" in node.features for node in offer.nodes))
-    order = {"customer_tid": tid, DATA: draft.data | {"name": name}}
     with form.locating():
-        checked = page.calls.reservation_register(reservation=order, dry_run=True, status=True)
+        checked, notes = review_draft(calls, tid, name, draft, form.own_copies)
     made = checked.reservation
-    made.json = append_copies(made.json, form.own_copies)
     case = _case_of(page, checked)
     after = with_signature(case, Purpose.customer, tid, now)
     text = signed_bytes("bound", json=made.json, purpose=Purpose.customer, reservation_id=0, tid=tid)
     warnings = warnings_in(page, case) if checked.status.warnings else []
-    takeovers = warn_of_takeovers(calls, tid, [site.name for site in checked.status.sites])
-    remarks = [*_limits(form, offer), *_worded(page, offer, [*draft.remarks, *takeovers]), *_describe_backups(case)]
+    remarks = [*_limits(form, offer), *_worded(page, offer, notes), *_describe_backups(case)]
     secrets = form.secrets()
     others = [pair for pair in form.given.multi_items() if pair[0] not in _OWN and pair[0] not in secrets]
     fields = QueryParams([*others, *secrets.multi_items()])
