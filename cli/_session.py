@@ -297,12 +297,13 @@ class Session(typer.Context):
         from ._key_files import open_key
 
         file = self.key_file(name)
-        if file not in self._opened_keys:
-            self._opened_keys[file] = open_key(file, name)
-        return self._opened_keys[file]
+        if file not in self.opened_keys:
+            self.opened_keys[file] = open_key(file, name)
+        return self.opened_keys[file]
 
     @cached_property
-    def _opened_keys(self) -> dict[KeyFile, signing.Key]:
+    def opened_keys(self) -> dict[KeyFile, signing.Key]:
+        """The keys whose passphrases this command need not ask for again."""
         return {}
 
     def result(self, document: object, text: str | Callable[[], str] = "") -> None:

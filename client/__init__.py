@@ -4,6 +4,7 @@
 
     _connect, _client, _calls, _connections   `connect` and `Client`: calls, pages and retries
     agent/                                    `NodeAgent`: polls, calls a node's callbacks, and reports
+    invitations                               the links with which invited users choose their keys
     _ssh, _ssh_protocol, _node_logs           a customer's direct connections to a node: tools and logs
     _tunnel                                   whether her computer is in the network of a reservation
 """

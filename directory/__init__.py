@@ -31,6 +31,7 @@ from .calls import _earnings as _earnings_calls
 from .calls import _farmers as _farmer_calls
 from .calls import _farms as _farm_calls
 from .calls import _find as _find_calls
+from .calls import _invitations as _invitation_calls
 from .calls import _nodes as _node_calls
 from .calls import _notifications as _notification_calls
 from .calls import _tokens as _token_calls
@@ -62,7 +63,7 @@ __all__ = [
 DIRECTORY_CALLS = calls_in(_node_calls, _farmer_calls, _farm_calls, _earnings_calls, _find_calls, _token_calls)
 """The actor of each call of the directory, by its name."""
 
-PHONEBOOK_CALLS = calls_in(_user_calls, _notification_calls)
+PHONEBOOK_CALLS = calls_in(_user_calls, _notification_calls, _invitation_calls)
 """The actor of each call of the phonebook, by its name."""
 
 CALLS = MappingProxyType({**DIRECTORY_CALLS, **PHONEBOOK_CALLS})

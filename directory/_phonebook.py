@@ -174,7 +174,7 @@ class Phonebook:
         """Return the change that adds a user, as `put_new`, after verifying the signature, if there is one."""
         fields = {**_read_entry(json), "signature": signature.lower()}
         if signature:
-            _verify(fields["pubkey"], signature, user_bytes(json), "the key in the entry")
+            verify_signature(fields["pubkey"], signature, user_bytes(json), "the key in the entry")
         return lambda transaction: self.put_new(transaction, fields, "json.name", strict=strict)
 
     def update(
@@ -215,7 +215,7 @@ class Phonebook:
         if signature and counter is not None and LastChange(counter, digest) != last:
             last.refuse_replay(counter)  # check this first: after a key change, a replay would look like a forgery
             message = user_bytes(json, tid=tid, counter=counter, purpose=purpose)
-            _verify(key, signature, message, "the key in the phonebook")
+            verify_signature(key, signature, message, "the key in the phonebook")
 
         def once(transaction: Transaction) -> UserEntry:
             user = self.users.existing(transaction, tid)
@@ -246,7 +246,8 @@ class Phonebook:
         )
 
 
-def _verify(public_key: str, signature: str, message: bytes, title: str) -> None:
+def verify_signature(public_key: str, signature: str, message: bytes, title: str) -> None:
+    """Raise `PermissionDenied` unless a signature verifies. ``title`` is what the error calls the key."""
     if not _SIGNATURE.fullmatch(signature):
         raise PermissionDenied("a signature is hex text of 128 digits", path="signature")
     if not verifies(bytes.fromhex(public_key), message, bytes.fromhex(signature)):

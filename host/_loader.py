@@ -32,7 +32,7 @@ _HOST_COLLECTIONS = (
     *("user", "user_change", "user_notification", "notification_sent", "farm", "node", "node_availability"),
     *("node_lost", "node_moved", "node_name", "node_proof", "node_held", "deadline_clock", "registration_keys"),
     *("reservation_metadata", "reservation_refund", "reserved_room", "node_reserved"),
-    *("farm_terms", "farm_former_nodes", "farm_token", "node_unclaimed", "name_skeleton"),
+    *("farm_terms", "farm_former_nodes", "farm_token", "node_unclaimed", "name_skeleton", "user_invitation"),
     *("notification_address", "notification_noted", "reservation_revision", "gateway_names"),
     *("customer_borrower", "customer_free", "reservation_name", "reservation_postings", "farm_months"),
     *("node_reported", "node_forgotten"),

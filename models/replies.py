@@ -70,6 +70,7 @@ SCHEMAS = {
     "JoinTokenUse": f"{_CALL}.farms_joined.out",
     # Users
     "UserList": f"{_CALL}.users_list.out",
+    "InvitedUser": f"{_CALL}.users_invite.out",
     "UserCounter": f"{_CALL}.users_counter.out",
     "NotificationSettings": f"{_CALL}.users_get_notifications.out",
     "ConfirmedAddress": f"{_CALL}.users_confirm_notifications.out",

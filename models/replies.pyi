@@ -374,6 +374,8 @@ class FarmTerms(Protocol):
     account: str
     contact: str
     grace: int
+    private: bool
+    maximum_duration: int
 
 class FarmAcceptance(Protocol):
     farm_id: int
@@ -432,6 +434,12 @@ class JoinTokenUse(Protocol):
 
 class UserList(Protocol):
     users: list[documents.UserEntry]
+
+class InvitedUser(Protocol):
+    tid: int
+    name: str
+    until: int
+    public_key: str
 
 class UserCounter(Protocol):
     counter: int

@@ -13,13 +13,14 @@ import typer
 from typer import Argument, Option
 
 from ...errors import InputError, NotFound, PermissionDenied, WorkloadManagerError, printable
-from .._command import NO_SETTINGS, REFUSED, command
+from .._command import NO_SETTINGS, REFUSED, NoPassphrase, command
 from .._files import Grid, Logins, read_logins, write_logins
 from .._lazy import address, bcdb, schema
 from .._session import Session
 from .._text import Column, Style
 
 HOW = "login ADDRESS --user NAME --key KEY"
+_INVITATION = re.compile("(#|%23)inv")  # it also finds a link that is cut off
 
 COLUMNS: Sequence[Column[dict[str, Any]]] = (
     Column("", lambda grid: "*" if grid["current"] else ""),
@@ -42,6 +43,7 @@ All = Annotated[bool, Option("--all", help="Forget all logins, even if their fil
 
 @command(
     "login",
+    "'https://grid.example/login#invitation=…'",
     "https://grid.example --user alice --key alice",
     "tls://grid.example:8901 --operator --key admin --name home",
     "home",
@@ -50,15 +52,19 @@ All = Annotated[bool, Option("--all", help="Forget all logins, even if their fil
 )
 def log_in(
     session: Session,
-    grid: Annotated[str, Argument(metavar="ADDRESS|LOGIN", help="A server, or the name of an earlier login.")] = "",
+    grid: Annotated[str, Argument(metavar="ADDRESS|LOGIN", help="A server, an invitation, or an earlier login.")] = "",
     *,
     user: Annotated[str, Option(metavar="TID|NAME", help="Log in as this user.")] = "",
     node: Annotated[str, Option(metavar="NODE", help="Log in as this node.")] = "",
     operator: Annotated[bool, Option("--operator", help="Log in as the operator.")] = False,
     key: Annotated[str, Option(metavar="KEY", help="Your key to log in with.")] = "",
     name: Annotated[str, Option(metavar="NAME", help="A name for this login; by default the host.")] = "",
+    no_passphrase: NoPassphrase = False,
 ) -> None:
     """Log in at a server, which commands use from then on.
+
+    With the link of an invitation, you join with the key of your name, which is created if it is missing. --key names
+    another one, such as the key of your earlier backups.
 
     With the name of an earlier login, commands use that one again, and --name or --key changes it. Without anything,
     all logins are listed. Secrets and passphrases are not stored. Shared options and variables, such as --store and
@@ -75,6 +81,11 @@ def log_in(
         rows = [{"name": each, "current": each == logins["current"], **about} for each, about in grids.items()]
         session.rows({"logins": rows}, rows, columns=COLUMNS, empty="There are no logins yet.", next_step=HOW)
         return
+    if grid not in grids and _INVITATION.search(grid):
+        if roles:
+            raise InputError("an invitation names its user; leave out --user, --node and --operator")
+        _join(session, grid, key, name, no_passphrase=no_passphrase)
+        return
     if "://" not in grid:
         _require(grid, logins)
     if key and not (roles or (grid in grids and grids[grid]["role"])):
@@ -85,8 +96,24 @@ def log_in(
     else:
         login = _try(session, grids[grid]["connect"] if grid in grids else grid, "".join(roles), key)
         name = name or _name_for(login, grids)
-    replaced = grids.get(name)
-    grids[name] = login
+    _use(session, logins, name, login)
+
+
+def _join(session: Session, link: str, key: str, name: str, *, no_passphrase: bool) -> None:
+    """Accept an invitation, and log in as its user."""
+    from ._invitations import accept_link, explain_browser_login  # slow to load
+
+    accepted = accept_link(session, link, key, no_passphrase=no_passphrase)
+    login = _try(session, accepted.address, f"user:{accepted.user}", accepted.key)
+    logins = read_logins(session.logins)
+    _use(session, logins, name or _name_for(login, logins["grids"]), login)
+    explain_browser_login(session, accepted)
+
+
+def _use(session: Session, logins: Logins, name: str, login: Grid) -> None:
+    """Store a login as the one that commands use."""
+    replaced = logins["grids"].get(name)
+    logins["grids"][name] = login
     logins["current"] = name
     write_logins(session.logins, logins)
     session.say({"name": name, **login}, f"Commands now use {_described(name, login)}.")

@@ -96,6 +96,26 @@ def _exists(session: Session, name: str) -> bool:
     return True
 
 
+@command("user invite", "sudo workloadmanager user invite bob", "bob --farm home --url https://grid.example")
+def invite_user(
+    session: Session,
+    name: Annotated[str, Argument(metavar="NAME", help="The user's name.")],
+    *,
+    farm: Annotated[
+        str, Option(metavar="FARM", help="The farm that accepts her apps; by default your private one.")
+    ] = "",
+    url: Annotated[str, Option(metavar="ADDRESS", help="The dashboard; by default that of the server.")] = "",
+) -> None:
+    """Print a link with which a new user joins. It works once, for a day.
+
+    Run this with sudo on the server, or log in as the operator. Inviting somebody again replaces an unused link, and
+    never a key.
+    """
+    from . import _invitations  # slow to load
+
+    _invitations.invite_user(session, name, farm, url)
+
+
 @command("user list")
 def list_users(session: Session) -> None:
     """List the users."""

@@ -12,7 +12,7 @@ from ...bcdb import Transaction
 from ...errors import Conflict, InputError, NotFound, Problem
 from ...models.documents import FarmEntry, Location, Price
 from ...rules import MAX_GRACE, AcceptRule, with_fields
-from ...schema import schema_of, to_dict
+from ...schema import NOT_SET, schema_of, to_dict
 from ...words import DAY
 from .._checks import MAX_LIST_LENGTH, name_problems, refuse, value_problems
 from .._currencies import MODEL_CURRENCIES, digits_of
@@ -38,7 +38,9 @@ hru = (F)          # of a GiB of hard disk
 sru = (F)          # of a GiB of solid-state disk
 account = (S)      # where to pay, in the farmer's words; can be empty
 contact = (S)      # how customers reach the farmer, in her words; can be empty
-grace = (I)        # the seconds for which the farm keeps the data of an expired reservation"""
+grace = (I)        # the seconds for which the farm keeps the data of an expired reservation
+private = (B)      # whether it charges nothing, and accepts only listed customers, among them its farmer
+maximum_duration = (I)   # the seconds from now to the latest expiry that the server allows"""
 
 
 class FarmsRegister(EntryCall):
@@ -352,7 +354,14 @@ class FarmsTerms(EntryCall):
             price |= {"currency": tariff.currency, "digits": tariff.digits}
         account = next(iter(farm.wallet_addresses), "")
         return self._output.new(
-            farm_id=farm_id, **rule, **price, account=account, contact=terms.contact, grace=terms.grace
+            farm_id=farm_id,
+            **rule,
+            **price,
+            account=account,
+            contact=terms.contact,
+            grace=terms.grace,
+            private=terms.rule.is_private(farm.threebot_id, tariff),
+            maximum_duration=min(self._context.settings.maximum_duration, NOT_SET - 1),
         )
 
 

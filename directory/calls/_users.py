@@ -10,6 +10,7 @@ from ...rules import with_fields
 from .._entries import Entries
 from .._preferences import PREFERENCES
 from ._base import EntryCall, Relay, first_few, refuse_reserved, reservations_of_user
+from ._invitations import INVITATIONS
 
 _MAX_PAGE_SIZE = 1000
 _SEE_ADDRESSES = frozenset({Role.host, Role.operator, Role.guest})
@@ -202,6 +203,7 @@ class UsersRemove(_UserCall):
                 raise Conflict(f"{what} is the farmer of farm {first_few(farm_ids)}; {advice}", path="tid")
             transaction.delete_document("user", tid)
             transaction.delete_document(PREFERENCES.collection, tid)
+            transaction.delete_document(INVITATIONS, tid)
             self._phonebook.forget_keys(transaction, tid)
             return user
 

@@ -6,7 +6,7 @@ from functools import reduce
 import msgspec
 
 from ..money._due import get_asked_number
-from ..money._prices import has_price
+from ..money._prices import Tariff, has_price
 from ..money._shares import list_farm_prices
 from ..reservation._case import Case, with_fields
 from ..reservation._enums import NextAction
@@ -34,6 +34,12 @@ class AcceptRule(msgspec.Struct, frozen=True, omit_defaults=True):
     memory: int = 0  # MiB, likewise
     disk: int = 0  # GiB, likewise
     seconds: int = 0  # from now to the end of the reservation
+
+    def is_private(self, farmer: int, tariff: Tariff | None) -> bool:
+        """Return whether its farm is private: it charges nothing, and accepts only its farmer and her friends."""
+        if tariff and any(tariff.units):
+            return False
+        return farmer in self.customers and not self.everybody
 
     def allows(self, room: Resources, seconds: int) -> bool:
         """Return whether any customer can have these resources for free, for this many seconds."""

@@ -194,6 +194,11 @@ def user_bytes(json: str, *, tid: int = 0, counter: int = 0, purpose: str = "upd
     return f"{head}\n{json}".encode()
 
 
+def invitation_bytes(public_key: str) -> bytes:
+    """Return the bytes that the key of an invitation signs to give the invited user her own key."""
+    return f"tfgrid.phonebook/1 accept\n{public_key}".encode()
+
+
 _STATE_BYTES = tuple(bytes([state]) for state in ResultState)
 _ESCAPES = {ord(character): f"\\u{ord(character):04x}" for character in "<>&\u2028\u2029"}
 

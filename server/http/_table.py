@@ -157,6 +157,9 @@ TABLE = (
     Endpoint("GET", f"{_USER}/notifications", "users_get_notifications"),
     Endpoint("PUT", f"{_USER}/notifications", "users_set_notifications"),
     Endpoint("POST", f"{_USER}/notifications/confirm", "users_confirm_notifications"),
+    Endpoint("POST", "/invitations", "users_invite"),
+    Endpoint("GET", "/invitations/{invitation}", "users_get_invitation"),
+    Endpoint("POST", "/invitations/{invitation}/accept", "users_accept_invitation"),
 )
 """All calls of this package. ``POST /calls/{name}`` makes those of other packages."""
 

@@ -92,6 +92,9 @@ users_counter                   yes yes yes yes yes yes yes -
 users_get_notifications         yes -   -   -   yes -   -   -
 users_set_notifications         yes -   -   -   yes -   -   -
 users_confirm_notifications     yes yes yes yes yes yes yes yes
+users_invite                    yes -   -   -   -   -   -   -
+users_get_invitation            yes yes yes yes yes yes yes yes
+users_accept_invitation         yes yes yes yes yes yes yes yes
 """
 """Each line of the table of routes, and for each role whether it may do that."""
 
@@ -297,7 +300,19 @@ def to_end_recovery(world):
     return {}
 
 
+def to_accept(world):
+    """An invitation, and the key that its user chooses."""
+    invitation = key_of("invitation")
+    public_key = key_of("nadia").public_key
+    world.call("users_invite", name="nadia", invitation=invitation.public_key)
+    signature = invitation.sign_bytes(f"tfgrid.phonebook/1 accept\n{public_key}".encode()).hex()
+    return {"invitation": invitation.public_key, "public_key": public_key, "signature": signature}
+
+
 ABOUT_RUNNING = {
+    "users_invite": lambda _: {"name": "omar", "invitation": key_of("omar").public_key},
+    "users_get_invitation": lambda world: {"invitation": to_accept(world)["invitation"]},
+    "users_accept_invitation": to_accept,
     "recovery_report": lambda world: {"node_id": world.north.node_id},
     "recovery_adopt": to_recover,
     "recovery_discard": lambda world: to_recover(world) | {"delete_data": True},
