@@ -5,25 +5,27 @@ from pathlib import Path
 from shutil import disk_usage
 
 from ..errors import InputError
+from .system._cgroup import container_memory
 from .system._loop_disks import GIB, parse_size
 from .system._podman_storage import default_image_space, usable_disk
 
-_RESERVED_MEMORY = 1  # GiB that the machine keeps for itself
 _SMALL_DISK = 3 * GIB  # below this, a root file system of 2 GiB does not fit beside the images and the reserve
 
 
-def capacity_of(folder: Path, image_space: str = "") -> dict[str, int]:
+def capacity_of(folder: Path, image_space: str = "", overcommit: int = 1) -> dict[str, int]:
     """Return the virtual cores, and the GiB of memory and disk, that a node with this folder can offer.
 
     ``image_space`` is as in `Options`. The disk is for volumes and for the roots of containers.
+    ``overcommit`` multiplies cores and memory. It does not multiply the disk, which is allocated at once.
     """
-    memory = os.sysconf("SC_PHYS_PAGES") * os.sysconf("SC_PAGE_SIZE") // GIB - _RESERVED_MEMORY
+    cores = (os.cpu_count() or 1) * overcommit
+    memory = container_memory() * overcommit // GIB
     images = parse_size(image_space) if image_space else default_image_space(folder)
     if images > (usable := usable_disk(folder)) and image_space:
         raise InputError(f"is more than the {usable // GIB} GiB that the disk has for the node", path="--image-space")
     disk = (usable - images) // GIB
     kind = "hru" if _is_hard_disk(folder) else "sru"
-    return {"cru": os.cpu_count() or 1, "mru": max(memory, 0), "hru": 0, "sru": 0, kind: max(disk, 0)}
+    return {"cru": cores, "mru": memory, "hru": 0, "sru": 0, kind: max(disk, 0)}
 
 
 def default_root_size(folder: Path) -> str:

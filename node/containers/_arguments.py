@@ -22,6 +22,7 @@ _SHARES_PER_CORE = 1024
 _BACKUP_BURST = 4
 """restic holds all names of a folder in memory. For that, it may use this multiple of what its container reserves."""
 _KILLED_FIRST = 1000  # if the machine runs out of memory
+_KILLED_NEXT = 500  # before the machine's own programs, even if those are larger
 _DEFAULT_PATH = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
 _SYSCTLS = ("net.ipv4.ip_unprivileged_port_start=0", f"net.ipv4.ping_group_range=0 {UIDS_PER_CUSTOMER - 1}")
 """As under Docker, any user can bind port 80 and ping."""
@@ -43,6 +44,8 @@ def limit_arguments(workload: LocalWorkload) -> Iterator[object]:
     if workload.options.backup:
         memory *= _BACKUP_BURST
         yield from ("--oom-score-adj", _KILLED_FIRST)
+    else:
+        yield from ("--oom-score-adj", _KILLED_NEXT)
     yield from ("--memory", f"{memory}m", "--memory-swap", f"{memory}m")
     yield from isolation_arguments(workload)
     for sysctl in _SYSCTLS:

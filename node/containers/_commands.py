@@ -13,6 +13,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from ...rules import WorkloadOptions
+from ..system._cgroup import prepare_parent_cgroup
 from ..system._podman import SINCE_LABEL, ContainerState, Podman, PodmanHangs
 from ..system._process import short_hash
 from ..system._workload import Image, LocalWorkload, Record
@@ -115,7 +116,7 @@ class Containers:
         logs = ("--log-driver", "k8s-file", "--log-opt", f"path={log_file}", "--log-opt", "max-size=5mb")
         variables = ("--env-file", "/dev/stdin", *secrets)
         names = ("--name", workload.name, "--label", f"{SINCE_LABEL}={workload.since}")
-        argv = ("create", *names, *_NO_HOST_DEFAULTS, *logs, *variables, *arguments)
+        argv = ("create", *names, *_NO_HOST_DEFAULTS, *prepare_parent_cgroup(), *logs, *variables, *arguments)
         self.podman(*argv, stdin="".join(lines))
 
     def start(self, workload: LocalWorkload) -> None:

@@ -166,7 +166,7 @@ def _write_settings(home: Path, runtime: Path, storage: Mapping[str, object]) ->
     settings = machine_settings()
     # Locks in shared memory are numbered for the whole machine. In tmp_dir, podman sees that the machine restarted.
     settings["engine"] |= {"lock_type": "file", "tmp_dir": str(runtime / "tmp"), "static_dir": str(home / "state")}
-    settings["engine"] |= {"events_logger": "none"}
+    settings["engine"] |= {"events_logger": "none", "cgroup_manager": cgroup_manager()}
     settings["containers"] |= {"default_capabilities": list(_CAPABILITIES), "default_sysctls": []}
     _wrap_runc(home / "runc", settings["engine"])
     files = {"containers.conf": tomlkit.dumps(settings), "storage.conf": tomlkit.dumps({"storage": storage})}
@@ -212,6 +212,12 @@ def machine_settings() -> dict[str, dict[str, Any]]:
         for table, names in _INHERITED_SETTINGS.items():
             settings[table] |= {name: value for name, value in found.get(table, {}).items() if name in names}
     return settings
+
+
+def cgroup_manager() -> str:
+    """Return what makes the cgroups of the node's containers: ``systemd`` or ``cgroupfs``."""
+    default = "systemd" if Path("/run/systemd/system").is_dir() else "cgroupfs"
+    return str(machine_settings()["engine"].get("cgroup_manager", default))
 
 
 def usable_disk(node_folder: Path) -> int:

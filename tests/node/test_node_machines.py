@@ -1,5 +1,7 @@
 """Nodes on machines that are set up in unusual ways, are small, or run the farmer's own containers."""
 
+import sys
+
 import pytest
 from support.machines.hosts import FAR
 from support.machines.images import busybox
@@ -9,6 +11,13 @@ from support.waiting import until
 from workloadmanager.errors import WorkloadManagerError
 
 pytestmark = pytest.mark.node
+
+WITH_768_MIB = """
+import os, runpy
+sysconf = os.sysconf
+os.sysconf = lambda name: 768 * 2**20 // sysconf("SC_PAGE_SIZE") if name == "SC_PHYS_PAGES" else sysconf(name)
+runpy.run_module("workloadmanager.cli", run_name="__main__")
+"""
 
 
 def test_containers_run_and_find_names_with_a_strict_umask_without_ipv6_and_with_a_resolver_on_loopback(grid):
@@ -38,6 +47,22 @@ def test_what_the_server_accepts_fits_on_the_disk_beside_images_and_roots(grid):
     with pytest.raises(WorkloadManagerError, match="GiB"):
         here.order(volumes=[volume])
     here.wait(here.order(volumes=[{**volume, "size": volume["size"] - 1}]))
+
+
+def test_overcommitted_containers_leave_512_mib_to_the_machine_and_only_the_largest_process_is_killed(grid):
+    here = grid(0)
+    node = here.add_node("--overcommit", "8")
+    node.program = (sys.executable, "-c", WITH_768_MIB)
+    node.start_agent()
+    containers = [here.container(node, f"10.10.1.{host}", capacity={"cpu": 1, "memory": 1024}) for host in (2, 3)]
+    reservation = here.wait(here.order(networks=[here.network(node)], containers=containers))
+    assert here.world.manager.directory.get_node(node.node_id).total_resources.mru == 2
+
+    take_220_mib = "dd if=/dev/zero of=/dev/null bs=220M count=1 2> /dev/null; echo $?"
+    assert here.inside(reservation, 2, take_220_mib) == "0"
+    here.inside(reservation, 3, "dd if=/dev/zero of=/dev/shm/held bs=1M count=60")
+    assert "137" in here.inside(reservation, 2, take_220_mib)
+    assert here.inside(reservation, 3, "ls /dev/shm; cat /proc/1/oom_score_adj").split() == ["held", "500"]
 
 
 def test_containers_come_back_after_a_reboot_whether_those_of_the_farmer_start_before_or_after(grid):

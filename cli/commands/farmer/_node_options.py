@@ -27,6 +27,7 @@ NODE_FOLDER = Path("/var/lib/workloadmanager-node")
 MAX_PREFIX = 96  # so that containers hardly ever get the same address, which is made of their names
 
 LIMIT = "Offer at most this; by default all that the machine has, except for a reserve."
+OVERCOMMIT = "Offer N times the cores and the memory. The memory of a container is then a limit, and no guarantee."
 ADDRESS = "Where other nodes and customers reach this machine; by default the source address of its default route."
 PUBLIC = "Give containers that ask for it a public address of this IPv6 CIDR range, as 2001:db8:1::/64."
 ROOT = "The root file system of each container; by default 2GiB."
@@ -47,6 +48,7 @@ class NodeOptions:
     memory: Annotated[str, Option(metavar="SIZE", help=f"Memory. {LIMIT}")] = ""
     ssd: Annotated[str, Option(metavar="SIZE", help=f"Solid-state disk. {LIMIT}")] = ""
     hdd: Annotated[str, Option(metavar="SIZE", help=f"Hard disk. {LIMIT}")] = ""
+    overcommit: Annotated[int, Option(metavar="N", min=1, max=100, help=OVERCOMMIT)] = 1
     address: Annotated[str, Option(metavar="ADDRESS", help=ADDRESS)] = ""
     public_ip6: Annotated[str, Option("--public-ip6", metavar="RANGE", help=PUBLIC)] = ""
     root_size: Annotated[str, Option(metavar="SIZE", help=ROOT)] = ""
@@ -80,7 +82,7 @@ class NodeOptions:
         public = _range(self.public_ip6)
         more = self.trial_time, self.gateway(), self.ssh_port
         options = Options(folder, root, self.zdb_image, resolver, public, images, registries, *more)
-        return options, _offered(options, cpu=self.cpu, memory=self.memory, hdd=self.hdd, ssd=self.ssd)
+        return options, _offered(options, self)
 
     def argv(self) -> list[str]:
         """Return the options that differ from their defaults, as ``--cpu=2``. Paths are absolute."""
@@ -104,14 +106,14 @@ def _folder(folder: Path) -> Path:
     return folder.absolute()
 
 
-def _offered(options: "Options", *, cpu: int, memory: str, hdd: str, ssd: str) -> dict[str, int]:
+def _offered(options: "Options", typed: NodeOptions) -> dict[str, int]:
     """Return the capacity of this machine, but no more than the options allow."""
     from ....node import capacity_of
 
-    capacity = capacity_of(options.folder, options.image_space)
-    sizes = (("mru", "--memory", memory), ("hru", "--hdd", hdd), ("sru", "--ssd", ssd))
+    capacity = capacity_of(options.folder, options.image_space, typed.overcommit)
+    sizes = (("mru", "--memory", typed.memory), ("hru", "--hdd", typed.hdd), ("sru", "--ssd", typed.ssd))
     limits = {name: size_in(text, "GiB", path=option) for name, option, text in sizes if text}
-    limits |= {"cru": cpu} if cpu else {}
+    limits |= {"cru": typed.cpu} if typed.cpu else {}
     if len(named := [kind for kind in ("hru", "sru") if limits.get(kind)]) == 1:  # virtual disks misreport their type
         capacity |= {"hru": 0, "sru": 0, named[0]: capacity["hru"] + capacity["sru"]}
     return {name: min(amount, limits.get(name, amount)) for name, amount in capacity.items()}

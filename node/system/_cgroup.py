@@ -1,0 +1,58 @@
+"""The parent cgroup of all containers. Its memory limit keeps them from taking what the machine needs for itself."""
+
+import logging
+import os
+from pathlib import Path
+
+from ...errors import in_words
+from ._podman_storage import cgroup_manager
+from ._process import run
+
+logger = logging.getLogger(__name__)
+
+_CGROUPS = Path("/sys/fs/cgroup")
+_RESERVED_MEMORY = 512 * 2**20  # bytes for the system, the agent, Caddy, and a server on the same machine
+_SLICE = "machine-workloadmanager.slice"  # its name puts it into machine.slice, where podman's containers belong
+
+
+def container_memory() -> int:
+    """Return the bytes of memory that all containers together can use."""
+    total = os.sysconf("SC_PHYS_PAGES") * os.sysconf("SC_PAGE_SIZE")
+    return max(total - _RESERVED_MEMORY, 0)
+
+
+def prepare_parent_cgroup() -> tuple[str, ...]:
+    """Create and limit the cgroup, and return the arguments of ``podman create`` that put a container into it.
+
+    This is idempotent. On a machine that allows no such cgroup, containers run with only their own limits.
+    """
+    limit = container_memory()
+    if not limit:  # this machine offers no memory, but it can still run a gateway and the doctor's test
+        return ()
+    try:
+        if cgroup_manager() == "systemd":
+            return "--cgroup-parent", _prepare_slice(limit)
+        return "--cgroup-parent", _prepare_folder(limit)
+    except (OSError, RuntimeError) as error:
+        logger.warning("the memory of all containers together could not be limited: %s", in_words(error))
+        return ()
+
+
+def _prepare_slice(limit: int) -> str:
+    """Let systemd set the limit. At its next reload, it would overwrite one that was written to the cgroup."""
+    run("systemctl", "start", _SLICE)  # a slice needs no unit file
+    run("systemctl", "set-property", "--runtime", _SLICE, f"MemoryMax={limit}")
+    return _SLICE
+
+
+def _prepare_folder(limit: int) -> str:
+    """Set the limit in the cgroup file system, of version 2 or 1."""
+    name = f"workloadmanager-{limit >> 20}m"  # nodes in namespaces of one kernel must not change each other's limit
+    if (_CGROUPS / "cgroup.controllers").exists():
+        (_CGROUPS / "cgroup.subtree_control").write_text("+memory", "ascii")
+        limit_file = _CGROUPS / name / "memory.max"
+    else:
+        limit_file = _CGROUPS / "memory" / name / "memory.limit_in_bytes"
+    limit_file.parent.mkdir(exist_ok=True)
+    limit_file.write_text(str(limit), "ascii")
+    return f"/{name}"
