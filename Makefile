@@ -76,7 +76,7 @@ crash: install  ## kill a writing process KILLS times, and open IMAGES files as 
 data: install  ## do STEPS ordinary things to apps on real NODES, which must lose no record; as root
 	$(TEST) -n $(or $(NODES),4) trials/data --data-steps $(or $(STEPS),1000) $(ARGUMENTS)
 
-machine: install  ## go a farmer's and an operator's way on a whole Debian 13 machine in QEMU; as root
+machine: install  ## set up a single host, a node and a server, each on a whole Debian 13 machine in QEMU; as root
 	$(BIN)/pytest -n 2 --dist loadfile --exitfirst --verbose --durations 0 trials/machine $(ARGUMENTS)
 
 soak: install  ## compare STEPS random calls with a model of the rules

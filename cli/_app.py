@@ -66,7 +66,7 @@ MODULES = {
     "restore": "backups._restore",
     "run": "customer._run",
     "serve": "operator._serve",
-    "setup": "operator._setup",
+    "setup": "setup._setup",
     "shell": "operator._top",
     "start": "customer._stop",
     "stop": "customer._stop",

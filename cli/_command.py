@@ -54,7 +54,7 @@ SUMMARIES = {
     "restart": "Restart an app, or some of its services.",
     "restore": "Bring a backup back: in place, as a copy, or elsewhere.",
     "move": "Move an app to another node, with all its data.",
-    "setup": "Make this machine the server of a grid, with TLS, mail and backups.",
+    "setup": "Make this machine a whole private grid, or the server of a grid.",
 }
 """The first line of the help of commands that are slow to load. Their docstrings have the rest."""
 ROLES = {
@@ -73,6 +73,7 @@ FIRST_STEPS = [
     ("Try it", f"{PROGRAM} demo --web"),
     ("Join a grid", f"{PROGRAM} user add NAME --connect https://HOST"),
     ("Offer a machine", "Open https://HOST/offer, which has the command for it."),
+    ("Use your server", f"sudo {PROGRAM} setup HOST --single-host --owner NAME"),
     ("Set up a grid", f"sudo {PROGRAM} setup HOST"),
 ]
 """The first step for each goal."""

@@ -9,6 +9,7 @@ from ._checks import MAX_NAME_LENGTH as MAX_NAME_LENGTH  # "as" marks what is fo
 from ._checks import MAX_NODE_ID_LENGTH as MAX_NODE_ID_LENGTH
 from ._checks import MAX_TEXT_LENGTH as MAX_TEXT_LENGTH
 from ._checks import errors_by_argument, same_name
+from ._checks import name_problems as name_problems
 from ._currencies import MODEL_CURRENCIES as MODEL_CURRENCIES
 from ._currencies import digits_of as digits_of
 from ._directory import Directory

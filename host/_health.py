@@ -284,7 +284,7 @@ def certificate_check(until: int, now: int) -> Check:
         return Check("certificate", State.ok, f"the TLS certificate is valid until {_timestamp(until)}")
     when = f"expires in {count(days, 'day')}" if until > now else "has expired"
     sentence = f"the TLS certificate {when}: it is valid until {_timestamp(until)}"
-    return Check("certificate", State.warning, sentence, "renew it; restart only a server that setup installed")
+    return Check("certificate", State.warning, sentence, "renew it; if setup installed the server, run setup again")
 
 
 def backup_check(last: int, first_epoch: int, now: int, *, failed: int = 0) -> Check:

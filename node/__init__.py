@@ -28,7 +28,15 @@ from ._machine import Machine, Options
 from ._node import Node
 from .doctor._gateway import examine_gateway as examine_gateway
 from .doctor._machine import check_containers_once, examine, problems
-from .gateway._caddy import GatewayOptions
+from .doctor._machine import find_missing_packages as find_missing_packages
+from .doctor._single_host import check_free_ports as check_free_ports
+from .doctor._single_host import check_records as check_records
+from .doctor._single_host import check_size as check_size
+from .doctor._single_host import check_ssh_port as check_ssh_port
+from .doctor._single_host import check_ufw as check_ufw
+from .doctor._single_host import find_public_address as find_public_address
+from .gateway._caddyfile import GatewayOptions
+from .gateway._service import CaddyService as CaddyService
 from .system._podman_storage import run_podman
 from .trust._verify import known_customer as known_customer
 from .trust._verify import trust_key as trust_key

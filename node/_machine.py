@@ -25,7 +25,7 @@ from .containers._legacy import LegacyContainers
 from .containers._lifecycle import ContainerLifecycle
 from .containers._versions import Versions
 from .containers._watcher import is_shutting_down
-from .gateway._caddy import GatewayOptions
+from .gateway._caddyfile import GatewayOptions
 from .gateway._gateway import Gateway
 from .gateway._publisher import Publisher
 from .network._firewall import Firewall

@@ -5,6 +5,7 @@ import logging
 import os
 import re
 import ssl
+import stat
 from datetime import datetime
 from functools import cache
 from pathlib import Path
@@ -80,13 +81,19 @@ def _load_certificate(certificate: Path, key: Path | None = None) -> tuple[ssl.S
     context.minimum_version = ssl.TLSVersion.TLSv1_2
     try:
         context.load_cert_chain(certificate, key, password=lambda: b"")
-        if is_open_to_others(key.stat()):
+        if _is_exposed(key.stat()):
             _warn_once(f"other users can read the TLS key: chmod 600 {key}")
         return context, _expiry_of(certificate.read_text(encoding="ascii", errors="replace"))
     except (OSError, ValueError) as error:
         files = f"the certificate {brief(str(certificate))} with the key {brief(str(key))}"
         message = f"cannot load {files}: both must be PEM files that match, and the key must have no passphrase"
         raise InputError(message, path="gedis.tls_certificate") from error
+
+
+def _is_exposed(key: os.stat_result) -> bool:
+    """Return whether a key is open to other users. Root can hand one to a service through a group."""
+    is_for_a_service = key.st_uid == 0 and stat.S_IMODE(key.st_mode) == 0o640
+    return is_open_to_others(key) and not is_for_a_service
 
 
 def _expiry_of(pem: str) -> int:

@@ -8,17 +8,8 @@ from secrets import token_hex
 from shutil import which
 
 from ...host import Check, State
-from ..gateway._caddy import (
-    FREE_PORTS,
-    INSTALL,
-    PORTS,
-    GatewayOptions,
-    adapt,
-    find_caddy,
-    is_own_address,
-    port_problem,
-    read_setup,
-)
+from ..gateway._caddy import FREE_PORTS, INSTALL, PORTS, find_caddy, is_own_address, port_problem, read_setup
+from ..gateway._caddyfile import GatewayOptions, adapt
 from ..gateway._dns import NoAnswer, look_up
 from ..system._process import run
 

@@ -5,7 +5,7 @@ import os
 import re
 import stat
 import subprocess
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator
 from contextlib import suppress
 from pathlib import Path
 from shlex import quote
@@ -56,9 +56,10 @@ KERNEL = {
     ),
 }
 """Files that have to be writable, each with the problem and the advice if it is not."""
+UFW_FORWARDING = "ufw route allow in on wmh+ && ufw route allow out on wmh+ && ufw allow in on wmh+"
 FIREWALLS = {
     "table inet firewalld ": "firewall-cmd --permanent --zone=trusted --add-interface=wmh+ && firewall-cmd --reload",
-    "chain ufw-": "ufw route allow in on wmh+ && ufw route allow out on wmh+ && ufw allow in on wmh+",
+    "chain ufw-": UFW_FORWARDING,
     "chain FORWARD ": "iptables -I FORWARD -i wmh+ -j ACCEPT && iptables -I FORWARD -o wmh+ -j ACCEPT",
     "": "let the chain with the policy drop accept iifname wmh* and oifname wmh*, as in /etc/nftables.conf",
 }
@@ -95,7 +96,7 @@ def _quick_checks(as_root: str, system: Path) -> Iterator[Check]:
         return
     yield Check("rights", OK, "this is root, who can mount disks and make networks")
     tunnels = _kernel_has_wireguard(system)
-    yield from _programs([name for name in PACKAGES if name != "wireguard-go" or not tunnels], system / HELPERS)
+    yield from _programs(system)
     for name, (sentence, advice) in KERNEL.items():
         if not os.access(system / name, os.W_OK) and not (tunnels and name == "dev/net/tun"):
             yield Check("kernel", WRONG, sentence, advice)
@@ -128,15 +129,28 @@ def _kernel_has_wireguard(system: Path) -> bool:
     return False
 
 
-def _programs(needed: Sequence[str], helpers: Path) -> Iterator[Check]:
-    absent = [name for name in needed if not which(name) and not which(name, path=str(helpers))]
+def find_missing_packages(system: Path = Path("/")) -> list[str]:
+    """Return the Debian packages that this machine lacks to be a node."""
+    return [PACKAGES[name] for name in _absent_programs(system)]
+
+
+def _needed_programs(system: Path) -> list[str]:
+    return [name for name in PACKAGES if name != "wireguard-go" or not _kernel_has_wireguard(system)]
+
+
+def _absent_programs(system: Path) -> list[str]:
+    return [name for name in _needed_programs(system) if not which(name) and not which(name, path=system / HELPERS)]
+
+
+def _programs(system: Path) -> Iterator[Check]:
+    absent = _absent_programs(system)
     if absent and "/sbin" not in os.environ.get("PATH", ""):  # as after su without a dash
         yield Check("programs", WRONG, "the PATH lacks the programs of root", "use sudo, or become root with su -")
     elif absent:
-        advice = f"apt-get install {' '.join(PACKAGES[name] for name in absent)}"
+        advice = f"apt-get install {' '.join(find_missing_packages(system))}"
         yield Check("programs", WRONG, f"not installed: {', '.join(absent)}", advice)
     else:
-        yield Check("programs", OK, f"installed: {', '.join(needed)}")
+        yield Check("programs", OK, f"installed: {', '.join(_needed_programs(system))}")
     if "podman" not in absent:
         yield _podman()
 
@@ -172,9 +186,13 @@ def _users(system: Path) -> Iterator[Check]:
                     yield Check("users", WARNING, sentence, f"keep the range of {owner} in /{name} below {FIRST_UID}")
 
 
+def nearest_existing(folder: Path) -> Path:
+    """Return a folder, or the one above it in which it would be made."""
+    return next(each for each in (folder.absolute(), *folder.absolute().parents) if each.exists())
+
+
 def _space(folder: Path) -> Check:
-    existing = next(each for each in (folder.absolute(), *folder.absolute().parents) if each.exists())
-    total, _, free = disk_usage(existing)
+    total, _, free = disk_usage(nearest_existing(folder))
     sentence = f"{free / GIB:,.0f} of {total / GIB:,.0f} GiB are free for volumes and images in {folder}"
     if free < total * MACHINE_SHARE:
         advice = "free some space, or name a folder on another disk with --data-dir"

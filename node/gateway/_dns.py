@@ -53,10 +53,11 @@ def find_proof(name: str, domain: str) -> Proof:
 
 def find_foreign_ipv6(name: str, proof: str) -> list[str]:
     """Return the IPv6 addresses of a name that the gateway's own name ``proof`` does not have."""
-    return sorted(_ipv6_addresses(name) - _ipv6_addresses(proof))
+    return sorted(ipv6_addresses(name) - ipv6_addresses(proof))
 
 
-def _ipv6_addresses(name: str) -> set[str]:
+def ipv6_addresses(name: str) -> set[str]:
+    """Return the AAAA records of a name."""
     try:
         return {str(each[4][0]) for each in socket.getaddrinfo(f"{name}.", None, socket.AF_INET6)}
     except OSError:

@@ -24,9 +24,9 @@ from ...errors import InputError, Unavailable, in_words
 from ...rules import MAX_SITES, RESERVED_PREFIX, Route, is_below, is_host_name, proof_of, routes_in
 from ...schema import brief
 from ..network._networks import NetworkManager
-from ..system._process import short_hash
 from ..system._workload import LocalWorkload
-from ._caddy import Caddy, GatewayOptions, accepts, is_own_address
+from ._caddy import Caddy, accepts, is_own_address, names_folder
+from ._caddyfile import GatewayOptions
 from ._claims import Claim, Claims, Key
 from ._dns import NoAnswer, find_foreign_ipv6, find_proof
 from ._routes import Routes
@@ -61,7 +61,7 @@ class Gateway:
         networks: NetworkManager,
         notify: Callable[[], None],
     ) -> None:
-        names = Path("/run/workloadmanager", f"names-{short_hash(node_id)}")
+        names = names_folder(node_id)
         self._options = options
         self._domain = options.domain if options else ""
         self._notify = notify

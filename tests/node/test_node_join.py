@@ -62,7 +62,7 @@ def test_one_command_makes_an_approved_node_and_a_second_one_changes_its_options
     unit = (machine.units / UNIT).read_text()
     assert token.token not in unit.lower()
     assert settings_in(unit) == settings_in(EXAMPLE.read_text())
-    assert f"RequiresMountsFor: {machine.folder} " in machine.path("/run/systemd/loaded").read_text()
+    assert f"RequiresMountsFor: {machine.folder} " in machine.path(f"/run/systemd/{UNIT}.loaded").read_text()
     assert (machine.units / "multi-user.target.wants" / UNIT).is_symlink()
 
     closed.manager.nodes_pause(node_id=machine.node_id)

@@ -16,14 +16,20 @@ CACHE = user_cache_path("workloadmanager-tests") / "machines"
 REPOSITORY = Path(__file__).resolve().parents[2]
 TIMEOUT = 3600  # seconds for a build
 
-# The second list has the packages that the manual names, which come with all that they recommend.
-_BUILD = """
+PACKAGES = ("podman", "catatonit", "wireguard-tools", "nftables", "caddy", "certbot", "ufw")
+"""The packages that the manual names. They are not installed, but in a repository on the machine's own disk."""
+
+_BUILD = f"""
 mmdebstrap --quiet --variant=important --dpkgopt=force-unsafe-io \
     --include=systemd-sysv,systemd-timesyncd,dbus,libpam-systemd,apparmor,openssh-server,ca-certificates,curl \
-    --chrooted-customize-hook='apt-get install -y --install-recommends linux-image-amd64 ufw \
-        podman catatonit wireguard-tools nftables python3-venv caddy certbot' \
+    --chrooted-customize-hook='apt-get install -y --install-recommends linux-image-amd64 python3-venv' \
     --chrooted-customize-hook='systemctl mask apt-daily.timer apt-daily-upgrade.timer' \
+    --chrooted-customize-hook='mkdir -p /srv/packages/partial' \
+    --chrooted-customize-hook='apt-get install -y --install-recommends --download-only \
+        -o Dir::Cache::Archives=/srv/packages {" ".join(PACKAGES)}' \
+    --chrooted-customize-hook='cd /srv/packages && apt-ftparchive packages . > Packages' \
     trixie root
+echo 'deb [trusted=yes] file:/srv/packages ./' > root/etc/apt/sources.list
 cp root/boot/vmlinuz-* kernel
 cp root/boot/initrd.img-* initrd
 mke2fs -q -t ext4 -d root disk.new 40G
@@ -41,20 +47,29 @@ chroot root env -i PATH=/usr/sbin:/usr/bin PIP_CERT=/tmp/authorities.pem sh -ec 
     python3 -m venv /opt/workloadmanager
     /opt/workloadmanager/bin/pip install --quiet --no-cache-dir "/root/clone[server,notify]"
     ln -s /opt/workloadmanager/bin/workloadmanager /usr/local/bin/'
+if [ -n "$3" ]; then
+    mount -t proc proc root/proc
+    chroot root env -i PATH=/usr/sbin:/usr/bin DEBIAN_FRONTEND=noninteractive sh -ec "
+        apt-get update
+        apt-get install -y --install-recommends $3
+        systemctl disable caddy"
+    umount root/proc
+fi
 cp --recursive --remove-destination files/. root/
 umount root
 """
 
 
-def make_disk(folder, files):
-    """Put ``disk``, ``kernel`` and ``initrd`` into a folder. The disk gets ``files``: texts by their paths."""
+def make_disk(folder, files, packages):
+    """Put ``disk``, ``kernel`` and ``initrd`` into a folder. The disk gets packages, and texts by their paths."""
     system = _provide_system()
     run("cp", "--sparse=always", system / "disk", system / "kernel", system / "initrd", folder, timeout=TIMEOUT)
     for path, text in files.items():
         file = folder / "files" / path.lstrip("/")
         file.parent.mkdir(parents=True, exist_ok=True)
         file.write_text(text)
-    _run_script(_INSTALL, folder, REPOSITORY, os.environ.get("PIP_CERT", "/etc/ssl/certs/ca-certificates.crt"))
+    authorities = os.environ.get("PIP_CERT", "/etc/ssl/certs/ca-certificates.crt")
+    _run_script(_INSTALL, folder, REPOSITORY, authorities, " ".join(packages))
 
 
 def _provide_system():

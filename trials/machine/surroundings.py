@@ -4,9 +4,9 @@ import gzip
 import io
 import json
 import re
-import subprocess
 import tarfile
 from dataclasses import replace
+from functools import partial
 
 from machine.virtual import TIMEOUT, Machine
 from support.machines.hosts import FAR, Host
@@ -14,6 +14,7 @@ from support.machines.images import Layer, digest_of
 from support.machines.nodes import COMMAND
 from support.machines.public import DOMAIN, Authority, NameServer, Visitor
 from support.machines.registries import Registry
+from support.machines.terminals import Terminal
 from support.waiting import until
 
 GRID = "grid.example"
@@ -27,36 +28,35 @@ _UNUSED = re.compile(
 """The files of images that no step needs. Debian's wrappers of psql are among them, as they need Perl."""
 
 
-class Terminal(Host):
-    """A computer on which somebody types ``workloadmanager``."""
-
-    def type(self, *words, status=0, stdin=""):
-        """Run a command, and return all that it printed. With None, it can end with any status."""
-        pipes = {"stdin": subprocess.PIPE, "stdout": subprocess.PIPE, "stderr": subprocess.STDOUT}
-        process = self.start(*COMMAND, *words, text=True, **pipes)
-        printed = process.communicate(stdin, TIMEOUT)[0].strip()
-        assert status in (None, process.returncode), printed
-        return printed
+class _PatientTerminal(Terminal):
+    timeout = TIMEOUT
 
 
 class Surroundings:
     """A machine at all names below `DOMAIN`, and the computers of an operator, of alice and of a visitor."""
 
-    def __init__(self, internet):
+    def __init__(self, internet, hardware):
         self.internet = internet
         self.dns = NameServer(internet).records
         self.authority = Authority(internet)
         self.visitor = Visitor(internet, 80, self.authority)
-        self.operator = Terminal(internet, 10, FAR)
-        self.alice = Terminal(internet, 200, FAR)
+        self.operator = _PatientTerminal(internet, 10, FAR)
+        self.alice = _PatientTerminal(internet, 200, FAR)
         self.dns.update({GRID: self.operator.address, f"*.{DOMAIN}": Machine.address})
         key = ("-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes", "-keyout", "grid.key")
         name = ("-subj", f"/CN={GRID}", "-addext", f"subjectAltName=DNS:{GRID}")
         self.operator.run("openssl", "req", "-x509", *key, *name, "-out", "grid.pem")
         authorities = self.alice.home / "authorities.pem"
         authorities.write_text(self.authority.bundle.read_text() + (self.operator.home / "grid.pem").read_text())
-        self.alice.environment["SSL_CERT_FILE"] = str(authorities)
-        self.machine = Machine(internet, authorities.read_text())
+        for terminal in (self.alice, self.operator):
+            terminal.environment["SSL_CERT_FILE"] = str(authorities)
+        self._make_machine = partial(Machine, internet, authorities.read_text(), **hardware)
+        self.machine = self._make_machine()
+
+    def replace_machine(self):
+        """Destroy the machine, and start an empty one at its address."""
+        self.machine.destroy()
+        self.machine = self._make_machine()
 
     def visit(self, url):
         """Return a page as a visitor gets it; empty if there is none."""

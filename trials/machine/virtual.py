@@ -1,6 +1,7 @@
 """A whole machine in the internet of a test: Debian's kernel, systemd, cgroups 2 and AppArmor, emulated by QEMU."""
 
 import shlex
+import shutil
 
 from machine.disk import make_disk
 from support.machines.hosts import NAMESERVER, NEAR, run
@@ -15,7 +16,7 @@ AUTHORITIES = "/etc/ssl/trial.pem"
 
 _INTERVAL = 3  # seconds between two checks, each of which takes the machine's time
 _QEMU = (
-    *("qemu-system-x86_64", "-accel", "tcg", "-machine", "q35", "-m", "4G", "-nodefaults", "-display", "none"),
+    *("qemu-system-x86_64", "-accel", "tcg", "-machine", "q35", "-nodefaults", "-display", "none"),
     *("-device", "virtio-rng-pci", "-nic", "tap,ifname=cable,script=no,downscript=no,model=virtio-net-pci"),
     *("-chardev", "file,id=console,path=console.log,append=on", "-serial", "chardev:console"),
     # A flush reaches this machine's kernel, and not its disk. That is enough to survive the end of QEMU.
@@ -38,7 +39,8 @@ class Machine:
 
     address = f"{NEAR}.2"
 
-    def __init__(self, internet, authorities):
+    def __init__(self, internet, authorities, *, memory, packages):
+        self._memory = memory
         self._router = internet
         self._folder = internet.folder / "machine"
         self._folder.mkdir()
@@ -54,10 +56,9 @@ class Machine:
             "/root/.ssh/authorized_keys": (self._folder / "key.pub").read_text(),
             AUTHORITIES: authorities,
         }
-        make_disk(self._folder, files)
+        make_disk(self._folder, files, packages)
         internet.ip("tuntap add cable mode tap", f"link set cable master {NEAR} up")
         self.switch_on()
-        self.run("systemctl disable --now caddy")
 
     def run(self, script, *, check=True):
         """Run a script as root, and return what it printed."""
@@ -67,13 +68,19 @@ class Machine:
 
     def switch_on(self):
         """Give it power, and wait until it answers."""
-        self._qemu = self._router.start(*_QEMU, cwd=self._folder)
+        self._qemu = self._router.start(*_QEMU, "-m", self._memory, cwd=self._folder)
         eventually(self._read_boot_id, "the start of the machine")
 
     def cut_power(self):
         """Let it lose all that it has not written to its disk."""
         self._qemu.kill()
         self._qemu.wait()
+
+    def destroy(self):
+        """Cut its power, and remove its disk and its cable."""
+        self.cut_power()
+        self._router.ip("link delete cable")
+        shutil.rmtree(self._folder)
 
     def reboot(self):
         """Let it shut down, and wait until it answers again."""

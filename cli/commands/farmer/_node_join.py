@@ -3,8 +3,9 @@
 from __future__ import annotations
 
 import time
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
 from contextlib import suppress
+from pathlib import Path
 from shlex import join
 from typing import TYPE_CHECKING, Annotated
 
@@ -15,10 +16,11 @@ from ..._command import command
 from ..._lazy import address, client, host
 from ..._option_groups import with_option_group
 from ..._session import Session
+from .._systemd import has_systemd, is_active
 from ._node_gateway import gateway_warnings
 from ._node_options import NodeOptions
 from ._node_run import CONNECTION, as_root, key_in, own_program, refuse_machine, warn_of_nat
-from ._node_unit import LOG, NAME, has_systemd, last_lines, refuse_another_node, start_unit, unit_runs
+from ._node_unit import LOG, NAME, last_lines, refuse_another_node, start_unit
 
 if TYPE_CHECKING:
     from ....models.manager import Manager
@@ -64,7 +66,7 @@ def join_farm(
     _examine(session, manager, server, options)
     warn_of_nat(session, typed)
     joined = manager.nodes_join(node_id=key.node_id, token=token)
-    run = [*own_program(), "node", "run", f"--connect={server}", f"--farm={joined.farm_id}", *argv]
+    run = node_command(server, joined.farm_id, argv)
     result = {"node_id": key.node_id, "farm_id": joined.farm_id, "command": run, "polls": has_systemd()}
     said = f'This machine is node {key.node_id} of the farm "{joined.farm_name}"'
     if not has_systemd():
@@ -73,9 +75,7 @@ def join_farm(
         session.note(f"Next: sudo {join(run)}")
         return
     session.note("The server has taken the token. Starting the node…")
-    begun = int(time.monotonic())
-    start_unit(server, key.node_id, options.folder, run)
-    found = _wait(manager, key.node_id, begun)
+    found = start_node(manager, server, key.node_id, options.folder, run)
     session.say(result, f"{said}, and polls for workloads.")
     if options.gateway:
         for warning in gateway_warnings(manager, str(joined.farm_id), key.node_id, typed.name_price):
@@ -106,9 +106,16 @@ def _refuse(wrong: Iterable[host.Check]) -> None:
     refuse_machine(list(wrong), "cannot join yet", "This has not used the token up.")
 
 
-def _wait(manager: Manager, node_id: str, begun: int) -> FoundNode:
-    """Wait until the node has reported to the server, and return its offer. ``begun`` is the uptime at its start."""
-    while (runs := unit_runs()) and time.monotonic() < begun + START_TIMEOUT:
+def node_command(server: str, farm_id: int, options: Sequence[str]) -> list[str]:
+    """Return the command that runs a node."""
+    return [*own_program(), "node", "run", f"--connect={server}", f"--farm={farm_id}", *options]
+
+
+def start_node(manager: Manager, server: str, node_id: str, folder: Path, argv: Sequence[str]) -> FoundNode:
+    """Start the service of a node, wait until it has reported to the server, and return its offer."""
+    begun = int(time.monotonic())  # the uptime of the machine
+    start_unit(server, node_id, folder, argv)
+    while (runs := is_active(NAME)) and time.monotonic() < begun + START_TIMEOUT:
         with suppress(WorkloadManagerError):  # the server may be unreachable for a moment
             if begun <= manager.nodes_get(node_id=node_id).uptime <= time.monotonic():
                 for found in manager.nodes_find(node_id=node_id).nodes:
@@ -119,5 +126,5 @@ def _wait(manager: Manager, node_id: str, begun: int) -> FoundNode:
     error = Unavailable(f"this machine has joined, but its node {what}; systemd keeps trying")
     for line in last_lines():
         error.add_note(f"  {printable(line)}")
-    error.add_note(f"Next: read the log with sudo {LOG}; then run this command again, with the same token")
+    error.add_note(f"Next: read the log with sudo {LOG}; then run the same command again")
     raise error

@@ -147,7 +147,7 @@ def run(
     session.with_resource(server.logging_to())
     _test_containers(session, options.folder, farm)  # before the node is added to its farm
     manager = manager_for_node(session, key, farm)
-    here = _address(typed)
+    here = node_address(typed)
     with Node(manager, key, lambda: drafts.farm_of(manager, farm), here, offered, options, typed.interval) as node:
         warn_of_nat(session, typed)
         try:
@@ -261,15 +261,20 @@ def _test_containers(session: Session, folder: Path, farm: str) -> None:
         session.note(f"Warning: {check.sentence}; {check.next}")
 
 
-def _address(typed: NodeOptions) -> str:
+def node_address(typed: NodeOptions) -> str:
+    """Return the address that the node publishes."""
     return typed.address or next(filter(None, map(client.source_address, INTERNET)), "127.0.0.1")
 
 
+def is_behind_nat(typed: NodeOptions) -> bool:
+    """Return whether the node finds its address by itself, and that is a private one."""
+    return not typed.address and any(ip_address(node_address(typed)) in ip_network(cidr) for cidr in BEHIND_NAT)
+
+
 def warn_of_nat(session: Session, typed: NodeOptions) -> None:
-    """Warn if the node found its address by itself, and that is a private one."""
-    here = _address(typed)
-    if not typed.address and any(ip_address(here) in ip_network(cidr) for cidr in BEHIND_NAT):
-        session.note((PRIVATE_GATEWAY if typed.gateway() else PRIVATE).format(here))
+    """Say what a private address means for customers."""
+    if is_behind_nat(typed):
+        session.note((PRIVATE_GATEWAY if typed.gateway() else PRIVATE).format(node_address(typed)))
 
 
 def key_in(folder: Path) -> signing.Key:

@@ -1,20 +1,17 @@
 """The systemd unit of a node (``docs/nodes.md``, "The service")."""
 
-import os
-import re
-import subprocess
 from collections.abc import Sequence
 from pathlib import Path
 
-from ....errors import Conflict, Unavailable
+from ....errors import Conflict
 from ....private_files import replace_private_file
+from .._systemd import UNITS, authority_variables, format_command, format_environment, quote_value, run, systemctl
 
 NAME = "workloadmanager-node"
-FILE = Path(f"/etc/systemd/system/{NAME}.service")
-DROP_IN = Path("/etc/systemd/system/libpod-.scope.d/workloadmanager.conf")
+FILE = UNITS / f"{NAME}.service"
+DROP_IN = UNITS / "libpod-.scope.d/workloadmanager.conf"
 LOG = f"journalctl --unit {NAME}"
 
-_CERTIFICATES = ("SSL_CERT_FILE", "SSL_CERT_DIR")  # of a private authority; without them the node would not connect
 _LAST_LINES = 8
 _TEXT = """\
 {heading}
@@ -49,11 +46,6 @@ Before={NAME}.service
 """
 
 
-def has_systemd() -> bool:
-    """Return whether systemd runs this machine."""
-    return Path("/run/systemd/system").is_dir()
-
-
 def refuse_another_node(server: str, node_id: str) -> None:
     """Raise `Conflict` if there is a unit that was not written for this node at this server."""
     lines = FILE.read_text("utf-8", "replace").splitlines() if FILE.exists() else None
@@ -65,43 +57,26 @@ def refuse_another_node(server: str, node_id: str) -> None:
 
 def start_unit(server: str, node_id: str, folder: Path, command: Sequence[str]) -> None:
     """Write the unit, let it start with the machine, and start it now, or again."""
-    variables = (f"{name}={Path(os.environ[name]).absolute()}" for name in _CERTIFICATES if os.environ.get(name))
     text = _TEXT.format(
         heading=_heading(server, node_id),
-        folder=_quoted(str(folder.resolve())),
-        environment="".join(f"Environment={_quoted(each)}\n" for each in variables),
-        command=" ".join(map(_quoted, command)),
+        folder=quote_value(str(folder.resolve())),
+        environment=format_environment(authority_variables()),
+        command=format_command(command),
     )
     DROP_IN.parent.mkdir(exist_ok=True)
     DROP_IN.parent.chmod(0o755)
     for path, content in ((FILE, text), (DROP_IN, _DROP_IN_TEXT)):
         replace_private_file(path, content.encode())
         path.chmod(0o644)  # it has no secret, and systemd warns of other modes
-    for argv in (("daemon-reload",), ("enable", NAME), ("restart", NAME)):
-        if (done := _run("systemctl", *argv)).returncode:
-            raise Unavailable(f"systemctl {' '.join(argv)} fails: {' '.join(done.stderr.split())}")
-
-
-def unit_runs() -> bool:
-    """Return whether the node's process runs. It does not while systemd waits to restart it."""
-    return not _run("systemctl", "is-active", "--quiet", NAME).returncode
+    systemctl("daemon-reload")
+    systemctl("enable", NAME)
+    systemctl("restart", NAME)
 
 
 def last_lines() -> list[str]:
     """Return the end of the node's log."""
-    return _run(*LOG.split(), f"--lines={_LAST_LINES}", "--output=cat", "--quiet", "--no-pager").stdout.splitlines()
+    return run(*LOG.split(), f"--lines={_LAST_LINES}", "--output=cat", "--quiet", "--no-pager").stdout.splitlines()
 
 
 def _heading(server: str, node_id: str) -> str:
     return f"# Node {node_id} at {server}. `workloadmanager node join` wrote this file, and replaces it."
-
-
-def _quoted(word: str) -> str:
-    """Quote a value for a unit file."""
-    if not re.fullmatch(r"[A-Za-z0-9_@+=:,./-]+", word):
-        word = '"{}"'.format(re.sub(r'["\\]', r"\\\g<0>", word))
-    return word.replace("%", "%%")
-
-
-def _run(*argv: str) -> subprocess.CompletedProcess[str]:
-    return subprocess.run(argv, capture_output=True, text=True, errors="replace", check=False)  # noqa: S603

@@ -1,6 +1,6 @@
-"""The commands of operators, who set up, run and maintain a server and its store.
+"""The commands of operators, who run and maintain a server and its store.
 
-Begin with ``_serve.py``; ``setup`` and ``bcdb`` have modules of their names, too. ``_top.py`` declares the short
+Begin with ``_serve.py``; ``bcdb`` and ``recovery`` have modules of their names, too. ``_top.py`` declares the short
 commands, among them ``doctor``, whose checks are in ``_doctor.py``.
 """
 

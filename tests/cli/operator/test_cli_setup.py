@@ -169,3 +169,16 @@ def test_a_certificate_of_her_own_needs_no_certbot(setup, root):
 def test_the_configuration_of_another_grid_is_not_changed(setup):
     setup()
     assert setup("--json", host="other.example").error["kind"] == "conflict"
+
+
+@pytest.mark.parametrize(
+    ("options", "refusal"),
+    [
+        (("--owner", "alice"), "--owner: is only for --single-host"),
+        (("--ssh-port", "2222"), "--ssh-port: is only for --single-host"),
+        (("--single-host", "--owner", "alice"), "--root: is not for a single host"),
+    ],
+)
+def test_an_option_that_would_have_no_effect_is_refused(setup, root, options, refusal):
+    assert refusal in setup(*options).err
+    assert not (root / "etc/workloadmanager").exists()

@@ -1,6 +1,7 @@
-"""A farmer's new machine, on which ``workloadmanager node join`` installs a service."""
+"""New machines, on which ``node join`` and ``setup --single-host`` install services."""
 
 import shlex
+import shutil
 import subprocess
 import sys
 from pathlib import Path
@@ -11,6 +12,20 @@ from .public import Gateway
 
 SYSTEMCTL = Path(__file__).with_name("files") / "systemctl.py"
 SMALL = ("--root-size", "1GiB", "--image-space", "2GiB", "--every", "0.3")
+
+# Changes of these folders stay on the computer. The mounts that it has in them are carried over.
+_OWN_SYSTEM = """
+for folder in /etc /var/lib /opt; do
+    layers=$PWD/system$folder
+    mkdir -p $layers/upper $layers/work $layers/merged
+    mount -t overlay -o lowerdir=$folder,upperdir=$layers/upper,workdir=$layers/work overlay $layers/merged
+    for inner in $(findmnt --list --noheadings --output TARGET | grep ^$folder/ | sort -u); do
+        mount --bind $inner $layers/merged${inner#$folder}
+    done
+    mount --rbind $layers/merged $folder
+done
+mount --mkdir --bind "$0" /opt/workloadmanager
+"""
 
 
 class NewMachine(Gateway):
@@ -27,9 +42,13 @@ class NewMachine(Gateway):
         self.run("mount", "--bind", self.units, "/etc/systemd/system")
         self.path("/run/systemd/system").mkdir(parents=True)
         for name in ("systemctl", "journalctl"):
-            program = self.home / "bin" / name
-            program.write_text(f'#!/bin/sh\nexec {shlex.join((sys.executable, "-S", str(SYSTEMCTL), name))} "$@"\n')
-            program.chmod(0o755)
+            command = shlex.join((sys.executable, "-S", str(SYSTEMCTL), str(self.home), name))
+            self._add_program(name, f'exec {command} "$@"')
+
+    def _add_program(self, name, script):
+        program = self.home / "bin" / name
+        program.write_text(f"#!/bin/sh\n{script}\n")
+        program.chmod(0o755)
 
     def join(self, url, token, *options):
         """Run ``node join`` with a small node in `folder`, and return its exit status and all that it printed."""
@@ -42,3 +61,38 @@ class NewMachine(Gateway):
         """Stop its service, and switch it off."""
         self.run(self.home / "bin/systemctl", "stop", "workloadmanager-node")
         super().close()
+
+
+class RentedServer(NewMachine):
+    """A new machine with an ``/etc`` and a ``/var/lib`` of its own, and with the package in ``/opt``."""
+
+    def __init__(self, internet, number, network=NEAR):
+        super().__init__(internet, number, network=network)
+        self.run("sh", "-ec", _OWN_SYSTEM, sys.prefix)
+        self._apt_log = self.home / "apt.log"
+        self._apt_log.touch()
+        self._add_program("apt-get", "exit 100")
+
+    def uninstall(self, program):
+        """Hide a program until ``apt-get install`` is run."""
+        path = shutil.which(program)
+        self.run("mount", "--bind", "/dev/null", path)
+        self._add_program("apt-get", f'echo "$*" >> {self._apt_log}\ncase "$*" in *install*) umount {path};; esac')
+
+    def apt_calls(self):
+        """The arguments of each call of ``apt-get``."""
+        return self._apt_log.read_text().splitlines()
+
+    def backups(self):
+        """The backups of its server's store."""
+        return list(self.path("/var/lib/workloadmanager/backups").glob("20*"))
+
+    def set_up(self, *arguments, status=0, **variables):
+        """Run ``setup`` with some variables, and return all that it printed."""
+        argv = ("/opt/workloadmanager/bin/python", "-m", "workloadmanager.cli", "setup", *arguments)
+        inherited = {name: value for name, value in self.environment.items() if not name.startswith("SSL_")}
+        pipes = {"stdin": subprocess.DEVNULL, "stdout": subprocess.PIPE, "stderr": subprocess.STDOUT}
+        process = self.start(*argv, env=inherited | variables, text=True, **pipes)
+        printed = process.communicate(timeout=3 * TIMEOUT)[0]
+        assert process.returncode == status, printed
+        return printed

@@ -2,7 +2,6 @@
 
 import socket
 import ssl
-import subprocess
 import sysconfig
 from contextlib import closing
 from dataclasses import replace
@@ -15,20 +14,23 @@ from typing import Any
 import tomlkit
 
 from ....address import DEFAULT_PORT
-from ....errors import Conflict, InputError, NotFound, Unavailable, printable
+from ....errors import Conflict, InputError, NotFound, Unavailable
 from ....private_files import replace_private_file
 from ....text_files import text_of
 from ..._lazy import server
+from .._systemd import UNITS, has_systemd, systemctl
 
 CONFIGURATION = Path("/etc/workloadmanager/serve.toml")
 SECRETS = Path("/etc/workloadmanager/secrets.toml")
+SINGLE_HOST = Path("/etc/workloadmanager/single-host.toml")  # only a single host has it
+STATE = Path("/var/lib/workloadmanager")
 MAIL_PASSWORD = "MAIL_PASSWORD"  # noqa: S105 - its name, in the file of secrets and in the environment
 
-_UNITS = Path("/etc/systemd/system")
+SERVICE = "workloadmanager.service"
+BACKUP = "workloadmanager-backup.service"
+TIMER = "workloadmanager-backup.timer"
+
 _CERTBOT = Path("/etc/letsencrypt")
-_SERVICE = "workloadmanager.service"
-_BACKUP = "workloadmanager-backup.service"
-_TIMER = "workloadmanager-backup.timer"
 _PROGRAM = "/opt/workloadmanager/bin/workloadmanager"  # as the units among the examples name it
 
 _FIRST = """# The configuration of the grid. After a change: systemctl restart workloadmanager
@@ -52,7 +54,7 @@ _OF_BOTH = f"""# workloadmanager setup replaces this file. Make your own changes
 UnsetEnvironment=WORKLOADMANAGER_STORE
 Environment=WORKLOADMANAGER_CONFIG={CONFIGURATION}
 """
-_OF_SERVICE = """# Only root can read the certificate's key. The service gets copies at each start.
+_CREDENTIALS = """# Only root can read the certificate's key. The service gets copies at each start.
 LoadCredential=certificate.pem:{certificate}
 LoadCredential=key.pem:{key}
 Environment=WORKLOADMANAGER_TLS_CERTIFICATE=%d/certificate.pem WORKLOADMANAGER_TLS_KEY=%d/key.pem
@@ -60,13 +62,15 @@ Environment=WORKLOADMANAGER_TLS_CERTIFICATE=%d/certificate.pem WORKLOADMANAGER_T
 CapabilityBoundingSet=CAP_NET_BIND_SERVICE
 AmbientCapabilities=CAP_NET_BIND_SERVICE
 PrivateUsers=no
+"""
+_OF_SERVICE = """\
 # systemd deletes this folder at each stop, and a node on this machine keeps its state in /run/workloadmanager.
 RuntimeDirectory=
 RuntimeDirectory=workloadmanager-server
 """
 _HOOK = f"""#!/bin/sh
 # certbot runs this after a renewal. The server gets the new certificate when it starts.
-case " $RENEWED_DOMAINS " in *" {{host}} "*) exec systemctl try-restart {_SERVICE} ;; esac
+case " $RENEWED_DOMAINS " in *" {{host}} "*) exec systemctl try-restart {SERVICE} ;; esac
 """
 
 
@@ -83,10 +87,7 @@ class Installation:
         self.root = root
         self.url = f"https://{host}"
         self.is_here = root == Path("/")
-        anywhere = ["0.0.0.0", "[::]"] if _has_ipv6() else ["0.0.0.0"]  # noqa: S104 - it serves the public
-        listen = [f"tls://{at}:{DEFAULT_PORT}" for at in anywhere]
-        http = [f"https://{at}:443" for at in anywhere]
-        first = _FIRST.format(host=host, listen=tomlkit.item(listen).as_string(), http=tomlkit.item(http).as_string())
+        self._has_new_mail = False
         if self.path_of(CONFIGURATION).exists():
             earlier, problems = server.read_configuration(self.path_of(CONFIGURATION))
             InputError.raise_if_any(problems)
@@ -95,8 +96,8 @@ class Installation:
                 raise Conflict(f"{self.path_of(CONFIGURATION)} is for another address than {self.url}: {advice}")
         if self.path_of(SECRETS).exists():
             server.read_secrets(self.path_of(SECRETS))
-        self._options = self._read(CONFIGURATION, first)
-        self._secrets = self._read(SECRETS, "")
+        self._options = self._read(CONFIGURATION) or self._first_options()
+        self._secrets = self._read(SECRETS)
         if "operator" not in self._secrets:
             self._secrets["operator"] = server.new_secret()
 
@@ -131,12 +132,13 @@ class Installation:
         """Send mail with a service."""
         self._options.setdefault("notify", {})["mail"] = url
         self._secrets.setdefault("notify", {})[MAIL_PASSWORD] = password
+        self._has_new_mail = True
 
-    def check(self, *, with_test_mail: bool) -> None:
-        """Refuse what the server would refuse at its start, and send a test mail if asked to."""
-        if self.is_here and _program().parts[1] in ("home", "root", "tmp"):
+    def check(self) -> None:
+        """Refuse what the server would refuse at its start, and send a test mail if the service for mail is new."""
+        if self.is_here and unreachable_program():
             raise Conflict(f"the service cannot reach {_program()}: install the package into /opt/workloadmanager")
-        if self.is_here and not Path("/run/systemd/system").is_dir():
+        if self.is_here and not has_systemd():
             raise Unavailable("this machine does not run systemd; --root FOLDER only writes the files")
         certificate, key = map(self.path_of, self._certificate())
         with TemporaryDirectory() as name:
@@ -147,45 +149,42 @@ class Installation:
             given = {"store": ":memory:", "secrets": secrets, "tls_certificate": certificate, "tls_key": key}
             configuration = server.read_configuration(file)[0].with_options(given)
             checked = server.check(replace(configuration, places={}))
-        if with_test_mail:
+        if self._has_new_mail:
             server.send_test_message(checked.http, "mail")
 
     def write(self) -> list[Path]:
         """Write all files, and return them."""
-        certificate, key = (str(each).replace("%", "%%") for each in self._certificate())
-        of_service = _OF_BOTH + _OF_SERVICE.format(certificate=certificate, key=key)
+        certificate, _ = self._certificate()
         files = {
             CONFIGURATION: (tomlkit.dumps(self._options), 0o644),
             SECRETS: (tomlkit.dumps(self._secrets), 0o600),
-            **{_UNITS / name: (_unit(name), 0o644) for name in (_SERVICE, _BACKUP, _TIMER)},
-            _UNITS / f"{_SERVICE}.d/setup.conf": (of_service, 0o644),
-            _UNITS / f"{_BACKUP}.d/setup.conf": (_OF_BOTH, 0o644),
+            **{UNITS / name: (_unit(name), 0o644) for name in (SERVICE, BACKUP, TIMER)},
+            UNITS / f"{SERVICE}.d/setup.conf": (_OF_BOTH + _OF_SERVICE + self._service_settings(), 0o644),
+            UNITS / f"{BACKUP}.d/setup.conf": (_OF_BOTH, 0o644),
         }
-        if Path(certificate).is_relative_to(_CERTBOT):
+        if certificate.is_relative_to(_CERTBOT):
             files[_CERTBOT / "renewal-hooks/deploy/workloadmanager"] = (_HOOK.format(host=self.host), 0o755)
-        for path, (text, mode) in files.items():
-            self.path_of(path).parent.mkdir(parents=True, exist_ok=True)
-            replace_private_file(self.path_of(path), text.encode())
-            self.path_of(path).chmod(mode)
-        folder = self.path_of(CONFIGURATION).parent
-        folder.chmod(folder.stat().st_mode | 0o011)  # the user of the service has to reach the configuration
-        return list(map(self.path_of, files))
+        return self._write_files(files)
 
     def enable(self) -> None:
         """Let the server and its backups start with the machine."""
         if self.is_here:
-            _systemctl("enable", _SERVICE, _TIMER)  # which also lets systemd read the units again
+            systemctl("enable", SERVICE, TIMER)  # which also lets systemd read the units again
             return
-        for name, target in ((_SERVICE, "multi-user"), (_TIMER, "timers")):
-            link = self.path_of(_UNITS / f"{target}.target.wants" / name)
+        for name, target in ((SERVICE, "multi-user"), (TIMER, "timers")):
+            link = self.path_of(UNITS / f"{target}.target.wants" / name)
             link.parent.mkdir(exist_ok=True)
             link.unlink(missing_ok=True)
             link.symlink_to(Path("..", name))
 
     def start(self) -> str:
         """Start the server, or start it again, and make a first backup. Return why its address does not answer."""
-        _systemctl("restart", _SERVICE, _TIMER)
-        _systemctl("start", _BACKUP)
+        systemctl("restart", SERVICE, TIMER)
+        systemctl("start", BACKUP)
+        return self.find_problem()
+
+    def find_problem(self) -> str:
+        """Return why the address of the grid does not answer, or an empty string."""
         try:
             with closing(HTTPSConnection(self.host, timeout=10)) as connection:
                 connection.request("GET", "/ready")
@@ -196,9 +195,34 @@ class Installation:
             return str(getattr(error, "strerror", None) or error).lower()
         return "" if status == 200 else f"its status is {status}"
 
-    def _read(self, path: Path, otherwise: str) -> Any:  # noqa: ANN401 - tables of any depth
+    def _first_options(self) -> Any:  # noqa: ANN401 - tables of any depth
+        """Return the configuration of a new server."""
+        anywhere = ["0.0.0.0", "[::]"] if _has_ipv6() else ["0.0.0.0"]  # noqa: S104 - it serves the public
+        listen = [f"tls://{at}:{DEFAULT_PORT}" for at in anywhere]
+        http = [f"https://{at}:443" for at in anywhere]
+        first = _FIRST.format(
+            host=self.host, listen=tomlkit.item(listen).as_string(), http=tomlkit.item(http).as_string()
+        )
+        return tomlkit.parse(first)
+
+    def _service_settings(self) -> str:
+        """Return the lines of the server's unit that depend on how it gets its certificate."""
+        certificate, key = (str(each).replace("%", "%%") for each in self._certificate())
+        return _CREDENTIALS.format(certificate=certificate, key=key)
+
+    def _write_files(self, files: dict[Path, tuple[str, int]]) -> list[Path]:
+        """Write files, each with its text and its mode."""
+        for path, (text, mode) in files.items():
+            self.path_of(path).parent.mkdir(parents=True, exist_ok=True)
+            replace_private_file(self.path_of(path), text.encode())
+            self.path_of(path).chmod(mode)
+        folder = self.path_of(CONFIGURATION).parent
+        folder.chmod(folder.stat().st_mode | 0o011)  # the user of the service has to reach the configuration
+        return list(map(self.path_of, files))
+
+    def _read(self, path: Path) -> Any:  # noqa: ANN401 - tables of any depth
         file = self.path_of(path)
-        return tomlkit.parse(text_of(file.read_bytes(), str(file)) if file.exists() else otherwise)
+        return tomlkit.parse(text_of(file.read_bytes(), str(file)) if file.exists() else "")
 
     def _certificate(self) -> tuple[Path, Path]:
         """Return the files of the certificate and of its key."""
@@ -206,6 +230,11 @@ class Installation:
         return CONFIGURATION.parent / certificate, CONFIGURATION.parent / self._options["serve"].get(
             "tls_key", certificate
         )
+
+
+def unreachable_program() -> Path | None:
+    """Return the path of this program if it is in a folder that systemd hides from the service."""
+    return _program() if _program().parts[1] in ("home", "root", "tmp") else None
 
 
 def _unit(name: str) -> str:
@@ -224,10 +253,3 @@ def _has_ipv6() -> bool:
     except OSError:
         return False
     return True
-
-
-def _systemctl(*argv: str) -> None:
-    done = subprocess.run(["systemctl", *argv], capture_output=True, text=True, check=False)  # noqa: S603, S607
-    if done.returncode:
-        reason = printable(done.stderr.strip().partition("\n")[0].rstrip("."))
-        raise Unavailable(f"systemctl {argv[0]} failed: {reason}; journalctl -u {argv[1]} says why")

@@ -1,9 +1,11 @@
-"""``workloadmanager setup``: makes this machine the server of a grid (``docs/setup.md``)."""
+"""``workloadmanager setup``: makes this machine the server of a grid (``docs/setup.md``), or a whole grid."""
 
 import os
 import re
+from collections.abc import Callable
+from dataclasses import asdict
 from pathlib import Path
-from typing import Annotated
+from typing import Annotated, Any
 from urllib.parse import quote, urlencode
 
 from typer import Argument, Option
@@ -12,11 +14,16 @@ from ....errors import InputError, PermissionDenied, printable
 from ..._command import command
 from ..._key_files import ask_secret
 from ..._lazy import address, rules
+from ..._option_groups import with_option_group
 from ..._session import Session
 from ..._text import Style
-from ._setup_files import CONFIGURATION, MAIL_PASSWORD, SECRETS, Installation
+from ..farmer._node_options import NodeOptions
+from ._server_files import CONFIGURATION, MAIL_PASSWORD, SECRETS, SINGLE_HOST, Installation
 
 Host = Annotated[str, Argument(metavar="HOST", help="The name of this machine in DNS, as grid.example.")]
+IsSingleHost = Annotated[bool, Option("--single-host", help="Also run your apps here, and admit only whom you invite.")]
+Owner = Annotated[str, Option(metavar="NAME", help="Your user name at a single host.")]
+Yes = Annotated[bool, Option("--yes", "-y", help="Install the packages that a single host lacks without asking.")]
 Title = Annotated[str | None, Option(metavar="TEXT", help="The name of the grid; by default HOST.")]
 Operator = Annotated[str | None, Option(metavar="TEXT", help="Who runs the grid, for its front page.")]
 Contact = Annotated[str | None, Option(metavar="TEXT", help="How people reach you, for its front page.")]
@@ -36,14 +43,19 @@ _TLS = 465
 
 @command(
     "setup",
+    "grid.example --single-host --owner alice",
     'grid.example --operator "Example Cooperative" --contact help@grid.example',
     "grid.example --mail grid@example.org --smtp smtp.example.org",
     shared=("as_json",),
 )
+@with_option_group
 def setup(
     session: Session,
     host: Host,
     *,
+    single_host: IsSingleHost = False,
+    owner: Owner = "",
+    yes: Yes = False,
     title: Title = None,
     operator: Operator = None,
     contact: Contact = None,
@@ -53,26 +65,73 @@ def setup(
     tls_certificate: CertificateFile = "",
     tls_key: KeyFile = "",
     root: Root = "",
+    typed: NodeOptions,
 ) -> None:
-    """Get a certificate first, with `certbot certonly --standalone -d HOST`.
+    """With --single-host, it checks the machine, starts server, gateway and node, and prints your invitation.
 
-    This writes the configuration, the operator's secret and the units for systemd, and starts the server and its
-    nightly backup. It asks for the password of the mail server, unless MAIL_PASSWORD has it. Run it again to change
-    something: what you leave out stays as it is.
+    DNS has to lead HOST and *.HOST here. The options of `node join` apply, with --overcommit 4 by default.
+
+    Without --single-host, it starts only a server and its nightly backup. Get a certificate for that first, with
+    `certbot certonly --standalone -d HOST`.
+
+    It asks for the password of the mail server, unless MAIL_PASSWORD has it. Run it again after a failure, to upgrade,
+    or to change something: what you leave out stays as it is.
     """
     name = _host_name(host)
     service = _mail_service(mail.strip(), smtp.strip(), smtp_user.strip())
+    node_options = _given_options(session, asdict(typed))
     if tls_key and not tls_certificate:
         raise InputError("is for --tls-certificate; give both", path="--tls-key")
-    if not root and os.geteuid():
-        raise PermissionDenied("this writes to /etc and starts a service: run it with sudo")
-    grid = Installation(name, Path(root or "/").expanduser().absolute())
-    grid.describe(title=title, operator=operator, contact=contact)
-    grid.use_certificate(tls_certificate, tls_key)
+
+    def configure(grid: Installation) -> None:
+        grid.describe(title=title, operator=operator, contact=contact)
+        if service:
+            question = f"The password of {printable(smtp_user or mail)} at {printable(smtp)}: "
+            grid.use_mail(service, os.environ.get(MAIL_PASSWORD) or ask_secret(question, MAIL_PASSWORD))
+
+    if single_host or (not root and SINGLE_HOST.exists()):
+        _refuse_options(session, {"root": root, "tls_certificate": tls_certificate}, "is not for a single host")
+        grid = _set_up_single_host(session, name, configure, owner.strip(), node_options, yes=yes)
+    else:
+        _refuse_options(session, {"owner": owner, "yes": yes, **node_options}, "is only for --single-host")
+        if not root:
+            _require_root()
+        grid = Installation(name, Path(root or "/").expanduser().absolute())
+        grid.use_certificate(tls_certificate, tls_key)
+        configure(grid)
+        _start_server(session, grid)
     if service:
-        question = f"The password of {printable(smtp_user or mail)} at {printable(smtp)}: "
-        grid.use_mail(service, os.environ.get(MAIL_PASSWORD) or ask_secret(question, MAIL_PASSWORD))
-    grid.check(with_test_mail=bool(service))
+        session.note(f"A test message went to {mail.strip()}.")
+    elif not grid.notifies:
+        session.note("Nobody gets mail yet: run this again with --mail and --smtp.", Style.WARNING)
+
+
+def _set_up_single_host(
+    session: Session,
+    host: str,
+    configure: Callable[[Installation], None],
+    owner: str,
+    node_options: dict[str, Any],
+    *,
+    yes: bool,
+) -> Installation:
+    from ....directory import name_problems
+    from ._single_host import set_up
+    from ._single_host_files import SingleHost
+
+    if owner:
+        InputError.raise_if_any(list(name_problems(owner, "--owner")))
+    elif not SINGLE_HOST.exists():
+        raise InputError("is needed: choose your user name, as in --owner alice", path="--owner")
+    _require_root()
+    grid = SingleHost(host)
+    configure(grid)
+    set_up(session, grid, owner, node_options, yes=yes)
+    return grid
+
+
+def _start_server(session: Session, grid: Installation) -> None:
+    grid.check()
     files = grid.write()
     grid.enable()
     problem = grid.start() if grid.is_here else ""
@@ -81,15 +140,27 @@ def setup(
     session.say(document, f"The server runs, but {grid.url} does not answer: {problem}." if problem else outcome)
     if problem:
         session.note(
-            f"Check that {name} leads to this machine, and that the ports 443 and 8901 are open.", Style.WARNING
+            f"Check that {grid.host} leads to this machine, and that the ports 443 and 8901 are open.", Style.WARNING
         )
     session.note(
         f"Your secret for logging in is in {grid.path_of(SECRETS)}, all else in {grid.path_of(CONFIGURATION)}."
     )
-    if service:
-        session.note(f"A test message went to {mail.strip()}.")
-    elif not grid.notifies:
-        session.note("Nobody gets mail yet: run this again with --mail and --smtp.", Style.WARNING)
+
+
+def _given_options(session: Session, options: dict[str, Any]) -> dict[str, Any]:
+    """Return the options that are on the command line, even if with their default values."""
+    sources = {name: session.get_parameter_source(name) for name in options}
+    return {name: options[name] for name, source in sources.items() if source and source.name == "COMMANDLINE"}
+
+
+def _refuse_options(session: Session, options: dict[str, Any], reason: str) -> None:
+    for name in _given_options(session, options):
+        raise InputError(reason, path=f"--{name.replace('_', '-')}")
+
+
+def _require_root() -> None:
+    if os.geteuid():
+        raise PermissionDenied("this writes to /etc and starts a service: run it with sudo")
 
 
 def _host_name(typed: str) -> str:

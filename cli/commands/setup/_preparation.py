@@ -1,0 +1,131 @@
+"""Checks the machine of a single host, and installs the Debian packages that it lacks."""
+
+import os
+import subprocess
+import sys
+from collections.abc import Iterable, Iterator, Sequence
+from shutil import which
+
+import typer
+
+from .... import node
+from ....address import DEFAULT_PORT
+from ....errors import Unavailable, printable
+from ....host import Check, State
+from ..._session import Session
+from .._systemd import UNITS, has_systemd, is_active, run, systemctl
+from ..farmer._node_options import NodeOptions
+from ..farmer._node_run import as_root, is_behind_nat, node_address
+from ._server_files import SERVICE, unreachable_program
+from ._single_host_files import GATEWAY, HTTP_PORT, LOCAL_PORT
+
+_DEBIANS_CADDY = "caddy.service"
+_APT = ("apt-get", "--quiet", "--option", "DPkg::Lock::Timeout=600")  # a new machine may still be installing updates
+
+
+def find_public_address(typed: NodeOptions) -> str:
+    """Return the address at which the internet reaches this machine. Behind NAT, only DNS knows it."""
+    if typed.address:
+        return node.find_public_address(typed.address) or typed.address
+    if is_behind_nat(typed):
+        return node.find_public_address(f"check.{gateway_of(typed).domain}")
+    return node_address(typed)
+
+
+def gateway_of(typed: NodeOptions) -> node.GatewayOptions:
+    """Return the options of a single host's gateway."""
+    gateway = typed.gateway()
+    assert gateway is not None  # noqa: S101 - a single host always has a domain
+    return gateway
+
+
+def prepare_machine(session: Session, host: str, typed: NodeOptions, *, yes: bool) -> None:
+    """Refuse a machine with all that it lacks. If it lacks only packages, install them with the user's consent."""
+    session.note("Checking this machine…")
+    os.environ["PATH"] = f"{os.environ.get('PATH', os.defpath)}:/usr/sbin:/sbin"  # su without a dash leaves them out
+    failures = list(_check_machine(host, typed))
+    packages = node.find_missing_packages()
+    packages += [name for name in ("caddy", "openssl") if not which(name)]
+    if packages and (failures or not _may_install(session, packages, yes=yes)):
+        advice = "setup installs them if you agree, or with --yes" if which("apt-get") else "install them"
+        failures.append(Check("packages", State.wrong, f"packages are missing: {', '.join(packages)}", advice))
+    _refuse(failures)
+    if packages:
+        _install(session, packages)
+    if _has_unused_caddy():
+        systemctl("stop", _DEBIANS_CADDY)
+        systemctl("disable", _DEBIANS_CADDY)
+
+
+def examine_node(session: Session, options: node.Options) -> None:
+    """Refuse what ``node doctor`` finds wrong, and print its warnings."""
+    checks = list(node.examine(options.folder, as_root=as_root(), ssh_port=options.ssh_port))
+    checks += [check for check in node.examine_gateway(options.folder, options.gateway) if check.state is State.wrong]
+    _refuse(checks)
+    _refuse(node.check_containers_once(options.folder))
+    for check in checks:
+        if check.state is State.warning:
+            session.note(f"Warning: {check.sentence}; {check.next}")
+
+
+def _check_machine(host: str, typed: NodeOptions) -> Iterator[Check]:
+    gateway = gateway_of(typed)
+    yield from node.check_records([host, f"*.{gateway.domain}"], find_public_address(typed))
+    if has_systemd():
+        yield from _check_ports(gateway.listen, typed.ssh_port)
+    else:
+        yield Check("systemd", State.wrong, "it does not run systemd", "use a whole machine, and not a container")
+    if not (typed.data_dir / "workloads").exists():  # a disk that apps have filled must not prevent an upgrade
+        yield from node.check_size(typed.data_dir)
+    if program := unreachable_program():
+        advice = "install the package into /opt/workloadmanager"
+        yield Check("program", State.wrong, f"the service cannot reach {program}", advice)
+    yield from (check for check in node.problems(as_root=as_root()) if check.name != "programs")
+
+
+def _check_ports(listen: str, ssh_port: int) -> Iterator[Check]:
+    """Check the ports that no service of an earlier setup has."""
+    if not is_active(GATEWAY):
+        frees_port_80 = _has_unused_caddy() and is_active(_DEBIANS_CADDY)
+        yield from node.check_free_ports(listen, [443] if frees_port_80 else [80, 443])
+    if not is_active(SERVICE):
+        yield from node.check_free_ports("", [HTTP_PORT, DEFAULT_PORT, LOCAL_PORT])
+    yield from node.check_ssh_port(ssh_port)
+    yield from node.check_ufw(ssh_port)
+
+
+def _has_unused_caddy() -> bool:
+    """Return whether Debian's own service of Caddy is there, with nothing but the page that it comes with."""
+    if not which("dpkg") or run("systemctl", "is-enabled", "--quiet", _DEBIANS_CADDY).returncode:
+        return False
+    if any(UNITS.glob(f"{_DEBIANS_CADDY}*")):  # somebody has changed the service
+        return False
+    changes = run("dpkg", "--verify", "caddy")
+    return changes.returncode == 0 and "/etc/caddy/Caddyfile" not in changes.stdout
+
+
+def _may_install(session: Session, packages: Sequence[str], *, yes: bool) -> bool:
+    if not which("apt-get"):
+        return False
+    if yes:
+        return True
+    return session.can_ask and typer.confirm(f"Install {', '.join(packages)} with apt-get?", default=True, err=True)
+
+
+def _install(session: Session, packages: Sequence[str]) -> None:
+    session.note(f"Installing {', '.join(packages)}…")
+    variables = os.environ | {"DEBIAN_FRONTEND": "noninteractive"}
+    for arguments in (["update"], ["install", "--yes", "--no-install-recommends", *packages]):
+        if subprocess.call([*_APT, *arguments], env=variables, stdout=sys.stderr):  # noqa: S603
+            raise Unavailable(f"apt-get {arguments[0]} failed: correct what it says above, and run this command again")
+
+
+def _refuse(checks: Iterable[Check]) -> None:
+    failures = [check for check in checks if check.state is State.wrong]
+    if not failures:
+        return
+    error = Unavailable("this machine cannot be a grid yet")
+    for check in failures:
+        error.add_note(printable(f"- {check.sentence}: {check.next}"))
+    error.add_note("Next: correct that, and run this command again.")
+    raise error

@@ -1,0 +1,205 @@
+"""The files of a single host: its server is behind the gateway's Caddy, and uses a copy of Caddy's certificate."""
+
+import os
+from dataclasses import fields, replace
+from importlib.metadata import version
+from pathlib import Path
+from shlex import quote
+from typing import Any
+
+import msgspec
+import tomlkit
+
+from ....errors import Conflict, InputError
+from ....node import CaddyService
+from .._systemd import UNITS, authority_variables, format_command, format_environment, quote_value
+from ..farmer._node_options import NodeOptions
+from ..farmer._node_unit import NAME as NODE
+from ._server_files import CONFIGURATION, SERVICE, SINGLE_HOST, Installation
+
+GATEWAY = "workloadmanager-gateway.service"
+CERTIFICATE_TIMER = "workloadmanager-certificate.timer"
+COPY_CERTIFICATE = CONFIGURATION.with_name("copy-certificate")
+TLS_GROUP = "workloadmanager-tls"
+HTTP_PORT = 8900
+LOCAL_PORT = 8902
+LOCAL_SERVER = f"tcp://127.0.0.1:{LOCAL_PORT}"
+"""The node connects here, so it needs neither DNS nor a certificate."""
+
+_OVERCOMMIT = 4  # on one's own server, a limit is a cap and not a reservation
+_CERTIFICATE = CONFIGURATION.with_name("tls.pem")
+_REPLACED = "# workloadmanager setup replaces this file."
+_SITE = """# workloadmanager setup replaces this file.
+{host} {{
+\treverse_proxy 127.0.0.1:{port}
+}}
+"""
+_OF_SERVICE = f"""\
+# The server reads its certificate through this group, and reloads it after a renewal.
+SupplementaryGroups={TLS_GROUP}
+# If memory runs out, the kernel ends other processes first.
+OOMScoreAdjust=-900
+
+[Unit]
+# Never give up restarting it.
+StartLimitIntervalSec=0
+"""
+_GATEWAY_UNIT = """# workloadmanager setup replaces this file. Make your own changes with systemctl edit.
+
+[Unit]
+Description=Workload manager gateway: Caddy, for the dashboard and for apps
+After=network-online.target
+Wants=network-online.target
+RequiresMountsFor={mount}
+StartLimitIntervalSec=0
+
+[Service]
+Type=exec
+WorkingDirectory={home}
+{environment}\
+ExecStart=:{command}
+Restart=always
+RestartSec=2
+OOMScoreAdjust=-900
+
+[Install]
+WantedBy=multi-user.target
+"""
+_CERTIFICATE_UNIT = f"""{_REPLACED}
+
+[Unit]
+Description=Copy of Caddy's certificate for the workload manager
+
+[Service]
+Type=oneshot
+ExecStart={COPY_CERTIFICATE}
+"""
+_CERTIFICATE_TIMER_UNIT = f"""{_REPLACED}
+
+[Unit]
+Description=Copy of Caddy's certificate for the workload manager, every hour
+
+[Timer]
+OnBootSec=2min
+OnCalendar=hourly
+
+[Install]
+WantedBy=timers.target
+"""
+_COPY_SCRIPT = """#!/bin/sh -e
+# workloadmanager setup replaces this file.
+# It copies the dashboard's certificate and key from Caddy to the server, which reloads them by itself.
+
+certificate=$(ls -t {home}/certificates/*/{host}/{host}.crt | head -n 1)
+copy=$(mktemp {target}.XXXXXX)
+trap 'rm -f "$copy"' EXIT
+
+# Read as Caddy's user, so that root follows none of its links.
+setpriv --reuid={uid} --regid={uid} --clear-groups \\
+    head --quiet --bytes=64K "$certificate" "${{certificate%.crt}}.key" > "$copy"
+
+# Caddy writes the two files one after the other, so they may not match yet.
+public_key=$(openssl x509 -in "$copy" -noout -pubkey)
+test "$public_key" = "$(openssl pkey -in "$copy" -pubout)"
+openssl x509 -in "$copy" -noout -checkend 0 > /dev/null
+
+if ! cmp --quiet "$copy" {target}; then
+    chgrp {group} "$copy"
+    chmod 640 "$copy"
+    sync "$copy"
+    mv "$copy" {target}
+fi
+"""
+
+
+class Choices(msgspec.Struct, forbid_unknown_fields=True):
+    """What `SINGLE_HOST` remembers for the next setup."""
+
+    version: str = ""  # of the package, at the last setup
+    node: dict[str, Any] = {}  # the options of the node that were given, by their names in `NodeOptions`
+    environment: dict[str, str] = {}  # names a private certificate authority
+
+
+class SingleHost(Installation):
+    """The files of a whole grid on this machine, with what an earlier setup wrote.
+
+    Raises:
+        Conflict: the machine has a server that is not behind Caddy.
+    """
+
+    def __init__(self, host: str) -> None:
+        super().__init__(host, Path("/"))
+        if LOCAL_SERVER not in self._options.get("serve", {}).get("listen", ()):
+            error = Conflict(f"{CONFIGURATION} is not that of a single host, as it does not listen at {LOCAL_SERVER}")
+            error.add_note("Move it away, and run this command again. The store and the secrets stay.")
+            error.add_note(f"Next: sudo systemctl stop {SERVICE} && sudo mv {CONFIGURATION} {CONFIGURATION}.before")
+            raise error
+        self._choices = _read_choices()
+        self._choices.environment |= authority_variables()
+        os.environ.update(self._choices.environment)
+
+    @property
+    def secret(self) -> str:
+        """The secret of the operator."""
+        return str(self._secrets["operator"])
+
+    @property
+    def is_upgrade(self) -> bool:
+        """Whether another version of the package has made the last setup."""
+        return self._choices.version not in ("", version("workloadmanager"))
+
+    def choose_node_options(self, given: dict[str, Any]) -> NodeOptions:
+        """Return the options of the node: those that are given now, those of earlier setups, and the defaults."""
+        self._choices.node |= given
+        options = replace(NodeOptions(overcommit=_OVERCOMMIT), **self._choices.node)
+        folder = Path(options.data_dir).absolute()
+        self._choices.node["data_dir"] = str(folder)
+        return replace(options, data_dir=folder, gateway_domain=options.gateway_domain.strip() or self.host)
+
+    def write_gateway(self, caddy: CaddyService) -> list[Path]:
+        """Write all that Caddy needs to get the dashboard's certificate, and return the files."""
+        self._choices.version = version("workloadmanager")
+        choices = f"{_REPLACED} It has the options of {NODE}.\n{tomlkit.dumps(msgspec.to_builtins(self._choices))}"
+        unit = _GATEWAY_UNIT.format(
+            mount=quote_value(str(caddy.folder)),
+            home=str(caddy.home).replace("%", "%%"),
+            environment=format_environment(caddy.environment),
+            command=format_command(caddy.command),
+        )
+        script = _COPY_SCRIPT.format(
+            home=quote(str(caddy.home)), host=self.host, uid=caddy.uid, target=_CERTIFICATE, group=TLS_GROUP
+        )
+        files = {
+            SINGLE_HOST: (choices, 0o644),
+            COPY_CERTIFICATE: (script, 0o755),
+            UNITS / GATEWAY: (unit, 0o644),
+            UNITS / CERTIFICATE_TIMER: (_CERTIFICATE_TIMER_UNIT, 0o644),
+            (UNITS / CERTIFICATE_TIMER).with_suffix(".service"): (_CERTIFICATE_UNIT, 0o644),
+            caddy.folder / "sites/dashboard.caddy": (_SITE.format(host=self.host, port=HTTP_PORT), 0o644),
+            caddy.unit_file: (f"{GATEWAY}\n", 0o644),
+        }
+        return self._write_files(files)
+
+    def _first_options(self) -> Any:  # noqa: ANN401 - tables of any depth
+        options = super()._first_options()
+        options["serve"]["listen"].append(LOCAL_SERVER)
+        options["serve"]["http"] = [f"127.0.0.1:{HTTP_PORT}"]
+        options["serve"]["tls_certificate"] = _CERTIFICATE.name
+        options["web"]["proxies"] = ["127.0.0.1"]
+        options["settings"] = {"newcomers": False}
+        return options
+
+    def _service_settings(self) -> str:
+        return _OF_SERVICE
+
+
+def _read_choices() -> Choices:
+    if not SINGLE_HOST.exists():
+        return Choices()
+    try:
+        choices = msgspec.toml.decode(SINGLE_HOST.read_bytes(), type=Choices)
+    except ValueError as error:
+        raise InputError(f"{SINGLE_HOST} is damaged: {error}; correct it, or remove it and give all options") from error
+    known = {field.name for field in fields(NodeOptions)}  # a later version may have written more
+    choices.node = {name: value for name, value in choices.node.items() if name in known}
+    return choices

@@ -1,0 +1,158 @@
+"""``setup --single-host`` makes a rented server a whole grid. ``make machine`` does the same with a real systemd."""
+
+import json
+import re
+import shutil
+import ssl
+from contextlib import closing
+from pathlib import Path
+from tempfile import TemporaryDirectory
+from types import SimpleNamespace
+
+import pytest
+from support.machines.hosts import FAR, HOME, Internet
+from support.machines.joining import NewMachine, RentedServer
+from support.machines.public import Authority, HomeRouter, NameServer
+from support.machines.terminals import Terminal
+from support.waiting import until
+
+pytestmark = pytest.mark.node
+
+HOST = "grid.example"
+URL = f"https://{HOST}"
+ETC = "/etc/workloadmanager"
+
+
+@pytest.fixture
+def around(podman):  # noqa: ARG001 - it has to be there
+    """An internet with DNS, a certificate authority and the laptop of alice."""
+    with TemporaryDirectory(prefix="grid-") as folder, closing(Internet(Path(folder))) as internet:
+        Path(folder).chmod(0o711)  # users of containers have to pass through
+        dns = NameServer(internet).records
+        authority = Authority(internet)
+        alice = Terminal(internet, 200, FAR)
+        alice.environment |= dict.fromkeys(("SSL_CERT_FILE", "CURL_CA_BUNDLE"), str(authority.bundle))
+        yield SimpleNamespace(internet=internet, dns=dns, authority=authority, alice=alice)
+
+
+@pytest.fixture
+def server(around):
+    server = RentedServer(around.internet, 2)
+    around.dns.update(dict.fromkeys((HOST, f"*.{HOST}"), server.address))
+    return server
+
+
+def set_up(around, server, *options, status=0):
+    """Run the whole command of the first time. Later runs need neither its options nor its variable."""
+    node = ("--acme", around.authority.url, "--data-dir", server.folder, "--image-space", "1GiB")
+    first = ("--single-host", "--owner", "alice", *node, *options)
+    return server.set_up(HOST, *first, status=status, SSL_CERT_FILE=str(around.authority.bundle))
+
+
+def link_in(printed):
+    return re.search(f"{URL}/login#invitation=[^']+", printed)[0]
+
+
+def list_nodes(alice):
+    return json.loads(alice.type("node", "find", "--json"))["nodes"]
+
+
+def certificate_at_port_8901(around, server):
+    with around.alice.network():
+        return ssl.get_server_certificate((server.address, 8901))
+
+
+def test_all_that_a_machine_lacks_is_named_at_once_and_nothing_is_changed(around, server):
+    server.serve("another web server")
+    server.uninstall("wg")
+    server.mount_disk(server.folder, "4G")
+    around.dns.clear()
+    around.dns.update({HOST: f"{FAR}.77", f"{HOST}/AAAA": "2001:db8:b::77"})
+    printed = set_up(around, server, "--yes", "--ssh-port", "80", status=1)
+    assert f"{HOST} leads to {FAR}.77, and not to this machine: change its A record to {server.address}" in printed
+    assert f"remove the AAAA record of {HOST}" in printed
+    assert f"add an A record for *.{HOST} with {server.address}" in printed
+    assert "another program has TCP port 80" in printed
+    assert "name a free port with --ssh-port" in printed
+    assert "only 3 GiB of disk are free" in printed
+    assert "packages are missing: wireguard-tools" in printed
+    assert (server.path(ETC).exists(), list(server.units.iterdir()), server.apt_calls()) == (False, [], [])
+
+
+def test_the_first_setup_needs_an_owner_with_a_valid_name(server):
+    assert "--owner: is needed" in server.set_up(HOST, "--single-host", status=1)
+    assert "--owner: a name has 1 to 40" in server.set_up(HOST, "--single-host", "--owner", "a" * 41, status=1)
+
+
+def test_the_server_of_a_public_grid_is_not_taken_over(around, server):
+    server.path(ETC).mkdir()
+    configuration = server.path(f"{ETC}/serve.toml")
+    configuration.write_text(text := f'[serve]\nhttp = ["127.0.0.1:8900"]\n[web]\nurl = "{URL}"\n')
+    assert "is not that of a single host" in set_up(around, server, status=1)
+    assert configuration.read_text() == text
+
+
+def test_one_command_makes_a_private_grid_and_a_second_run_keeps_what_is_there(around, server):
+    alice = around.alice
+    server.uninstall("wg")
+    assert "or with --yes" in set_up(around, server, status=1)
+    printed = set_up(around, server, "--yes", "--title", "Choir", "--ssh-port", "2200")
+    assert server.apt_calls()[-1].endswith(" wireguard-tools")
+    assert "does not answer" not in printed
+    assert "Choir" in alice.fetch(URL, "--location")
+    assert "invit" in alice.type("user", "add", "mallory", "--no-passphrase", "--connect", URL, status=1)
+    alice.type("login", link_in(printed), "--no-passphrase")
+    alice.type("user", "edit", "alice", "--name", "alicia")
+    (before,) = list_nodes(alice)
+    assert (before["farm"], before["approved"], before["gateway"]) == ("home", True, HOST)
+
+    caddy = server.caddy()
+    configuration = server.path(f"{ETC}/serve.toml")
+    configuration.write_text(edited := f"# Mine.\n{configuration.read_text()}")
+    again = json.loads(server.set_up(HOST, "--overcommit", "1", "--json"))
+    assert (again["owner"], again["invitation"], again["problem"]) == ("alicia", "", "")
+    assert (server.caddy(), configuration.read_text(), around.authority.issued) == (caddy, edited, 1)
+    assert "--ssh-port=2200" in (server.units / "workloadmanager-node.service").read_text()
+    (after,) = list_nodes(alice)
+    assert after["node_id"] == before["node_id"]
+    assert after["total"]["memory"] < before["total"]["memory"]
+    assert len(server.backups()) == 1
+
+    choices = server.path(f"{ETC}/single-host.toml")
+    choices.write_text(re.sub('version = ".*"', 'version = "0.1.0"', choices.read_text()))
+    assert "its owner is still alicia" in set_up(around, server)
+    assert len(server.backups()) == 2
+
+
+def test_caddy_is_a_service_whose_new_certificate_reaches_port_8901_where_a_second_machine_joins(around, server):
+    alice = around.alice
+    alice.type("login", link_in(set_up(around, server)), "--no-passphrase")
+    before = certificate_at_port_8901(around, server)
+    certificates = server.folder / "gateway/caddy/certificates"
+    shutil.rmtree(certificates)
+    server.kill_caddy()
+    until(lambda: any(certificates.glob(f"*/{HOST}/{HOST}.json")), "a new certificate")
+    server.run("systemctl", "is-active", "--quiet", "workloadmanager-gateway")
+    server.run("systemctl", "start", "workloadmanager-certificate")
+    until(lambda: certificate_at_port_8901(around, server) != before, "the reload of the certificate")
+
+    second = NewMachine(HomeRouter(around.internet, 100), 3, network=HOME)
+    second.environment["SSL_CERT_FILE"] = str(around.authority.bundle)
+    status, printed = second.join(URL, json.loads(alice.type("farm", "token", "home", "--json"))["token"])
+    assert status == 0, printed
+    assert [node["farm"] for node in list_nodes(alice)] == ["home", "home"]
+
+
+def test_behind_a_firewall_with_nat_it_fails_until_the_ports_are_open_and_then_uses_the_public_address(around):
+    router = HomeRouter(around.internet, 100)
+    router.run("nft", "flush chain ip home in; flush chain ip home through")
+    server = RentedServer(router, 2, network=HOME)
+    around.dns.update(dict.fromkeys((HOST, f"*.{HOST}"), router.address))
+    printed = set_up(around, server, status=1)
+    assert "The certificate authority says" in printed
+    assert "open TCP 80 and 443" in printed
+
+    forward = f"type nat hook prerouting priority dstnat; iifname eth0 dnat to {server.address};"
+    router.run("nft", f"table ip forwarding {{ chain all {{ {forward} }}; }}")
+    around.alice.type("login", link_in(set_up(around, server)), "--no-passphrase")
+    assert f"--address={router.address}" in (server.units / "workloadmanager-node.service").read_text()
