@@ -1,4 +1,4 @@
-"""The README is tried with a real node."""
+"""The first steps are tried with a real node."""
 
 from support.machines.node_grids import grid, podman
 

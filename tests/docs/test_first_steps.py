@@ -1,4 +1,4 @@
-"""The first steps of the README, typed in two terminals: with a real node, and with a simulated one."""
+"""The first steps of the manual, typed in two terminals: with a real node, and with a simulated one."""
 
 import json
 import os
@@ -14,7 +14,7 @@ from support.machines.node_grids import application
 from .pages import REPOSITORY, Block, blocks
 from .terminal import commands_of, variables
 
-HEADING = "## A first container"
+PAGE = REPOSITORY / "docs/first-container.md"
 ROOT = 'sudo "$(which workloadmanager)"'
 STAYS = "workloadmanager node run"
 """The command that goes on in the first terminal."""
@@ -22,8 +22,8 @@ STAYS = "workloadmanager node run"
 
 @pytest.fixture
 def steps():
-    """The commands below the heading, with what they print; root types them without sudo."""
-    text = (REPOSITORY / "README.md").read_text(encoding="utf-8").partition(HEADING)[2]
+    """The commands of the page, with what they print; root types them without sudo."""
+    text = PAGE.read_text(encoding="utf-8")
     (shown,) = re.findall(r"```console\n(\$ workloadmanager user add.*?)```", text, re.DOTALL)
     return list(commands_of(Block("console", shown.replace(ROOT, "workloadmanager"), 0, "", "")))
 
@@ -34,12 +34,12 @@ def start(*words, **options):
 
 
 class Terminal:
-    """Types commands in a folder with the files of the README, perhaps on another computer."""
+    """Types commands in a folder with the files of the page, perhaps on another computer."""
 
     def __init__(self, folder, computer=None):
         self._folder, self._start = folder, computer.start if computer else start
         self._environment = computer.environment if computer else {**os.environ, **variables(folder)}
-        for block in blocks(REPOSITORY / "README.md", "yaml"):
+        for block in blocks(PAGE, "yaml"):
             (folder / block.file).write_text(block.text, encoding="utf-8")
 
     def type(self, command):
@@ -71,7 +71,7 @@ def test_the_python_of_the_readme_ends_with_a_workload_that_its_node_gets(capsys
 
 
 @pytest.mark.node
-def test_each_command_prints_what_the_readme_shows_until_the_page_answers(grid, steps):
+def test_each_command_prints_what_the_manual_shows_until_the_page_answers(grid, steps):
     """It also names the next command. In the end, nginx from the registry answers through the customer's tunnel."""
     for step, following in pairwise(steps):
         assert following.text.startswith(step.shown.splitlines()[-1].removeprefix("Next: "))

@@ -12,7 +12,7 @@ from support.machines import applications
 from support.machines.hosts import FAR, Host
 from support.machines.images import busybox
 from support.machines.public import DOMAIN
-from support.machines.repositories import LOGIN, RestServer
+from support.machines.repositories import LOGIN, RestServer, install_restic
 
 pytestmark = [pytest.mark.node, pytest.mark.long]
 
@@ -103,7 +103,7 @@ def test_a_stranger_can_neither_join_nor_list_anything(around):
     assert "invit" in stranger.type("user", "add", "mallory", "--no-passphrase", "--connect", URL, status=1)
     for noun in ("user", "farm", "node", "reservation"):
         assert "log" in stranger.type(noun, "list", "--connect", URL, status=1)
-        assert around.visitor.status(f"{URL}/api/v1/{noun}s", "--max-time", "60") == 401
+        assert around.visitor.status(f"{URL}/api/v2/{noun}s", "--max-time", "60") == 401
     assert not re.search("alice|choir", around.visitor.fetch(URL, "--location", "--max-time", "60"))
 
 
@@ -171,6 +171,7 @@ def test_on_a_new_machine_her_key_and_her_backup_bring_back_the_rows_and_the_cod
     around.replace_machine()
     shutil.rmtree(alice.home / "choir")
     alice.run("podman", "rmi", "--all", "--force")
+    install_restic(alice)
     alice.type("login", set_up(around), "--key", "alice")
     print(alice.type("restore", "choir", "--from", repository, *SIGNED))
     wait_for_grid(around)
