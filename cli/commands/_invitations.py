@@ -14,7 +14,7 @@ from ...signing import Key
 from ...words import date
 from .._command import naming_option
 from .._session import LOCAL, Session
-from .operator import _setup_files
+from .setup import _server_files
 
 
 def invite_user(session: Session, name: str, farm: str, url: str) -> None:
@@ -50,7 +50,7 @@ def _use_local_server(session: Session) -> None:
         return
     if session.grid.get("role") == "operator":
         return
-    configuration = _setup_files.CONFIGURATION
+    configuration = _server_files.CONFIGURATION
     if os.access(configuration, os.W_OK):
         session.obj["config"] = str(configuration)
     else:

@@ -18,7 +18,7 @@ from ..system._process import run
 from ._machine import UFW_FORWARDING, nearest_existing
 
 MIN_MEMORY = 1.5  # GiB that the kernel reports; a machine that is sold with 2 GiB has a little less than that
-MIN_DISK = 15  # GiB
+MIN_DISK = 15  # GiB, for images and one built service with a volume and backups
 
 
 def find_public_address(name: str) -> str:

@@ -15,7 +15,7 @@ def configured(cli, grid, monkeypatch):
     assert cli("farm", "edit", "green", "--accept", "farmer").status == 0
     monkeypatch.delenv("WORKLOADMANAGER_STORE")
     (grid / "serve.toml").write_text('store = "store"\n[web]\nurl = "http://127.0.0.1"\n')
-    monkeypatch.setattr("workloadmanager.cli.commands.operator._setup_files.CONFIGURATION", grid / "serve.toml")
+    monkeypatch.setattr("workloadmanager.cli.commands.setup._server_files.CONFIGURATION", grid / "serve.toml")
 
 
 @pytest.fixture

@@ -100,7 +100,9 @@ def test_one_command_makes_a_private_grid_and_a_second_run_keeps_what_is_there(a
     assert server.apt_calls()[-1].endswith(" wireguard-tools")
     assert "does not answer" not in printed
     assert "Choir" in alice.fetch(URL, "--location")
-    assert "invit" in alice.type("user", "add", "mallory", "--no-passphrase", "--connect", URL, status=1)
+    assert "only the operator adds users" in alice.type(
+        "user", "add", "mallory", "--no-passphrase", "--connect", URL, status=1
+    )
     alice.type("login", link_in(printed), "--no-passphrase")
     alice.type("user", "edit", "alice", "--name", "alicia")
     (before,) = list_nodes(alice)
@@ -153,6 +155,6 @@ def test_behind_a_firewall_with_nat_it_fails_until_the_ports_are_open_and_then_u
     assert "open TCP 80 and 443" in printed
 
     forward = f"type nat hook prerouting priority dstnat; iifname eth0 dnat to {server.address};"
-    router.run("nft", f"table ip forwarding {{ chain all {{ {forward} }}; }}")
+    router.run("nft", f"table ip forwarding {{ chain inward {{ {forward} }}; }}")
     around.alice.type("login", link_in(set_up(around, server)), "--no-passphrase")
     assert f"--address={router.address}" in (server.units / "workloadmanager-node.service").read_text()

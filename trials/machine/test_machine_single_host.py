@@ -100,7 +100,9 @@ def test_an_edit_goes_live_and_backups_fit_beside_the_three_services(around, ali
 
 def test_a_stranger_can_neither_join_nor_list_anything(around):
     stranger = around.operator
-    assert "invit" in stranger.type("user", "add", "mallory", "--no-passphrase", "--connect", URL, status=1)
+    assert "only the operator adds users" in stranger.type(
+        "user", "add", "mallory", "--no-passphrase", "--connect", URL, status=1
+    )
     for noun in ("user", "farm", "node", "reservation"):
         assert "log" in stranger.type(noun, "list", "--connect", URL, status=1)
         assert around.visitor.status(f"{URL}/api/v2/{noun}s", "--max-time", "60") == 401

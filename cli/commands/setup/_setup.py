@@ -69,7 +69,8 @@ def setup(
 ) -> None:
     """With --single-host, it checks the machine, starts server, gateway and node, and prints your invitation.
 
-    DNS has to lead HOST and *.HOST here. The options of `node join` apply, with --overcommit 4 by default.
+    DNS has to lead HOST and *.HOST here. The options of `node join` apply, but the defaults are --overcommit 4 and
+    --root-size 1GiB.
 
     Without --single-host, it starts only a server and its nightly backup. Get a certificate for that first, with
     `certbot certonly --standalone -d HOST`.

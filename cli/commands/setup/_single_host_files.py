@@ -26,7 +26,8 @@ LOCAL_PORT = 8902
 LOCAL_SERVER = f"tcp://127.0.0.1:{LOCAL_PORT}"
 """The node connects here, so it needs neither DNS nor a certificate."""
 
-_OVERCOMMIT = 4  # on one's own server, a limit is a cap and not a reservation
+# On one's own server, a limit is a cap and not a reservation. Small roots leave the disk to volumes.
+_NODE_DEFAULTS = NodeOptions(overcommit=4, root_size="1GiB")
 _CERTIFICATE = CONFIGURATION.with_name("tls.pem")
 _REPLACED = "# workloadmanager setup replaces this file."
 _SITE = """# workloadmanager setup replaces this file.
@@ -151,7 +152,7 @@ class SingleHost(Installation):
     def choose_node_options(self, given: dict[str, Any]) -> NodeOptions:
         """Return the options of the node: those that are given now, those of earlier setups, and the defaults."""
         self._choices.node |= given
-        options = replace(NodeOptions(overcommit=_OVERCOMMIT), **self._choices.node)
+        options = replace(_NODE_DEFAULTS, **self._choices.node)
         folder = Path(options.data_dir).absolute()
         self._choices.node["data_dir"] = str(folder)
         return replace(options, data_dir=folder, gateway_domain=options.gateway_domain.strip() or self.host)
