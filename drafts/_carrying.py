@@ -96,11 +96,11 @@ def _choose_record(service: Service, new: Entry, versions: list[Entry]) -> Build
         if old.orders() == new.orders():
             return BuildRecord.read(old.digests)
     latest = versions[0] if versions else Entry({}, {})
-    folders = tuple(service.code_folders)
+    record = BuildRecord.read(latest.digests)
     image = new.fields["flist"]
     if service.build and read_fingerprint(image) and image != latest.fields.get("flist"):
-        return BuildRecord(folders, tuple(service.build.variables), omits_secrets=True)
-    return BuildRecord.read(latest.digests)._replace(code_folders=folders)
+        record = BuildRecord(variables=tuple(service.build.variables), omits_secrets=True)
+    return record._replace(code_folders=tuple(service.code_folders), fixed_code=tuple(service.fixed_code))
 
 
 def _ran_without_its_hostname(old: Entry, options: Fields) -> bool:

@@ -102,8 +102,10 @@ def read_deployed(version: Version) -> Deployed:
         for name, container in services.items()
     }
     memory = {name: container.fields["capacity"]["memory"] for name, container in services.items()}
-    code_folders = {name: BuildRecord.read(container.digests).code_folders for name, container in services.items()}
-    return Deployed(volumes=volumes, files=files, memory=memory, code_folders=code_folders)
+    records = {name: BuildRecord.read(container.digests) for name, container in services.items()}
+    code_folders = {name: record.code_folders for name, record in records.items()}
+    fixed_code = {name: record.fixed_code for name, record in records.items()}
+    return Deployed(volumes=volumes, files=files, memory=memory, code_folders=code_folders, fixed_code=fixed_code)
 
 
 class _Service(NamedTuple):

@@ -4,7 +4,6 @@ import hashlib
 import json
 import os
 import posixpath
-import re
 import shutil
 import stat
 from collections.abc import Collection, Iterable, Iterator
@@ -16,55 +15,13 @@ from typing import NamedTuple
 from ...errors import InputError, Unavailable
 from ...schema import brief
 from ..compose import Build
-from ._dockerfile import Dockerfile
+from ._dockerfile import DOCKERFILES, Dockerfile
+from ._ignore_file import IGNORE_FILES, IgnoreFile
 from ._key_files import is_key_file
 from ._names import FINGERPRINT_DIGITS
 
-_DOCKERFILES = ("Dockerfile", "dockerfile", "Containerfile")
-_PATTERN_PIECE = re.compile(r"\*\*/?|\[[^\]]+\]|\\?.")
-_WILDCARDS = {"**/": "(?:.*/)?", "**": "(?:.*/)?", "*": "[^/]*", "?": "[^/]"}
 _GIT = ".git"
 _MODE_BITS = 0o755  # the others depend on the umask of a clone
-
-
-class _Rule(NamedTuple):
-    pattern: re.Pattern[str]  # matches a path, and all below it
-    is_exception: bool
-    text: str
-
-
-class _IgnoreFile:
-    """A ``.dockerignore``. Unlike in git, patterns begin at the top, and exceptions reach into ignored folders."""
-
-    def __init__(self, path: Path) -> None:
-        lines = os.fsdecode(path.read_bytes()).removeprefix("\ufeff").splitlines()
-        self._rules = [_read_rule(line.strip(), path) for line in lines if line.strip() and not line.startswith("#")]
-        self.has_exceptions = any(rule.is_exception for rule in self._rules)
-
-    def ignores(self, name: str) -> bool:
-        last = next((rule for rule in reversed(self._rules) if rule.pattern.fullmatch(name)), None)
-        return last is not None and not last.is_exception
-
-    def asks_for(self, name: str) -> bool:
-        """Return whether an exception has the very name of a file."""
-        return any(rule.is_exception and rule.text == name for rule in self._rules)
-
-
-def _read_rule(line: str, file: Path) -> _Rule:
-    pattern = posixpath.normpath(line.removeprefix("!").strip()).lstrip("/")
-    if pattern.endswith("**") or re.fullmatch(r"\*\*[^/*?\[\\][^*?\[\\]*", pattern):
-        pattern = "**/*".join(pattern.rsplit("**", 1))  # as in dist/** and **.log, it is also a part of a name
-    expression = "".join(map(_translate, _PATTERN_PIECE.findall(pattern)))
-    try:
-        return _Rule(re.compile(f"{expression}(?:/.*)?", re.DOTALL), line.startswith("!"), pattern)
-    except re.error as error:
-        raise InputError(f'"{brief(line)}" in {file.name} is not a valid pattern') from error
-
-
-def _translate(piece: str) -> str:
-    if piece.startswith("["):
-        return piece
-    return _WILDCARDS.get(piece) or re.escape(piece[-1])
 
 
 class Snapshot(NamedTuple):
@@ -97,8 +54,8 @@ class Context:
             self.dockerfile = self._find_dockerfile()
             self.instructions = Dockerfile(self.dockerfile.read_bytes())
             beside = Path(f"{self.dockerfile}.dockerignore")
-            self._settings = [beside, self.folder / ".dockerignore", self.folder / ".containerignore"]
-            self._ignore_files = [_IgnoreFile(path) for path in self._settings if path.is_file()]
+            self._settings = [beside, *(self.folder / name for name in IGNORE_FILES)]
+            self._ignore_files = [IgnoreFile(path.name, path.read_bytes()) for path in self._settings if path.is_file()]
         except InputError as error:
             raise build.part.error(error.message) from error
         except (OSError, RuntimeError) as error:  # also links that make a loop
@@ -111,7 +68,7 @@ class Context:
         return path
 
     def _find_dockerfile(self) -> Path:
-        names = [self.build.dockerfile] if self.build.dockerfile else _DOCKERFILES
+        names = [self.build.dockerfile] if self.build.dockerfile else DOCKERFILES
         for name in names:
             if (path := self._resolve(self.folder, name)).is_file():
                 return path

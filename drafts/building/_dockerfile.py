@@ -4,21 +4,31 @@ import posixpath
 import re
 from collections.abc import Iterator
 from fnmatch import fnmatchcase
+from itertools import product
 from typing import NamedTuple
 
+DOCKERFILES = ("Dockerfile", "dockerfile", "Containerfile")
+
+_WORD = re.compile(r'"[^"]+"|[^\s\[\]",]+')
 _MAX_INSTRUCTIONS = 1000
+_MAX_COPIES = 16  # of one path in a stage
 
 
 class Stage(NamedTuple):
     """The paths of one stage. They can contain variables."""
 
     workdir: str = "/"
-    code: tuple[str, ...] = ()  # the folders to which it copies the whole context
+    code: tuple[str, ...] = ()  # where it has the whole context, or the part that was asked for
     destinations: tuple[str, ...] = ()  # of all its copies
 
     def has_code_at(self, folder: str) -> bool:
         """Return whether it has the code in a folder. A path with a variable, as ``$APP_HOME``, counts as that one."""
         return any(path == folder or "$" in path for path in self.code)
+
+    def has_part_at(self, target: str) -> bool:
+        """Return whether it has a part of the code at a path. In ``$APP_HOME/src``, only the end has to match."""
+        endings = tuple(re.sub(r"^.*\$[^/]*", "", path) for path in self.code if "$" in path)
+        return target in self.code or any(ending and target.endswith(ending) for ending in endings)
 
 
 class Dockerfile:
@@ -29,8 +39,8 @@ class Dockerfile:
         text = re.sub(r"(?m)^[ \t]*#.*\n", "", text)
         self._lines = re.sub(r"\\\r?\n", " ", text).splitlines()[:_MAX_INSTRUCTIONS]
 
-    def read_stage(self, target: str) -> Stage:
-        """Return the stage ``target``, or else the last one."""
+    def read_stage(self, target: str, part: str = ".", *, is_file: bool = False) -> Stage:
+        """Return the stage ``target``, or else the last one, with the paths at which it has a part of the context."""
         stages = {"": Stage()}
         name = ""
         for verb, flags, words in self._read_instructions():
@@ -42,10 +52,12 @@ class Dockerfile:
                 stages[name] = stage._replace(workdir=_join(stage.workdir, words[0]))
             elif verb in ("COPY", "ADD"):
                 destination = _join(stage.workdir, words[-1])
-                code = stages.get(flags["--from"].lower(), Stage()).code if "--from" in flags else (".",)
-                if any(posixpath.normpath(source) in code for source in words[:-1]):
-                    stage = stage._replace(code=(*stage.code, destination))
-                stages[name] = stage._replace(destinations=(*stage.destinations, destination))
+                code = stages.get(flags["--from"].lower(), Stage()).code if "--from" in flags else (part,)
+                copies = list(stage.code)
+                for path, source in product(code, words[:-1]):
+                    copies += _follow_copy(path, source, destination, is_file=is_file)
+                code = tuple(dict.fromkeys(copies))[:_MAX_COPIES]
+                stages[name] = Stage(stage.workdir, code, (*stage.destinations, destination))
         return stages.get(target.lower() or name, Stage())
 
     @property
@@ -83,10 +95,26 @@ class Dockerfile:
     def _read_instructions(self) -> Iterator[tuple[str, dict[str, str], list[str]]]:
         """Yield the verb, the flags and the other words of each instruction that has such words."""
         for line in self._lines:
-            verb, *rest = re.findall(r'[^\s\[\]",]+', line) or [""]
+            verb, *rest = [word.strip('"') for word in _WORD.findall(line)] or [""]
             flags = dict(word.split("=", 1) for word in rest if word.startswith("--") and "=" in word)
             if words := [word for word in rest if not word.startswith("--")]:
                 yield verb.upper(), flags, words
+
+
+def _follow_copy(path: str, source: str, destination: str, *, is_file: bool) -> list[str]:
+    """Return where ``COPY source destination`` can put a path; nothing if it does not copy all of it."""
+    names = _split(path)
+    patterns = _split(source)
+    if len(patterns) > len(names) or not all(map(fnmatchcase, names, patterns)):
+        return []
+    below = names[len(patterns) :]
+    if is_file and not below:  # the destination is either its new name or its folder
+        return [destination, _join(destination, posixpath.basename(path))]
+    return [_join(destination, "/".join(below))]
+
+
+def _split(path: str) -> list[str]:
+    return [name for name in _join("/", path).split("/") if name]
 
 
 def _join(folder: str, path: str) -> str:

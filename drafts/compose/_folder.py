@@ -4,7 +4,7 @@ import posixpath
 import stat
 from abc import ABC, abstractmethod
 from collections.abc import Iterator, Mapping
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from itertools import islice
 from pathlib import Path
 from typing import Literal
@@ -71,6 +71,18 @@ class Folder(ABC):
                     raise InputError(f"{brief(joined(name, path))} is a link to nothing; remove it")
                 (waiting if kind == "folder" else found).append(path)
         return sorted(found)
+
+    def sample_files(self, name: str) -> Iterator[str]:
+        """Yield the names of the topmost files of a folder of any size, or that of a file. Skip what is unreadable."""
+        paths = [name]
+        for path in paths:
+            with suppress(InputError):
+                kind = self.kind(path)
+                if kind == "file":
+                    yield path
+                elif kind == "folder":
+                    entries = islice(self.entries(path), _MAX_ENTRIES - len(paths))
+                    paths.extend(joined(path, entry) for entry in sorted(entries))
 
 
 def joined(folder: str, name: str) -> str:

@@ -1,13 +1,17 @@
 """``image`` and ``build``, and the mounts with which files for development replace the code of a built image."""
 
+import json
 import posixpath
 import re
 from contextlib import suppress
 from dataclasses import replace
+from pathlib import PurePosixPath
 
 from ...errors import InputError
+from ...rules import find_mountpoint
 from ...schema import brief
-from ..building._dockerfile import Dockerfile
+from ..building._dockerfile import DOCKERFILES, Dockerfile
+from ..building._ignore_file import IGNORE_FILES, IgnoreFile
 from ..building._names import name_repository
 from ..inputs._requirements import image_address
 from . import _keys as keys
@@ -17,6 +21,14 @@ from ._reader import Reader
 from ._tree import MAX_FILE_SIZE, Part
 
 _URL = re.compile(r"\w+://|git@|github\.com/")
+_CODE_FILE = re.compile(
+    r".*\.(?:py|rb|erb|php|[cm]?[jt]sx?|vue|svelte|astro|s?css|html|go|rs|java|kt|scala|clj|cs|exs?|c|cpp|swift|dart"
+    r"|lua|pl|sh)|(?:.*/)?(?:(?:package|package-lock|npm-shrinkwrap)\.json|pnpm-lock\.yaml|go\.sum"
+    r"|(?:yarn|bun|deno|poetry|uv|pdm|pipfile|gemfile|composer|cargo|mix|pubspec)\.lockb?)"
+)
+"""Source code, and the lock files of package managers."""
+_DATA_FOLDERS = ("data", "files", "instance", "log", "logs", "media", "storage", "uploads", "var", "wp-content")
+"""Programs keep data in these, even if they have some code, too."""
 
 
 def read_builds(reader: Reader) -> None:
@@ -123,26 +135,105 @@ def _lack_image(reader: Reader, service: Service, build: Build, error: InputErro
 
 
 def is_built_in(reader: Reader, service: Service, source: str, target: str) -> bool:
-    """Return whether a mounted folder is the context of a build whose Dockerfile copies it to the same path."""
+    """Return whether a mounted folder is the context of a build whose Dockerfile copies it to the same path.
+
+    A pasted Compose file has no Dockerfile. There, each mount stays out that the running service has left out.
+    """
     build = service.build
-    if build is None or posixpath.normpath(source) != posixpath.normpath(build.context):
+    if build is None:
         return False
-    dockerfile = build.dockerfile or "Dockerfile"
-    if joined(target, dockerfile) in reader.deployed.files.get(service.name, ()):  # it runs with a copy, which stays
+    deployed = reader.deployed
+    was_left_out = any(target in paths.get(service.name, ()) for paths in (deployed.code_folders, deployed.fixed_code))
+    if _name_in_context(build, source) != ".":
+        return was_left_out and not _find_dockerfile(reader, build)
+    dockerfile = _find_dockerfile(reader, build)
+    name = dockerfile or build.dockerfile or "Dockerfile"
+    if joined(target, name) in deployed.files.get(service.name, ()):  # it runs with a copy, which stays
         return False
-    name = reader.folder.inside(joined(build.context, dockerfile))
-    if name is None:  # such a folder cannot be copied
+    if reader.folder.inside(joined(build.context, name)) is None:  # such a folder cannot be copied
         return True
-    with suppress(InputError):  # the build reports it
-        if reader.folder.kind(name) == "file":
-            content = reader.folder.read(name, MAX_FILE_SIZE).content
-            reader.spend(build.part, len(content))
-            return Dockerfile(content).read_stage(build.target).has_code_at(target)
-    return target in reader.deployed.code_folders.get(service.name, ())  # a pasted file has no Dockerfile
+    if not dockerfile:
+        return was_left_out
+    return Dockerfile(_read_build_file(reader, build, dockerfile)).read_stage(build.target).has_code_at(target)
+
+
+def require_code_in_image(reader: Reader, service: Service, source: str, target: str, reason: str) -> None:
+    """Raise `InputError` unless the built image can replace a mount that cannot be copied for some ``reason``."""
+    build = service.build
+    if build is None:
+        raise InputError(reason)
+    dockerfile = _find_dockerfile(reader, build)
+    if not dockerfile:
+        raise InputError(reason + advise_on_code(service, source))
+    name = posixpath.normpath(source)
+    files = list(reader.folder.sample_files(name))
+    reader.spend(build.part, 64 * len(files))
+    code = [file for file in files if _CODE_FILE.fullmatch(file.lower())]
+    may_be_data = not code or any(posixpath.basename(path).lower() in _DATA_FOLDERS for path in (name, target))
+    if way := _advise_on_missing_code(reader, build, name, target, code or files):
+        raise InputError(reason if may_be_data else f"{reason}. The built image lacks this code: {way}")
+    if find_mountpoint(service.volumes, target):  # the container would see that volume, and not the image
+        raise InputError(reason)
+    runs_with_copies = any(path.startswith(f"{target}/") for path in reader.deployed.files.get(service.name, ()))
+    if may_be_data or runs_with_copies:  # its program may have written to these
+        raise InputError(reason + advise_on_code(service, source))
 
 
 def advise_on_code(service: Service, written: str) -> str:
     """Return how a message about a mounted folder ends, if that may be the code of a built image."""
-    if service.build is None or not written.startswith("."):
+    if service.build is None or _name_in_context(service.build, written) is None:
         return ""
     return f"; if the image has this code, add x-workloadmanager: {{skip_mounts: [{brief(written)}]}}"
+
+
+def _advise_on_missing_code(reader: Reader, build: Build, name: str, target: str, files: list[str]) -> str:
+    """Return how to get a file or a folder with some ``files`` into the image; empty if it is there."""
+    dockerfile = _find_dockerfile(reader, build)
+    path = brief(joined(build.context, dockerfile), 200)
+    where = f"the end of the stage {brief(build.target)} in {path}" if build.target else f"the end of {path}"
+    part = _name_in_context(build, name)
+    if part is None:
+        widen = f'set "context: ." and "dockerfile: {path}", and put {brief(build.context)} before what that copies'
+        return f"{widen}; then add {_write_copy(name, target)} to {where}"
+    instructions = Dockerfile(_read_build_file(reader, build, dockerfile))
+    if not instructions.read_stage(build.target, part, is_file=files == [name]).has_part_at(target):
+        return f"add {_write_copy(part, target)} to {where}"
+    for ignore_name in (f"{dockerfile}.dockerignore", *IGNORE_FILES):
+        ignore_file = IgnoreFile(ignore_name, _read_build_file(reader, build, ignore_name))
+        if files and all(ignore_file.ignores(_name_in_context(build, file) or file) for file in files):
+            return f"take {brief(part)} out of {brief(joined(build.context, ignore_name), 200)}"
+    return ""
+
+
+def _write_copy(source: str, target: str) -> str:
+    """Return an instruction for a Dockerfile, between backticks."""
+    if " " in source + target:
+        return f"`COPY {brief(json.dumps([source, target]), 400)}`"
+    return f"`COPY {brief(source, 200)} {brief(target, 200)}`"
+
+
+def _name_in_context(build: Build, path: str) -> str | None:
+    """Return the name that a path of the project has in the context of a build, or None if it is outside."""
+    mounted = PurePosixPath(posixpath.normpath(path))
+    context = posixpath.normpath(build.context)
+    if not mounted.is_relative_to(context):
+        return None
+    name = mounted.relative_to(context)
+    return None if {"..", "~"} & set(name.parts) else str(name)
+
+
+def _find_dockerfile(reader: Reader, build: Build) -> str:
+    """Return the name of the Dockerfile in the context; empty if the project's folder does not have it."""
+    names = [build.dockerfile] if build.dockerfile else DOCKERFILES
+    return next((name for name in names if _read_build_file(reader, build, name)), "")
+
+
+def _read_build_file(reader: Reader, build: Build, name: str) -> bytes:
+    """Return the content of a file in the context; nothing if it cannot be read, which the build reports."""
+    path = reader.folder.inside(joined(build.context, name))
+    with suppress(InputError):
+        if path and reader.folder.kind(path) == "file":
+            content = reader.folder.read(path, MAX_FILE_SIZE).content
+            reader.spend(build.part, len(content))
+            return content
+    return b""

@@ -13,7 +13,7 @@ from ...rules import MAX_FILES_BYTES, File
 from ...schema import brief, near_miss
 from . import _keys as keys
 from ._folder import joined
-from ._image_keys import advise_on_code, is_built_in
+from ._image_keys import advise_on_code, is_built_in, require_code_in_image
 from ._project import Reading, Service, Volume
 from ._reader import Reader
 from ._tree import Part
@@ -34,6 +34,10 @@ _DEPENDENCIES = ("node_modules", ".venv", "venv", "vendor", ".next", ".nuxt", "_
 """Files for development mount volumes at these folders of the code. After an update, they would have old content."""
 _MAX_FILES = 128
 _TOO_MUCH = f"a project carries {MAX_FILES_BYTES // 1024} KiB of files; put these into the image, or use a volume"
+
+
+class _CannotCopy(Exception):
+    """A mounted file or folder is too large for a reservation, or is not readable."""
 
 
 class _Mount(NamedTuple):
@@ -68,28 +72,44 @@ class Mounts:
             if target in mounts and (earlier := mounts[target].part).source == mount.part.source:
                 self._reader.note(earlier, f"is ignored: {mount.part.path} mounts {brief(target)}, too")
             mounts[target] = mount
-        for target in sorted(mounts.keys() - self._leave_out_code(service, mounts)):
-            with self._reader.at(mounts[target].part):
-                for hidden in [each for each in service.files if f"{each}/".startswith(f"{target}/")]:
-                    del service.files[hidden]
-                mounts[target].add(target)
-                if mounts[target].is_read_only and (target in service.volumes or target in service.copies):
-                    service.settings.setdefault("read_only", []).append(target)
-
-    def _leave_out_code(self, service: Service, mounts: dict[str, _Mount]) -> set[str]:
-        """Return the targets of the mounts that only development needs. A volume that exists stays."""
         left_out = set[str]()
         for target, mount in sorted(mounts.items()):
             source = _normalize(mount.source or target)
             self._sources.add(source)
-            if source in self._skipped:
-                left_out.add(target)
-            elif self._hides_code(service, target, mount, left_out):
-                left_out.add(target)
-                self._reader.note(mount.part, "is left out, as the built image has this code: keep data on a volume")
-                if not (mount.is_volume or mount.is_read_only):
-                    service.code_folders.append(target)
-        return left_out
+            with self._reader.at(mount.part):
+                if source in self._skipped:
+                    left_out.add(target)
+                elif self._hides_code(service, target, mount, left_out) or not self._add(service, target, mount):
+                    left_out.add(target)
+                    self._note_code(service, target, mount)
+
+    def _add(self, service: Service, target: str, mount: _Mount) -> bool:
+        """Add a mount. Return False if it cannot be copied, but is code that the built image has."""
+        for hidden in [each for each in service.files if f"{each}/".startswith(f"{target}/")]:
+            del service.files[hidden]
+        try:
+            mount.add(target)
+        except _CannotCopy as error:
+            _, written = self._locate(mount.source)
+            require_code_in_image(self._reader, service, written, target, str(error))
+            return False
+        if mount.is_read_only and (target in service.volumes or target in service.copies):
+            service.settings.setdefault("read_only", []).append(target)
+        return True
+
+    def _note_code(self, service: Service, target: str, mount: _Mount) -> None:
+        """Record a mount that is left out. Later revisions guard what the app writes to a writable folder."""
+        self._reader.note(mount.part, "is left out, as the built image has this code: keep data on a volume")
+        if mount.is_volume:
+            return
+        name, _ = self._locate(mount.source)
+        kind = self._reader.folder.kind(name) if name else "folder"
+        was_fixed = target in self._reader.deployed.fixed_code.get(service.name, ())
+        is_file = kind == "file" or (kind == "missing" and was_fixed and _is_file_name(mount.source, target))
+        if mount.is_read_only or is_file:
+            service.fixed_code.append(target)
+        else:
+            service.code_folders.append(target)
 
     def _hides_code(self, service: Service, target: str, mount: _Mount, left_out: set[str]) -> bool:
         if mount.is_volume:
@@ -245,7 +265,7 @@ class Mounts:
             self._reader.note(part, f"{brief(written)} stays the volume {service.volumes[target]}; nothing is copied")
         elif name and self._reader.folder.kind(name) == "missing" and self._is_copy_already(service, target):
             self._missing(service, part, written, target)
-        elif name and (paths := self._copy_mounted(service, part, name, written, target)):
+        elif name and (paths := self._copy_mounted(service, part, name, target)):
             service.copies[target] = written
             if not is_read_only and (paths != [""] or _is_data(name, service.files[target])):
                 self._reader.note(
@@ -267,13 +287,13 @@ class Mounts:
         """Return whether a service has files at a path. A computer that lacks them must not put a volume there."""
         return any(f"{path}/".startswith(f"{target}/") for path in self._reader.deployed.files.get(service.name, ()))
 
-    def _copy_mounted(self, service: Service, part: Part, name: str, written: str, target: str) -> list[str]:
+    def _copy_mounted(self, service: Service, part: Part, name: str, target: str) -> list[str]:
         """Copy a file or a folder of the project, and return its paths; none if it is empty or missing."""
         try:
             paths = self._paths(part, name)
             self._copy(service, name, paths, target)
         except InputError as error:
-            raise InputError(error.message + advise_on_code(service, written)) from error
+            raise _CannotCopy(error.message) from error
         return paths
 
     def _paths(self, part: Part, name: str) -> list[str]:

@@ -49,6 +49,7 @@ class Deployed:
     files: Mapping[str, Collection[str]] = field(default_factory=dict)  # the paths of its copies, by service
     memory: Mapping[str, int] = field(default_factory=dict)  # MiB, by service
     code_folders: Mapping[str, Collection[str]] = field(default_factory=dict)  # as in `Service`, by service
+    fixed_code: Mapping[str, Collection[str]] = field(default_factory=dict)  # likewise
 
 
 @dataclass(frozen=True)
@@ -113,6 +114,7 @@ class Service:
     outline: dict[str, Any] = field(default_factory=dict)  # those of them that read variables, as they are written
     build: Build | None = None  # None also if ``--image`` takes its place
     code_folders: list[str] = field(default_factory=list)  # the writable mounts of its code, which are left out
+    fixed_code: list[str] = field(default_factory=list)  # the other such mounts: files, and read-only folders
 
     def container(self) -> dict[str, Any]:
         """Return its fields in the model, with plaintext secrets. Empty values stay public: podman refuses them."""

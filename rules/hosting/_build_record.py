@@ -7,6 +7,7 @@ from collections.abc import Collection
 from typing import NamedTuple, Self
 
 _CODE = "build.code."
+_FIXED_CODE = "build.fixed_code."
 _VARIABLE = "build.variable."
 _OMITS_SECRETS = "build.omits_secrets"
 _NO_DIGEST = "".zfill(32)
@@ -18,17 +19,20 @@ class BuildRecord(NamedTuple):
     code_folders: tuple[str, ...] = ()  # where its Compose file mounts the code; these mounts are left out
     variables: tuple[str, ...] = ()  # the names of those that gave a value to its build
     omits_secrets: bool = False  # whether files with secrets were kept out of its build
+    fixed_code: tuple[str, ...] = ()  # mounts that are left out, too, but get no data: files and read-only folders
 
     @classmethod
     def read(cls, labels: Collection[str]) -> Self:
         """Read it from the option ``secrets``."""
         folders = tuple(label.removeprefix(_CODE) for label in labels if label.startswith(_CODE))
         variables = tuple(label.removeprefix(_VARIABLE) for label in labels if label.startswith(_VARIABLE))
-        return cls(folders, variables, _OMITS_SECRETS in labels)
+        fixed_code = tuple(label.removeprefix(_FIXED_CODE) for label in labels if label.startswith(_FIXED_CODE))
+        return cls(folders, variables, _OMITS_SECRETS in labels, fixed_code)
 
     def as_labels(self) -> dict[str, str]:
         """Return its entries for the option ``secrets``."""
         labels = [f"{_CODE}{folder}" for folder in self.code_folders]
+        labels += [f"{_FIXED_CODE}{path}" for path in self.fixed_code]
         labels += [f"{_VARIABLE}{name}" for name in self.variables]
         if self.omits_secrets:
             labels.append(_OMITS_SECRETS)

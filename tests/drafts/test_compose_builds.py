@@ -92,13 +92,6 @@ def test_a_volume_or_a_copy_that_a_reservation_has_is_not_taken_away():
     assert (list(web.files), list(web.volumes)) == (["/app/Dockerfile"], ["/app/node_modules"])
 
 
-def test_a_source_folder_that_is_too_large_to_copy_gets_a_way_round_that_works():
-    web = "{build: ., volumes: ['./src/:/app/src']}"
-    (refusal,) = problems_of(compose(web), CODE, choices=REGISTRY)
-    advice = refusal.message.partition("if the image has this code, add ")[2]
-    assert read_web(web, CODE, advice).as_dict()["volumes"] == {}
-
-
 def test_a_mistyped_mount_to_skip_gets_a_note():
     (note,) = project_of(compose("{image: shop}", "x-workloadmanager: {skip_mounts: ./scr}")).notes
     assert note.path == "x-workloadmanager.skip_mounts"

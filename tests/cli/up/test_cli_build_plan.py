@@ -184,3 +184,17 @@ def test_the_check_names_a_secret_only_if_the_dockerfile_would_have_read_it(shop
     shop.edit("build: .", "build: ., env_file: conf/web.env")
     shop.write(f"FROM busybox\n{instruction}\n", "Dockerfile")
     assert ("stay out of the image: conf/web.env" in shop.run(f"up --check {REGISTRY}").out) == is_read
+
+
+def test_large_mounts_of_code_are_guarded_and_stay_left_out_on_a_computer_without_the_code(shop):
+    files = ("src/app.js", "lib/more.js", "yarn.lock")
+    for name in files:
+        (shop.folder / name).parent.mkdir(exist_ok=True)
+        shop.write("x" * 200_000, name)
+    shop.edit("build: .", "build: ., volumes: ['./src:/srv/src', './lib:/srv/lib:ro', './yarn.lock:/srv/yarn.lock']")
+    shop.up("--image web=shop:1")
+    for name in (*files, "Dockerfile"):
+        (shop.folder / name).unlink()
+    assert "give --delete-data web:/srv/src\n" in shop.up("--image web=shop:2", 1).err
+    shop.up("--image web=shop:2 --delete-data web:/srv/src")
+    assert not shop.text().get("volumes")
