@@ -29,11 +29,11 @@ _TID = re.compile(r"[0-9]{1,18}")
 class ReservationsAttention(CallActor):
     """Return the people and nodes that reservations wait for, the most urgent first.
 
-    A task is a missing call, or one of five others: customers ``look`` at workloads that failed, ``free_space`` on a
-    volume that is nine tenths full, ``check_backups`` that are overdue, and decide before the ``end`` of a reservation;
-    farmers ``refund`` time that did not run. A reservation is urgent if it becomes invalid or ends within three hours,
-    one of its workloads failed, a volume is nearly full, a backup is overdue, or a node takes longer than ten minutes
-    to report. Only the operator and guests see nodes.
+    A task is a missing call, or one of six others: customers ``look`` at workloads that failed, ``upload`` an image
+    that a node waits for, ``free_space`` on a volume that is nine tenths full, ``check_backups`` that are overdue, and
+    decide before the ``end`` of a reservation; farmers ``refund`` time that did not run. A reservation is urgent if it
+    becomes invalid or ends within three hours, one of its workloads failed, a volume is nearly full, a backup is
+    overdue, or a node takes longer than ten minutes to report. Only the operator and guests see nodes.
 
     Farmers are named for their ``nodes``, too: with ``nodes_approve`` if these wait for approval, and with
     ``node_offline`` if they have running reservations and are offline. ``number`` counts the nodes then. The

@@ -100,7 +100,7 @@ class Client:
         delete_data: Names = (),
         no_access: bool = False,
     ) -> Plan[App]:
-        """Plan to order a file, or to change its app to match it. This builds and pushes the images that it needs."""
+        """Plan to order a file, or to change its app to match it. This builds its images; `Plan.apply` uploads them."""
         choices = drafts.Choices(
             name=name,
             profiles=_as_list(profile),

@@ -1,11 +1,19 @@
 """The refusals and warnings that several operations share. Each refusal names the way that works."""
 
-from collections.abc import Collection
+from collections.abc import Collection, Iterable
 
 from .. import drafts
+from ..drafts.revisions._entries import ContainerEntry
 from ..errors import Conflict
 from ..models.manager import Manager
 from ..models.replies import ReservationWithStatus
+from ..rules.hosting._uploads import (
+    KEPT_VERSIONS,
+    find_code_report,
+    is_uploaded,
+    list_uploaded_digests,
+    read_image_digest,
+)
 from ..words import date
 from ._app import describe_dead_node
 
@@ -49,3 +57,19 @@ def warn_of_deleted_backups(app: ReservationWithStatus) -> list[str]:
         return []
     store = drafts.BackupStore(app.reservation, app.status)
     return [f"The backups in {url} are deleted with this store." for url in store.repositories]
+
+
+def require_uploads(base: drafts.RevisionBase, services: Iterable[ContainerEntry]) -> None:
+    """Refuse services whose uploaded images the node of an app lacks, as they would wait for ever."""
+    reservation = base.reply.reservation
+    report = find_code_report(reservation.results)
+    for service in services:
+        image = service.fields["flist"]
+        digest = read_image_digest(image)
+        if report is None or not is_uploaded(image) or digest in report.images:
+            continue
+        name = service.name or f"container {service.id}"
+        if digest in list_uploaded_digests(reservation.data_reservation):
+            raise Conflict(f"the image of {name} is not uploaded yet; finish that first, or roll back", next_step="up")
+        reason = f"its node does not have that image of {name}: it keeps up to {KEPT_VERSIONS} versions"
+        raise Conflict(f"{reason}; check out that code, and deploy it with up", next_step="up")

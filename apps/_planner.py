@@ -9,9 +9,10 @@ from .. import drafts, rules
 from ..drafts.revisions._data import add_data_plan
 from ..errors import Conflict, InputError
 from ..models.manager import Manager
+from ..rules.hosting._uploads import AWAITS_UPLOAD
 from ._app import find_absent_nodes, is_live, select_own_workloads
 from ._context import Context, list_own_tasks
-from ._guards import refuse_expired, refuse_restore_on_dead_node, warn_of_takeovers
+from ._guards import refuse_expired, refuse_restore_on_dead_node, require_uploads, warn_of_takeovers
 from ._plans import ChangePlan
 from ._tools import list_written
 
@@ -47,11 +48,13 @@ class Planner:
     now: int
     customer: drafts.Customer | None = None
     consent: Consent = field(default_factory=Consent)
+    uploading: Collection[str] = ()  # the services whose images the operation brings to the node itself
 
     def plan(self, change: drafts.Change, reason: str = "") -> ChangePlan:
         """Return the plan of a revision, after the guards that all revisions share. ``reason`` ends its summary."""
         base = change.present
         refuse_expired(base.reply)
+        self._require_uploads(change)
         if self.customer:
             change = drafts.inspect_code_folders(change, partial(list_written, self.manager, self.customer))
         objection = self._find_objection(change)
@@ -68,6 +71,19 @@ class Planner:
             objection=objection,
             change=change,
         )
+
+    def _require_uploads(self, change: drafts.Change) -> None:
+        """Refuse a revision that would leave a service waiting for an image which nobody sends."""
+        if change.dry_run is None:
+            return
+        version = drafts.Version.read(self.manager, change.text)
+        checked_ids = {step.workload_id for step in change.dry_run.plan}
+        if version.restore and version.restore.number == change.present.next:  # what it rolls back is in its snapshot
+            workloads = change.present.reply.status.workloads
+            waiting = [workload.workload_id for workload in workloads if workload.message == AWAITS_UPLOAD]
+            checked_ids = {rules.parse_gwid(gwid).workload_id for gwid in waiting} - checked_ids
+        checked = [service for service in version.services.values() if service.id in checked_ids]
+        require_uploads(change.present, [service for service in checked if service.name not in self.uploading])
 
     def _find_objection(self, change: drafts.Change) -> Conflict | None:
         try:

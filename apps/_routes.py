@@ -3,7 +3,9 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Iterator
+import socket
+from collections.abc import Iterable, Iterator
+from contextlib import suppress
 from functools import cached_property
 from ipaddress import ip_address
 
@@ -15,10 +17,13 @@ from ..models.manager import Manager, with_current_revision
 from ..models.node_lookup import look_up_node
 from ..models.replies import StatusWorkload
 from ..words import is_in
-from ._app import read_app
+from ._app import list_hosts, read_app
 from ._errors import NodeUnreachable
 
 _MAX_HUBS = 3
+_PROBE_TIMEOUT = 5.0  # seconds for each address
+_NO_HUB = "The node has a private address, and no hub in its network takes SSH; order with --gateway NODE."
+_NO_ANSWER = "Ask its farmer whether the node runs, and whether a firewall closes the port."
 _NO_ADDRESS = ("", "0.0.0.0", "::")  # noqa: S104 - nothing is bound
 
 
@@ -66,15 +71,7 @@ class RemoteWorkload:
     @cached_property
     def networks(self) -> list[tuple[Reservation, Network]]:
         """The networks of its customer that its node is in, each after its reservation. Its own comes first."""
-        own = self.app.reservation
-        listed = with_current_revision(self._manager).reservation_list(customer_tid=own.customer_tid, state="deploy")
-        others = [reservation for reservation in listed.reservations if reservation.id != own.id]
-        joined = [
-            (reservation, network)
-            for reservation in (own, *others)
-            for network in reservation.data_reservation.networks
-            if any(resource.node_id == self.status.node_id for resource in network.network_resources)
-        ]
+        joined = _list_networks(self._manager, self.app.reservation, self.status.node_id)
         if self._container is None:
             return joined
         own_names = [connection.network_id for connection in self._container.network_connection]
@@ -84,24 +81,11 @@ class RemoteWorkload:
     def routes(self) -> list[tuple[ssh_protocol.Hop, ...]]:
         """The routes to its node, the best first: the tunnel, public addresses, hubs, addresses in a LAN."""
         self._require_deployed()
-        node_id = self.status.node_id
-        direct = self._list_direct_hops(node_id)
-        if not direct:
+        routes = _list_routes(self._manager, self.networks, self.status.node_id, self.gwid)
+        if not routes:
             reason = "it is simulated or older, its farmer has turned SSH off, or the server is older"
             raise Unavailable(f"the node of {self.gwid} offers no tools: {reason}")
-        tunnels = []
-        through_hubs: list[tuple[ssh_protocol.Hop, ...]] = []
-        for reservation, network in self.networks:
-            resource = next(resource for resource in network.network_resources if resource.node_id == node_id)
-            address = rules.node_address(resource.iprange)
-            inner = ssh_protocol.Hop(address, ssh_protocol.NETWORK_PORT, node_id, self.gwid)
-            if client.is_connected(reservation.data_reservation):
-                tunnels.append((inner,))
-            if len(through_hubs) < _MAX_HUBS:
-                through_hubs += [(hub, inner) for hub in self._iter_hubs(reservation.id, network, resource)]
-        public = [(hop,) for hop in direct if not _is_local(hop.host)]
-        local = [(hop,) for hop in direct if _is_local(hop.host)]
-        return [*tunnels[:1], *public, *through_hubs[:_MAX_HUBS], *local]
+        return routes
 
     @cached_property
     def _container(self) -> Container | None:
@@ -117,29 +101,6 @@ class RemoteWorkload:
             reason = "it is deleted" if state == "deploy" else f"its reservation {is_in(state)}"
             raise Conflict(f"{self.gwid} is on no node: {reason}", next_step=f"reservation get {self.app.id}")
 
-    def _iter_hubs(self, reservation_id: int, network: Network, own: NetworkResource) -> Iterator[ssh_protocol.Hop]:
-        """Yield the peers of a node that have a public endpoint, as SSH jump hosts."""
-        user = rules.format_gwid(reservation_id, network.workload_id)
-        endpoints = {peer.public_key: peer.endpoint.rpartition(":")[0].strip("[]") for peer in own.peers}
-        hubs = [resource for resource in network.network_resources if endpoints.get(resource.wireguard_public_key)]
-        for hub in hubs[:_MAX_HUBS]:
-            if port := self._find_ssh_port(hub.node_id):
-                yield ssh_protocol.Hop(endpoints[hub.wireguard_public_key], port, hub.node_id, user)
-
-    def _list_direct_hops(self, node_id: str) -> list[ssh_protocol.Hop]:
-        """Return the logins at the addresses that the directory has for a node; none if it takes no SSH."""
-        port = self._find_ssh_port(node_id)
-        if not port:
-            return []
-        node = self._manager.nodes_get(node_id=node_id)
-        addresses = (node.public_config.ipv4, node.address, node.public_config.ipv6)
-        hosts = dict.fromkeys(address.partition("/")[0] for address in addresses)
-        return [ssh_protocol.Hop(host, port, node_id, self.gwid) for host in hosts if host not in _NO_ADDRESS]
-
-    def _find_ssh_port(self, node_id: str) -> int:
-        node = look_up_node(self._manager, node_id)
-        return node.ssh_port if node else 0
-
     def _explain_failure(self, cause: Unavailable) -> NodeUnreachable:
         """Return the error for routes of which none leads to the node, with what to do."""
         error = NodeUnreachable(cause.message)
@@ -149,13 +110,89 @@ class RemoteWorkload:
             is_in_tunnel = client.is_connected(reservation.data_reservation)
             if not is_in_tunnel:
                 error.tunnel = reservation.data_reservation
-        is_private = all(len(route) == 1 and _is_local(route[0].host) for route in self.routes)
-        if is_private and not is_in_tunnel:
-            advice = "The node has a private address, and no hub in its network takes SSH; order with --gateway NODE."
-        else:
-            advice = "Ask its farmer whether the node runs, and whether a firewall closes the port."
-        error.add_note(advice)
+        error.add_note(_NO_HUB if _are_private(self.routes) and not is_in_tunnel else _NO_ANSWER)
         return error
+
+
+def require_route(manager: Manager, reservation: Reservation) -> None:
+    """Refuse an upload if no route to its node begins at an open port. The reservation need not run yet."""
+    node_id = list_hosts(reservation.data_reservation)[0]
+    routes = _list_routes(manager, _list_networks(manager, reservation, node_id), node_id, gwid="")
+    addresses = dict.fromkeys((route[0].host, route[0].port) for route in routes)
+    for address in addresses:
+        with suppress(OSError), socket.create_connection(address, _PROBE_TIMEOUT):
+            return
+    tried = " or ".join(f"{host} port {port}" for host, port in addresses) or "any known address"
+    error = NodeUnreachable(f"its node cannot be reached for the upload at {tried}, so nothing is signed")
+    error.add_note(_NO_HUB if _are_private(routes) else _NO_ANSWER)
+    error.add_note("With --registry, the node pulls the image itself.")
+    raise error
+
+
+def _list_networks(manager: Manager, own: Reservation, node_id: str) -> list[tuple[Reservation, Network]]:
+    """Return the networks with a node: those of one reservation, and of the others that its customer runs."""
+    listed = with_current_revision(manager).reservation_list(customer_tid=own.customer_tid, state="deploy")
+    others = [reservation for reservation in listed.reservations if reservation.id != own.id]
+    return [
+        (reservation, network)
+        for reservation in (own, *others)
+        for network in reservation.data_reservation.networks
+        if any(resource.node_id == node_id for resource in network.network_resources)
+    ]
+
+
+def _list_routes(
+    manager: Manager, networks: Iterable[tuple[Reservation, Network]], node_id: str, gwid: str
+) -> list[tuple[ssh_protocol.Hop, ...]]:
+    """Return the routes of `RemoteWorkload.routes`; none if the node takes no SSH."""
+    direct = _list_direct_hops(manager, node_id, gwid)
+    if not direct:
+        return []
+    tunnels = []
+    through_hubs: list[tuple[ssh_protocol.Hop, ...]] = []
+    for reservation, network in networks:
+        resource = next(resource for resource in network.network_resources if resource.node_id == node_id)
+        address = rules.node_address(resource.iprange)
+        inner = ssh_protocol.Hop(address, ssh_protocol.NETWORK_PORT, node_id, gwid)
+        if client.is_connected(reservation.data_reservation):
+            tunnels.append((inner,))
+        if len(through_hubs) < _MAX_HUBS:
+            through_hubs += [(hub, inner) for hub in _iter_hubs(manager, reservation.id, network, resource)]
+    public = [(hop,) for hop in direct if not _is_local(hop.host)]
+    local = [(hop,) for hop in direct if _is_local(hop.host)]
+    return [*tunnels[:1], *public, *through_hubs[:_MAX_HUBS], *local]
+
+
+def _iter_hubs(
+    manager: Manager, reservation_id: int, network: Network, own: NetworkResource
+) -> Iterator[ssh_protocol.Hop]:
+    """Yield the peers of a node that have a public endpoint, as SSH jump hosts."""
+    user = rules.format_gwid(reservation_id, network.workload_id)
+    endpoints = {peer.public_key: peer.endpoint.rpartition(":")[0].strip("[]") for peer in own.peers}
+    hubs = [resource for resource in network.network_resources if endpoints.get(resource.wireguard_public_key)]
+    for hub in hubs[:_MAX_HUBS]:
+        if port := _find_ssh_port(manager, hub.node_id):
+            yield ssh_protocol.Hop(endpoints[hub.wireguard_public_key], port, hub.node_id, user)
+
+
+def _list_direct_hops(manager: Manager, node_id: str, gwid: str) -> list[ssh_protocol.Hop]:
+    """Return the logins at the addresses that the directory has for a node; none if it takes no SSH."""
+    port = _find_ssh_port(manager, node_id)
+    if not port:
+        return []
+    node = manager.nodes_get(node_id=node_id)
+    addresses = (node.public_config.ipv4, node.address, node.public_config.ipv6)
+    hosts = dict.fromkeys(address.partition("/")[0] for address in addresses)
+    return [ssh_protocol.Hop(host, port, node_id, gwid) for host in hosts if host not in _NO_ADDRESS]
+
+
+def _find_ssh_port(manager: Manager, node_id: str) -> int:
+    node = look_up_node(manager, node_id)
+    return node.ssh_port if node else 0
+
+
+def _are_private(routes: Iterable[tuple[ssh_protocol.Hop, ...]]) -> bool:
+    return all(len(route) == 1 and _is_local(route[0].host) for route in routes)
 
 
 def _is_local(host: str) -> bool:

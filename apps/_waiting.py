@@ -10,6 +10,7 @@ from ..errors import Conflict, Unavailable, printable
 from ..models.documents import Data, Reservation
 from ..models.manager import Manager
 from ..models.replies import ReservationWithHistory, ReservationWithStatus, Status, StatusSite, StatusWorkload
+from ..rules.hosting._uploads import AWAITS_UPLOAD
 from ..words import as_sentence, is_in
 from ._app import App, describe_absent_nodes, find_absent_nodes, is_live, label_workload, read_app
 from ._errors import Failure, NotServed, WorkloadsFailed
@@ -113,7 +114,14 @@ def _has_reached(manager: Manager, reservation: Reservation, status: Status | No
         return True
     _refuse_absent_nodes(manager, reservation.id, status)
     _refuse_ended_parts(manager, reservation.id, status)
+    if is_upload_stalled(status) and any(workload.message == AWAITS_UPLOAD for workload in status.workloads):
+        raise Conflict(f"reservation {reservation.id} waits for an image that nobody is uploading", next_step="up")
     return False
+
+
+def is_upload_stalled(status: Status) -> bool:
+    """Return whether a node has reported that it waits in vain for an image."""
+    return any(task.does == "upload" for task in status.tasks)
 
 
 def _narrow(status: Status, gwids: Collection[str]) -> Status:

@@ -40,6 +40,7 @@ from support import postgres_server
 from support.machines.hosts import Missing
 from tenfold import measure_tenfold
 from up import measure_up
+from uploads import measure_uploads
 from waiting import measure_waiting
 
 BENCHMARKS = {
@@ -55,6 +56,7 @@ BENCHMARKS = {
     "ordering": (measure_ordering, 7),
     "node": (measure_node, 7),
     "up": (measure_up, 7),
+    "uploads": (measure_uploads, 7),
     "gateway": (measure_gateway, 7),
     "backups": (measure_backups, 3),
 }

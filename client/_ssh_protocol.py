@@ -9,6 +9,7 @@ from typing import Annotated, Any, NamedTuple
 import msgspec
 
 from ..errors import Conflict, InputError, NotFound, Overloaded, PermissionDenied, Unavailable, WorkloadManagerError
+from ..rules.hosting._uploads import ImageManifest
 
 FEATURE = "ssh"
 NETWORK_PORT = 2222
@@ -84,7 +85,22 @@ class Backup(_Request, frozen=True):
     """In a backup container: takes a snapshot that begins after this request, and writes that `Snapshot` as JSON."""
 
 
-Request = Exec | Run | Logs | Restart | Export | Import | Usage | Written | Backup
+class Offer(_Request, frozen=True):
+    """In a code volume: makes room for an image of a ``revision``, and writes a JSON list of its missing blobs."""
+
+    manifest: ImageManifest
+    revision: int
+
+
+class Upload(_Request, frozen=True):
+    """After `Offer`: reads these ``blobs`` as one zlib stream. Now and then, it writes a line with the bytes so far."""
+
+    manifest: ImageManifest
+    revision: int
+    blobs: tuple[str, ...]
+
+
+Request = Exec | Run | Logs | Restart | Export | Import | Usage | Written | Backup | Offer | Upload
 
 
 class Amount(msgspec.Struct, frozen=True):

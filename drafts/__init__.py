@@ -14,7 +14,7 @@ Entry points
     _from_forms  `reservation new` and the dashboard: `Requirements` or a pasted Compose file to a draft
 Steps; the ``__init__`` of each folder says where to begin
     compose/     reads Compose files
-    building/    builds and pushes their images
+    building/    builds their images, for an upload or a registry
     inputs/      reads order files, requirements and names
     placement/   adds nodes, a network and public names
     finishing/   checks images, and seals secrets

@@ -12,6 +12,7 @@ from ..models.documents import Reservation
 from ..models.manager import Manager
 from ..models.replies import Status
 from ..rules import LIVE, OPEN, BuildRecord, format_gwid, program_of
+from ..rules.hosting._uploads import CODE_VOLUME
 from ..schema import brief, to_dict
 from .compose import Deployed
 from .revisions._base import Version
@@ -155,7 +156,7 @@ def outline_reservation(reservation: Reservation, status: Status) -> Outline:
         return names.get(format_gwid(reservation.id, workload_id), "")
 
     containers = [(get_name(container.workload_id), to_dict(container)) for container in data.containers]
-    return make_outline(containers, [get_name(volume.workload_id) for volume in data.volumes])
+    return make_outline(containers, {get_name(volume.workload_id) for volume in data.volumes} - {CODE_VOLUME})
 
 
 def describe_mismatch(file: Outline, reserved: Outline) -> str:

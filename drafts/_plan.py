@@ -104,7 +104,7 @@ def plan(
 
     Call it within `Spec.locating`. It raises if the workloads cannot be placed, and returns all later errors.
     """
-    images = ImageSettings(manager, sources.logins, asks=sources.asks_registries)
+    images = ImageSettings(manager, sources.logins, asks=sources.asks_registries, saved=sources.saved)
     defaults = Defaults(spec.name or sources.requirements.network, images.find_ports)
     model = spec.with_defaults(manager.registry, now)
     asks = sources.asks_registries

@@ -21,7 +21,9 @@ from ._plan import Plan, Running, plan, refuse_old_server
 from .backups._container import Backups, add_to_spec
 from .backups._revisions import write_backups
 from .backups._store import find_store_of
-from .building._choice import Host
+from .building._choice import UPLOAD_FEATURES, Host, expects_uploads
+from .building._code_volume import MIN_CODE_SIZE, add_code_volume
+from .building._saved import SavedImage
 from .compose import Project, read_project_spec, reservation_name
 from .finishing._kept import append_copies, make_copies
 from .finishing._node_support import advise_of_old_server
@@ -197,12 +199,16 @@ class App:
     def choose_host(self, customer: Customer, backup: Entry | None = None) -> Host:
         """Choose the node of a new reservation ahead of `plan_order`, so that images can be built for it."""
         spec = self._hide_built_images()
+        requirements = self._add_preferences(customer, backup).requirements
         if backup:
             spec = add_to_spec(spec, self._model, backup)
+        if self._project and expects_uploads(self._project):
+            spec = add_code_volume(spec, MIN_CODE_SIZE)
+            requirements = replace(requirements, preferences=[UPLOAD_FEATURES, *requirements.preferences])
         with spec.locating():
             InputError.raise_if_any([*spec.problems, *spec.list_missing()])
             model = spec.with_defaults(self._manager.registry, self._now)
-            node = choose_node(self._manager, spec, model, self._add_preferences(customer, backup).requirements)
+            node = choose_node(self._manager, spec, model, requirements)
         self._sources = replace(self._sources, requirements=replace(self._sources.requirements, nodes=[node.node_id]))
         return Host(node, {})
 
@@ -214,6 +220,12 @@ class App:
         self._built_for = revision
         self._spec = self._spec.with_images(images)
         self._now = now
+
+    def add_uploads(self, saved: Mapping[str, SavedImage], size: int) -> None:
+        """Add a code volume of ``size`` GiB. ``saved`` has the images that are still to be uploaded, by address."""
+        self._spec = add_code_volume(self._spec, size)
+        self._model = self._spec.with_defaults(self._manager.registry, self._now)
+        self._sources = replace(self._sources, saved=saved)
 
     def plan_order(
         self, customer: Customer, duration: int = 0, *, take_over: Sequence[str] = (), backup: Entry | None = None

@@ -14,6 +14,7 @@ The rest, by topic::
     containers/              also images, probes, revisions and 0-db
     _volume_lifecycle        mounting and growing volumes
     backups/                 snapshots and restores, with restic
+    uploads/                 the images that customers upload in place of a registry
     network/                 customer networks
     gateway/                 publishing containers over HTTPS with Caddy
     ssh/                     the customer's tools: logs, exec, export, import, forward

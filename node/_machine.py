@@ -11,6 +11,7 @@ from ipaddress import IPv6Network
 from pathlib import Path
 
 from ..client import InProgress, Workload
+from ..rules.hosting._uploads import AWAITS_UPLOAD
 from ._shutdown import stop_containers
 from ._volume_alarm import update_alarm
 from ._volume_lifecycle import VolumeLifecycle
@@ -41,6 +42,7 @@ from .system._podman_storage import Storage, default_image_space
 from .system._process import short_hash
 from .system._tasks import State, Task, Tasks, Trial, seconds_until
 from .system._workload import LocalWorkload
+from .uploads._loading import UploadedImages
 
 _RESTART_DELAY = 10.0  # seconds until a container that exited is restarted while its next image is pulled
 _SHORT_TRIAL = 1.0  # seconds, for a container that is only started after a restore, and that others wait for
@@ -101,7 +103,7 @@ class Machine:
         )
         containers = Containers(storage.podman, unseal)
         legacy = LegacyContainers(node_id, folder, farmers)
-        images = Images(storage, farmers, self._folder, options.registries)
+        images = Images(storage, farmers, self._folder, options.registries, UploadedImages(self.apps))
         self._versions = Versions(containers, farmers, images, legacy, unseal)
         self._lifecycle = ContainerLifecycle(
             containers=containers,
@@ -123,7 +125,7 @@ class Machine:
 
     @property
     def is_busy(self) -> bool:
-        """Whether any task is pending. A container that waits for a failed one does not count."""
+        """Whether any task is pending. A container that waits for an upload or for a failed one does not count."""
         return any(task.state == "pending" and not _is_blocked(task) for task in (*self._tasks, *self._side_tasks))
 
     def deploy(self, workload: Workload) -> Mapping[str, object]:
@@ -185,7 +187,7 @@ class Machine:
     def describe(self, workload: Workload) -> Mapping[str, object] | None:
         """Return the current result data of a workload, even a failed one, or None if there is none yet."""
         task = self._tasks.get(self._name(workload))
-        if task and task.workload.kind == "volume":
+        if task and task.workload.kind == "volume" and not task.code:  # a code volume makes room by itself
             return update_alarm(task)
         return self.apps.describe(task) if task else None
 
@@ -378,6 +380,8 @@ def _is_for(task: Task, workload: LocalWorkload) -> bool:
 
 
 def _is_blocked(task: Task) -> bool:
-    """Return whether a container depends on a failed one, directly or indirectly."""
+    """Return whether a container waits for an upload or depends on a failed one, directly or indirectly."""
+    if task.status[1] == AWAITS_UPLOAD:
+        return True
     other = task.waits_for()
     return other is not None and (other.state == "failed" or _is_blocked(other))

@@ -15,6 +15,7 @@ from ..client import NodeAgent, Round, Workload, ssh_protocol
 from ..errors import NotFound, PermissionDenied, in_words
 from ..models.manager import Manager
 from ..rules import BACKUP_FEATURE, INVENTORY_FEATURE, RECOVERY_FEATURE
+from ..rules.hosting._uploads import UPLOAD_FEATURE
 from ._inventory import Inventory
 from ._machine import Machine, Options
 from .backups._app import App
@@ -40,6 +41,7 @@ FEATURES = (
     BACKUP_FEATURE,
     INVENTORY_FEATURE,
     RECOVERY_FEATURE,
+    UPLOAD_FEATURE,
 )
 """The features that this node supports (``docs/directory.md``)."""
 

@@ -11,12 +11,14 @@ from dataclasses import dataclass
 from functools import partial
 from pathlib import Path
 
+from ..rules.hosting._uploads import CODE_VOLUME
 from .containers._dependencies import missing_volume
 from .containers._lifecycle import ContainerLifecycle
 from .system._loop_disks import GIB, mount_disk, mount_file, unmount
 from .system._process import run
 from .system._tasks import Task, Tasks
 from .system._workload import LocalWorkload
+from .uploads._volume import CodeVolume
 
 _RESIZE_TIMEOUT = 3600.0  # seconds for e2fsck or resize2fs
 _RELEASE_TIMEOUT = 10.0  # seconds for the kernel to detach the loop device after the unmount
@@ -101,6 +103,8 @@ def _mount_and_grow(task: Task, stop_users: Callable[[Task], None]) -> None:
         if marker.exists():
             _mount_after_check(file, disk)
         mount_disk(workload.folder, size, workload.uid_base)
+        if workload.options.name == CODE_VOLUME:
+            task.code = CodeVolume(workload)
 
 
 def _allocate(file: Path, marker: Path, size: int) -> None:

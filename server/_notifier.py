@@ -70,7 +70,7 @@ _START_DELAY = 600  # seconds after a start of the server in which nodes can pol
 _ANSWERS = ("sign_extend", "sign_extend_paid")
 
 _CATEGORY_OF = {"end": "ends"} | dict.fromkeys(
-    ("look", "free_space", "check_backups", "allow_pause", OFFLINE, OUTAGE), "fails"
+    ("look", "upload", "free_space", "check_backups", "allow_pause", OFFLINE, OUTAGE), "fails"
 )
 """The category of each task in a user's preferences; the default is ``waits``."""
 

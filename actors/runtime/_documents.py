@@ -26,6 +26,7 @@ from ...rules import (
     remove_workloads,
     with_fields,
 )
+from ...rules.hosting._uploads import STALLED
 from ...schema import Registry, Schema
 from ._access import add_replies
 
@@ -209,7 +210,8 @@ class Documents:
         does_run = len(results) == len(body.placements) and all(result.state == ResultState.ok for result in results)
         if terms.suspended or terms.backups:
             return False
-        return is_quiet and does_run and not any(FULL in result.data_json for result in results)
+        has_alarm = any(FULL in result.data_json or STALLED in result.data_json for result in results)
+        return is_quiet and does_run and not has_alarm
 
     def readable(self, record: Record) -> Case | None:
         """Return the case of a record for a list; None if it is damaged, which is logged."""

@@ -1,13 +1,25 @@
-"""Builds and pushes the images of a Compose project. A plan needs them first, as it signs their digests."""
+"""Builds the images of a Compose project. A plan needs them first, as it signs their digests."""
 
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from functools import partial
 from pathlib import Path
 from time import monotonic
 
 from ... import drafts
+from ...drafts.building._code_volume import compute_code_size
+from ...drafts.building._jobs import Provided
+from ...drafts.building._saved import SavedImage
+from ...rules.hosting._uploads import is_uploaded
 from .._context import Context
 from .._events import Progress, Question, Step
+
+
+@dataclass(frozen=True)
+class BuiltImages:
+    """The outcome of the builds of a project."""
+
+    names: dict[str, str] | None = None  # as `Plan.built`
+    uploads: dict[str, SavedImage] = field(default_factory=dict)  # by service
 
 
 @dataclass(frozen=True)
@@ -20,31 +32,44 @@ class Builds:
     build: bool
     pull: bool
 
-    def provide(self, context: Context, draft: drafts.App, host: drafts.Host) -> dict[str, str]:
-        """Give a draft its images, and return the new ones by service. A dry run builds and pushes nothing."""
+    def provide(self, context: Context, draft: drafts.App, host: drafts.Host) -> BuiltImages:
+        """Give a draft its images, and return the new ones. A dry run builds and pushes nothing."""
         plan = drafts.BuildPlan(self.project, self.folder, host, self.sources, build=self.build, pull=self.pull)
         context.warn(plan.remarks)
         for job in plan.jobs:
-            context.on_event(Step(f"To build: {job.service.name}, from {job.context.folder}, for {job.repository}"))
+            target = "an upload to its node" if is_uploaded(job.repository) else job.repository
+            context.on_event(Step(f"To build: {job.service.name}, from {job.context.folder}, for {target}"))
         images = dict(plan.images)
+        uploads = dict[str, SavedImage]()
         if plan.jobs and not context.dry_run:
-            images |= self._run_jobs(context, plan.jobs)
+            for service, image in self._run_jobs(context, plan.jobs).items():
+                images[service] = image.address
+                if image.saved:
+                    uploads[service] = image.saved
         draft.set_images(images, context.now, host.next_revision)
-        return {job.service.name: images[job.service.name].removeprefix("docker://") for job in plan.jobs}
+        saved = {images[service]: image for service, image in uploads.items()}
+        if size := compute_code_size(images.values(), saved, host):
+            draft.add_uploads(saved, size)
+        names = {job.service.name: images[job.service.name].removeprefix("docker://") for job in plan.jobs}
+        return BuiltImages(names, uploads)
 
-    def _run_jobs(self, context: Context, jobs: list[drafts.Job]) -> dict[str, str]:
-        """Build and push each image once, and return the addresses by service."""
+    def _run_jobs(self, context: Context, jobs: list[drafts.Job]) -> dict[str, Provided]:
+        """Build each image once, push or save it, and return the images by service."""
         builder = drafts.Builder()
-        context.on_event(Question(f"Build with {builder.program}, and push?"))
-        images = dict[str, str]()
+        if all(is_uploaded(job.repository) for job in jobs):
+            context.on_event(Question(f"Build with {builder.program}?"))
+        else:
+            context.on_event(Question(f"Build with {builder.program}, and push?"))
+        images = dict[str, Provided]()
         for name in dict.fromkeys(job.name for job in jobs):
             sharing = [job for job in jobs if job.name == name]
             service = sharing[0].service.name
             start = monotonic()
-            pushed = drafts.provide_image(builder, sharing, partial(_report_line, context, service), pull=self.pull)
-            context.on_event(Step(f"{service} is built and pushed, after {monotonic() - start:.0f} s."))
-            context.warn(pushed.remarks)
-            images |= {job.service.name: pushed.address for job in sharing}
+            image = drafts.provide_image(builder, sharing, partial(_report_line, context, service), pull=self.pull)
+            outcome = "built" if image.saved else "built and pushed"
+            context.on_event(Step(f"{service} is {outcome}, after {monotonic() - start:.0f} s."))
+            context.warn(image.remarks)
+            images |= {job.service.name: image for job in sharing}
         return images
 
 

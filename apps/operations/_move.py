@@ -13,10 +13,11 @@ from ... import drafts, rules
 from ...errors import Conflict, InputError, PermissionDenied, Unavailable
 from ...models.manager import Manager
 from ...models.replies import ReservationWithStatus, StatusSnapshot
+from ...rules.hosting._uploads import is_uploaded, list_uploaded_digests
 from .._app import App, as_app, describe_dead_node, is_live, select_own_workloads
 from .._context import Context
 from .._events import Progress, Question, Step
-from .._guards import require_backups
+from .._guards import require_backups, require_uploads
 from .._planner import make_planner
 from .._plans import FurtherPlan, Plan, attach_steps
 from .._routes import RemoteWorkload
@@ -76,7 +77,7 @@ class _Move:
         old = self._read_movable()
         if not old.reply.status.backup.snapshots:
             self.context.on_event(Progress(f"Waiting for the first backup of reservation {old.id}."))
-        snapshot_id = self._await_snapshot(lambda _: True, "its first snapshot")
+        snapshot_id = self._await_code_snapshot(old)
         copy, warnings = self._make_copy(old)
         if _has_cosigners(old):
             warnings.append("Warning: the app is down while its co-signers sign the start of the new reservation.")
@@ -134,13 +135,30 @@ class _Move:
             old = self._read_movable()
             copy, _ = self._make_copy(old)
             new = self._read(new_id)
-            change = drafts.align_copy(context.manager, new, context.customer, copy, context.now)
+            change = drafts.align_copy(
+                context.manager, new, context.customer, copy, context.now, self._fetch_code(old, new)
+            )
             if not change.text:
                 return old
             plan = make_planner(context, new).plan(change, f", as reservation {old.id} has changed")
             context.on_event(FurtherPlan(plan.summary, plan))
             context.on_event(Question("Sign it?"))
             self._apply(change)
+
+    def _fetch_code(self, old: drafts.RevisionBase, new: drafts.RevisionBase) -> rules.Restore | None:
+        """Return the preload that brings the copy the images which were uploaded since the move began, if any."""
+        wanted = list_uploaded_digests(old.reply.reservation.data_reservation)
+        if wanted <= list_uploaded_digests(new.reply.reservation.data_reservation):
+            return None
+        return rules.Restore(self._await_code_snapshot(old), new.next, self._find_source().url, preload=True)
+
+    def _await_code_snapshot(self, old: drafts.RevisionBase) -> str:
+        """Return the latest snapshot, once there is one with the uploaded images. Each revision is followed by one."""
+        services = [service for service in old.current.services.values() if is_uploaded(service.fields["flist"])]
+        gwids = {rules.format_gwid(old.id, service.id) for service in services}
+        revisions = [workload.revision for workload in old.reply.status.workloads if workload.workload_id in gwids]
+        awaited = "a snapshot with its code" if revisions else "its first snapshot"
+        return self._await_snapshot(lambda snapshot: snapshot.revision >= max(revisions, default=0), awaited)
 
     def _stop_and_back_up(self, old: drafts.RevisionBase) -> tuple[drafts.RevisionBase, str]:
         """Stop the app, and return it with the snapshot that has its last write. If that fails, it runs again."""
@@ -232,6 +250,7 @@ class _Move:
         if not _is_down(old) or describe_dead_node(manager, old.reply):
             _refuse_failing(manager, old.reply)
         drafts.check_movable(old, self.hide_data)
+        require_uploads(old, old.current.services.values())
         return old
 
     def _make_copy(self, old: drafts.RevisionBase) -> tuple[drafts.Copy, list[str]]:

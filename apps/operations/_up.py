@@ -14,11 +14,13 @@ from .._events import Progress
 from .._guards import refuse_expired
 from .._planner import Consent, make_planner
 from .._plans import FurtherPlan, Plan, attach_steps
+from .._routes import require_route
 from .._waiting import await_deletion
 from ..local._files import File, describe_note, draft_file, read_project
 from ..local._sources import Logins, make_sources, read_backup_choice
-from ._builds import Builds
+from ._builds import Builds, BuiltImages
 from ._ordering import Placement, admit, check_placement, make_order_plan, review_backups
+from ._uploading import upload_images
 
 Placed = TypeVar("Placed")
 
@@ -90,7 +92,7 @@ class _Up:
         customer = context.customer
         backups, admission = self.backups.resolve(context.manager, customer, draft.name)
         container = backups.apply(None) if backups and backups.repository else None
-        built = None
+        built = BuiltImages()
         if self.builds:
             host = self._place(context, partial(draft.choose_host, customer, container), ending)
             built = self.builds.provide(context, draft, host)
@@ -98,11 +100,15 @@ class _Up:
         order = self._place(context, make_order, ending)
         plan = make_order_plan(context, draft.name, order)
         plan.warnings += review_backups(context.manager, order)
-        plan.built = built
+        plan.built = built.names
+        if built.uploads:
+            require_route(context.manager, order.dry_run.reservation)
 
         def carry_out(context: Context) -> App:
             admit(context, admission)
-            return context.wait(context.sign_order(order))
+            app = context.sign_order(order)
+            upload_images(context, app, built.uploads)
+            return context.wait(app)
 
         return attach_steps(plan, context, carry_out)
 
@@ -122,7 +128,7 @@ class _Up:
         manager = context.manager
         options = self.options
         backups, admission = self.backups.resolve(manager, context.customer, self.draft.name, reservation_id)
-        built = None
+        built = BuiltImages()
         if self.builds:
             base = context.read_base(reservation_id)
             refuse_expired(base.reply)
@@ -136,12 +142,16 @@ class _Up:
             pull=options.pull,
             backups=backups,
         )
-        plan = make_planner(context, change.present, options.consent).plan(drafts.add_review(manager, change))
-        plan.built = built
+        planner = replace(make_planner(context, change.present, options.consent), uploading=built.names or ())
+        plan = planner.plan(drafts.add_review(manager, change))
+        plan.built = built.names
+        if built.uploads:
+            require_route(manager, change.present.reply.reservation)
 
         def carry_out(context: Context) -> App:
             admit(context, admission)
             app = context.sign_planned(plan.change)
+            upload_images(context, app, built.uploads)
             if change.postponed:
                 return self._delete_volumes(context, app)
             return context.wait(app)

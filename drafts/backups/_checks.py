@@ -9,6 +9,7 @@ from ...models.documents import Reservation
 from ...models.manager import Manager
 from ...models.replies import ReservationWithStatus
 from ...rules import RECOVERY_FEATURE, VOLUMES_FOLDER, BuildRecord, parse_gwid, report_of
+from ...rules.hosting._uploads import CODE_VOLUME
 from ...words import DAY, date, duration
 from ..finishing._images import ImageSettings
 from ..finishing._kept import has_copy, iter_boxes
@@ -48,8 +49,8 @@ def review_backups(manager: Manager, reservation: Reservation, version: Version,
 
 def compare_folders(target: Version, source: Version) -> list[str]:
     """Return warnings about the volumes that only one of two apps has. Raise `Conflict` if they share none."""
-    mounted = _list_folders(target)
-    saved = _list_folders(source)
+    mounted = [name for name in _list_folders(target) if name != CODE_VOLUME]
+    saved = [name for name in _list_folders(source) if name != CODE_VOLUME]
     if target.backup and saved and set(mounted).isdisjoint(saved):
         error = Conflict(f"the snapshot has the volumes {', '.join(saved)}, and this app has none with such a name")
         error.add_note("Add such a volume with up, or restore the snapshot as a new app, with --name.")

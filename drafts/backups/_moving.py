@@ -2,6 +2,8 @@
 
 from collections.abc import Collection
 
+import msgspec
+
 from ...errors import Conflict, InputError
 from ...models.manager import Manager
 from ...rules import Restore, read_resumed
@@ -71,8 +73,13 @@ def start_replaced(manager: Manager, old: RevisionBase, now: int) -> Change:
     return propose(manager, old, _run_only(old, list_active(old)), (), now)
 
 
-def align_copy(manager: Manager, new: RevisionBase, customer: Customer, copy: Copy, now: int) -> Change:
-    """Build the revision that applies to a copy the changes that were made to its original since the move began."""
+def align_copy(
+    manager: Manager, new: RevisionBase, customer: Customer, copy: Copy, now: int, restore: Restore | None = None
+) -> Change:
+    """Build the revision that applies to a copy the changes that were made to its original since the move began.
+
+    ``restore`` preloads it once more, with a snapshot that has its new uploaded images.
+    """
     names = {site.name for site in copy.sites}
     unpublished = [site.name for site in new.latest_sites() if site.name not in names]
     made = plan(manager, copy.make_spec(), customer.tid, Sources(), now, Running(new, unpublished))
@@ -81,6 +88,8 @@ def align_copy(manager: Manager, new: RevisionBase, customer: Customer, copy: Co
     _reuse_boxes(data, made, new, customer)
     container = carry_over(new)
     original = copy.original.version
+    if container and restore:
+        container.options["restore"] = msgspec.to_builtins(restore)
     if container and original.backup:
         pairs = zip(original.data["volumes"], data["volumes"], strict=True)
         ids = {f"-{old['workload_id']}": f"-{volume['workload_id']}" for old, volume in pairs}

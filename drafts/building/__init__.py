@@ -1,10 +1,11 @@
-"""Builds the images of a Compose file on the customer's computer, and pushes them (``docs/build.md``).
+"""Builds the images of a Compose file on the customer's computer, for a registry or an upload (``docs/build.md``).
 
 _choice       which services are built, and where their images go; begin here
 _context      the files of a build: their fingerprint, by which unchanged code is known, and their copy for the builder
 _key_files    which of these files have keys
 _dockerfile   what a Dockerfile copies, and where to
-_jobs         builds, checks and pushes an image
+_jobs         builds and checks an image, and pushes or saves it
+_saved        reads a saved image, for its upload; _code_volume orders the space for that
 _builder      runs docker or podman; _short_names lets podman search Docker Hub
 _names        the addresses of built images, which carry that fingerprint
 """

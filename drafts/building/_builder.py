@@ -1,4 +1,4 @@
-"""Builds and pushes images with the customer's docker or podman, and with the logins that these have."""
+"""Builds, pushes and saves images with the customer's docker or podman, and with the logins that these have."""
 
 import json
 import os
@@ -11,7 +11,7 @@ from collections.abc import Callable, Iterator
 from contextlib import contextmanager, suppress
 from functools import partial
 from pathlib import Path
-from tempfile import TemporaryDirectory
+from tempfile import TemporaryDirectory, TemporaryFile
 from typing import NamedTuple
 
 from ...errors import Conflict, InputError, Unavailable, printable
@@ -19,6 +19,7 @@ from ...rules import registry_of
 from ..compose import Service
 from ._context import Context
 from ._names import SCHEME, find_repository, name_image, read_fingerprint
+from ._saved import SavedImage
 from ._short_names import write_search_settings
 
 BUILDER = "WORKLOADMANAGER_BUILDER"
@@ -39,7 +40,7 @@ Report = Callable[[str], None]
 
 
 class Job(NamedTuple):
-    """An image to build and to push."""
+    """An image to build, and to push or to upload."""
 
     service: Service
     context: Context
@@ -47,11 +48,19 @@ class Job(NamedTuple):
     architecture: str  # empty for that of this computer, as a simulated node names none
     fingerprint: str
     running: str  # the address of the image that the service has; empty for a new one
+    is_signed: bool = False  # whether ``running`` has this very code, and only its upload is missing
 
     @property
     def name(self) -> str:
         """The name of the image until it is pushed. Jobs with the same name make the same image."""
         return name_image(self.repository, self.fingerprint)
+
+    def choose_address(self, name: str, digest: str) -> str:
+        """Return the address of its image, once that is built."""
+        is_same = find_repository(self.running) == self.repository and self.running.endswith(f"@{digest}")
+        if is_same and read_fingerprint(self.running):  # a file has changed that the Dockerfile does not copy
+            return self.running
+        return f"{SCHEME}{name}@{digest}"
 
 
 class Built(NamedTuple):
@@ -160,11 +169,27 @@ class Builder:
 
     def push(self, job: Job, built: Built, report: Report) -> str:
         """Push an image, and return its address."""
-        digest = self._push(job, built.name, report)
-        is_same = find_repository(job.running) == job.repository and job.running.endswith(f"@{digest}")
-        if is_same and read_fingerprint(job.running):  # a file has changed that the Dockerfile does not copy
-            return job.running
-        return f"{SCHEME}{built.name}@{digest}"
+        return job.choose_address(built.name, self._push(job, built.name, report))
+
+    def save(self, name: str) -> SavedImage:
+        """Copy an image to a temporary file."""
+        file = TemporaryFile()  # noqa: SIM115 - the saved image closes it
+        done = subprocess.run(  # noqa: S603 - no shell
+            [self.program, "save", name],
+            stdin=subprocess.DEVNULL,
+            stdout=file,
+            stderr=subprocess.PIPE,
+            env=self._environment,
+            errors="replace",
+            check=False,
+        )
+        if done.returncode:
+            file.close()
+            reason = done.stderr.strip().rpartition("\n")[2]
+            error = Unavailable(f"{self.program} cannot save the image for its upload: {printable(reason)}")
+            error.add_note("If space is short, set TMPDIR to a folder with room for the whole image.")
+            raise error
+        return SavedImage(file)
 
     def _push(self, job: Job, name: str, report: Report) -> str:
         """Push an image, and return the digest that it has at the registry."""

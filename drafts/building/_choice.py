@@ -2,6 +2,7 @@
 
 from collections.abc import Mapping
 from contextlib import suppress
+from dataclasses import replace
 from pathlib import Path
 from typing import NamedTuple
 
@@ -9,6 +10,15 @@ from ...errors import InputError, Problem, Unavailable
 from ...models.manager import Manager
 from ...models.replies import FoundNode
 from ...rules import BuildRecord, may_pull_from, registry_of
+from ...rules.hosting._uploads import (
+    CODE_VOLUME,
+    UPLOAD_FEATURE,
+    UPLOADED,
+    CodeReport,
+    find_code_report,
+    is_uploaded,
+    read_image_digest,
+)
 from ...schema import brief
 from ..compose import Build, Project, Service
 from ..finishing._images import ask_about
@@ -19,6 +29,9 @@ from ._builder import Builder, Job
 from ._context import Context
 from ._names import SCHEME, find_repository, read_fingerprint
 
+UPLOAD_FEATURES = frozenset({UPLOAD_FEATURE, "ssh"})
+"""What a node needs to receive images."""
+
 
 class Host(NamedTuple):
     """The node of an app, and the images that it runs."""
@@ -28,6 +41,12 @@ class Host(NamedTuple):
     is_signed: bool = True  # whether the customer has signed these; a server must not choose where her code goes
     records: Mapping[str, BuildRecord] = {}  # of these images
     next_revision: int = 0  # 0 for a new app
+    uploaded: Mapping[str, int] = {}  # the bytes of each image in its code volume, by digest
+    code_size: int = 0  # the GiB of that volume
+
+    def lacks(self, image: str) -> bool:
+        """Return whether an image still has to be uploaded."""
+        return is_uploaded(image) and read_image_digest(image) not in self.uploaded
 
 
 def find_host(manager: Manager, present: RevisionBase) -> Host:
@@ -38,7 +57,18 @@ def find_host(manager: Manager, present: RevisionBase) -> Host:
     records = {name: BuildRecord.read(container.digests) for name, container in services.items()}
     node_ids = [container.fields["node_id"] for container in containers]
     node_ids += [workload.node_id for workload in present.reply.status.workloads]
-    return Host(find_node(manager, node_ids[0]), images, present.is_own, records, present.next)
+    report = find_code_report(present.reply.reservation.results) or CodeReport()
+    volumes = (present.current.volumes | present.newest.volumes).values()
+    code_size = sum(volume.fields["size"] for volume in volumes if volume.name == CODE_VOLUME)
+    node = find_node(manager, node_ids[0])
+    return Host(node, images, present.is_own, records, present.next, report.images, code_size)
+
+
+def expects_uploads(project: Project) -> bool:
+    """Return whether a new app has a build for which nothing names a registry."""
+    if project.registry:
+        return project.registry == UPLOADED
+    return any(service.build and not find_repository(service.image) for service in project.services.values())
 
 
 class BuildPlan:
@@ -48,7 +78,7 @@ class BuildPlan:
 
     Attributes:
         jobs: the images to build.
-        images: the address of each image, by service. That of a job stands in for it until it is pushed.
+        images: the address of each image, by service. That of a job stands in for it until it is built.
         remarks: notes and warnings for the customer.
     """
 
@@ -76,29 +106,35 @@ class BuildPlan:
     def _choose(self, service: Service, build: Build) -> str:
         running = self._host.images.get(service.name.lower(), "")
         repository = self._choose_repository(service, build, running)
-        needs_build = self._builds_all or build.is_required or read_fingerprint(running)
+        needs_build = self._builds_all or build.is_required or read_fingerprint(running) or is_uploaded(running)
         if not needs_build and self._can_pull(service.image, running):
             published = service.image.removeprefix(SCHEME)
             self.remarks.append(f"{service.name} runs {published}, and not the code here; to build it, give --build.")
             return service.image
         if repository:
             return self._plan_job(service, build, repository, running)
+        if read_fingerprint(running):  # it has a registry, but only the server says which
+            raise InputError.of([build.describe_missing_registry(service.name)])
         if needs_build or not running:
-            raise InputError.of([self._explain_lack(service.name, build)])
-        self.remarks.append(f"{service.name} keeps its image; to build the code here, give --registry.")
+            self._refuse_invalid_image(service)
+            return self._plan_job(service, build, f"{UPLOADED}/{build.name}", running)
+        self.remarks.append(f"{service.name} keeps its image; to build the code here, give --registry or --build.")
         return running
 
-    def _explain_lack(self, service: str, build: Build) -> Problem:
-        """Return why an image has no repository: ``image`` is invalid, or nothing names one."""
+    def _refuse_invalid_image(self, service: Service) -> None:
+        """Refuse an ``image`` that cannot be read, as it may be meant to name a registry."""
+        if service.part.get("image").content is None:
+            return
         for reading in self._project.readings:
-            if (reading.service, reading.field) == (service, "image") and reading.refusal:
-                return reading.refusal
-        return build.describe_missing_registry(service)
+            if (reading.service, reading.field) == (service.name, "image") and reading.refusal:
+                raise InputError.of([reading.refusal])
 
     def _choose_repository(self, service: Service, build: Build, running: str) -> str:
         """Return where an image goes; empty if nothing says so. A registry that was given once stays."""
         if self._project.registry:
             return f"{self._project.registry}/{build.name}"
+        if is_uploaded(running):  # a copy of an app has another name, and the same image
+            return find_repository(running)
         earlier = find_repository(running) if read_fingerprint(running) and self._host.is_signed else ""
         if earlier.endswith(f"/{build.name}"):
             return earlier
@@ -129,14 +165,24 @@ class BuildPlan:
         context = Context(build, self._folder, self._project.secret_files)
         fingerprint = context.compute_fingerprint(node.architecture)
         is_unchanged = (find_repository(running), read_fingerprint(running)) == (repository, fingerprint)
-        if is_unchanged and self._host.is_signed and not self._builds_unchanged:
+        is_signed = is_unchanged and self._host.is_signed and not self._builds_unchanged
+        if is_signed and not self._host.lacks(running):
             return running
+        if is_uploaded(repository) and not UPLOAD_FEATURES.issubset(node.features):
+            raise InputError.of([_explain_refused_upload(service.name, build, node)])
         if read_fingerprint(running) and not record.omits_secrets:
             _require_choice_of_secrets(context)
-        job = Job(service, context, repository, node.architecture, fingerprint, running)
+        job = Job(service, context, repository, node.architecture, fingerprint, running, is_signed)
         self.jobs.append(job)
         self.remarks += map(str, _list_notes(context, self._project))
-        return f"{SCHEME}{job.name}"
+        return running if is_signed else f"{SCHEME}{job.name}"
+
+
+def _explain_refused_upload(service: str, build: Build, node: FoundNode) -> Problem:
+    problem = build.describe_missing_registry(service)
+    remedy = "turns SSH on" if UPLOAD_FEATURE in node.features else "upgrades it"
+    reason = f"node {node.name or node.node_id} takes no uploads until its farmer {remedy}"
+    return replace(problem, message=f"{problem.message}; {reason}")
 
 
 def check_builds(project: Project, folder: Path, *, build: bool) -> list[Problem]:

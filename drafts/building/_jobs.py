@@ -1,34 +1,54 @@
-"""Builds an image, checks whether volumes would hide its files from its services, and pushes it."""
+"""Builds an image, checks whether volumes would hide its files from its services, and pushes or saves it."""
 
 from collections.abc import Callable, Iterator, Sequence
+from contextlib import suppress
 from typing import NamedTuple
 
-from ...errors import Conflict
+from ...errors import Conflict, Unavailable
 from ...rules import find_mountpoint
+from ...rules.hosting._uploads import is_uploaded
 from ...schema import brief
 from ._builder import Builder, Built, Job, Report
+from ._names import SCHEME
+from ._saved import SavedImage
 
 
-class Pushed(NamedTuple):
-    """An image at its registry."""
+class Provided(NamedTuple):
+    """An image at its registry, or one that is ready for its upload."""
 
     address: str
     remarks: list[str]  # notes for the customer
+    saved: SavedImage | None = None
 
 
-def provide_image(builder: Builder, jobs: Sequence[Job], report: Report, *, pull: bool) -> Pushed:
-    """Build and push the image of some jobs with the same name. ``pull`` asks for the newest base images.
+def provide_image(builder: Builder, jobs: Sequence[Job], report: Report, *, pull: bool) -> Provided:
+    """Build the image of some jobs with the same name, and push or save it. ``pull`` is as for `Builder.build`.
 
     Raises:
         Conflict: the build or the push has failed, or the code is in a ``VOLUME`` folder.
     """
+    if jobs[0].is_signed and (signed := _find_signed_image(builder, jobs[0].running)):
+        return Provided(jobs[0].running, [], signed)
     built = builder.build(jobs[0], report, pull=pull)
     remarks = list[str]()
     if built.volumes or any(job.service.volumes for job in jobs):
         with builder.open_image(built) as has_files:
             for job in jobs:
                 remarks += _check_volumes(job, built, has_files)
-    return Pushed(builder.push(jobs[0], built, report), remarks)
+    if not is_uploaded(built.name):
+        return Provided(builder.push(jobs[0], built, report), remarks)
+    saved = builder.save(built.name)
+    return Provided(jobs[0].choose_address(built.name, saved.manifest.digest), remarks, saved)
+
+
+def _find_signed_image(builder: Builder, address: str) -> SavedImage | None:
+    """Return an image if this computer still has it. Another build can differ, and would need new signatures."""
+    name, _, digest = address.removeprefix(SCHEME).partition("@")
+    with suppress(Unavailable):
+        saved = builder.save(name)
+        if saved.manifest.digest == digest:
+            return saved
+    return None
 
 
 def _check_volumes(job: Job, built: Built, has_files: Callable[[str], bool]) -> Iterator[str]:

@@ -8,6 +8,7 @@ import re
 
 from ...errors import InputError
 from ...rules import IMAGE_NAME
+from ...rules.hosting._uploads import UPLOADED, is_uploaded
 from ...schema import brief
 
 SCHEME = "docker://"
@@ -38,6 +39,8 @@ def find_repository(image: str) -> str:
     """Return the repository in the address of an image; empty for a name such as ``web``, where nobody can push."""
     found = IMAGE_NAME.fullmatch(image.removeprefix(SCHEME))
     repository = f"{found['host']}{found['path']}" if found else ""
+    if is_uploaded(repository):
+        return repository
     return "" if repository.startswith((_OFFICIAL, "localhost/")) else repository
 
 
@@ -47,8 +50,10 @@ def name_repository(project: str, service: str) -> str:
 
 
 def read_registry(text: str) -> str:
-    """Return a registry with its namespace, as the names of images begin."""
+    """Return a registry with its namespace, as the names of images begin. ``none`` asks for uploads."""
     registry = re.sub("^(https?|docker)://", "", text.strip().lower()).rstrip("/")
+    if registry == "none":
+        return UPLOADED
     found = IMAGE_NAME.fullmatch(f"{registry}/image")
     if not (found and found["host"]) or registry == "docker.io" or not find_repository(found[0]):
         examples = "ghcr.io/alice, docker.io/alice, registry.example:5000"

@@ -125,13 +125,13 @@ def _read_address(reader: Reader, image: Part) -> str:
 
 
 def _lack_image(reader: Reader, service: Service, build: Build, error: InputError | None = None) -> None:
-    """Record that a service has no valid ``image``. It needs none if there is a registry, or a running image."""
+    """Record that a service has no valid ``image``. An invalid one matters only if it has to name the registry."""
     reading = Reading(service.name, "image", unset=("--image",))
-    if reader.project.registry:
+    if reader.project.registry or error is None:
         refusal = build.part.problem("is not built yet; workloadmanager up does that")
         reader.project.readings.append(replace(reading, refusal=refusal))
     else:
-        reader.lacks(reading, error.errors[0] if error else build.describe_missing_registry(service.name))
+        reader.lacks(reading, error.errors[0])
 
 
 def is_built_in(reader: Reader, service: Service, source: str, target: str) -> bool:

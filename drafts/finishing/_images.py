@@ -14,6 +14,7 @@ from ...models.node_lookup import look_up_nodes
 from ...models.replies import FoundNode
 from ...rules import RegistryLogin, image_form, may_pull_from, registry_of
 from ..building._names import is_planned, read_fingerprint
+from ..building._saved import SavedImage
 from ..inputs._defaults import DATA
 from ..inputs._options import WrittenOptions
 
@@ -110,11 +111,14 @@ def check_images(
 class ImageSettings:
     """Looks up the settings of containers' images, each once. Registries are only contacted if ``asks``."""
 
-    def __init__(self, manager: Manager, logins: Logins, *, asks: bool) -> None:
+    def __init__(
+        self, manager: Manager, logins: Logins, *, asks: bool, saved: Mapping[str, SavedImage] | None = None
+    ) -> None:
+        self._saved = saved or {}
         self._manager = manager
         self._logins = logins
         self._asks = asks
-        self._look_up = cache(self._ask_registry)
+        self._look_up = cache(self._find_settings)
 
     def find_ports(self, container: Mapping[str, Any]) -> Sequence[int]:
         """Return the TCP ports that a container's image exposes; none if they are not known."""
@@ -126,7 +130,9 @@ class ImageSettings:
         answer = self._look_up(container["flist"], container["node_id"])
         return answer.folders if answer else None
 
-    def _ask_registry(self, image: str, node_id: str) -> Answer | None:
+    def _find_settings(self, image: str, node_id: str) -> Answer | SavedImage | None:
+        if image in self._saved:
+            return self._saved[image]
         if not (self._asks and image_form(image) == "docker"):
             return None
         if not _pulling_nodes(self._manager, {0: {"flist": image, "node_id": node_id}}):

@@ -3,6 +3,7 @@
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field
 
+from ..building._saved import SavedImage
 from ..inputs._options import ReadFile, no_files
 from ..inputs._requirements import Requirements
 from ._images import Logins
@@ -16,5 +17,6 @@ class Sources:
     read_file: ReadFile = no_files
     logins: Logins = field(default_factory=Logins)
     asks_registries: bool = False  # whether this computer may ask the registries of the images
+    saved: Mapping[str, SavedImage] = field(default_factory=dict)  # the images to upload, by address
     customer: Callable[[], int] = lambda: 0  # returns the customer, if the file names none
     requirements: Requirements = field(default_factory=Requirements)  # node, gateway and network, if the file has none

@@ -5,6 +5,7 @@ from dataclasses import replace
 
 from ...models.documents import Container, Data, Kubernetes, Volume, Zdb
 from ...rules import BACKUP_FEATURE, Resources, container_resources, image_form
+from ...rules.hosting._uploads import UPLOAD_FEATURE, is_uploaded
 from ...schema import NOT_SET, Registry, to_dict
 from ..inputs._requirements import MACHINE, Part, Requirements
 from ..inputs._requirements_spec import read_requirements_spec
@@ -69,6 +70,8 @@ def is_outside(workload: WorkloadSpec) -> bool:
 def _list_features(container: Container) -> set[str]:
     """Return what the node of a container has to offer for its image and its networks."""
     features = {image_form(container.flist)} if container.flist else set[str]()
+    if is_uploaded(container.flist):
+        features.add(UPLOAD_FEATURE)
     if len(container.network_connection) > 1:
         features.add("networks")
     return features

@@ -36,6 +36,7 @@ OFFERS = {
     "mounts": "read-only mounts",
     "hostname": "host names",
     "backup": "backups",
+    "upload": "images without a registry",
 }
 """What a node can offer: kinds of workloads, forms of images and features, each with its name in messages."""
 

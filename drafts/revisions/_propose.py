@@ -13,6 +13,7 @@ from ...models.fields import DataFields
 from ...models.manager import Manager
 from ...models.replies import Revision
 from ...rules import DataChange, SiteStatus, format_gwid
+from ...rules.hosting._uploads import CODE_VOLUME, is_uploaded
 from ...schema import near_miss
 from ...signing import sign
 from ..backups._container import follow_app
@@ -118,7 +119,10 @@ def propose(
         if _orders_the_same(manager, repeated, present.waiting):
             return Change(present)
     omitted = _find_omitted_volumes(present, data)
-    remarks = [_describe_unused(present, omitted[volume_id]) for volume_id in sorted(omitted.keys() - deleted)]
+    unused = [omitted[volume_id] for volume_id in sorted(omitted.keys() - deleted)]
+    if any(is_uploaded(container["flist"]) for container in data["containers"]):
+        unused = [volume for volume in unused if volume.name != CODE_VOLUME]
+    remarks = [_describe_unused(present, volume) for volume in unused]
     if successor_id := present.reply.status.replaced_by:
         remarks.append(f"Warning: reservation {successor_id} has replaced this one, and does not get this change.")
     if not present.is_own:

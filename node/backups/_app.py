@@ -16,10 +16,22 @@ from msgspec.structs import replace
 
 from ...errors import Unavailable
 from ...private_files import replace_private_file, sync
-from ...rules import BackupReport, Case, Manifest, Restore, Snapshot, WorkloadOptions, format_gwid, parse_gwid
+from ...rules import (
+    BackupReport,
+    Case,
+    Manifest,
+    Restore,
+    Snapshot,
+    WorkloadOptions,
+    format_gwid,
+    parse_gwid,
+    workloads_of,
+)
+from ...rules.hosting._uploads import find_code_volume, list_uploaded_digests
 from ..system._tasks import Task, Tasks
 from ..system._workload import LocalWorkload
 from ..trust._store import Origin, Text
+from ..uploads._volume import CodeVolume
 from ._state import History, State, thin_out
 
 
@@ -31,6 +43,8 @@ class Revision:
     services: Mapping[str, WorkloadOptions]  # all containers but the backup container, by global id
     backup_id: str  # the global id of that one, if there is one
     restore: Restore | None
+    code_id: str  # the global id of its code volume, if there is one
+    uploads: frozenset[str]  # the digests of its uploaded images
     arrived: float = field(default_factory=time.monotonic)
 
 
@@ -41,7 +55,10 @@ def read_revision(text: Text, case: Case) -> Revision:
     services = {format_gwid(case.reservation.id, number): options.get(number, WorkloadOptions()) for number in numbers}
     backup_id = next((gwid for gwid, each in services.items() if each.backup), "")
     backup = services.pop(backup_id, WorkloadOptions())
-    return Revision(text, services, backup_id, backup.restore)
+    data = case.reservation.data_reservation
+    code = find_code_volume(workloads_of(data, case.options))
+    code_id = format_gwid(case.reservation.id, code.workload_id) if code else ""
+    return Revision(text, services, backup_id, backup.restore, code_id, list_uploaded_digests(data))
 
 
 def origin_of(workload: LocalWorkload) -> Origin:
@@ -128,6 +145,14 @@ class App:
         has_way_back = state.overwrite and state.overwrite.way_back
         is_undoing = self.revision.backup_id and has_way_back and not state.undo_failure
         return bool(self.obstacle) and not self.pending and not is_undoing
+
+    @property
+    def code(self) -> CodeVolume | None:
+        """The volume with its uploaded images, unless that is being mounted, grown or deleted."""
+        for task in self._tasks:
+            if task.workload.gwid == self.revision.code_id and origin_of(task.workload) == self.origin:
+                return task.code
+        return None
 
     def is_used_by(self, workload: LocalWorkload) -> bool:
         """Return whether a workload is one of its services, or another container that mounts one of its volumes."""

@@ -1,6 +1,7 @@
 """The apps of a node, and the gate that keeps their containers off volumes that are being restored."""
 
 import threading
+import time
 from collections.abc import Collection, Iterator, Mapping
 from functools import partial
 from pathlib import Path
@@ -9,6 +10,7 @@ import msgspec
 
 from ...client import InProgress
 from ...rules import Case
+from ...rules.hosting._uploads import CODE_REPORT
 from ..system._tasks import State, Task, Tasks
 from ..system._workload import LocalWorkload
 from ..trust._store import Origin, Text
@@ -74,9 +76,13 @@ class Apps:
             del self._apps[app.origin]
 
     def describe(self, task: Task) -> Mapping[str, object] | None:
-        """Return the result data of a task; for a backup container, with its report."""
+        """Return the result data of a task; for a backup container and a code volume, with its report."""
         backup = task.workload.options.backup if task.workload.kind == "container" else None
         app = self.find(task.workload)
+        if task.code and app:
+            awaited = () if app.obstacle else app.revision.uploads
+            report = task.code.build_report(awaited, app.revision.arrived, time.monotonic())
+            return {**(task.result_data or {}), CODE_REPORT: msgspec.to_builtins(report)}
         if not (backup and app):
             return task.result_data
         return {**(task.result_data or {}), "backup": msgspec.to_builtins(app.build_report(backup.to))}

@@ -7,6 +7,7 @@ from dataclasses import dataclass
 import msgspec
 
 from ...rules import GOOD_TAG, SOURCE_PREFIX, VOLUMES_FOLDER, Restore
+from ..uploads._store import name_manifest
 from ._app import App
 from ._failures import Interrupted, ResticError, describe_error
 from ._pausing import stop_users
@@ -45,6 +46,7 @@ class Restoring:
         progress = f"restoring snapshot {restore.snapshot[:8]}"
         task.set("pending", progress)
         folders = _list_folders(source, restore.snapshot)
+        folders = {name for name in folders if self._is_needed(source, restore.snapshot, name)}
         task.set("pending", f"{progress}: stopping the app")
         stop_users(app, task, container.lifecycle)
         earlier = app.state.overwrite
@@ -80,6 +82,23 @@ class Restoring:
         else:
             self._app.record(overwrite=None, undo_failure="", before=None)
 
+    def _is_needed(self, source: Restic, snapshot: str, folder: str) -> bool:
+        """Return whether to restore a folder. The code stays as it is, unless the snapshot has an image that it lacks.
+
+        So a restore of only the data keeps the running code, and a rollback still finds the later versions.
+        """
+        app = self._app
+        code = app.code
+        if code is None or self._own.container.volume_ids[folder] != app.revision.code_id:
+            return True
+        path = f"{VOLUMES_FOLDER}/{folder}"
+        is_half_written = app.state.overwrite and folder in app.state.overwrite.volumes
+        lacking = [digest for digest in app.revision.uploads if is_half_written or not code.store.has_intact(digest)]
+        if not lacking:
+            return False
+        saved = {entry.path for entry in _list_entries(source, snapshot, path)}
+        return any(f"{path}/{name_manifest(digest)}" in saved for digest in lacking)
+
     def _save_present(self) -> str:
         """Return the id of a new snapshot of the stopped app."""
         app = self._app
@@ -105,17 +124,23 @@ class Restoring:
             write_volumes(self._own if is_own else Restic(container, overwrite.access), overwrite.way_back, mounted)
         else:
             empty_volumes(container.disks[name] for name in mounted)
+        if code := self._app.code:  # each restore and each undo ends here
+            code.refresh()
 
 
-def _list_folders(restic: Restic, snapshot: str) -> set[str]:
-    """Return the mounted folders that a snapshot has. Raise unless it is good."""
-    argv = ("ls", "--json", "--no-lock", snapshot, VOLUMES_FOLDER)
+def _list_entries(restic: Restic, snapshot: str, folder: str) -> list[_Listed]:
+    argv = ("ls", "--json", "--no-lock", snapshot, folder)
     try:
-        listed = read_messages(restic.run_within(_LIST_TIMEOUT, *argv), _Listed)
+        return read_messages(restic.run_within(_LIST_TIMEOUT, *argv), _Listed)
     except ResticError as error:
         if re.search("failed to load snapshot.*not exist", error.errors):
             raise RuntimeError(f"the repository has no snapshot {snapshot[:8]}") from error
         raise
+
+
+def _list_folders(restic: Restic, snapshot: str) -> set[str]:
+    """Return the mounted folders that a snapshot has. Raise unless it is good."""
+    listed = _list_entries(restic, snapshot, VOLUMES_FOLDER)
     if not any(GOOD_TAG in each.tags for each in listed):
         raise RuntimeError(f"snapshot {snapshot[:8]} lacks the tag {GOOD_TAG}, so it may not be from one moment")
     paths = {each.path for each in listed if each.type == "dir"} - {VOLUMES_FOLDER}

@@ -20,11 +20,13 @@ from typing import Annotated, Any, TypedDict
 import msgspec
 
 from ...rules import Healthcheck, RegistryLogin, parse_pull
+from ...rules.hosting._uploads import is_uploaded, read_image_digest
 from ..system._podman import Podman, PodmanHangs
 from ..system._podman_storage import Storage
 from ..system._process import run
 from ..system._tasks import KeyedSemaphore, Task
 from ..system._workload import RECORD_FILES, Image, LocalWorkload, Record, read_record
+from ..uploads._loading import UploadedImages
 from ._pull_backoff import PullBackoff
 from ._pull_meter import UNPACKING, PullMeter
 from ._pull_overlap import UNKNOWN_LAYER, Disturbed, RunningPulls
@@ -101,7 +103,15 @@ def _read_healthcheck(config: bytes) -> _ImageHealthcheck | None:
 class Images:
     """Provides containers with their images. ``workloads`` is the folder with the records that pin them."""
 
-    def __init__(self, storage: Storage, farmers: Podman, workloads: Path, allowed_registries: Sequence[str]) -> None:
+    def __init__(
+        self,
+        storage: Storage,
+        farmers: Podman,
+        workloads: Path,
+        allowed_registries: Sequence[str],
+        uploads: UploadedImages,
+    ) -> None:
+        self._uploads = uploads
         self._storage = storage
         self._podman = storage.podman
         self._farmers = farmers
@@ -132,6 +142,8 @@ class Images:
         """Return a container's image, and pull it if it is missing. A new container's image is pinned in its record."""
         if record.image and self._podman.inspect("image", record.image.id):
             return record.image
+        if is_uploaded(name):
+            self._uploads.wait_for(task, read_image_digest(name))
         try:
             with self._backoff.attempt(workload):
                 task.set("pending", _PULLING.format(name))
@@ -205,7 +217,7 @@ class Images:
         raise RuntimeError("it was removed from the node meanwhile")
 
     def _fetch(self, task: Task, pinned: Image | None, name: str, login: RegistryLogin | None) -> str:
-        """Pull an image, or copy it from the farmer's podman, and return its id."""
+        """Pull an image, or copy it from its code volume or the farmer's podman, and return its id."""
         free_before = self._storage.free_share()
         meter = PullMeter(name, time.monotonic())
 
@@ -216,6 +228,8 @@ class Images:
             if message := meter.take_report(time.monotonic(), len(self._pulls)):
                 task.set("pending", message)
 
+        if is_uploaded(name):
+            return self._load_upload(task, read_image_digest(name), watch)
         is_farmers = name.startswith(_LOCAL) or task.workload.kind == "zdb"
         if is_farmers or pinned:
             if found := self._farmers.inspect("image", pinned.id if pinned else name):
@@ -233,8 +247,18 @@ class Images:
         with TemporaryDirectory(dir=self._storage.downloads) as folder:
             save = ("save", "--quiet", "--format", "docker-dir", "--output", f"{folder}/image", image_id)
             run("podman", *save, timeout=PULL_TIMEOUT, watch=watch)
-            pull = ("pull", "--quiet", f"dir:{folder}/image")
-            return run("podman", *pull, timeout=PULL_TIMEOUT, env=self._podman.env, watch=watch).split()[-1]
+            return self._pull_folder(Path(folder, "image"), watch)
+
+    def _load_upload(self, task: Task, digest: str, watch: Callable[[], None]) -> str:
+        task.set("pending", "unpacking its uploaded image")
+        with TemporaryDirectory(dir=self._storage.downloads) as folder:
+            image = Path(folder, "image")
+            with self._uploads.expose(task, digest, image):
+                return self._pull_folder(image, watch)
+
+    def _pull_folder(self, folder: Path, watch: Callable[[], None]) -> str:
+        pull = ("pull", "--quiet", f"dir:{folder}")
+        return run("podman", *pull, timeout=PULL_TIMEOUT, env=self._podman.env, watch=watch).split()[-1]
 
     def _pin(self, workload: LocalWorkload, record: Record, image_id: str, name: str) -> Image | None:
         """Pin an image in a container's record. Return None if the image was removed since its pull."""

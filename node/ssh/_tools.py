@@ -24,6 +24,7 @@ from ._keeper import Job
 from ._keys import Keys
 from ._messages import Answer
 from ._ports import marked
+from ._uploading import serve_upload
 from ._usage import usage_of
 from ._work import Work
 from ._written import list_written
@@ -49,11 +50,14 @@ class Tools:
         except msgspec.DecodeError as error:
             raise InputError(f"the node does not understand the request: {error}") from error
         task = self._task()
+        if work.terminal and not isinstance(request, protocol.Exec | protocol.Run):
+            raise InputError("only commands can have a terminal")
+        if isinstance(request, protocol.Offer | protocol.Upload):
+            self._upload(work, task, request)
+            return
         kinds = ("container", "zdb") if isinstance(request, protocol.Logs) else ("container",)
         if task.workload.kind not in kinds:
             raise InputError(f"{self.gwid} is a {task.workload.kind}, not a container")
-        if work.terminal and not isinstance(request, protocol.Exec | protocol.Run):
-            raise InputError("only commands can have a terminal")
         self._protect_backups(task, request)
         work.report(Answer(self._serve(work, task, request)))
 
@@ -80,6 +84,13 @@ class Tools:
             case protocol.Backup():
                 work.write(msgspec.json.encode(self._back_up(work, task)))
         return 0
+
+    def _upload(self, work: Work, task: Task, request: protocol.Offer | protocol.Upload) -> None:
+        app = self._inside.apps.find(task.workload)
+        if app is None or app.revision.code_id != self.gwid:
+            raise InputError(f"{self.gwid} is not the volume for the uploaded images of its app")
+        serve_upload(work, app, request)
+        work.report(Answer())
 
     def _protect_backups(self, task: Task, request: protocol.Request) -> None:
         """Refuse the tools that could write behind the back of a snapshot, or use half-restored data."""

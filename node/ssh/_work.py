@@ -14,6 +14,7 @@ from ...errors import Unavailable
 from . import _keeper, _messages
 
 _WATCH_INTERVAL = 0.05  # seconds
+_CHUNK = 2**16  # bytes
 
 
 class Work:
@@ -68,6 +69,13 @@ class Work:
         if self._line.fileno() in ready:
             raise Unavailable("the connection has ended")
         return bool(ready)
+
+    def read(self, seconds: float) -> bytes | None:
+        """Return the next bytes of its stdin, which are empty at its end. Return None if none come in time."""
+        stdin = self._streams[0]
+        if not self.wait(seconds, stdin):
+            return None
+        return os.read(stdin, _CHUNK)
 
     def write(self, data: bytes) -> None:
         """Write to its stdout."""

@@ -11,6 +11,7 @@ from contextlib import contextmanager
 from typing import Literal, NamedTuple
 
 from ...errors import InputError, in_words
+from ..uploads._volume import CodeVolume
 from ._podman import PodmanHangs
 from ._workload import LocalWorkload
 
@@ -61,6 +62,7 @@ class Task:
         self.has_stopped = False  # whether that container is stopped now
         self.waits_for_users = False  # for a volume: it can grow only after its containers have stopped
         self.knows_users = False  # for a volume: whether the containers that mount it have been told to stop
+        self.code: CodeVolume | None = None  # for the volume with uploaded images, once it is mounted
         self.is_outside = False  # its container has no program, and has not been admitted to its volumes
         self.is_copying = False  # whether the node is populating its volumes, or moving its data
         self.is_ending = False  # whether the node is waiting for its program to end

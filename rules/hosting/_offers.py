@@ -10,6 +10,7 @@ from ..reservation._case import WorkloadRef
 from ..reservation._enums import WorkloadKind
 from ..reservation._options import OPTION_FEATURES
 from ._registries import may_pull_from, registry_of
+from ._uploads import UPLOAD_FEATURE, is_uploaded
 
 IMAGES = ("docker", "flist")
 """The forms of the address of an image: ``docker`` begins with ``docker://``, ``flist`` is any other."""
@@ -86,6 +87,8 @@ def _check_container(container: Container, path: str, node: Availability) -> Ite
         if form == "flist":
             wanted = "images whose address begins with docker://, as docker://docker.io/library/nginx:1.27"
         yield Problem(f"its node takes only {wanted}", f"{path}.flist")
+    if is_uploaded(container.flist) and UPLOAD_FEATURE not in node.features:
+        yield Problem(f"its node runs no uploaded images; its farmer has to upgrade it, or {_OTHERS}", f"{path}.flist")
     for index, connection in enumerate(container.network_connection):
         if connection.public_ip6 and not node.public_ip6:
             message = f"its node has no public IPv6 addresses for containers; {_OTHERS}"

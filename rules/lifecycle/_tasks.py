@@ -4,6 +4,7 @@ from collections.abc import Callable, Sequence
 
 import msgspec
 
+from ..hosting._uploads import needs_upload
 from ..money._due import is_free
 from ..money._refunds import refunds_of
 from ..reservation._case import Case
@@ -64,6 +65,8 @@ def tasks_of(
     if case.state is NextAction.deploy:
         if not case.has_expired and (case.failed() or reverted(case)):
             tasks.append(Task(customer, "look", until=0, urgent_from=0))
+        if needs_upload(case):
+            tasks.append(Task(customer, "upload", until=0, urgent_from=0))
         if full_volumes(case):
             tasks.append(Task(customer, "free_space", until=0, urgent_from=0))
         tasks += _list_signing_tasks(case)

@@ -20,6 +20,7 @@ from ..hosting._offers import AVAILABLE, Availability, check_option_support
 from ..hosting._option_checks import check_options
 from ..hosting._plan import plan_of
 from ..hosting._sites import check_sites
+from ..hosting._uploads import check_code_volume
 from ..money._shares import compute_added_amounts
 from ..reservation import _formats as formats
 from ..reservation._case import Case, Proposal, WorkloadRef, with_fields, workloads_of
@@ -54,6 +55,7 @@ def check_registration(
     if known.needs.options:
         problems += check_options(known.needs.options, by_id)
         problems += check_backups(known.needs.options, by_id, revision=1)
+        problems += check_code_volume(refs)
         problems += check_recovery_support(refs, known.availability)
         problems += check_other_nodes(refs, known.availability)
         problems += check_option_support(refs, known.availability)
@@ -91,6 +93,7 @@ def check_revision(case: Case, proposal: Proposal, text: str, known: KnownEntrie
             problems += check_kept_mounts(ref, by_id)
     problems += check_options(known.needs.options, by_id)
     problems += check_backups(known.needs.options, by_id, proposal.number)
+    problems += check_code_volume(refs)
     problems += check_recovery_support(refs, known.availability)
     if case.backup_options is None:
         problems += check_other_nodes(refs, known.availability)

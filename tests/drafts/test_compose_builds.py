@@ -36,11 +36,8 @@ def test_an_override_file_adds_to_a_build_in_either_form():
     assert read_web("{build: {args: [A=1]}}", override, merges_override=True).build.args == {"A": "1", "B": "2"}
 
 
-def test_without_a_registry_the_refusal_has_both_ways():
-    (refusal,) = problems_of(compose("{build: .}"))
-    assert (refusal.path, refusal.line) == ("services.web.build", 3)
-    assert "--registry" in refusal.message
-    assert "--image web=IMAGE" in refusal.message
+def test_a_build_needs_no_registry():
+    assert project_of(compose("{build: .}")).list_built() == ["web"]
 
 
 def test_a_pushed_image_takes_the_place_of_any_build():

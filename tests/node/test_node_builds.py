@@ -1,14 +1,12 @@
 """A customer's own code goes live: her podman builds and pushes it, and a real node runs it."""
 
 import json
-import shlex
-import subprocess
 
 import pytest
 from support.machines.applications import FILES
+from support.machines.clones import Clone
 from support.machines.hosts import FAR
 from support.machines.images import busybox
-from support.machines.ledger import PATIENCE
 from support.machines.node_grids import application, public_around
 from support.machines.nodes import PodmanHost
 from support.machines.registries import LOGIN, Registry
@@ -59,38 +57,6 @@ def farm(shared_grid):
     grid.give_laptop_to_alice()
     grid.registry.push("library/busybox:1", busybox({"/srv/index.html": "published"}))
     return grid
-
-
-class Clone:
-    """A repository on a computer that has no terminal and no key file, only variables."""
-
-    def __init__(self, grid, computer, name, files):
-        self.computer = computer
-        self.folder = computer.home / name
-        self.write(files)
-        computer.environment |= {
-            "WORKLOADMANAGER_CONNECT": grid.address,
-            "WORKLOADMANAGER_ROLE": f"user:{grid.world.alice.tid}",
-            "WORKLOADMANAGER_KEY": grid.world.alice.key.seed_hex(),
-        }
-
-    def write(self, files):
-        for name, text in files.items():
-            (self.folder / name).parent.mkdir(parents=True, exist_ok=True)
-            (self.folder / name).write_text(text)
-
-    def type(self, line, status=0):
-        streams = {"stdin": subprocess.DEVNULL, "stdout": subprocess.PIPE, "stderr": subprocess.STDOUT}
-        process = self.computer.start("workloadmanager", *shlex.split(line), cwd=self.folder, **streams)
-        printed = process.communicate(timeout=2 * PATIENCE)[0].decode()
-        assert process.returncode == status, printed
-        return printed
-
-    def up(self, options="", status=0):
-        return self.type(f"up --yes --timeout {PATIENCE} {options}", status)
-
-    def read_page(self):
-        return self.type("exec web -- cat /srv/index.html")
 
 
 def test_her_code_goes_live_and_a_job_without_a_terminal_updates_it_with_the_old_rows(farm):

@@ -6,7 +6,7 @@ from support.money import DAY, disks, set_prices
 from support.notifying import GRID, NotifiedWorld, check
 from support.receivers import serving_mail
 from support.relatives import add_store, replace
-from support.revisions import App
+from support.revisions import App, stall_upload
 from support.world import OPERATOR
 
 import workloadmanager
@@ -229,6 +229,14 @@ def test_a_customer_hears_once_that_her_volume_is_nearly_full(grid, notify):
     grid.report("1-1", grid.north, data_json='{"nearly_full": "files"}')
     (text,) = notify()
     assert "Disk 1-1: nine tenths of its files are used." in text
+    assert notify() == []
+
+
+def test_a_customer_hears_once_that_her_node_waits_for_an_upload(grid, notify):
+    grid.subscribe(grid.alice, about=["fails"])
+    stall_upload(grid)
+    (text,) = notify()
+    assert "Run workloadmanager up, to upload its code" in text
     assert notify() == []
 
 

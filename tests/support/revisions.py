@@ -130,3 +130,16 @@ class App:
     def status(self):
         """Its status."""
         return self.world.status(self.reservation)
+
+
+def stall_upload(world):
+    """Let an `App` get an uploaded image, for which its node has waited in vain."""
+    app = App(world)
+    offer_change(world, world.north, [*FEATURES, "upload"])
+    draft = app.edited(4, flist=f"docker://localhost/uploaded/app-web@sha256:{'1' * 64}")
+    draft["volumes"].append({"workload_id": 5, "node_id": world.north.node_id, "size": 2})
+    draft["options"].append({"workload_id": 5, "name": "built.code"})
+    app.change(draft)
+    if app.status().waiting:
+        app.answer("change-paid", world.frank)
+    app.work(uploaded_code={"is_stalled": True})

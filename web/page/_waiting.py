@@ -21,6 +21,7 @@ TASK_LABELS = {
     "sign_farmer": ("pay", "Confirm the payment of {customer}", "Confirm…"),
     "pay": ("pay", "Pay {farmers}", "Pay…"),
     "look": ("container", "Look at what failed", "View…"),
+    "upload": ("container", "Run workloadmanager up, to upload its code", "View…"),
     "check_backups": ("volume", "Its backup is overdue", "View…"),
     "allow_pause": ("volume", "Allow its backups a longer pause", "Change…"),
     "free_space": ("volume", "A disk is nearly full: make it larger, or delete files", "View…"),
@@ -107,6 +108,7 @@ def _apps(page: PageRequest, actor: AttentionActor, tid: int) -> Iterator[Task]:
         until = actor.until and rules.next_stop(case)
         make = {
             "look": _failure,
+            "upload": _missing_upload,
             "free_space": _full_disk,
             "check_backups": _overdue_backup,
             "allow_pause": _long_pause,
@@ -133,6 +135,12 @@ def _failure(page: PageRequest, case: Case) -> Task:
     if any(each.kind == WorkloadKind.container for each in case.failed()):
         return Task("container", f"{name} does not run", note, "Change…", f"{path}/change")
     return Task("container", f"{name} does not run", note, "View…", path)
+
+
+def _missing_upload(_page: PageRequest, case: Case) -> Task:
+    note = "Run workloadmanager up in the folder of its project."
+    path = f"/reservations/{case.reservation.id}"
+    return Task("container", f"The code of {line_of(case)} is not uploaded", note, "View…", path)
 
 
 def _full_disk(_page: PageRequest, case: Case) -> Task:

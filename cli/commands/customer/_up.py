@@ -23,7 +23,8 @@ Several = list[str] | None
 BACKUP = "Back up its volumes to a store of yours, or to a URL that begins with s3: or rest:."
 PULL = "Pull all images again, also the bases of built ones, and recreate their containers."
 BUILD = "Build each service that has build, even if its code is unchanged or its image can be pulled."
-REGISTRY = "Where to push the images that it builds, as ghcr.io/alice; by default where image says."
+REGISTRY = """Where to push the images that it builds, as ghcr.io/alice; by default where image says. Without one, or
+with none, they are uploaded to the node."""
 PUBLISH = "Serve a service over HTTPS, by default under the name of the reservation; can be repeated."
 UNPUBLISH = "Remove a name; can be repeated."
 TAKE_OVER = "Take a name, with its visitors, from another of your reservations; can be repeated."

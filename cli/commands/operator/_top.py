@@ -28,6 +28,7 @@ DOES = {
     "set_workload_result": "report on workloads",
     "workload_deleted": "delete workloads",
     "look": "look at a workload that failed",
+    "upload": "run up, to upload an image",
     "check_backups": "find out why a backup is overdue",
     "allow_pause": "allow backups a longer pause",
     "free_space": "enlarge a volume that is nearly full, or delete files",

@@ -17,8 +17,16 @@ import pytest
 from support.waiting import until
 
 import workloadmanager
-from workloadmanager.client import NodeAgent
+from workloadmanager.client import InProgress, NodeAgent
 from workloadmanager.rules import options_in, routes_in, unseal_options
+from workloadmanager.rules.hosting._uploads import (
+    AWAITS_UPLOAD,
+    CODE_REPORT,
+    CODE_VOLUME,
+    is_uploaded,
+    list_uploaded_digests,
+    read_image_digest,
+)
 from workloadmanager.server import Gedis
 from workloadmanager.signing import Key, unseal
 
@@ -97,9 +105,11 @@ class Node:
         if str(workload.type) == "network":
             return {"urls": [f"https://{route.name}" for route in routes_in(content)]}
         if str(workload.type) in ("volume", "zdb"):
-            return None
+            return self._describe(workload)
         options = options_in(content)
         number = content["reservation_id"]
+        if is_uploaded(content["flist"]) and read_image_digest(content["flist"]) not in self.grid.code[number]:
+            raise InProgress(AWAITS_UPLOAD)
         if (options.name in self.crashing or "broken" in content["flist"]) and not is_stopped(content):
             raise RuntimeError("it ended with code 1")
         if options.backup:
@@ -118,7 +128,19 @@ class Node:
                 raise RuntimeError(self.failure)
             assert not restore.source or self.grid.passwords[restore.source] == passwords["FROM_RESTIC_PASSWORD"]
             self.grid.rows[number] = list(self.grid.snapshots[restore.source or url, restore.snapshot])
+            self._restore_code(number, restore.snapshot)
             report["restored"] = restore.number
+
+    def _restore_code(self, number, snapshot_id):
+        """As on a real node, the code stays unless the signed text names an image that it lacks."""
+        if self._lacks_code(number):
+            self.grid.code[number] = dict(self.grid.saved_code[snapshot_id])
+
+    def _lacks_code(self, number):
+        if number not in self.grid.code:
+            return False
+        data = self.grid.manager.reservation_get(reservation_id=number, current=True).data_reservation
+        return not list_uploaded_digests(data) <= self.grid.code[number].keys()
 
     def _check(self, workload):
         """Return why a container does not run; empty if it does."""
@@ -132,10 +154,15 @@ class Node:
 
     def _describe(self, workload):
         content = workload.content
+        if options_in(content).name == CODE_VOLUME:
+            images = dict(self.grid.code[content["reservation_id"]])
+            return {CODE_REPORT: {"images": images, "is_stalled": self.grid.is_upload_stalled}}
         if str(workload.type) != "container":
             return None
         options = options_in(content)
         data = {"image_digest": DIGEST, "stopped": is_stopped(content), "suspended": "suspended" in content}
+        if is_uploaded(content["flist"]):
+            data["image_digest"] = read_image_digest(content["flist"])
         data["image_volumes"] = self.loose.get(options.name, [])
         if options.backup:
             data["backup"] = self._reports[content["reservation_id"], options.backup.to]
@@ -149,12 +176,13 @@ class Node:
         revision = max(content.get("revision", {}).get("current", 1) for content in self.apps[number].values())
         state = {"revision": revision, "stopped": not self.list_running(number)}
         snapshot_id = hashlib.sha256(f"{report['repository']} {state}".encode()).hexdigest()
-        if snapshot_id in self._tried:
+        if snapshot_id in self._tried or self._lacks_code(number):
             return
         self._tried.add(snapshot_id)
         report["failure"] = self.failure
         if not self.failure:
             self.grid.snapshots[report["repository"], snapshot_id] = list(self.grid.rows[number])
+            self.grid.saved_code[snapshot_id] = dict(self.grid.code.get(number, {}))
             report["snapshots"].append({"id": snapshot_id, "time": self.grid.clock.now, "size": 2**20, **state})
 
 
@@ -171,6 +199,9 @@ class Grid:
         self.folder = folder
         self.clock = clock
         self.rows = defaultdict(list)  # by reservation
+        self.code = defaultdict(dict)  # the sizes of uploaded images, by reservation and digest
+        self.saved_code = {}  # the same, by snapshot
+        self.is_upload_stalled = False
         self.acknowledged = []
         self.snapshots = {}
         self.passwords = {}

@@ -4,6 +4,7 @@ import re
 
 import pytest
 from support.http_app import SECRET, Server
+from support.revisions import stall_upload
 from support.world import NOW
 
 from ..conftest import Page, looking
@@ -216,6 +217,13 @@ def test_the_pages_say_that_a_disk_is_nearly_full(new_world, read):
     assert "is nearly full Make 1-1 larger, or delete files." in read("/apps")
     assert "1-1 is nearly full; make it larger" in read("/reservations/1")
     assert "has a volume that is nearly full" in read("/now")
+
+
+def test_the_pages_say_that_an_upload_is_missing(new_world, read):
+    stall_upload(new_world)
+    assert "is not uploaded Run workloadmanager up" in read("/apps")
+    assert "has to upload an image" in read("/now")
+    assert "built.code" in read("/reservations/1")
 
 
 def test_a_paid_order_is_not_called_free_while_a_free_extension_waits(new_world, read):

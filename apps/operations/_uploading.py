@@ -1,0 +1,83 @@
+"""Uploads built images to the node of an app. The node takes them only once it has the signed order."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from time import monotonic, sleep
+
+from ... import client
+from ...client import ssh_protocol
+from ...drafts.building._saved import SavedImage
+from ...errors import Unavailable, WorkloadManagerError
+from ...rules.hosting._uploads import CODE_VOLUME
+from .._app import App
+from .._context import Context
+from .._errors import NodeUnreachable, SignaturesNeeded
+from .._events import Progress, Step
+from .._routes import RemoteWorkload
+from .._tools import ask_node
+from .._waiting import is_upload_stalled, poll_while_live
+
+CONNECT_TIMEOUT = 60  # seconds; the route through a hub works only once both nodes have set up the network
+_CONNECT_INTERVAL = 1  # seconds
+_MIB = 2**20
+
+
+def upload_images(context: Context, app: App, images: Mapping[str, SavedImage]) -> None:
+    """Send the node of a signed app the layers that it lacks. ``images`` are keyed by service.
+
+    Raises:
+        SignaturesNeeded: others have to sign first, so nothing is sent.
+    """
+    if not images:
+        return
+    volumes = [workload for workload in app.status.workloads if workload.name == CODE_VOLUME]
+    gwids = [volume.workload_id for volume in volumes if volume.status != "deleted"]
+    try:
+        app = context.wait(app, only=gwids)
+    except SignaturesNeeded:
+        context.warn(["Its node takes your code only once all have signed. Run up again then, to upload it."])
+        raise
+    try:
+        with _connect(context, gwids[-1]) as connection:
+            for service, image in images.items():
+                _upload(context, connection, service, image, app.status.revision)
+    except WorkloadManagerError as error:
+        error.add_note("The upload is not complete, so what ran before goes on. Run up again, to send the rest.")
+        raise
+    for latest in poll_while_live(context.manager, app.id, context.timeout, "the report of its node"):
+        if not is_upload_stalled(latest.status) or latest.status.revision != app.status.revision:
+            return
+
+
+def _connect(context: Context, gwid: str) -> client.SshConnection:
+    deadline = monotonic() + CONNECT_TIMEOUT
+    while True:
+        try:
+            return RemoteWorkload(context.manager, gwid).connect(context.customer)
+        except NodeUnreachable:
+            if monotonic() > deadline:
+                raise
+        sleep(_CONNECT_INTERVAL)
+
+
+def _upload(context: Context, connection: client.SshConnection, service: str, image: SavedImage, revision: int) -> None:
+    began = monotonic()
+    sizes = image.manifest.sizes
+    missing = ask_node(connection, ssh_protocol.Offer(image.manifest, revision), set[str])
+    blobs = tuple(digest for digest in sizes if digest in missing)
+    if not blobs:
+        return
+    total = sum(sizes[digest] for digest in blobs)
+    layers = {layer.digest for layer in image.manifest.layers}
+    share = f"{len(layers & missing)} of {len(layers)} layers, {total / _MIB:.1f} MiB"
+    context.on_event(Progress(f"{service}: uploading {share} before compression"))
+
+    def show_progress(output: bytes) -> None:
+        for received in filter(bytes.isdigit, output.split()[-1:]):
+            context.on_event(Progress(f"{service}: uploaded {float(received) / _MIB:.1f} of {total / _MIB:.1f} MiB"))
+
+    request = ssh_protocol.Upload(image.manifest, revision, blobs)
+    if status := connection.run(request, show_progress, lambda _: None, stdin=image.compress(blobs)):
+        raise Unavailable(f"the node has answered the upload of {service} with status {status}")
+    context.on_event(Step(f"{service} is uploaded, after {monotonic() - began:.0f} s."))

@@ -1,0 +1,39 @@
+"""The code volume of one app on this machine, and what the node reports of it."""
+
+import threading
+import time
+from collections.abc import Collection, Mapping
+
+from ...rules.hosting._uploads import CodeReport
+from ..system._workload import LocalWorkload
+from ._store import ImageStore
+
+_PATIENCE = 120.0  # seconds without an upload, after which the customer is told of a missing image
+
+
+class CodeVolume:
+    """A mounted code volume. Thread-safe.
+
+    Attributes:
+        store: its files. Call `refresh` after they have changed.
+        images: the bytes of each complete image, by its digest.
+        uploading: is held during an upload.
+    """
+
+    def __init__(self, volume: LocalWorkload) -> None:
+        self.store = ImageStore(volume.folder / "disk", volume.uid_base)
+        self.images: Mapping[str, int] = {}
+        self.uploading = threading.Lock()
+        self._listing = threading.Lock()
+        self.refresh()
+
+    def refresh(self) -> None:
+        with self._listing:
+            self.images = dict(sorted(self.store.list_images().items()))
+            self._refreshed = time.monotonic()
+
+    def build_report(self, signed: Collection[str], arrived: float, now: float) -> CodeReport:
+        """Return its report. The ``signed`` digests have ``arrived`` at some value of `time.monotonic`."""
+        images = self.images
+        is_idle = not self.uploading.locked() and now - max(arrived, self._refreshed) > _PATIENCE
+        return CodeReport(images, is_stalled=is_idle and any(digest not in images for digest in signed))

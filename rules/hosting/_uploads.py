@@ -1,0 +1,129 @@
+"""Images that a customer uploads to her node, in place of a registry (``docs/build.md``).
+
+The address of such an image ends with the digest of its manifest, so her signature covers its content and its size. The
+node keeps it in the volume `CODE_VOLUME` of her app, which is paid for, backed up and moved like any other.
+"""
+
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from contextlib import suppress
+from hashlib import sha256
+from typing import Annotated, Literal
+
+import msgspec
+
+from ...errors import Problem
+from ...models.documents import Data, Result
+from ..reservation._case import Case, WorkloadRef
+from ..reservation._enums import WorkloadKind
+
+UPLOAD_FEATURE = "upload"
+"""The feature of a node that runs such images. To receive one, it also needs SSH."""
+
+UPLOADED = "localhost/uploaded"
+"""What stands for the registry in their names. No client and no node of any version asks a registry for these."""
+
+CODE_VOLUME = "built.code"
+KEPT_VERSIONS = 5  # of each image, as far as they fit
+MAX_LAYERS = 256
+AWAITS_UPLOAD = "waiting for its image, which workloadmanager up uploads"
+"""The progress message of a container."""
+
+CODE_REPORT = "uploaded_code"
+"""The field with the `CodeReport` in the ``data_json`` of the volume's result."""
+
+STALLED = '"is_stalled"'
+"""What that JSON contains only while `CodeReport.is_stalled` is true."""
+
+
+class Blob(msgspec.Struct, frozen=True, rename="camel", forbid_unknown_fields=True):
+    """The configuration or a layer of an image. Layers are uncompressed, so that no compressor changes a digest."""
+
+    media_type: Literal["application/vnd.oci.image.config.v1+json", "application/vnd.oci.image.layer.v1.tar"]
+    digest: Annotated[str, msgspec.Meta(pattern=r"\Asha256:[0-9a-f]{64}\Z")]
+    size: Annotated[int, msgspec.Meta(ge=0)]  # bytes
+
+
+class ImageManifest(msgspec.Struct, frozen=True, rename="camel", forbid_unknown_fields=True):
+    """An OCI manifest without the fields that podman would act on, such as URLs and annotations."""
+
+    config: Blob
+    layers: Annotated[tuple[Blob, ...], msgspec.Meta(max_length=MAX_LAYERS)]
+    schema_version: Literal[2] = 2
+    media_type: Literal["application/vnd.oci.image.manifest.v1+json"] = "application/vnd.oci.image.manifest.v1+json"
+
+    @property
+    def sizes(self) -> dict[str, int]:
+        """The bytes of each blob, by its digest."""
+        return {blob.digest: blob.size for blob in (self.config, *self.layers)}
+
+    @property
+    def digest(self) -> str:
+        """The digest of `encode`, which the customer signs."""
+        return f"sha256:{sha256(self.encode()).hexdigest()}"
+
+    def encode(self) -> bytes:
+        """Return it as JSON. Signed digests depend on the order of the fields."""
+        return msgspec.json.encode(self)
+
+
+class CodeReport(msgspec.Struct, frozen=True, omit_defaults=True):
+    """What a node reports of the code volume of an app."""
+
+    images: Mapping[str, int] = {}  # the bytes of each complete image, by its digest
+    is_stalled: bool = False  # whether a signed image is missing, and nobody is uploading it
+
+
+class _VolumeData(msgspec.Struct):
+    report: CodeReport = msgspec.field(name=CODE_REPORT)
+
+
+def is_uploaded(image: str) -> bool:
+    """Return whether an address or a name is that of an uploaded image."""
+    return image.removeprefix("docker://").startswith(f"{UPLOADED}/")
+
+
+def read_image_digest(image: str) -> str:
+    """Return the digest in the address of an image; empty if it has none."""
+    return image.partition("@")[2]
+
+
+def list_uploaded_digests(data: Data) -> frozenset[str]:
+    """Return the digests of the uploaded images that a reservation names."""
+    images = filter(is_uploaded, (container.flist for container in data.containers))
+    return frozenset(map(read_image_digest, images))
+
+
+def find_code_volume(workloads: Iterable[WorkloadRef]) -> WorkloadRef | None:
+    """Return the volume for uploaded images, if a reservation has one."""
+    for ref in workloads:
+        if ref.kind is WorkloadKind.volume and ref.options and ref.options.name == CODE_VOLUME:
+            return ref
+    return None
+
+
+def find_code_report(results: Iterable[Result]) -> CodeReport | None:
+    """Return the report among the results of a reservation; None if its node has sent none."""
+    for result in results:
+        if CODE_REPORT in result.data_json and str(result.state) != "deleted":
+            with suppress(ValueError, RecursionError):
+                return msgspec.json.decode(result.data_json, type=_VolumeData).report
+    return None
+
+
+def needs_upload(case: Case) -> bool:
+    """Return whether the node of a running reservation lacks an image until its customer acts."""
+    report = find_code_report(case.reservation.results)
+    if report is None or not report.is_stalled or case.has_expired:
+        return False
+    return not list_uploaded_digests(case.reservation.data_reservation) <= report.images.keys()
+
+
+def check_code_volume(workloads: Sequence[WorkloadRef]) -> Iterator[Problem]:
+    """Check that each container with an uploaded image has the volume for it on its node."""
+    volume = find_code_volume(workloads)
+    for ref in workloads:
+        if ref.kind is not WorkloadKind.container or not is_uploaded(ref.container.flist):
+            continue
+        if volume is None or volume.node_ids != ref.node_ids:
+            reason = f"is an uploaded image, which needs the volume {CODE_VOLUME} of its app"
+            yield Problem(f"{reason}; workloadmanager up adds both for a service with build", f"{ref.path}.flist")
