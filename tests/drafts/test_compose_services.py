@@ -301,7 +301,8 @@ def test_a_service_that_is_built_takes_an_image_or_keeps_that_of_its_reservation
     text = "services:\n  web:\n    build: .\n"
     assert project_of(text, choices=Choices(images={"web": "ghcr.io/a/b:1"})).services["web"].image.endswith("/a/b:1")
     (reading,) = project_of(text, may_keep=True).readings
-    assert (reading.service, reading.field, reading.refusal) == ("web", "image", problems_of(text)[0])
+    assert (reading.service, reading.field, reading.refusal.path) == ("web", "image", "services.web.build")
+    assert "is not built yet" in reading.refusal.message
 
 
 def test_the_name_of_a_project_is_one_that_a_reservation_can_have():
