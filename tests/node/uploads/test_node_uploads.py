@@ -1,8 +1,11 @@
 """A customer's own code runs without a registry: her podman builds it, and a real node gets it over SSH."""
 
 import json
+import os
 import shutil
+import subprocess
 import zlib
+from contextlib import suppress
 
 import pytest
 from support.machines.clones import Clone
@@ -68,6 +71,20 @@ plan.apply(on_event=stop)
     archive = choir.computer.home / "image.tar"
     choir.computer.run("podman", "save", "--output", archive, name)
     return SavedImage(archive.open("rb"))
+
+
+def kill_during_upload(choir, node):
+    """Kill `up` while the node receives a large layer."""
+
+    def is_receiving():
+        with suppress(FileNotFoundError):
+            return any(file.stat().st_size > 2**20 for file in node.path(node.folder).glob("workloads/*/disk/partial"))
+        return False
+
+    process = choir.computer.start("workloadmanager", "up", "--yes", cwd=choir.folder, stdout=subprocess.DEVNULL)
+    until(is_receiving, "the upload", PATIENCE)
+    process.kill()
+    process.wait()
 
 
 def check_bad_uploads(grid, image):
@@ -143,5 +160,10 @@ def test_her_code_reaches_a_node_behind_nat_and_outlives_its_five_versions_in_sn
 
     choir.type(f"move choir --node {farm.nodes[0].node_id} {SIGN}")
     assert visit(farm) == "first"
-    assert "uploading 1 of 2 layers" in choir.up()
+
+    choir.write({"Dockerfile": f"{DOCKERFILE}COPY video /srv/\n"})
+    (choir.folder / "video").write_bytes(os.urandom(100 * 2**20))
+    kill_during_upload(choir, farm.nodes[0])
+    assert visit(farm) == "first"
+    assert "uploading 1 of 3 layers" in choir.up()
     assert visit(farm) == "version 4"
