@@ -6,7 +6,7 @@ from msgspec.structs import astuple
 
 from ..bcdb import Key, Store
 from ..models.documents import FarmEntry
-from ..rules import AcceptRule, Availability, Hardware, KnownEntries
+from ..rules import AcceptRule, Availability, Hardware, KnownEntries, Tariff
 from ..schema import NOT_SET
 from ._entries import AVAILABILITY, Entries, EntrySummary, summaries_of
 from ._terms import NO_TERMS, TERMS, FarmTerms, tariff_of, with_name_price
@@ -78,11 +78,21 @@ class NodeLookups:
             availability=availability,
             tariffs=tariffs,
             ports=ports,
+            private_nodes=_find_private_nodes(nodes, farms, terms, asked) if terms else (),
             free_nodes=tuple(free),
             accept_rules=_rules_by_node(nodes, terms),
             graces={node_id: terms[node.farm_id].grace for node_id, node in nodes.items() if node.farm_id in terms},
         )
         return known, found
+
+    def has_private_farm(self, customer_tid: int, /) -> bool:
+        """Return whether any private farm accepts a customer."""
+        with self._store.read() as reader:
+            for farm_id, terms in TERMS.among(reader.documents(TERMS.collection)).items():
+                farm = self.farms.read(reader, farm_id) if customer_tid in terms.rule.customers else None
+                if farm and terms.rule.is_private(farm.threebot_id, tariff_of(farm, terms)):
+                    return True
+        return False
 
     def accept_rules_of(self, node_ids: Collection[str], /) -> Mapping[str, AcceptRule]:
         """Return the accept rules of the present farms of some nodes, by node id. Nodes without one are absent."""
@@ -132,3 +142,18 @@ def _rules_by_node(nodes: Mapping[str, EntrySummary], terms: Mapping[int, FarmTe
     """Return the accept rule of each node's farm, by node id. Rules that accept nobody are left out."""
     rules = {farm_id: each.rule for farm_id, each in terms.items() if each.rule.customers or each.rule.everybody}
     return {node_id: rules[node.farm_id] for node_id, node in nodes.items() if node.farm_id in rules} if rules else {}
+
+
+def _find_private_nodes(
+    nodes: Mapping[str, EntrySummary],
+    farms: Mapping[Key, EntrySummary],
+    terms: Mapping[Key, FarmTerms],
+    tariffs: Mapping[Key, Tariff | None],
+) -> set[str]:
+    """Return the nodes that are in private farms. The other arguments are by farm id."""
+    private_farms = {
+        farm_id
+        for farm_id in farms.keys() & terms.keys()
+        if terms[farm_id].rule.is_private(farms[farm_id].threebot_id, tariffs.get(farm_id))
+    }
+    return {node_id for node_id, node in nodes.items() if node.farm_id in private_farms}

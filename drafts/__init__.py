@@ -31,9 +31,9 @@ from ._identity import find_deployed
 from ._identity import list_reservations as list_reservations
 from ._identity import rank_namesake as rank_namesake
 from ._identity import read_deployed as read_deployed
+from ._new_order import NewOrder
 from ._register import Order
-from ._up import DURATION as DURATION
-from ._up import App, NewOrder, check_order_file
+from ._up import App, check_order_file
 from .backups._checks import check_apart as check_apart
 from .backups._checks import compare_folders as compare_folders
 from .backups._checks import describe_replaced as describe_replaced
@@ -135,6 +135,7 @@ from .inputs._site_syntax import Publication, label_from, port_in, publication_o
 from .inputs._spec import Spec, WorkloadSpec
 from .inputs._syntax import format_of, write_order_text
 from .inputs._variables import split_command
+from .placement._duration import DURATION as DURATION
 from .placement._needs import list_parts
 from .placement._network import access_of, configuration_of, make_network
 from .placement._nodes import default_image, farms_with_capacity, is_online

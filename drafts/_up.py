@@ -5,7 +5,7 @@ It keeps no state between runs: the file, the customer's key and the signed JSON
 
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
-from dataclasses import dataclass, replace
+from dataclasses import replace
 
 from ..errors import Conflict, InputError, NotFound, Problem, Unavailable
 from ..models.documents import Reservation
@@ -13,10 +13,10 @@ from ..models.manager import Manager
 from ..models.replies import ReservationWithStatus, Status
 from ..rules import GRACE_FEATURE, LIVE, OPTION_FEATURES, check_name, read_options, sites_of
 from ..schema import to_dict
-from ..signing import sign
-from ..words import DAY, date
+from ..words import date
 from ._carrying import carry_over_options, keep_secrets, record_builds
 from ._identity import Listing, describe_mismatch, list_reservations, make_outline, outline_reservation
+from ._new_order import DryRunWithoutStatus, NewOrder
 from ._plan import Plan, Running, plan, refuse_old_server
 from .backups._container import Backups, add_to_spec
 from .backups._revisions import write_backups
@@ -34,6 +34,7 @@ from .inputs._order_file import OrderFile
 from .inputs._order_spec import read_order_spec
 from .inputs._spec import Spec
 from .inputs._types import Fields
+from .placement._duration import DURATION, find_default_duration
 from .placement._nodes import can_change
 from .placement._place import choose_node
 from .revisions._base import Customer, RevisionBase, Version, read_present
@@ -43,35 +44,8 @@ from .revisions._entries import list_revisable_ids
 from .revisions._propose import Change, ids_to_delete, json_of, propose
 from .revisions._sites import sites_after
 
-DURATION = 30 * DAY
 _AS_BEFORE = Backups()
 _OLD_SERVER = "this server is an earlier version, which cannot change what runs"
-
-
-@dataclass(frozen=True)
-class DryRunWithoutStatus:
-    """The dry run of a registration at an older server, which sends no status."""
-
-    reservation: Reservation
-    status: None = None
-
-
-@dataclass(frozen=True)
-class NewOrder:
-    """A reservation before it is registered."""
-
-    dry_run: ReservationWithStatus | DryRunWithoutStatus
-    remarks: list[str]  # notes and warnings for the customer
-    metadata: str = ""
-
-    def sign(self, manager: Manager, customer: Customer) -> int:
-        """Register exactly the JSON of the dry run, sign it as the customer, and return the id."""
-        text = self.dry_run.reservation.json
-        fields = {"customer_tid": customer.tid, "json": text} | ({"metadata": self.metadata} if self.metadata else {})
-        number = manager.reservation_register(reservation=fields).id
-        signature = sign(customer.key, "customer", json=text, reservation_id=number, tid=customer.tid)
-        manager.sign_customer(reservation_id=number, signature=signature)
-        return number
 
 
 def check_order_file(text: str, source: str, now: int, sources: Sources) -> Fields:
@@ -228,17 +202,26 @@ class App:
         self._sources = replace(self._sources, saved=saved)
 
     def plan_order(
-        self, customer: Customer, duration: int = 0, *, take_over: Sequence[str] = (), backup: Entry | None = None
+        self,
+        customer: Customer,
+        duration: int = 0,
+        *,
+        take_over: Sequence[str] = (),
+        backup: Entry | None = None,
+        default_duration: int = DURATION,
     ) -> NewOrder:
         """Build a new reservation, if `find` found none.
 
         ``duration``, in seconds, overrides the file's expiry. ``take_over`` lists the public names that it may take
-        from the customer's other reservations. ``backup`` is the container that takes its backups.
+        from the customer's other reservations. ``backup`` is the container that takes its backups. Without any
+        expiry, it runs for ``default_duration``, or at private farms for as long as the server allows.
         """
         manager = self._manager
         spec = add_to_spec(self._spec, self._model, backup) if backup else self._spec
-        if duration or not spec.terms.get("expiration_reservation"):
-            spec = replace(spec, terms={**spec.terms, "expiration_reservation": self._now + (duration or DURATION)})
+        lacks_end = not (duration or spec.terms.get("expiration_reservation"))
+        if duration or lacks_end:
+            end = self._now + (duration or default_duration)
+            spec = replace(spec, terms={**spec.terms, "expiration_reservation": end})
         if not self._listing.has_names:
             self._check_old_server(customer.tid)
         with spec.locating():
@@ -251,6 +234,10 @@ class App:
             remarks = [*made.remarks, *self._prepare_revisions(customer, made)]
             with made.locating():
                 dry_run = self._dry_run(customer.tid, data)
+                if lacks_end and dry_run.status and dry_run.status.private:
+                    farm_id = manager.directory.get_node(dry_run.status.workloads[0].node_id).farm_id
+                    data["expiration_reservation"] = self._now + find_default_duration(manager, farm_id)
+                    dry_run = self._dry_run(customer.tid, data)
                 if dry_run.status and dry_run.status.prices and "expiration_provisioning" not in spec.terms:
                     expiry = data["expiration_reservation"]
                     data["expiration_provisioning"] = compute_payment_deadline(self._now, expiry)

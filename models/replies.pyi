@@ -105,6 +105,7 @@ class Status(Protocol):
     replaces: int
     backup: StatusBackup
     replaced_by: int
+    private: bool
 
 class StatusWorkload(Protocol):
     workload_id: str

@@ -29,6 +29,7 @@ from ..rules import (
     site_statuses,
     statuses_of,
 )
+from ..rules.money._due import is_private
 from ..schema import brief
 from ..web import FREE_TASK_LABELS, TASK_LABELS, WENT_BACK, task_path
 from ..words import count, date
@@ -224,7 +225,10 @@ def news_part(context: Context, case: Case, news: News) -> Part:
         served = (each for each in site_statuses(case, statuses_of(case), {}) if each.status == "ok")
         details += [f"Web address: {each.url}" for each in served]
     else:
-        facts += _money_after(case, payments, news.kind) if costs else ["It cost nothing."]
+        if costs:
+            facts += _money_after(case, payments, news.kind)
+        elif not is_private(case):
+            facts.append("It cost nothing.")
         details += _refunds(context, case, 0)
     details += _credit(context, payments)
     title = f"Order {news.reservation_id}: {_NEWS[news.kind].format(who=who, paid=paid)}"

@@ -13,6 +13,7 @@ from ... import rules
 from ...bcdb import Transaction, read_unconfirmed_id
 from ...errors import Conflict, InputError
 from ...rules import Case, KnownEntries, NextAction, Purpose, Reservation, Stamp, Step, WorkloadKind, with_fields
+from ...rules.validation._known import add_private_terms
 from ..claims._capacity import forget_claims
 from ..claims._forgotten import Forgotten
 from ..claims._reservation_names import find_replaced
@@ -75,6 +76,8 @@ class Adoption(msgspec.Struct, frozen=True):
         seconds = data.expiration_reservation - latest.created
         prices = rules.prices_of(reserved, known.tariffs, seconds, rules.names_by_node(extras.sites))
         terms = rules.build_initial_terms(data, known, context.settings, farmers, prices, latest.created)
+        if known.hosts_privately(latest.customer_tid, known.private_nodes):  # what runs keeps its capacity in any case
+            terms = add_private_terms(terms, known, latest.customer_tid)
         terms = with_fields(terms, name=extras.name)
         if find_replaced(context, transaction, latest.customer_tid, extras):
             terms = with_fields(terms, replaces=extras.replaces)

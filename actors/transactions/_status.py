@@ -7,6 +7,7 @@ import msgspec
 
 from ... import rules
 from ...bcdb import Filter, Reader, stored_clock
+from ...rules.money._due import is_private
 from ..derived._borrowers import is_borrower
 from ..derived._updates import needs_backfill
 from ..runtime._context import Context
@@ -48,11 +49,11 @@ def _list_warnings(
         ran_before = _ran_before_clock(context, reader, reservation)
     names = context.names_of(offline) if offline else {}
     offline = {wording.node(node_id, names.get(node_id, "")): seen for node_id, seen in offline.items()}
-    now = context.deadline_time() if case.terms.backups else 0
+    now = context.deadline_time() if case.terms.backups or case.terms.is_private else 0
     warnings = rules.warnings_of(
         case, others, ran_before=ran_before, nodes=nodes, offline=offline, wording=wording, now=now
     )
-    return [*warnings, *rules.warn_of_ends(case, read_relatives(context, case), wording, until)]
+    return [*warnings, *rules.warn_of_ends(case, read_relatives(context, case), wording, until, now)]
 
 
 def _ran_before_clock(context: Context, reader: Reader, reservation: rules.Reservation) -> bool:
@@ -188,6 +189,7 @@ class Statuses:
             payments=[self._new_payment(**msgspec.to_builtins(each)) for each in payments],
             replaces=case.terms.replaces,
             replaced_by=successor_id,
+            private=is_private(case),
         )
         if case.terms.backups or case.backup_options:
             return rules.with_fields(status, backup=self._build_backup(case))

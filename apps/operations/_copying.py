@@ -69,20 +69,23 @@ class CopyOrder:
         manager = context.manager
         now = context.now
         spec = self.copy.make_spec()
-        seconds = home.seconds
+        seconds = drafts.DURATION
         avoided = frozenset[str]()
         store = drafts.find_store_of(manager, context.customer.tid, self.source.url)
         if store:
             avoided |= store.node_ids
         if self.replaced:
             spec = replace(spec, replaces=self.replaced.id)
-            seconds = seconds or max(self.replaced.status.ends - now, drafts.DURATION)
+            if not self.replaced.status.private:  # its many years would have to be paid for elsewhere
+                seconds = max(self.replaced.status.ends - now, seconds)
             avoided |= frozenset(list_hosts(self.replaced.reservation.data_reservation))
         sources = make_sources(Path(), context.variables, replace(home.requirements, avoided=avoided))
         draft = drafts.App(manager, spec, "", now, sources, self.name, "")
         draft.find(context.customer.tid)
         container = self.copy.make_backup(backups, self.restore, self.source)
-        order = draft.plan_order(context.customer, seconds, take_over=self._list_own_names(), backup=container)
+        order = draft.plan_order(
+            context.customer, home.seconds, take_over=self._list_own_names(), backup=container, default_duration=seconds
+        )
 
         reservation = order.dry_run.reservation
         if store:

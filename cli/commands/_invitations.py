@@ -25,6 +25,8 @@ def invite_user(session: Session, name: str, farm: str, url: str) -> None:
     farms = _choose_farms(session, farm)
     with naming_option("url", "--url"):
         invitation = invitations.invite(manager, name, url)
+    if not (invitation.link or farm):
+        farms = []  # the user with this name may be another person than the operator means
     for entry in farms:
         manager.farms_accept(farm_id=entry.id, add=[invitation.tid])
 

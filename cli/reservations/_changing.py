@@ -35,7 +35,9 @@ its code, as web:/app; can be repeated."""
 DeleteData = Annotated[list[str] | None, Option(metavar="NAME", help=DELETE_DATA)]
 HIDE_DATA = "Go on although data of this service goes out of sight, as the plan says; can be repeated."
 HideData = Annotated[list[str] | None, Option(metavar="SERVICE", help=HIDE_DATA)]
-Duration = Annotated[str, Option("--for", metavar="TIME", help="How long a new one runs; by default 30d.")]
+Duration = Annotated[
+    str, Option("--for", metavar="TIME", help="How long a new one runs; by default 30d, or years at a private farm.")
+]
 Farm = Annotated[str, Option("--farm", metavar="ID|NAME", help="The farm of a new reservation.")]
 
 

@@ -77,6 +77,11 @@ def payments_in(reply: ReservationWithStatus | None) -> Sequence[StatusPayment]:
     ]
 
 
+def list_shown_payments(reply: ReservationWithStatus | None) -> Sequence[StatusPayment]:
+    """Return the payments that people are told of. At a private farm, there are none."""
+    return [] if reply and reply.status.private else payments_in(reply)
+
+
 def as_payment(price: StatusPrice, number: int, ends: int, state: str = "due") -> StatusPayment:
     """Return a price in the shape of a payment. ``number`` is that of an extension request, or 0."""
     return _DerivedPayment(

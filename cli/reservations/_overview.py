@@ -10,7 +10,7 @@ from ...words import is_in
 from .._lazy import rules
 from .._session import Session
 from .._text import NOT_SET, RESERVATION_COLUMNS, Column, minute, status_of, table
-from ._money import end_of, summary_of
+from ._money import end_of, list_shown_payments, summary_of
 
 if TYPE_CHECKING:
     from ...models.documents import Reservation
@@ -44,7 +44,7 @@ def list_columns(session: Session, replies: Mapping[int, ReservationWithStatus])
         return [*columns, status, money, name]
     if any(reply.status.name for reply in replies.values()):
         columns.insert(1, name)
-    if any(money.text(reply.reservation) for reply in replies.values()):
+    if any(summary_of(list_shown_payments(reply)) for reply in replies.values()):
         columns.append(money)
     return [*columns, status]
 

@@ -12,7 +12,7 @@ from .._session import Session
 from .._text import Style, paint, time_text
 from ._containers import current_text
 from ._expiry import say_grace
-from ._money import after_deletion, cost_of, is_free, payments_in, say_costs
+from ._money import after_deletion, cost_of, is_free, list_shown_payments, payments_in, say_costs
 from ._preview import workload_lines
 from ._revision_signing import say_plan
 from ._sites import say_records, say_sites
@@ -70,7 +70,7 @@ class PlanPrinter:
         self.warn(plan.warnings)
         self.warn(f"If you delete it today: {line}" for line in after_deletion(session, plan.replaced, "signers"))
         say_grace(session, reply)
-        say_costs(session, payments_in(reply))
+        say_costs(session, list_shown_payments(reply))
         farmers = [payment.farmer_tid for payment in payments_in(reply) if payment.state == "due"]
         self._say_who_signs(farmers, data.signing_request_provision.signers)
 
@@ -90,7 +90,7 @@ class PlanPrinter:
             return
         if price := cost_of(plan.prices):
             session.note(f"The added capacity costs {price}.", "")
-        elif not revision.farmers:
+        elif not (revision.farmers or plan.change.present.reply.status.private):
             session.note("It costs nothing more.", "")
         self._say_who_signs(revision.farmers, revision.signers)
 
@@ -113,7 +113,7 @@ class PlanPrinter:
             session.note(f"The added time counts from its old end, {time_text(status.ends)}.")
         if price := cost_of(plan.prices):
             session.note(f"The added time costs {price}.")
-        elif is_later and is_free(status.payments):
+        elif is_later and is_free(list_shown_payments(plan.app)):
             session.note("The added time is free.")
         self.warn(plan.warnings)
 

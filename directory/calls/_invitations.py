@@ -63,14 +63,14 @@ class _InvitationCall(EntryCall):
         tid = next(reader.lookup(INVITATIONS, "key", invitation.lower()), None)
         if tid is None:
             raise PermissionDenied(
-                "this server does not know the invitation: the link is mistyped, was withdrawn, or a newer one has "
-                "replaced it. Copy the latest link again, or ask the operator for a new one"
+                "the invitation is mistyped or withdrawn, or a newer one has replaced it. "
+                "Copy the latest link again, or ask the operator for a new one"
             )
         user = self._phonebook.users.existing(reader, tid)
         pending = _find_pending(reader, user)
         if pending and self._context.clock() >= pending.until:
             command = f"sudo workloadmanager user invite {quote(user.name)}"
-            advice = f"The operator makes a new one with `{command}` on the server"
+            advice = f"The operator makes a new one by running “{command}” on the server"
             raise PermissionDenied(f"the invitation expired on {date(pending.until)}. {advice}")
         return user
 

@@ -10,7 +10,8 @@ from ...models.manager import Manager
 from ...models.replies import ReservationWithStatus
 from ...rules import RECOVERY_FEATURE, VOLUMES_FOLDER, BuildRecord, parse_gwid, report_of
 from ...rules.hosting._uploads import CODE_VOLUME
-from ...words import DAY, date, duration
+from ...rules.validation._end_warnings import ends_too_early
+from ...words import date, duration
 from ..finishing._images import ImageSettings
 from ..finishing._kept import has_copy, iter_boxes
 from ..finishing._sources import Sources
@@ -168,5 +169,5 @@ def _warn_of_store(manager: Manager, store: BackupStore, node_id: str, ends: int
     with suppress(NotFound):  # a lost node
         if find_farmer(node_id) == find_farmer(store.node_id):
             yield f"Warning: one farmer has both this app and its store {store.name}."
-    if store.status.ends < ends - DAY:
+    if ends_too_early(store.status.ends, ends, store.reservation.epoch, is_private=store.status.private):
         yield f"Warning: the store {store.name} ends first, on {date(store.status.ends)}, with all its backups."

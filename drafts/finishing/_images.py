@@ -188,12 +188,12 @@ def _warnings(image: str, answer: Answer, *, has_login: bool) -> Iterator[str]:
     registry = registry_of(image)
     name = image.removeprefix("docker://")
     if answer.outcome == "missing":
-        yield f"Warning: there is no image {name}. Check its name and its tag before you pay."
+        yield f"Warning: there is no image {name}. Check its name and its tag before you sign."
     elif answer.outcome == "denied" and has_login:
-        yield f"Warning: {registry} refuses your login for {name}. Check the name and the login before you pay."
+        yield f"Warning: {registry} refuses your login for {name}. Check the name and the login before you sign."
     elif answer.outcome == "denied":
         yield (
-            f"Warning: {name} does not exist, or needs a login. Check its name before you pay, "
+            f"Warning: {name} does not exist, or needs a login. Check its name before you sign, "
             f"or register with --registry-login USER@{registry}."
         )
 

@@ -116,7 +116,7 @@ class Gateways:
             if self._is_foreign(self._all[node_id]):
                 yield f"The gateway {self.name_of(node_id)} has another farmer, who has to accept the reservation, too."
             if not is_online(self._all[node_id]):
-                yield f"Warning: the gateway {self.name_of(node_id)} is offline. Ask its farmer before you pay."
+                yield f"Warning: the gateway {self.name_of(node_id)} is offline. Ask its farmer before you sign."
 
     def _use(self, node: FoundNode) -> str:
         if node.node_id not in self.used:

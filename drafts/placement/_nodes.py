@@ -154,7 +154,7 @@ def placement_remarks(placements: Iterable[Placement], names: Mapping[str, str])
         if placement.is_unsure:
             remarks.append(
                 f"Warning: {name} has not said that it runs {OFFERS['docker']}, and nodes of 2019 and 2020 run only "
-                "flists. Ask its farmer before you pay."
+                "flists. Ask its farmer before you sign."
             )
     return list(dict.fromkeys(remarks))
 

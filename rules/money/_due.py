@@ -120,3 +120,10 @@ def is_free(case: Case, farmer: int) -> bool:
     if is_extending and has_price(case.terms.prices, farmer):
         return not has_price(added_prices(case), farmer)  # true if all priced nodes are lost
     return farmer in case.terms.free and not has_price(list_farm_prices(case), farmer)
+
+
+def is_private(case: Case) -> bool:
+    """Return whether a reservation was ordered at private farms, and no revision has got a price since."""
+    if not case.terms.is_private or list_farm_prices(case):
+        return False
+    return not (case.growth and case.growth.prices)

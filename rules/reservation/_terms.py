@@ -167,3 +167,4 @@ class Terms(msgspec.Struct, frozen=True, array_like=True):
     replaces: int = 0  # the reservation that it was moved or restored from
     backups: BackupRecord | None = None  # None if it never had any
     grace_delays: Mapping[int, int] = {}  # the seconds by which outages have postponed a deletion, by farmer
+    is_private: bool = False  # whether all its farms were private, and accepted its customer, at its registration

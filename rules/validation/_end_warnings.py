@@ -13,9 +13,20 @@ from ..reservation._relatives import Relatives
 from ._warnings import Wording
 
 _TOLERANCE = DAY  # a store is ordered just before its first app, so it ends just before it
+_YEAR = 365 * DAY
 
 
-def warn_of_ends(case: Case, relatives: Relatives, wording: Wording, until: int = 0) -> Iterator[str]:
+def ends_too_early(store_end: int, app_end: int, now: int, *, is_private: bool) -> bool:
+    """Return whether to warn that a store ends before its app.
+
+    At private farms, the older of the two always ends first. That matters only in its last year.
+    """
+    if is_private and store_end > now + _YEAR:
+        return False
+    return store_end < app_end - _TOLERANCE
+
+
+def warn_of_ends(case: Case, relatives: Relatives, wording: Wording, until: int = 0, now: int = 0) -> Iterator[str]:
     """Yield the warnings of a deployed reservation. ``until`` is an end that its customer is about to request."""
     if case.state is not NextAction.deploy:
         return
@@ -29,9 +40,9 @@ def warn_of_ends(case: Case, relatives: Relatives, wording: Wording, until: int 
     for farmer in list_lapsed_gateways(case):
         yield f"its gateway has ended; it comes back when {wording.person(farmer)} confirms an extension"
     if relatives.store:
-        yield from _warn_of_store(relatives.store, until or _get_planned_end(case), wording)
+        yield from _warn_of_store(relatives.store, until or _get_planned_end(case), wording, now)
     for app in relatives.apps:
-        if max(case.ends, until) < app.ends - _TOLERANCE:
+        if ends_too_early(max(case.ends, until), app.ends, now, is_private=case.terms.is_private):
             yield f"it keeps the backups of {_name(app, wording)}, which runs longer, until {wording.time(app.ends)}"
     if until > case.ends and case.proposal and is_larger(case, case.proposal):
         yield (
@@ -40,7 +51,7 @@ def warn_of_ends(case: Case, relatives: Relatives, wording: Wording, until: int 
         )
 
 
-def _warn_of_store(store: Case, app_end: int, wording: Wording) -> Iterator[str]:
+def _warn_of_store(store: Case, app_end: int, wording: Wording, now: int) -> Iterator[str]:
     """Yield a warning if the store of an app cannot be reached, or ends before the app."""
     subject = f"its store {_name(store, wording)}"
     if has_only_gateways_left(store):
@@ -51,7 +62,7 @@ def _warn_of_store(store: Case, app_end: int, wording: Wording) -> Iterator[str]
         yield f"{subject} cannot be reached, as its gateway is lost; choose another one"
     elif store.has_expired:
         yield f"{subject} has expired; extend it before {wording.time(next_deadline(store))}, or all backups are lost"
-    elif store.ends < app_end - _TOLERANCE:
+    elif ends_too_early(store.ends, app_end, now, is_private=store.terms.is_private):
         yield f"{subject} ends first, at {wording.time(store.ends)}, with all its backups; extend the store, too"
 
 

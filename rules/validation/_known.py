@@ -1,6 +1,6 @@
 """What a reservation refers to: users, nodes and their offers, and other reservations' volumes and networks."""
 
-from collections.abc import Collection, Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 
 import msgspec
 
@@ -47,12 +47,20 @@ class KnownEntries(msgspec.Struct, frozen=True):
     free_nodes: Collection[str] = ()  # the nodes that are ``free_to_use``
     accept_rules: Mapping[str, AcceptRule] = {}  # by node id; absent if its farm has none
     graces: Mapping[str, int] = {}  # the seconds of grace, by node id; the default if it is absent
+    private_nodes: Collection[str] = ()  # the nodes of private farms
 
     def __post_init__(self) -> None:
         """Accept the fields of earlier versions."""
         if self.known_tids or self.volumes:
             warn("Surroundings(known_tids=…, volumes=…)", "needs and keys", 3)
             msgspec.structs.force_setattr(self, "keys", {**dict.fromkeys(self.known_tids, b""), **self.keys})
+
+    def hosts_privately(self, customer_tid: int, node_ids: Iterable[str]) -> bool:
+        """Return whether all of some nodes are in private farms that accept a customer."""
+        return all(
+            node_id in self.private_nodes and customer_tid in self.accept_rules[node_id].customers
+            for node_id in node_ids
+        )
 
     def roots(self) -> dict[str, Resources]:
         """Return the disk space of a container's root, for each node that counts it."""
@@ -126,6 +134,17 @@ def build_initial_terms(
         tariffs={tariff.farm_id: tuple([f"{unit:f}" for unit in tariff.units]) for tariff in known.tariffs.values()},
         sites=known.needs.sites,
     )
+
+
+def add_private_terms(terms: Terms, known: KnownEntries, customer_tid: int) -> Terms:
+    """Return the terms of a new reservation with what private farms change (``docs/money.md``, "Private farms")."""
+    if not known.private_nodes:
+        return terms
+    if not known.hosts_privately(customer_tid, known.private_nodes):
+        return msgspec.structs.replace(terms, is_released=True, holds_until=0)
+    if terms.prices or not known.hosts_privately(customer_tid, known.needs.node_ids):
+        return terms
+    return msgspec.structs.replace(terms, is_private=True, free=tuple(sorted(set(known.farmers.values()))))
 
 
 def check_other_reservations(data: Data, others: Mapping[int, Data]) -> list[Problem]:

@@ -82,7 +82,9 @@ def warnings_of(
     for node, seen in offline.items():
         which = f"{wording.noun('node')} {node}"
         warnings.append(f"{which} has been offline since {wording.time(seen)}; its farmer has to look after it")
-    if not case.holds:
+    if not case.holds and not case.terms.holds_until:
+        warnings.append("it is at a private farm, and holds no capacity, names or ports until the farmer accepts it")
+    elif not case.holds:
         warnings.append(
             f"it has held no capacity, names or ports since {wording.time(case.terms.holds_until)}, as it is unpaid: "
             "it can be signed only while they are free"

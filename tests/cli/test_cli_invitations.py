@@ -68,6 +68,14 @@ def test_among_several_farmers_the_operator_has_to_name_the_farm(cli):
     assert cli("user", "invite", "omar", "--farm", "green", "--json").document["farms"] == [1]
 
 
+@pytest.mark.usefixtures("configured")
+def test_an_existing_user_of_that_name_is_admitted_only_on_request(cli):
+    assert "bob has a key already" in cli("user", "invite", "bob").out
+    assert trusted_customers() == [4]
+    cli("user", "invite", "bob", "--farm", "green")
+    assert trusted_customers() == [2, 4]
+
+
 @pytest.mark.parametrize("options", [("--farm", "gren"), ("--url", "grid.example")])
 @pytest.mark.usefixtures("configured")
 def test_a_mistyped_option_invites_nobody(cli, options):

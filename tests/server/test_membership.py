@@ -12,7 +12,7 @@ import workloadmanager
 from workloadmanager import client
 from workloadmanager.errors import PermissionDenied
 from workloadmanager.server import Gedis
-from workloadmanager.signing import sign_login
+from workloadmanager.signing import sign_login, sign_user
 
 CLOSED = {"gedis": Gedis(listen="tcp://127.0.0.1:0", closed=True), "http": "127.0.0.1:0"}
 
@@ -72,6 +72,28 @@ def test_a_key_that_is_replaced_at_one_server_ends_its_logins_at_another(new_dat
     ):
         replace_key(other, world.alice)
         await_logout(*clients)
+
+
+def test_a_stranger_can_neither_join_nor_list_a_grid_without_newcomers():
+    key = key_of("unknown")
+    entry = json.dumps({"name": "unknown", "pubkey": key.public_key})
+    joining = {"json": entry, "signature": sign_user(key, entry)}
+    with World(CLOSED | {"newcomers": False}) as world:
+        address, url = world.manager.addresses
+        with client.connect(address) as redis, httpx.Client(base_url=url, timeout=30) as http:
+            for name in ("users", "farms", "nodes", "reservation", "workloads"):
+                with pytest.raises(PermissionDenied):
+                    redis.call(f"{name}_list")
+            with pytest.raises(PermissionDenied):
+                redis.users_register(**joining)
+            assert http.post("/api/v2/users", json=joining).status_code == 401
+            for name in ("users", "farms", "nodes", "room", "reservations", "workloads", "attention", "events"):
+                assert http.get(f"/api/v2/{name}").status_code == 401
+            for path in ("/now", "/people", "/nodes", "/farms/1", "/reservations", "/order", "/offer"):
+                assert http.get(path).headers["location"].startswith("/login")
+            front = http.get("/", headers={"accept": "text/html"}).text
+            assert "A private grid" in front
+            assert [word for word in ("north", "frank", " pay") if word in front] == []
 
 
 def list_visible(redis, http):

@@ -2,7 +2,7 @@
 
 import pytest
 from support.backups import BackedUpApp, make_snapshot
-from support.money import DAY, disks, set_prices
+from support.money import DAY, MONEY_WORDS, disks, set_prices
 from support.notifying import GRID, NotifiedWorld, check
 from support.receivers import serving_mail
 from support.relatives import add_store, replace
@@ -116,6 +116,21 @@ def test_no_message_about_a_free_reservation_speaks_of_paying(grid, notify):
     texts += notify()
     assert (grid.state(expires), len(texts)) == ("invalid", 7)
     assert not [text for text in texts if "pay" in text.lower() or "paid" in text.lower()]
+
+
+def test_no_message_about_a_reservation_at_a_private_farm_speaks_of_money(grid, notify):
+    grid.call("farms_edit", farm_id=1, resource_prices=[])
+    grid.call("farms_accept", farm_id=1, add=[grid.frank.tid])
+    grid.subscribe(grid.frank)
+    own = grid.register_signed(disks(grid, {grid.north: 1}, signing_request_provision={}), grid.frank)
+    grid.report(f"{own.id}-1", grid.north)
+    texts = notify()
+    grid.clock.now += 29 * DAY
+    texts += notify()
+    grid.call("sign_delete", caller=OPERATOR, reservation_id=own.id)
+    texts += notify()
+    assert "The operator" in texts[-1]
+    assert [text for text in texts if MONEY_WORDS.search(text)] == []
 
 
 def test_a_reservation_on_credit_runs_and_has_its_payment(grid, notify):

@@ -1,5 +1,6 @@
 """Farms with round prices, and orders whose amounts can be worked out in the head."""
 
+import re
 from decimal import Decimal
 
 DAY = 86400
@@ -42,3 +43,7 @@ def books(world, reservation):
         assert payment.state != "paid" or sum(map(Decimal, parts.values())) == Decimal(payment.amount or 0)
         found.append(parts)
     return found
+
+
+MONEY_WORDS = re.compile(r"(?i)\b(prices?|pay\w*|paid|costs?|free|money|credit|refunds?|earn\w*)\b")
+"""What nobody should read at a private farm."""

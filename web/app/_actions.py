@@ -29,7 +29,9 @@ def delete_page(page: PageRequest) -> PageData:
     if not rules.can_sign(case, Purpose.delete, page.deadline_time):
         raise Redirect(f"/reservations/{case.reservation.id}")
     money = money_after(page, case, rules.as_deleted(case, page.deadline_time, by_operator=True))
-    summary = [*summary_of(page, case), otherwise(page, case), ("Money", money)]
+    summary = [*summary_of(page, case), otherwise(page, case)]
+    if page.shows_money:
+        summary.append(("Money", money))
     summary += keep_in_mind(warnings_in(page, case))
     summary.append(("Afterwards", afterwards(page, case, Purpose.delete)))
     sent = _send(page, lambda: page.calls.sign_delete(reservation_id=case.reservation.id), loses=True)

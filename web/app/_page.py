@@ -161,7 +161,8 @@ def _while_running(page: PageRequest, case: Case, items: Sequence[Item]) -> Iter
         yield _notice(headline, "\n".join(notes) or f"Waits for {_machines(nodes)} to report.")
     stopped = [item.name for item in items if item.state.word == STOPPED]
     if stopped and not case.is_preloading:
-        note = f"Data and price stay. To run again: Start…, or workloadmanager start {case.reservation.id}"
+        kept = "Data and price stay" if page.shows_money else "Its data stays"
+        note = f"{kept}. To run again: Start…, or workloadmanager start {case.reservation.id}"
         yield _notice(f"Stopped: {', '.join(stopped)}", note)
     for tid, at in case.terms.stopped.items():
         yield _notice(f"The part at {page.person(tid)} has ended", f"It ran until {date(at)}.")

@@ -33,7 +33,7 @@ def payment_data(page: PageRequest, case: Case, ahead: Case, most: int | None = 
     ]
     references = {key_of(each): each.reference for each in payments}
     cost = ""
-    if case.state in SIGNING:
+    if case.state in SIGNING and page.shows_money:
         price = "" if any(row["is_asked"] for row in rows) else sum_of(payments)
         if costs_nothing(ahead):
             cost = "It is free."

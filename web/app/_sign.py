@@ -129,7 +129,8 @@ def _terms(
         yield from terms_of_request(page, after)
     elif purpose is Purpose.delete:
         yield otherwise(page, case)
-        yield "Money", money_after(page, case, rules.as_deleted(after, page.deadline_time, by_operator=False))
+        if page.shows_money:
+            yield "Money", money_after(page, case, rules.as_deleted(after, page.deadline_time, by_operator=False))
     elif purpose is not Purpose.decline:
         yield from terms_of_order(page, case)
     elif after.is_over:

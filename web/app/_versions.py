@@ -8,6 +8,7 @@ from ... import rules
 from ...actors import sees_secrets
 from ...models.replies import Revision
 from ...rules import SIGNING, Case, NextAction, PaymentState, Proposal, Purpose
+from ...rules.money._due import is_private
 from ..change._diff import in_short, losses_of
 from ..page._draft_manager import calls_of
 from ..page._labels import as_typed
@@ -84,7 +85,9 @@ def _waiting(page: PageRequest, case: Case, ahead: Case, proposal: Proposal, *, 
     """Return what a revision waits for, what it does, and what it costs."""
     payments = payments_in(page, ahead, 0, revision=proposal.number)
     tid = page.caller.tid
-    if price := sum_of(payments):
+    if is_private(case):
+        cost = ""
+    elif price := sum_of(payments):
         cost = f"The added room costs {price}."
     elif any(each.state is not PaymentState.free for each in payments):
         cost = "The added room costs what is agreed with its farmer."

@@ -10,6 +10,7 @@ from ... import apps, drafts, rules
 from ...actors import sees_secrets
 from ...errors import Conflict, WorkloadManagerError
 from ...rules import Answer, Case, Growth, NextAction, PaymentState, Proposal, Purpose, Resources, RevisionAnswered
+from ...rules.money._due import is_private
 from ...words import date, span
 from ..page._draft_manager import calls_of
 from ..page._labels import line_of, title_of
@@ -311,6 +312,8 @@ class _Signer(NamedTuple):
 
 def _price_of(page: PageRequest, ahead: Case, growth: Growth | None, tid: int, farmer: int) -> _Cost:
     """Return the amount due and the new price. A farmer gets only her share."""
+    if is_private(ahead) and not (growth and growth.prices):
+        return _Cost([], [])
     later = _new_price(page, ahead, farmer) if growth is ahead.growth else []
     if growth is None:
         return _Cost([("Nothing to pay", "")], ["It needs no more room, so no farmer has to sign.", *later])

@@ -22,7 +22,7 @@ class _Action(NamedTuple):
 _ACTIONS = {
     "update": _Action("update", (_FRESH,), "only an image with a tag and no digest can be updated"),
     "restart": _Action("restart", (_FRESH,), "what is stopped or done does not restart"),
-    "stop": _Action("stop", ("Its files, its addresses and its price stay.",), "it is stopped already"),
+    "stop": _Action("stop", ("Its files and its addresses stay.",), "it is stopped already"),
     "start": _Action("start", (), "it is not stopped"),
 }
 
@@ -48,4 +48,7 @@ def services_page(page: PageRequest) -> PageData:
     if not plan.text:
         reason = f"version {present.waiting.number} waits for signatures" if present.waiting else action.why_not
         raise Conflict(f"there is nothing to sign: {reason}")
-    return own_review(page, plan, verb.capitalize(), [], remarks=action.remarks, only=numbers if names else ())
+    remarks = action.remarks
+    if verb == "stop" and page.shows_money:
+        remarks = ("Its files, its addresses and its price stay.",)
+    return own_review(page, plan, verb.capitalize(), [], remarks=remarks, only=numbers if names else ())

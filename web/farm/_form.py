@@ -15,6 +15,7 @@ from ...words import DAY, span
 from ..page._farm_access import own_farm, town_of, unit_price
 from ..page._labels import sentence_of
 from ..page._site import PageData, PageRequest, Redirect
+from ._accept import describe_limits
 
 _PRICES = ("cru", "mru", "sru", "hru")
 _FIELDS = ("name", "town", "currency", *_PRICES, "account", "contact", "grace", "no_account", "free")
@@ -46,12 +47,14 @@ class FarmForm:
 
     def __init__(self, page: PageRequest, farm: FarmEntry | None = None) -> None:
         self._page = page
-        stored = _format_fields(page, farm) if farm else {"currency": "EUR", "grace": span(DEFAULT_GRACE), "free": "on"}
+        stored = _format_fields(page, farm) if farm else {"currency": "EUR", "grace": span(DEFAULT_GRACE)}
         sent: Mapping[str, str] = stored if page.form is None else page.form
         self.typed = {name: " ".join(sent.get(name, "").split()) for name in _FIELDS}
         self.errors: dict[str, str] = {}
         self.is_sent = page.form is not None and page.form.get("do") != "look"
         self._may_lack_prices = farm is not None and not stored.get("cru")
+        terms = page.calls.farms_terms(farm_id=farm.id) if farm else None
+        self._is_open_to_all = bool(terms and terms.everybody and not describe_limits(terms))
         self._tariff = self._read_tariff()
         self._grace = None if self.typed["grace"] in ("", stored["grace"]) else self._read_grace()
 
@@ -66,11 +69,17 @@ class FarmForm:
             "example": "".join(f"{each.amount} {each.currency}" for each in example) or ("nothing" if tariff else ""),
             "asks_for_account": self.is_sent and self._lacks_account,
             "may_lack_prices": self._may_lack_prices,
+            "is_open_to_all": self._is_open_to_all,
         }
 
     @property
+    def has_price(self) -> bool:
+        """Whether any price is above 0."""
+        return bool(self._tariff and any(self._tariff.units))
+
+    @property
     def _lacks_account(self) -> bool:
-        return bool(self._tariff and any(self._tariff.units) and not self.typed["account"])
+        return self.has_price and not self.typed["account"]
 
     def _read_tariff(self) -> Tariff | None:
         """Return the prices; None if there are none, or they are invalid."""

@@ -40,7 +40,8 @@ def _create(page: PageRequest, form: FarmForm, farms: list[FarmEntry]) -> int:
     if known and page.calls.nodes_list(farm_id=known.id, limit=1).nodes:
         form.errors["name"] = "You have a farm with this name already. Choose another one."
     if farm_id := form.save(known):
-        page.calls.farms_accept(farm_id=farm_id, everybody=bool(form.typed["free"]))
+        trusted = [] if form.has_price else [page.caller.tid]
+        page.calls.farms_accept(farm_id=farm_id, add=trusted, everybody=bool(form.typed["free"]))
     return farm_id
 
 

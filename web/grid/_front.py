@@ -109,6 +109,8 @@ def _offers_of(context: Context) -> list[Offer]:
     if not (able and isinstance(directory := context.directory, Directory)):  # a host's own directory has no prices
         return []
     known, _ = directory.known_entries({each.node_id for each in (*able.values(), *gateways.values())})
+    able = {farm_id: node for farm_id, node in able.items() if node.node_id not in known.private_nodes}
+    gateways = {farm_id: node for farm_id, node in gateways.items() if node.node_id not in known.private_nodes}
     cheapest = min(gateways.values(), key=lambda each: Decimal(each.availability.name_price or 0), default=None)
     found = [_offer(context, directory, known, node, gateways.get(key, cheapest)) for key, node in able.items()]
     return sorted(found, key=lambda each: (each.order, each.farm))

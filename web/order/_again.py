@@ -28,6 +28,7 @@ from ...rules import (
     with_fields,
     workloads_of,
 )
+from ...rules.money._due import is_private
 from ...schema import to_dict
 from ...words import DAY, HOUR
 from ..page._labels import as_typed, noun_of, option_lines
@@ -96,6 +97,8 @@ class Earlier:
         seconds = data.expiration_reservation - reservation.epoch
         unit, length = ("days", DAY) if seconds >= 2 * DAY else ("hours", HOUR)
         fields = {"again": reservation.id, "time": max(round(seconds / length), 1), "unit": unit}
+        if any(map(is_private, self._page.cases([self.id]))):
+            fields["time"] = ""  # its many years would have to be paid for at another place
         fields |= {"name": self.name, "customer": context.name_of(reservation.customer_tid)}
         try:
             return fields | {"farm": context.directory.get_node(next(iter(self._nodes()), "")).farm_id}

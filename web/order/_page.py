@@ -5,6 +5,7 @@ Each button submits the whole form, so the page also works without JavaScript.
 
 from starlette.datastructures import QueryParams
 
+from ...drafts import DURATION
 from ...errors import WorkloadManagerError
 from ...models.manager import Manager
 from ...words import DAY, HOUR, count
@@ -34,7 +35,7 @@ def order_page(page: PageRequest) -> PageData:
     gateways = [node for node in calls.nodes_find(gateways=True).nodes if node.approved]
     suggestions = Suggestions(page, form.given, gateways)
     _fill_in(form, suggestions, added)
-    seconds = form.seconds()
+    seconds = _read_duration(page, form)
     places = Places(page, calls, form, seconds)
     try:
         if does == "keep":
@@ -67,6 +68,14 @@ def order_page(page: PageRequest) -> PageData:
         "has_gateways": bool(gateways),
         "suggested": suggestions.last,
     }
+
+
+def _read_duration(page: PageRequest, form: OrderForm) -> int:
+    """Return the seconds that prices are for. Users of private farms can leave the duration to the place."""
+    if page.has_private_farm and not form.given.get("time", "").strip():
+        form.once |= {"time": "", "unit": "days"}
+        return DURATION
+    return form.seconds()
 
 
 def _fill_in(form: OrderForm, suggestions: Suggestions, added: str) -> None:

@@ -35,6 +35,7 @@ class Offer(NamedTuple):
     disks: str  # their kinds
     price: str  # empty if there is nothing to pay, or the price is agreed elsewhere
     is_free: bool
+    is_private: bool  # whether all its farms are private, and accept the user
     paid: Sequence[str]  # the farmers who ask for a price
     asked: Sequence[str]  # those with whom it is agreed elsewhere
     through: str  # the other farms that give it a web address, or connect it
@@ -138,6 +139,7 @@ class Places:
             disks=" and ".join(kind for kind, size in (("SSD", whole.ssd), ("hard disk", whole.hdd)) if size),
             price=" and ".join(amounts),
             is_free=not (prices or unpriced),
+            is_private=not prices and known.hosts_privately(page.caller.tid, [*node_ids, *route.gateways]),
             paid=[*dict.fromkeys(page.person(price.farmer_tid) for price in prices)],
             asked=[*dict.fromkeys(page.person(page.location(node_id).farmer_tid) for node_id in unpriced)],
             through=" and ".join(sorted({page.location(node_id).farm for node_id in route.gateways} - {*farms})),

@@ -9,6 +9,7 @@ from starlette.datastructures import QueryParams
 
 from ...apps import review_draft
 from ...drafts import compute_payment_deadline, dns_records, label_from
+from ...drafts.placement._duration import find_default_duration
 from ...models.manager import Manager
 from ...models.replies import ReservationWithStatus, StatusSite
 from ...rules import (
@@ -49,6 +50,8 @@ def review(page: PageRequest, calls: Manager, form: OrderForm, offer: Offer, sec
     typed = " ".join(form.once["name"].split())
     if form.errors:
         return None
+    if offer.is_private and not form.once["time"]:
+        seconds = find_default_duration(calls, offer.nodes[0].farm_id)
     more |= {"description": "" if is_name(typed) else typed, "expiration_reservation": now + seconds}
     if offer.price:
         more["expiration_provisioning"] = compute_payment_deadline(now, now + seconds)
@@ -162,7 +165,7 @@ def _case_of(page: PageRequest, checked: ReservationWithStatus) -> Case:
     )
     free = tuple({payment.farmer_tid for payment in status.payments if payment.state == PaymentState.free})
     terms = Terms(owners=owners, prices=prices, priced=page.deadline_time, free=free, sites=sites_of(made.json))
-    terms = with_fields(terms, grace=status.grace)
+    terms = with_fields(terms, grace=status.grace, is_private=status.private)
     farmers = sorted(set(owners.values()))
     options = options_of(made.json)
     return open_case(

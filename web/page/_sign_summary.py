@@ -8,6 +8,7 @@ from collections.abc import Collection, Iterable, Iterator, Sequence
 
 from ... import rules
 from ...rules import SIGNING, Case, NextAction, Payment, Purpose, WorkloadKind
+from ...rules.money._due import is_private
 from ...words import as_sentence, date, span
 from ._labels import contents_of, describe_site, image_of, part_label, present, title_of, variables_of
 from ._money import PAID_DAYS, once_accepted, payments_in, price_rows, without_proposal
@@ -63,7 +64,8 @@ def terms_of_order(page: PageRequest, case: Case) -> _Summary:
     payments = payments_in(page, once_accepted(page, case), 0)
     yield "How long", _time_of_order(page, case, payments, case.first_end)
     yield "At its end", [describe_grace(case)]
-    yield from price_rows(page, payments)
+    if not is_private(case):
+        yield from price_rows(page, payments)
     if case.reservation.data_reservation.signing_request_delete.signers:
         yield "Deleted by", [rules.quorum(case, Purpose.delete).who(page.person)]
 
@@ -72,7 +74,8 @@ def terms_of_request(page: PageRequest, case: Case) -> _Summary:
     """Yield how much time the latest request adds and what it costs, for the customer and co-signers."""
     if (until := case.terms.requests[-1].until) > case.ends:
         yield "How long", [f"{span(until - case.ends)} more, until {date(until)}"]
-    yield from price_rows(page, payments_in(page, once_accepted(page, case), len(case.terms.requests)))
+    if not is_private(case):
+        yield from price_rows(page, payments_in(page, once_accepted(page, case), len(case.terms.requests)))
 
 
 def terms_of_payment(page: PageRequest, case: Case, after: Case, farmer: int, number: int) -> _Summary:
@@ -144,6 +147,8 @@ def who_else(page: PageRequest, case: Case, purpose: Purpose) -> Iterator[str]:
             yield f"{' and '.join(paid)} must confirm the payment."
         if free:
             yield f"{' and '.join(free)} must accept it."
+        if is_private(case):
+            continue
         for each in [each for each in _acceptances(ahead) if each not in _acceptances(case)]:
             credit = "" if rules.is_free(ahead, each.tid) else ", and is paid afterwards"
             yield f"{page.person(each.tid)} accepts it by a rule{credit}."

@@ -22,12 +22,14 @@ from ...actors import (
 )
 from ...address import parse_address
 from ...bcdb import origin_name
+from ...directory import Directory
 from ...errors import InputError, NotFound, WorkloadManagerError
 from ...host import Health
 from ...models import documents
 from ...models.manager import CallProxy
 from ...models.replies import Attention, AttentionActor
 from ...rules import Case, Purpose
+from ...rules.money._due import is_private
 from ...schema import brief
 from ...words import span
 from ._labels import isolated, short
@@ -165,6 +167,17 @@ class PageRequest:
         """Whether the user has a farm."""
         tid = self.caller.tid
         return bool(tid) and any(farm.threebot_id == tid for farm in self.calls.farms_list().farms)
+
+    @cached_property
+    def has_private_farm(self) -> bool:
+        """Whether a private farm accepts the user."""
+        directory = self.site.context.directory
+        return isinstance(directory, Directory) and directory.has_private_farm(self.caller.tid)
+
+    @property
+    def shows_money(self) -> bool:
+        """Whether the pages of the reservation in the path speak of prices and payments."""
+        return not is_private(self.case)
 
     @cached_property
     def urgent(self) -> frozenset[int]:

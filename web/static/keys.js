@@ -7,6 +7,8 @@ const PKCS8 = "302e020100300506032b657004220420";  // the header before the seed
 const result = request => new Promise((found, failed) => { request.onsuccess = () => found(request.result); request.onerror = () => failed(request.error); });
 const imported = seed => crypto.subtle.importKey("pkcs8", bytes(PKCS8 + seed), "Ed25519", false, ["sign"]);
 const canSign = isSecureContext && !!crypto.subtle;
+const hasInvitation = !!$("#accept") && location.hash.startsWith("#inv");  // then invitation.js takes over, also if the link is cut off
+const newSeed = () => hex(crypto.getRandomValues(new Uint8Array(32)));
 
 // The keys stored in this browser, by public key: {seed, of, isNew}, where `of` is the name of its owner. A key is new until its file was saved.
 // Firefox 129 cannot store a CryptoKey of Ed25519. Older entries have one, as {key, of} or by itself.
@@ -24,12 +26,13 @@ const signed = async (key, text) => hex(await crypto.subtle.sign("Ed25519", key,
 
 const NO_ANSWER = "The server does not answer. Try again in a moment.";
 const REASONS = {NotSupportedError: "This browser cannot sign with Ed25519. Use a terminal.", TypeError: NO_ANSWER, SyntaxError: NO_ANSWER, NotAllowedError: "The camera cannot be used here."};  // as fetch() and json() fail
+const explain = error => REASONS[error.name] || error.message;
 
 // Do something once at a time, and say why that failed.
 async function attempt(button, act) {
   button.disabled = true;
   $("#problem").textContent = "";
-  try { await act(); } catch (error) { $("#problem").textContent = REASONS[error.name] || error.message; }
+  try { await act(); } catch (error) { $("#problem").textContent = explain(error); }
   button.disabled = false;
 }
 const on = (form, act) => form?.addEventListener("submit", event => { event.preventDefault(); attempt($("button.first", form), act); });
@@ -48,12 +51,16 @@ function parsed(text) {
   return {seed: link.get("key") || file.seed || text.trim(), of: link.get("name") || file.name || ""};
 }
 
+async function publicKeyOf(seed) {
+  const {getPublicKeyAsync} = await library("noble-ed25519-3.2.0.mjs");  // not every browser finds it from a seed
+  return hex(await getPublicKeyAsync(bytes(seed)));
+}
+
 // Store a key, and return its public half. Its owner can be known already.
 async function store(seed, of, owner = "", isNew = false) {
   if (!/^[0-9a-f]{64}$/i.test(seed)) throw new Error("A key has 64 letters and digits: 0 to 9, and a to f.");
   await imported(seed);  // a browser that cannot sign keeps no key
-  const {getPublicKeyAsync} = await library("noble-ed25519-3.2.0.mjs");  // not every browser finds it from a seed
-  const name = hex(await getPublicKeyAsync(bytes(seed)));
+  const name = await publicKeyOf(seed);
   if (owner && owner !== name) throw new Error("This is the key of somebody else.");
   await keys("readwrite", all => all.put({seed: seed.toLowerCase(), of: of.replace(/[\u2068\u2069]/g, ""), isNew}, name));
   navigator.storage?.persist?.().catch(() => {});  // Firefox asks, and nothing waits for the answer
@@ -73,7 +80,7 @@ const goOn = () => $("#typed") ? $("#typed").submit() : location.assign($("#ente
 
 // Make a key for a new name, and add both to the phonebook.
 async function join(of) {
-  join.seed ||= hex(crypto.getRandomValues(new Uint8Array(32)));  // the same after a lost reply, as the name may be taken by now
+  join.seed ||= newSeed();  // the same after a lost reply, as the name may be taken by now
   const name = await store(join.seed, of, "", true), json = JSON.stringify({name: of, pubkey: name});
   try {
     await send("POST", "users", {json, signature: await signed(await keyOf(name), `tfgrid.phonebook/1 register\n${json}`)});
@@ -191,7 +198,8 @@ const offer = () => canSign && keepTunnel().catch(() => {});  // for older brows
 addEventListener("page", offer);
 offer();
 
-if (canSign && $("#enter")) list().then(number => {
+async function offerLogin() {
+  const number = await list();
   const form = $("#add-key"), more = $("#more");
   if ($("#join")) $("#join").hidden = !!number;
   on($("#join"), () => join($("#name").value.trim()));
@@ -199,13 +207,17 @@ if (canSign && $("#enter")) list().then(number => {
   more.hidden = form.hidden = false;
   $("[method=post] .first").classList.toggle("first", !number && !$("#join") && !more.open);
   on(form, async () => { const of = form.of.value.trim(); await logIn(await store(form.seed.value.trim(), of), of); goOn(); });
-  if (!location.hash) return;
+  if (!location.hash || hasInvitation) return;
   const {seed, of} = parsed(location.hash);  // nobody is logged in without a click, as the link may be that of somebody else
   history.replaceState(null, "", location.pathname + location.search);
   more.open = true;
   [form.seed.value, form.of.value] = [seed, of];
   $("button.first", form).focus();
-});
+}
+
+if (canSign && $("#enter")) {
+  if (!hasInvitation) offerLogin();
+}
 else if ($("#enter")) {
   if ($("#by-secret")) $("#by-secret").open = true;
   if ($("#insecure")) $("#insecure").hidden = false;

@@ -26,7 +26,7 @@ from ...reservations._expiry import say_end, say_grace
 from ...reservations._money import (
     after_deletion,
     is_initial,
-    payments_in,
+    list_shown_payments,
     payments_table,
     revision_of,
     say_costs,
@@ -132,7 +132,7 @@ def _show_dry_run(session: Session, order: drafts.Order, tried: Reservation, rem
         reply = session.manager.reservation_register(reservation=order.reservation, dry_run=True, status=True)
         say_sites(session, reply)
         say_grace(session, reply)
-        say_costs(session, [] if order.prices else payments_in(reply))
+        say_costs(session, [] if order.prices else list_shown_payments(reply))
         say_warnings(session, reply)
     session.note("Nothing is stored.")
 
@@ -145,7 +145,7 @@ def _show_and_sign(
     say_options(session, registered, remarks)
     say_sites(session, reply)
     say_warnings(session, reply)
-    say_costs(session, [payment for payment in payments_in(reply) if is_initial(payment)])
+    say_costs(session, [payment for payment in list_shown_payments(reply) if is_initial(payment)])
     if key is not None and not registered.customer_signature:
         apps.sign_reservation(session.manager, registered, Purpose.customer, registered.customer_tid, key)
         registered = session.manager.reservation_get(reservation_id=registered.id)
@@ -168,7 +168,7 @@ def get(session: Session, reservation: ReservationId, *, history: History = Fals
     if session.as_json:
         session.result(reply if history else _with_status(reply.reservation, reply.status))
         return
-    payments = payments_in(reply)
+    payments = list_shown_payments(reply)
     session.show(paint(Style.HEADING, describe_state(reply.reservation, reply)))
     say_how_to_reach(session, reply)
     say_end(session, reply)

@@ -17,6 +17,7 @@ from typer import Argument, Option
 
 from ....amounts import duration_in, millicores_in, size_in
 from ....errors import InputError, NotFound, Unavailable, WorkloadManagerError, printable
+from ....words import DAY
 from ..._command import command
 from ..._files import STANDARD, open_output, read_text, refuse_existing
 from ..._lazy import apps, drafts, rules
@@ -99,7 +100,7 @@ def new(
     questions = Questions(defaults=yes)
     user = _customer(session, customer, questions)
     _complete(session, requirements, one, ssh_key, questions)
-    duration = _duration(duration or questions.answer("--for", "Duration", DURATION, _duration))
+    duration = _duration(duration or questions.answer("--for", "Duration", _suggest_duration(session), _duration))
     questions.refuse_unanswered()
     _write(session, files, user, duration, _draft(session, user.id, requirements, access))
 
@@ -181,6 +182,12 @@ def _new_files(session: Session, file: str, access: str, *, no_access: bool) -> 
     refuse_existing(file)
     check_access_file(access, no_access=no_access)
     return Files(file, "json" if session.as_json and file == STANDARD else drafts.format_of(file), access)
+
+
+def _suggest_duration(session: Session) -> str:
+    from ....drafts.placement._duration import find_grid_duration  # slow to load
+
+    return f"{find_grid_duration(session.manager) // DAY} days"
 
 
 def _duration(text: str) -> str:

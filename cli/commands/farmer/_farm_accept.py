@@ -120,7 +120,8 @@ def describe_rule(session: Session, terms: FarmTerms) -> dict[str, str] | str:
     """Describe whose reservations a farm accepts automatically."""
     parts = {}
     if terms.customers:
-        parts["on credit"] = ", ".join(_name_of(session, tid) for tid in terms.customers)
+        label = "privately" if terms.private else "on credit"
+        parts[label] = ", ".join(_name_of(session, tid) for tid in terms.customers)
     if terms.everybody:
         limits = ", ".join(filter(None, _limits(terms).values()))
         parts["if they cost nothing"] = f"everybody, up to {limits}" if limits else "everybody, without limits"
@@ -130,7 +131,9 @@ def describe_rule(session: Session, terms: FarmTerms) -> dict[str, str] | str:
 def rule_notes(terms: FarmTerms, given: RuleChanges) -> Iterator[str]:
     """Yield notes on an acceptance rule that was just changed with the ``given`` arguments."""
     limits = _limits(terms)
-    if given.get("add"):
+    if terms.private:
+        yield "The farm is private: the apps of these customers start at once, and run for years."
+    elif given.get("add"):
         yield "Reservations of trusted customers start whatever they cost; you confirm their payments when they arrive."
     if given.get("remove") or given.get("everybody") is False:
         yield "What has started goes on until its end."

@@ -144,3 +144,15 @@ def test_it_says_so_before_the_form_of_a_new_farm(new_server, get_new_page):
     assert "Create the farm" in form
     new_server.state.bound += (Address("tcp", "10.0.0.1", 8901),)
     assert "no address for machines" not in get_new_page("/offer", secret=MALLORY)
+
+
+def test_prices_of_zero_make_a_private_farm_unless_the_farmer_opens_it(new_world, send, get_new_page):
+    form = get_new_page("/offer", secret=MALLORY)
+    (tick,) = (attributes for _, attributes in form.elements if attributes.get("name") == "free")
+    assert "checked" not in tick
+    send(cru="0", mru="0", sru="0", free="")
+    terms = new_world.call("farms_terms", farm_id=NEW)
+    assert (terms.private, terms.everybody, terms.customers) == (True, False, [new_world.mallory.tid])
+    send(cru="0", mru="0", sru="0", free="on")
+    assert not new_world.call("farms_terms", farm_id=NEW).private
+    assert "Anybody can then use all of it" in get_new_page(f"/farms/{NEW}/edit", secret=MALLORY)

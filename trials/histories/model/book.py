@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Mapping
 from contextlib import suppress
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 
 from histories.model.intents import Delete, Deleted, Report, Retry, Return, Sign
 from histories.model.orders import (
@@ -234,7 +234,7 @@ class Book:
         others = [everybody for trusted, everybody in rules if one.terms.customer not in trusted]
         if not others:
             return "accepted_as_trusted"
-        return "accepted_as_free" if all(others) and (farmer in one.free or not one.requests) else ""
+        return "accepted_as_free" if all(others) and (one.is_private or farmer in one.free or not one.requests) else ""
 
     def _hear(self, one, intent, now):
         """Take a lost node back if a report is its own word, whether or not the report counts."""
@@ -286,8 +286,20 @@ class Book:
         if proposal.seal is not None:
             self.uses[proposal.seal.use()] = (reservation_id, "customer")
         self._keep(register(terms, "" if proposal.seal is None else proposal.seal.text, now))
+        self._note_private_farms(self.reservations[reservation_id])
         self._accept(reservation_id, now)
         return self.reservations[reservation_id]
+
+    def _note_private_farms(self, one):
+        """A new reservation holds nothing if a private farm distrusts its customer."""
+        owners = dict(one.terms.owners)
+        is_welcome = []
+        for node, farmer in owners.items():
+            trusted, everybody = self.rules.get(node, ((), False))
+            if farmer in trusted and not everybody:
+                is_welcome.append(one.terms.customer in trusted)
+        is_private = sum(is_welcome) == len(owners)
+        self.reservations[one.terms.id] = replace(one, is_released=not all(is_welcome), is_private=is_private)
 
     def listed(self, *, node_id="", state=(), customer_tid=None, epoch=0, cursor=0, limit=0):
         """Return the reservations of a list."""

@@ -138,6 +138,7 @@ class Reservation:
     cut_off: frozenset[int] = frozenset()  # the farmers whose part the operator stopped
     holds_until: int = 0  # when it stops holding room, names and ports, if it is unpaid
     is_released: bool = False  # whether that has happened
+    is_private: bool = False  # whether only private farms that trusted its customer got it, which makes it free
     dropped: frozenset[str] = frozenset()  # nodes that have to delete everything, as the money for them is back
 
     @property

@@ -25,7 +25,8 @@ def owed(one):
     if one.state in BEFORE_DEPLOY:
         return {}
     first = [Payment(each.tid, 0, one.terms.epoch if one.is_taken else None) for each in one.farmer]
-    found = {each[:2]: _unused(one, each) for each in (*first, *one.payments) if each.tid not in one.free}
+    payments = () if one.is_private else (*first, *one.payments)
+    found = {each[:2]: _unused(one, each) for each in payments if each.tid not in one.free}
     return {key: seconds for key, seconds in found.items() if seconds}
 
 

@@ -1,0 +1,35 @@
+"""A new reservation between its dry run and its customer's signature."""
+
+from dataclasses import dataclass
+
+from ..models.documents import Reservation
+from ..models.manager import Manager
+from ..models.replies import ReservationWithStatus
+from ..signing import sign
+from .revisions._base import Customer
+
+
+@dataclass(frozen=True)
+class DryRunWithoutStatus:
+    """The dry run of a registration at an older server, which sends no status."""
+
+    reservation: Reservation
+    status: None = None
+
+
+@dataclass(frozen=True)
+class NewOrder:
+    """A reservation before it is registered."""
+
+    dry_run: ReservationWithStatus | DryRunWithoutStatus
+    remarks: list[str]  # notes and warnings for the customer
+    metadata: str = ""
+
+    def sign(self, manager: Manager, customer: Customer) -> int:
+        """Register exactly the JSON of the dry run, sign it as the customer, and return the id."""
+        text = self.dry_run.reservation.json
+        fields = {"customer_tid": customer.tid, "json": text} | ({"metadata": self.metadata} if self.metadata else {})
+        number = manager.reservation_register(reservation=fields).id
+        signature = sign(customer.key, "customer", json=text, reservation_id=number, tid=customer.tid)
+        manager.sign_customer(reservation_id=number, signature=signature)
+        return number

@@ -1,0 +1,83 @@
+"""The pages of somebody who runs her apps at her own private farm."""
+
+import json
+
+import pytest
+from support.http_app import Server
+from support.money import DAY, MONEY_WORDS
+
+from .conftest import Page
+
+FRANK = "frank-0123456789-abcdef"
+ORDER = {"do": "review", "image": "nginx:1.27", "cpu": "1", "memory": "1", "time": "", "web": "blog", "port": "80"}
+
+
+@pytest.fixture
+def visit(new_world):
+    """Visit a page as Frank, whose private farm has the only machine."""
+    world = new_world
+    for node in world.call("nodes_list").nodes:
+        if node.node_id != world.north.node_id:
+            world.call("nodes_remove", node_id=node.node_id)
+    total = {"cru": 8, "mru": 16, "sru": 80}
+    node = {"node_id": world.north.node_id, "farm_id": 1, "address": "185.69.166.1", "total_resources": total}
+    world.call("nodes_add", node=node)
+    offer = {"kinds": ["container", "volume", "network"], "images": ["docker"], "gateway": "gw.example"}
+    world.call("nodes_offer", node_id=world.north.node_id, features=["options", "change", "stop", "backup"], **offer)
+    world.call("farms_accept", farm_id=1, add=[world.frank.tid])
+    server = Server(world, secrets={f"user:{world.frank.tid}": FRANK})
+
+    def send(path, form=None, secret=FRANK):
+        headers = {"accept": "text/html", "authorization": f"Bearer {secret}"}
+        page = Page(server("POST" if form else "GET", path, headers=headers, data=form))
+        assert page.response.status_code == 200, page
+        return page
+
+    yield send
+    server.stop()
+
+
+def find_value(page, name):
+    return next(attributes["value"] for _, attributes in page.elements if attributes.get("name") == name)
+
+
+def days_in(world, review):
+    return (json.loads(find_value(review, "json"))["expiration_reservation"] - world.clock.now) / DAY
+
+
+def test_the_form_orders_for_years_unless_she_types_a_duration(new_world, visit):
+    assert find_value(visit("/order"), "time") == ""
+    assert days_in(new_world, visit("/order", ORDER)) == 3649
+    assert days_in(new_world, visit("/order", ORDER | {"time": "7"})) == 7
+
+
+def test_a_place_with_prices_gets_thirty_days_and_is_the_only_kind_on_the_front_page(new_world, visit):
+    assert "north farm" not in visit("/", secret="")
+    new_world.call(
+        "farms_accept", farm_id=2, add=[new_world.frank.tid, new_world.call("farms_get", farm_id=2).threebot_id]
+    )
+    new_world.call("farms_edit", farm_id=1, resource_prices=[{"currency": "EUR", "mru": 1}])
+    review = visit("/order", ORDER)
+    assert (days_in(new_world, review), "1.00 EUR" in review) == (30, True)
+    new_world.clock.now += 120
+    assert "north farm" in visit("/", secret="")
+
+
+def test_no_page_of_her_app_speaks_of_money(new_world, visit):
+    pages = {path: visit(path) for path in ("/apps", "/order", "/order?compose")}
+    pages["review"] = visit("/order", ORDER | {"time": "90"})
+    app = new_world.register_signed(json.loads(find_value(pages["review"], "json")), new_world.frank)
+    for workload in new_world.polled(new_world.north, app):
+        new_world.report(workload.workload_id, new_world.north)
+    sign = f"/sign?as={new_world.frank.tid}&purpose="
+    later = new_world.clock.now + 100 * DAY
+    ends = ("", "/change", "/compose", "/extend", "/services?do=stop", "/backups/setup")
+    for end in (*ends, f"{sign}delete", f"{sign}extend&until={later}"):
+        pages[end] = visit(f"/reservations/1{end}")
+    memory = f"memory-{app.data_reservation.containers[0].workload_id}"
+    pages["more memory"] = visit("/reservations/1/change", {"do": "review", memory: "2"})
+    assert "What happens then" in pages["more memory"]
+    pages |= {path: visit(path) for path in ("/farms/1", "/order?again=1")}
+    said = {name: MONEY_WORDS.findall(repr(page)) for name, page in pages.items()}
+    assert {name: words for name, words in said.items() if words} == {}
+    assert find_value(pages["/order?again=1"], "time") == ""
