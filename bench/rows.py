@@ -55,6 +55,11 @@ def percent(share: float) -> str:
     return f"{share * 100:.3g} %"
 
 
+def mebibytes(size: float) -> str:
+    """Return some bytes, as ``89 MiB``."""
+    return f"{size / 2**20:.0f} MiB"
+
+
 def compared(what: str, found: Pairs, bar: str, *, unit: Unit = duration, table: str = "peer") -> Row:
     """Compare two sides by the median of their ratios. ``bar`` is ``≤`` or ``≥``, and a number."""
     ratios = [ours / theirs for ours, theirs in found]
@@ -82,9 +87,9 @@ def within_budget(
     return Row("budget", what, (unit(measured), _range(found, unit), unit(budget)), measured <= budget)
 
 
-def without_budget(what: str, found: Sequence[float]) -> Row:
-    """Give the median of some seconds for which no limit is set."""
-    cells = (duration(statistics.median(found)), _range(found, duration), "none")
+def without_budget(what: str, found: Sequence[float], *, unit: Unit = duration) -> Row:
+    """Give the median of some rounds for which no limit is set."""
+    cells = (unit(statistics.median(found)), _range(found, unit), "none")
     return Row("budget", what, cells, holds=True, has_bar=False)
 
 

@@ -39,7 +39,7 @@ from start import measure_start
 from support import postgres_server
 from support.machines.hosts import Missing
 from tenfold import measure_tenfold
-from up import measure_up
+from up import measure_single_host, measure_up
 from uploads import measure_uploads
 from waiting import measure_waiting
 
@@ -58,6 +58,7 @@ BENCHMARKS = {
     "up": (measure_up, 7),
     "uploads": (measure_uploads, 7),
     "gateway": (measure_gateway, 7),
+    "host": (measure_single_host, 7),
     "backups": (measure_backups, 3),
 }
 """The function of each benchmark, and its rounds. They are fixed, so that nobody adds rounds until a row holds."""

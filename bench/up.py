@@ -1,19 +1,27 @@
-"""The benchmark of ``up``: five services from one Compose file, beside a script that starts them with podman."""
+"""Benchmarks with an app of five services: how long ``up`` takes, and how much memory a single host then needs."""
 
 from __future__ import annotations
 
+import io
 import json
+import re
 import shutil
+import statistics
 import sys
 import time
 from collections.abc import Iterable, Iterator
+from contextlib import closing, redirect_stdout
 from pathlib import Path
 
 from real_nodes import TIMEOUT, BenchGrid, open_grid
-from rows import Row, beside_podman
-from support.machines import applications
-from support.machines.hosts import Host, Missing
+from rows import Row, beside_podman, mebibytes, within_budget, without_budget
+from support.machines import applications, public
+from support.machines.hosts import FAR, Host, Internet, Missing
+from support.machines.joining import RentedServer
 from support.machines.nodes import missing
+from support.machines.public import Authority, NameServer
+from support.machines.registries import Registry
+from support.machines.terminals import Terminal
 from support.waiting import until
 
 PROJECT = Path(__file__).resolve().parent.parent / "tests/node/orders"
@@ -35,22 +43,35 @@ $run -d --name web -m 128m -v ./site.conf:/etc/nginx/conf.d/default.conf:ro dock
 """
 """What the Compose file says, with its health checks and their interval. It makes no network."""
 
+HOST = "grid.example"
+MEMORY_BUDGET = 250 * 2**20
+IDLE_SECONDS = 20
+"""How long nothing is asked of the host before each reading."""
+PROGRAMS = {"server": "workloadmanager.* serve ", "agent": "workloadmanager.* node run ", "Caddy": "caddy run "}
+LISTENER = r"workloadmanager\.node\.ssh\._listener"
+
 
 def measure_up(folder: Path, rounds: int, _stored: int) -> Iterator[Row]:
     """Measure from the command until the app answers through nginx. The first round, which pulls, does not count."""
     if reason := missing():
         raise Missing(reason)
-    images = {"library/nginx:stable": applications.nginx(), "library/postgres:15": applications.postgres()}
-    images |= {"library/redis:7": applications.redis(), "example/guestbook:1": applications.guestbook()}
     with open_grid(folder) as grid:
-        for name, image in images.items():
-            grid.registry.push(name, image)
+        images = _push_images(grid.registry)
         grid.start_node()
         laptop = _laptop(grid)
         _keep_images(grid, laptop, images)
         shutil.copy(PROJECT / "site.conf", grid.node.home)
         found = [(_ordered(grid, laptop), _by_hand(grid)) for _ in range(rounds + 1)][1:]
     yield beside_podman("five services until the first answer, images present", found, EXTRA)
+
+
+def _push_images(registry: Registry) -> list[str]:
+    """Push the images of `PROJECT`, and return their names."""
+    images = {"library/nginx:stable": applications.nginx(), "library/postgres:15": applications.postgres()}
+    images |= {"library/redis:7": applications.redis(), "example/guestbook:1": applications.guestbook()}
+    for name, image in images.items():
+        registry.push(name, image)
+    return list(images)
 
 
 def _laptop(grid: BenchGrid) -> Host:
@@ -100,3 +121,59 @@ def _by_hand(grid: BenchGrid) -> float:
     seconds = time.monotonic() - begun
     grid.node.run("sh", "-ec", "podman rm --all --force --time 0; podman volume rm --all")
     return seconds
+
+
+def measure_single_host(folder: Path, rounds: int, _stored: int) -> Iterator[Row]:
+    """Set up a single host, publish an app there, and read the resident memory of its programs while it is idle."""
+    if reason := missing() or public.missing():
+        raise Missing(reason)
+    if not shutil.which("systemd-analyze"):
+        raise Missing("it needs systemd-analyze")
+    folder.chmod(0o711)  # users of containers have to pass through
+    readings = []
+    with redirect_stdout(io.StringIO()), closing(Internet(folder)) as internet:  # the logs are not for the table
+        server, laptop = _set_up_host(internet)
+        _use_host(laptop)
+        for _ in range(rounds):
+            time.sleep(IDLE_SECONDS)
+            readings.append({name: _read_memory(server, pattern) for name, pattern in PROGRAMS.items()})
+        listener = _read_memory(server, LISTENER)
+    parts = [f"{name} {mebibytes(statistics.median(reading[name] for reading in readings))}" for name in PROGRAMS]
+    totals = [sum(reading.values()) for reading in readings]
+    yield within_budget(f"memory of an idle single host: {', '.join(parts)}", MEMORY_BUDGET, totals, unit=mebibytes)
+    yield without_budget("its SSH listener, from the first connection on", [listener], unit=mebibytes)
+
+
+def _set_up_host(internet: Internet) -> tuple[RentedServer, Terminal]:
+    """Return a single host, and the computer of its owner, who has logged in."""
+    dns = NameServer(internet).records
+    authority = Authority(internet)
+    _push_images(Registry(Host(internet, 5, FAR)))
+    server = RentedServer(internet, 2)
+    server.mount_disk(server.folder, "37G")
+    dns.update(dict.fromkeys((HOST, f"*.{HOST}"), server.address))
+    options = ("--single-host", "--owner", "alice", "--acme", authority.url, "--data-dir", server.folder)
+    printed = server.set_up(HOST, *options, SSL_CERT_FILE=str(authority.bundle))
+    laptop = Terminal(internet, 200, FAR)
+    laptop.timeout = TIMEOUT
+    laptop.environment |= dict.fromkeys(("SSL_CERT_FILE", "CURL_CA_BUNDLE"), str(authority.bundle))
+    laptop.type("login", re.findall(r"https://\S+#invitation=[^'\s]+", printed)[0], "--no-passphrase")
+    return server, laptop
+
+
+def _use_host(laptop: Terminal) -> None:
+    """Publish an app, visit it and the dashboard, and run a command in it. The programs load their code on demand."""
+    shutil.copytree(PROJECT, laptop.home, dirs_exist_ok=True)
+    laptop.environment |= {"PASSWORD": PASSWORD, "WORKLOADMANAGER_CHECK_IMAGES": "no"}
+    laptop.type("up", "--yes", "--publish", "web:80", "--volume-size", "files=1GiB")
+    until(lambda: laptop.fetch(f"https://guestbook.{HOST}") == "guestbook 1", "an answer of the app")
+    until(lambda: laptop.fetch(f"https://{HOST}", "--location", "--fail"), "a page of the dashboard")
+    laptop.type("exec", "web", "--", "true")
+
+
+def _read_memory(server: RentedServer, pattern: str) -> int:
+    """Return the resident bytes of the one process whose command line has a pattern."""
+    (process,) = (
+        line for line in server.run("ps", "-eww", "-o", "rss=,args=").splitlines() if re.search(pattern, line)
+    )
+    return int(process.split()[0]) * 1024
