@@ -120,6 +120,26 @@ def test_up_chooses_a_node_that_takes_uploads_and_publishes_the_port_of_the_imag
     assert (again.text, again.built) == ("", {})
 
 
+@pytest.mark.parametrize("kind_of_disk", ["sru", "hru"])
+def test_three_services_with_backups_are_deployed_edited_and_restored_on_a_small_server(grid, line, kind_of_disk):
+    capacity = {"cru": 4, "mru": 5, kind_of_disk: 23}  # of one core, 2 GiB and 40 GB, overcommitted four times
+    entry = {"node_id": grid.north.key.node_id, "farm_id": 2, "address": "127.0.0.1"}
+    grid.manager.nodes_add(node={**entry, "total_resources": capacity})
+    ssh_port = line.listener.getsockname()[1]
+    grid.north.offer([*FEATURES, "upload", "ssh"], ssh_port=ssh_port, root_size=2, gateway="grid.example")
+    grid.edit("  db:", "  cache: {image: redis, volumes: ['files:/data']}\n  db:")
+
+    assert "https://choir.grid.example" in grid.sign("up --backup vault --publish web")
+    first_image = grid.north.apps[2]["web"]["flist"]
+    snapshot = grid.await_snapshot(2)
+    write_code(grid, "second")
+    grid.sign("up")
+    assert grid.north.apps[2]["web"]["flist"] != first_image
+    grid.sign(f"restore choir --at {snapshot.snapshot_id[:8]}")
+    assert grid.north.apps[2]["web"]["flist"] == first_image
+    assert grid.north.list_running(2) == ["cache", "db", "web"]
+
+
 @pytest.mark.parametrize(("more", "remedy"), [([], "upgrades it"), (["upload"], "turns SSH on")])
 def test_a_node_that_takes_no_uploads_is_refused_before_the_build(grid, alice, builder, more, remedy):
     grid.south.offer([*FEATURES, *more])
