@@ -12,7 +12,7 @@ from typing import NamedTuple
 from real_nodes import TIMEOUT, BenchGrid, open_grid
 from rows import Row, compared
 from support.machines import applications
-from support.machines.hosts import Missing
+from support.machines.hosts import FAR, Missing
 from support.machines.nodes import PodmanHost, missing
 
 COMPOSE = "services: {web: {build: ., mem_limit: 128m, stop_signal: SIGKILL}}"
@@ -21,6 +21,7 @@ FROM docker.io/library/python:3
 ENTRYPOINT ["python3", "-m", "http.server", "--directory", "/code"]
 COPY . /code
 """
+REGISTRY = f"{FAR}.5:5000/alice"  # that of the grid
 WHAT = "a one-line edit goes live without a registry, and with one"
 
 
@@ -42,7 +43,7 @@ def measure_uploads(folder: Path, rounds: int, _stored: int) -> Iterator[Row]:
         found = []
         for version in range(rounds + 1):
             uploaded = _deploy(grid, laptop, "uploaded", "none", version)
-            pushed = _deploy(grid, laptop, "pushed", f"{grid.registry.name}/alice", version)
+            pushed = _deploy(grid, laptop, "pushed", REGISTRY, version)
             found.append((uploaded, pushed))
     sent = [(uploaded.sent, pushed.sent) for uploaded, pushed in found[1:]]
     seconds = [(uploaded.seconds, pushed.seconds) for uploaded, pushed in found[1:]]
@@ -55,6 +56,7 @@ def _make_laptop(grid: BenchGrid) -> PodmanHost:
     laptop = PodmanHost(grid.node.internet, 200)
     laptop.environment |= {
         "WORKLOADMANAGER_CONNECT": grid.wm.addresses[0],
+        "WORKLOADMANAGER_ROLE": f"user:{grid.world.customer_tid}",
         "WORKLOADMANAGER_KEY": grid.world.customer.seed_hex(),
         "WORKLOADMANAGER_BUILDER": "podman",
     }
