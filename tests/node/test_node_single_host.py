@@ -104,7 +104,7 @@ def test_one_command_makes_a_private_grid_and_a_second_run_keeps_what_is_there(a
         "user", "add", "mallory", "--no-passphrase", "--connect", URL, status=1
     )
     alice.type("login", link_in(printed), "--no-passphrase")
-    alice.type("user", "edit", "alice", "--name", "alicia")
+    alice.type("user", "edit", "alice", "--name", "alicia", "--sign-with", "alice")
     (before,) = list_nodes(alice)
     assert (before["farm"], before["approved"], before["gateway"]) == ("home", True, HOST)
 
