@@ -73,8 +73,7 @@ FIRST_STEPS = [
     ("Try it", f"{PROGRAM} demo --web"),
     ("Join a grid", f"{PROGRAM} user add NAME --connect https://HOST"),
     ("Offer a machine", "Open https://HOST/offer, which has the command for it."),
-    ("Use your server", f"sudo {PROGRAM} setup HOST --single-host --owner NAME"),
-    ("Set up a grid", f"sudo {PROGRAM} setup HOST"),
+    ("Set up a grid", f"sudo {PROGRAM} setup HOST --single-host --owner NAME"),
 ]
 """The first step for each goal."""
 
