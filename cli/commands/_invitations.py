@@ -20,8 +20,8 @@ from .setup import _server_files
 def invite_user(session: Session, name: str, farm: str, url: str) -> None:
     """Invite a user, admit her to the private farms, and print her link."""
     _use_local_server(session)
-    url = url or _find_dashboard(session)
     manager = session.manager
+    url = url or _find_dashboard(session)
     farms = _choose_farms(session, farm)
     with naming_option("url", "--url"):
         invitation = invitations.invite(manager, name, url)

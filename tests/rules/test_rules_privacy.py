@@ -16,8 +16,11 @@ SPELLINGS = (MARKER, base64.b64encode(MARKER.encode()).decode())
 
 RESERVATION, ENVELOPE = "tfgrid.workloads.reservation.1", "tfgrid.workloads.reservation.workload.1"
 TELLING = re.compile("secret|password|private|environment|signature")
-PUBLIC = {"signatures_provision", "signatures_farmer", "signatures_delete"}
-"""Fields that sound secret and are not: everybody may see who signed, and the texts inside are fields of their own."""
+PUBLIC = {"private", "signatures_provision", "signatures_farmer", "signatures_delete"}
+"""Fields that sound secret and are not: everybody may see who signed, and the texts inside are fields of their own.
+
+``private`` is true or false, and says what kind of farm it is.
+"""
 
 
 def plant(registry, part):
