@@ -1,7 +1,7 @@
 """Reservations and workloads of a decentralised grid, as a 3Bot package of Pykka actors.
 
 `start` starts a workload manager in this process, and `package` does so as in a 3Bot: ``docs/embedding.md``. `connect`
-connects to a server, and a `NodeAgent` does the work of a node: ``docs/client.md``.
+connects to a server, and a `NodeAgent` does the work of a node: ``docs/reference/client.md``.
 """
 
 from importlib import import_module

@@ -1,4 +1,4 @@
-"""The errors of this package, and what they have for programs and for people (``docs/errors.md``)."""
+"""The errors of this package, and what they have for programs and for people (``docs/reference/errors.md``)."""
 
 from collections.abc import Iterable
 from dataclasses import dataclass
@@ -90,7 +90,7 @@ class Problem:
 
 
 class WorkloadManagerError(Exception):
-    """The base of every error of this package. ``docs/errors.md`` describes its attributes."""
+    """The base of every error of this package. ``docs/reference/errors.md`` describes its attributes."""
 
     kind: ClassVar[str] = "internal"
 

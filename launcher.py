@@ -61,7 +61,7 @@ def start(
             `workloadmanager.server.Gedis` with further options; nowhere by default.
         http: where to serve them over HTTP, as ``127.0.0.1:8900`` or ``https://grid.example:8900``: one address or
             several, or a `workloadmanager.server.Http` with further options; nowhere by default.
-        settings: the operator's other settings, instead of those in package.toml (``docs/operating.md``).
+        settings: the operator's other settings, instead of those in package.toml (``docs/reference/server.md``).
 
     Raises:
         InputError: an argument or a setting is invalid; all errors at once.

@@ -1,4 +1,4 @@
-"""Keys and signatures for clients, and secrets that are sealed to a node (``docs/signatures.md``)."""
+"""Keys and signatures for clients, and secrets that are sealed to a node (``docs/reference/signatures.md``)."""
 
 import base64
 from collections.abc import Iterable
@@ -104,7 +104,9 @@ def sign(
     number: int = 0,
     until: int = 0,
 ) -> str:
-    """Sign the json text of a reservation, exactly as the server has it, for a purpose (``docs/signatures.md``).
+    """Sign the json text of a reservation, exactly as the server has it, for a purpose.
+
+    See ``docs/reference/signatures.md``.
 
     The form ``bound`` covers the purpose, and needs the threebot id of the signer. ``id-bound`` and ``plain`` do not,
     so each counts only once. A reservation without an id can only be signed ``plain``. To extend or decline a running

@@ -1,6 +1,6 @@
 """The calls of the workload manager as Pykka actors, and their runtime.
 
-Each documented call is an actor in a module without an underscore; `CALLS` lists them. ``docs/calls.md``
+Each documented call is an actor in a module without an underscore; `CALLS` lists them. ``docs/reference/calls.md``
 describes the calls for users, ``docs/embedding.md`` how a host runs and asks them.
 
 Start with `reading_calls`, the simplest, then `reservation_register`. The calls share three folders: ``runtime`` has

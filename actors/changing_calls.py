@@ -1,4 +1,4 @@
-"""The calls that change a running reservation (``docs/changing.md``)."""
+"""The calls that change a running reservation (``docs/reference/revisions.md``)."""
 
 from concurrent.futures import Future
 

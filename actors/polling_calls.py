@@ -1,4 +1,4 @@
-"""The calls with which nodes get their workloads (``docs/lists.md``)."""
+"""The calls with which nodes get their workloads (``docs/reference/lists.md``)."""
 
 import heapq
 from collections import defaultdict

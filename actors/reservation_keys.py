@@ -10,7 +10,8 @@ from .transactions._reading import reading
 class ReservationKeys(CallActor):
     """Return the public keys that the customer of a reservation has had, and the signed changes between them.
 
-    A node uses them to verify what it runs (``docs/trust.md``). It accepts a new key only if the old one has signed it.
+    A node uses them to verify what it runs (``docs/reference/security.md``). It accepts a new key only if the old one
+    has signed it.
 
     Errors: ``not_found`` if there is no such reservation, or its customer was removed; ``permission`` for users other
     than its customer, and for nodes that it does not use.

@@ -1,4 +1,4 @@
-"""The document store, in memory, on disk (LMDB) or in a database (PostgreSQL): ``docs/store.md``.
+"""The document store, in memory, on disk (LMDB) or in a database (PostgreSQL): ``docs/internals/store.md``.
 
 Start with `_store`, the contract of all backends. `_lmdb` and ``postgres`` implement it, both on top of ``tables``. The
 other modules open, back up and maintain stores.

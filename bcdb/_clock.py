@@ -1,4 +1,4 @@
-"""Detects clock jumps, so that a wrong clock expires no reservations (``docs/operating.md``, "The clock")."""
+"""Detects clock jumps, so that a wrong clock expires no reservations (``docs/reference/server.md``, "The clock")."""
 
 from collections.abc import Callable
 from concurrent.futures import Future

@@ -95,7 +95,7 @@ def restore_store(source: str | Path, target: str | Path, progress: Progress | N
     """Make a new store from a backup or an archive, and check it.
 
     It never overwrites a store. Restore into a new folder, stop the server, and swap the folders. The new store
-    skips the ids that may have been assigned since the backup (``docs/recovery.md``).
+    skips the ids that may have been assigned since the backup (``docs/reference/recovery.md``).
     """
     require_folder(source)
     source = Path(source)

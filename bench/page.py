@@ -1,4 +1,4 @@
-"""Puts results into the tables of ``docs/performance.md``. Each line of a table begins with its benchmark's name."""
+"""Puts results into the tables of ``docs/reference/performance.md``. Each row begins with its benchmark's name."""
 
 from __future__ import annotations
 
@@ -7,7 +7,7 @@ from pathlib import Path
 
 from rows import COLUMNS, Row
 
-PAGE = Path(__file__).resolve().parent.parent / "docs/performance.md"
+PAGE = Path(__file__).resolve().parent.parent / "docs/reference/performance.md"
 END = "<!-- table end -->"
 
 

@@ -1,8 +1,8 @@
-"""Runs the benchmarks, and prints their tables. docs/performance.md says what they measure.
+"""Runs the benchmarks, and prints their tables. docs/reference/performance.md says what they measure.
 
     python bench/run.py                    everything
     python bench/run.py --only calls       one benchmark; --help lists them
-    python bench/run.py --docs             write the tables of what it measures into docs/performance.md
+    python bench/run.py --docs             write the tables of what it measures into docs/reference/performance.md
 
 The exit status is 1 if a benchmark fails, or a result misses its bar or its budget.
 """
@@ -105,7 +105,7 @@ def _parse_arguments() -> argparse.Namespace:
     options.add_argument("--only", action="append", choices=BENCHMARKS, help="run only this benchmark; can be repeated")
     options.add_argument("--stored", type=int, default=100_000, help="how many reservations the large store has")
     either = options.add_mutually_exclusive_group()
-    either.add_argument("--docs", action="store_true", help="write their tables into docs/performance.md")
+    either.add_argument("--docs", action="store_true", help="write their tables into docs/reference/performance.md")
     either.add_argument("--rounds", type=int, help="measure this often, instead of the fixed rounds of each benchmark")
     chosen = options.parse_args()
     if chosen.rounds is not None and chosen.rounds < 1:

@@ -1,4 +1,4 @@
-"""The folder of key files, and the passphrases that people type (``docs/command-line.md``, "Key files").
+"""The folder of key files, and the passphrases that people type (``docs/reference/command-line.md``, "Key files").
 
 As in ssh, a file that other users can read is refused, and so is a folder in which they can replace the files.
 """

@@ -1,4 +1,4 @@
-"""The client of a workload manager, and the agent of a node (``docs/client.md``).
+"""The client of a workload manager, and the agent of a node (``docs/reference/client.md``).
 
 ::
 

@@ -33,7 +33,7 @@ ReadPage: TypeAlias = Callable[[Mapping[str, Any]], Awaitable[Any]]
 
 
 def command_of(name: str) -> str:
-    """Return the name of a call on the wire (``docs/gedis.md``)."""
+    """Return the name of a call on the wire (``docs/reference/redis.md``)."""
     if name in CALLS:
         return f"tfgrid.workloads.workload_manager.{name}"
     package = "directory" if name in DIRECTORY_CALLS else "phonebook"
@@ -47,7 +47,7 @@ def reply_of(name: str, arguments: Mapping[str, Any]) -> Schema:
 
 
 def is_repeatable(name: str, arguments: Mapping[str, Any]) -> bool:
-    """Return whether a call can be repeated safely (``docs/client.md``, "Retries").
+    """Return whether a call can be repeated safely (``docs/reference/client.md``, "Retries").
 
     The server recognises a repeated registration by its customer's signature or its idempotency key, and a repeated
     change of a user by its counter. Calls of other packages are never repeated.
@@ -77,7 +77,7 @@ def lacking(error: WorkloadManagerError, call: str) -> str:
 
 
 async def read_pages(name: str, arguments: Mapping[str, Any], read_page: ReadPage) -> Any:  # noqa: ANN401 - the call's own
-    """Make a call. For a list, read all pages (``docs/lists.md``)."""
+    """Make a call. For a list, read all pages (``docs/reference/lists.md``)."""
     if name == "workloads_list":
         return await _all_workloads(arguments, read_page)
     reply = page = await read_page(arguments)

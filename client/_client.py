@@ -33,7 +33,7 @@ _MAX_LOOKUPS = 8
 
 
 class Client(AbstractContextManager["Client"], AbstractAsyncContextManager["Client"], CallMethods):
-    """A client of a workload manager, made by `connect` (``docs/client.md``).
+    """A client of a workload manager, made by `connect` (``docs/reference/client.md``).
 
     Every documented call is a method with keyword arguments. Replies and errors are the same as with the handle that
     `start` returns. Several threads and asyncio loops can use a client at once.
@@ -106,7 +106,7 @@ class Client(AbstractContextManager["Client"], AbstractAsyncContextManager["Clie
 
     @property
     def info(self) -> dict[str, str]:
-        """The server's reply to ``INFO`` (``docs/gedis.md``). Strangers see only a part."""
+        """The server's reply to ``INFO`` (``docs/reference/redis.md``). Strangers see only a part."""
         lines = _text(_wait(self._begin(self._connections.send, "info", b"INFO"))).splitlines()
         return dict(line.split(":", 1) for line in lines if ":" in line and not line.startswith("#"))
 

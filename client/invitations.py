@@ -1,4 +1,4 @@
-"""Makes, reads and accepts the links that invite users (``docs/access.md``, "Invitations")."""
+"""Makes, reads and accepts the links that invite users (``docs/reference/access.md``, "Invitations")."""
 
 import re
 from dataclasses import dataclass, field

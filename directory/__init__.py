@@ -1,4 +1,4 @@
-"""The phonebook and the directory: users, farms and nodes in the store (``docs/directory.md``)."""
+"""The phonebook and the directory: users, farms and nodes in the store (``docs/reference/directory.md``)."""
 
 from types import MappingProxyType
 

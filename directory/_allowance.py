@@ -1,4 +1,4 @@
-"""The quotas of farms and nodes for one user (``docs/directory.md``, "Limits").
+"""The quotas of farms and nodes for one user (``docs/reference/directory.md``, "Limits").
 
 Anybody can run a node that adds itself to a farm. Such a node is *unclaimed* until somebody approves it. Unclaimed
 nodes have a limit of their own, so that strangers cannot use up a farmer's quota.

@@ -1,4 +1,4 @@
-"""Checks of entries and names before they are stored (``docs/directory.md``, "Limits")."""
+"""Checks of entries and names before they are stored (``docs/reference/directory.md``, "Limits")."""
 
 import math
 import re

@@ -1,4 +1,4 @@
-"""The names of users, farms and nodes: unique, and without look-alikes (``docs/directory.md``, "Names")."""
+"""The names of users, farms and nodes: unique, and without look-alikes (``docs/reference/directory.md``, "Names")."""
 
 import hashlib
 import re

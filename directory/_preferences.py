@@ -1,4 +1,4 @@
-"""The notification preferences of users: service, address, topics, and opt-in (``docs/notifications.md``)."""
+"""The notification preferences of users: service, address, topics, and opt-in (``docs/reference/notifications.md``)."""
 
 import re
 import secrets

@@ -1,4 +1,4 @@
-# Alerts for Prometheus on the metrics of the workload manager, which docs/operating.md describes.
+# Alerts for Prometheus on the metrics of the workload manager, which docs/reference/server.md describes.
 # To scrape them:  scrape_configs: [{job_name: workloadmanager, static_configs: [{targets: ["127.0.0.1:9901"]}]}]
 
 groups:

@@ -1,4 +1,4 @@
-# nginx before an app with PostgreSQL, Redis and a migration, on two cores. docs/options.md explains it.
+# nginx before an app with PostgreSQL, Redis and a migration, on two cores. docs/reference/order-files.md explains it.
 #   export DB_PASSWORD=$(openssl rand -hex 16)
 #   workloadmanager reservation register guestbook.yaml --sign-with alice --wait
 expiration_reservation: 30 days

@@ -88,9 +88,9 @@ class _Actors(Mapping[str, ActorRef]):
 class WorkloadManager(CallMethods):
     """A running workload manager, made by `start`. End it with a ``with`` block, or by `stop`.
 
-    Every documented call is a method that takes its arguments by name (``docs/calls.md``), and so is every call of the
-    other packages that run. They raise errors of `workloadmanager.errors`: `Unavailable` if the actor is restarting,
-    or if no answer came in time and nothing is known of the outcome.
+    Every documented call is a method that takes its arguments by name (``docs/reference/calls.md``), and so is every
+    call of the other packages that run. They raise errors of `workloadmanager.errors`: `Unavailable` if the actor is
+    restarting, or if no answer came in time and nothing is known of the outcome.
     """
 
     def __init__(self, parts: Runtime) -> None:
@@ -172,7 +172,7 @@ class WorkloadManager(CallMethods):
         return self._runtime.supervisor.restarts
 
     def metrics(self) -> str:
-        """Return metrics as text that Prometheus reads (``docs/operating.md``, "Seeing it run").
+        """Return metrics as text that Prometheus reads (``docs/reference/server.md``, "Seeing it run").
 
         Raises:
             Unavailable: it was stopped, or the store cannot be read.

@@ -1,4 +1,4 @@
-"""Metrics for Prometheus. ``docs/operating.md`` says what to watch."""
+"""Metrics for Prometheus. ``docs/reference/server.md`` says what to watch."""
 
 import platform
 import time

@@ -170,7 +170,7 @@ class Periodic(pykka.ThreadingActor):
 class Sweep(Periodic):
     """Applies the deadlines that have passed, at its start and with each message.
 
-    Lists and polls apply deadlines as well (``docs/states.md``, "Deadlines").
+    Lists and polls apply deadlines as well (``docs/reference/states.md``, "Deadlines").
     """
 
     def __init__(self, context: Context) -> None:

@@ -1,4 +1,4 @@
-"""A real node: runs workloads on this machine with podman, WireGuard and nftables (``docs/nodes.md``).
+"""A real node: runs workloads on this machine with podman, WireGuard and nftables (``docs/reference/nodes.md``).
 
 **A container is started in** ``containers/_lifecycle``. A workload gets there in these steps::
 

@@ -1,4 +1,7 @@
-"""Tells the server which reservations this node has, so that a restored one can adopt them (``docs/recovery.md``)."""
+"""Tells the server which reservations this node has, so that a restored one can adopt them.
+
+See ``docs/reference/recovery.md``.
+"""
 
 import logging
 import math

@@ -43,7 +43,7 @@ FEATURES = (
     RECOVERY_FEATURE,
     UPLOAD_FEATURE,
 )
-"""The features that this node supports (``docs/directory.md``)."""
+"""The features that this node supports (``docs/reference/directory.md``)."""
 
 _REPORT_INTERVAL = 600.0  # seconds; a node that sends no report counts as offline
 _FIREWALL_INTERVAL = 60.0  # seconds between syncs of the firewall if netlink reports no change

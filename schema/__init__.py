@@ -1,4 +1,4 @@
-"""The schema language, which describes typed objects (``docs/schema.md``)."""
+"""The schema language, which describes typed objects (``docs/reference/schema.md``)."""
 
 from ._conversion import Numeric, brief, check_size, closest, near_miss, read_numeric, shown
 from ._draft import TomlText as TomlText  # for the host; not public

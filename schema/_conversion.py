@@ -264,7 +264,7 @@ def _parse_amount(text: str) -> Numeric:
 
 
 def read_date(text: str, conversion: Conversion) -> int:
-    """Parse a date string to Unix time (``docs/schema.md``, "Types")."""
+    """Parse a date string to Unix time (``docs/reference/schema.md``, "Types")."""
     text = checked_text(text).strip()
     if re.fullmatch(_DIGITS, text):
         return int(text)

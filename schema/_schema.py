@@ -36,7 +36,7 @@ class Schema:
     """
 
     url: str  # its name, in lower case
-    md5: str  # its identity, the same in every 3Bot (``docs/schema.md``, "Versions")
+    md5: str  # its identity, the same in every 3Bot (``docs/reference/schema.md``, "Versions")
     text: str  # the text whose md5 is taken
     help: str = ""  # the comments at its url
     directives: dict[str, str]  # its ``@name = value`` lines other than the url, the values as text

@@ -1,4 +1,4 @@
-"""Draw the diagram and the table of states in ``docs/states.md`` from the table in the code.
+"""Draw the diagram and the table of states in ``docs/reference/states.md`` from the table in the code.
 
 Run it after a change of the table::
 
@@ -14,7 +14,7 @@ from pathlib import Path
 
 from workloadmanager.rules import TABLE, NextAction
 
-PAGE = Path(__file__).parent.parent / "docs" / "states.md"
+PAGE = Path(__file__).parent.parent / "docs" / "reference" / "states.md"
 BEGIN = "<!-- drawn by scripts/draw_states.py: do not edit by hand -->"
 END = "<!-- end of the drawing -->"
 

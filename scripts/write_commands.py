@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Write docs/commands.md, the reference of all commands with their arguments and options.
+"""Write docs/reference/commands.md, the reference of all commands with their arguments and options.
 
 Run it with the installed package: ``python scripts/write_commands.py``. With ``--check`` it writes nothing, and fails
 if the page is not up to date.
@@ -20,7 +20,7 @@ Command: TypeAlias = Any
 Parameter: TypeAlias = Any
 """The types of typer, which have no public names."""
 
-PAGE = Path(__file__).parent.parent / "docs" / "commands.md"
+PAGE = Path(__file__).parent.parent / "docs" / "reference" / "commands.md"
 MIN_COMMON_OPTIONS = 10  # with as many options in common, a command refers to the one before it
 CODE_OR_MARKUP = re.compile(r"((?<![\w-])--[a-z][a-z0-9-]*|\w+://[^\s,]*\w)|[*|<\[]")
 HEAD = """# Commands
@@ -145,7 +145,7 @@ def main() -> int:
     if "--check" not in sys.argv:
         PAGE.write_text(text, encoding="utf-8")
     elif PAGE.read_text(encoding="utf-8") != text:
-        sys.stderr.write("docs/commands.md is not up to date: run python scripts/write_commands.py\n")
+        sys.stderr.write("docs/reference/commands.md is not up to date: run python scripts/write_commands.py\n")
         return 1
     return 0
 

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Write the reference: docs/reference.md with all public names, and docs/calls.md with all calls.
+"""Write docs/reference/python-names.md with all public names, and docs/reference/calls.md with all calls.
 
 Run it with the installed package: ``python scripts/write_reference.py``. With ``--check`` it writes nothing, and fails
 if a page is not up to date.
@@ -20,7 +20,7 @@ from typing import get_origin
 
 from workloadmanager.actors import CALLS
 
-FOLDER = Path(__file__).parent.parent / "docs"
+FOLDER = Path(__file__).parent.parent / "docs" / "reference"
 FOR_PROGRAMS = {
     "": "start a workload manager, or connect to one",
     ".apps": "deploy, change, move, restore and delete apps",
@@ -40,7 +40,7 @@ BUILDING_BLOCKS = {
     ".schema": "make objects from TOML models",
 }
 MODULES = FOR_PROGRAMS | BUILDING_BLOCKS
-HEAD = """# Reference
+HEAD = """# Python names
 
 This page lists the public names, by the module that offers them. Each explains itself with `help(...)`.
 [Calls](calls.md) has the methods of a workload manager. Both pages are written by `scripts/write_reference.py`.
@@ -49,8 +49,8 @@ This page lists the public names, by the module that offers them. Each explains 
 CALLS_HEAD = """# Calls
 
 All calls, as `help(...)` describes them: first those of the workload manager, then those of the
-[directory](directory.md) and the phonebook. [Calls from Python](python.md) has examples, [access](access.md#calls) who
-may make them. This page is written by `scripts/write_reference.py`.
+[directory](directory.md) and the phonebook. [Calls from Python](../python.md) has examples, [access](access.md#calls)
+says who may make them. This page is written by `scripts/write_reference.py`.
 """
 
 
@@ -133,7 +133,7 @@ def main() -> int:
         list_modules("The others are the building blocks of the workload manager:", BUILDING_BLOCKS),
     )
     pages = {
-        FOLDER / "reference.md": "\n".join((HEAD, *contents, *map(section, MODULES))),
+        FOLDER / "python-names.md": "\n".join((HEAD, *contents, *map(section, MODULES))),
         FOLDER / "calls.md": "\n".join((CALLS_HEAD, *calls())),
     }
     if "--check" in sys.argv[1:]:

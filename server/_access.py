@@ -246,8 +246,8 @@ def validate_secrets(secrets: object, *, others: tuple[str, ...] = ()) -> Iterat
     """Yield the role and an error message for each invalid secret.
 
     A secret has at least 20 characters, 8 of them different: letters, digits and ``. _ ~ -``, because it is part of
-    addresses (``docs/operating.md``, "Secrets"). Each role needs its own. The names in ``others`` are suggested for
-    misspelt roles too.
+    addresses (``docs/reference/server.md``, "Secrets"). Each role needs its own. The names in ``others`` are suggested
+    for misspelt roles too.
     """
     owners: dict[str, str] = {}
     for role, secret in secrets.items() if isinstance(secrets, Mapping) else ():

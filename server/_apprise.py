@@ -1,4 +1,7 @@
-"""Sends notifications with the library apprise, in which each service is a URL (``docs/notifications.md``)."""
+"""Sends notifications with the library apprise, in which each service is a URL.
+
+See ``docs/reference/notifications.md``.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Ends the logins of users whose key was replaced, or who were removed (``docs/access.md``)."""
+"""Ends the logins of users whose key was replaced, or who were removed (``docs/reference/access.md``)."""
 
 import asyncio
 from dataclasses import dataclass

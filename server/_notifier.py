@@ -1,4 +1,4 @@
-"""Notifies users of their tasks, and of what runs, fails or ends (``docs/notifications.md``)."""
+"""Notifies users of their tasks, and of what runs, fails or ends (``docs/reference/notifications.md``)."""
 
 import logging
 from collections import defaultdict

@@ -27,7 +27,7 @@ _MINIMUMS = {"maximum_request_bytes": 1024, "maximum_arguments": 2}  # a call is
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Limits:
-    """The limits of a connection (``docs/operating.md``, "Limits").
+    """The limits of a connection (``docs/reference/server.md``, "Limits").
 
     Attributes:
         maximum_request_bytes: bytes of one command, with its headers.
@@ -74,7 +74,7 @@ class Limits:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Gedis:
-    """The options of the server (``docs/gedis.md``).
+    """The options of the server (``docs/reference/redis.md``).
 
     Attributes:
         listen: the addresses: ``tcp://host:port``, ``tls://host:port`` or ``unix:///path``. Port 0 is any free one.
@@ -155,8 +155,8 @@ class Http:
         operator: who runs the grid, as plain text for the dashboard.
         contact: how to reach them, as plain text, such as a mail address.
         url: where people find the dashboard, as ``https://grid.example/grid``. A reverse proxy can add a path.
-        notify: the services that send notifications by name, each with its URL (``docs/notifications.md``). Never in
-            ``repr``.
+        notify: the services that send notifications by name, each with its URL (``docs/reference/notifications.md``).
+            Never in ``repr``.
 
     Raises:
         InputError: an option is invalid; all errors at once, each with a path that begins with ``http``.

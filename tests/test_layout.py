@@ -99,7 +99,7 @@ def imported_names(module, nodes):
 
 
 def wrong_imports(module, nodes):
-    """Name each import of a module that goes against the direction of docs/decisions.md, or past a doorway."""
+    """Name each import that goes against the direction of docs/internals/decisions.md, or past a doorway."""
     importer = folder_of(module)
     found = []
     for line, target in imported_names(module, nodes):

@@ -16,5 +16,5 @@ def test_a_fault_quotes_one_place_of_the_code_and_names_a_test(sentence, reposit
 
 def test_every_section_of_the_promises_has_a_fault(repository):
     """Except the last one, which lists what is not promised."""
-    page = (repository / "docs" / "promises.md").read_text(encoding="utf-8")
+    page = (repository / "docs" / "reference" / "promises.md").read_text(encoding="utf-8")
     assert list(FAULTS) == re.findall(r"^## (.+)$", page, re.MULTILINE)[:-1]

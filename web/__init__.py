@@ -1,4 +1,4 @@
-"""The dashboard (``docs/dashboard.md``). The server adds its routes to those of the API.
+"""The dashboard (``docs/reference/dashboard.md``). The server adds its routes to those of the API.
 
 Begin with `_routes`, which names the template and the function for each address. The functions are in ``order/``,
 ``app/``, ``change/``, ``backups/``, ``farm/`` and ``grid/``. ``page/`` has what they share.

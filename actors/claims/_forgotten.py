@@ -1,4 +1,7 @@
-"""What nodes run although a restored store has forgotten it, and the checks that protect it (``docs/recovery.md``)."""
+"""What nodes run although a restored store has forgotten it, and the checks that protect it.
+
+See ``docs/reference/recovery.md``.
+"""
 
 from collections.abc import Iterator, Sequence
 

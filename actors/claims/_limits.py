@@ -1,4 +1,4 @@
-"""The limits on one customer's unpaid reservations (``docs/money.md``)."""
+"""The limits on one customer's unpaid reservations (``docs/reference/money.md``)."""
 
 from typing import NamedTuple
 

@@ -1,4 +1,4 @@
-"""The names and WireGuard ports that networks hold on nodes (``docs/registration.md``, "Networks").
+"""The names and WireGuard ports that networks hold on nodes (``docs/reference/registration.md``, "Networks").
 
 A node knows a network by its customer and name, and a second one would replace the first. So each name and each port on
 a node has a document with the reservations that took it. Those that are over stay there until the next one takes it.

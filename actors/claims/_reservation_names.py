@@ -1,4 +1,4 @@
-"""Who has the name of a reservation. Only one that ``replaces`` another shares it (``docs/registration.md``).
+"""Who has the name of a reservation. Only one that ``replaces`` another shares it (``docs/reference/registration.md``).
 
 Each name of a customer has a document with the ids of the reservations that may still have it. A name never changes,
 so a search only adds the reservations that are new since the search before.

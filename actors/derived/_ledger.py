@@ -1,4 +1,7 @@
-"""The ledger: the postings of each reservation, and their sums by farm and month (``docs/store.md``, "Layout")."""
+"""The ledger: the postings of each reservation, and their sums by farm and month.
+
+See ``docs/internals/store.md``, "Layout".
+"""
 
 import time
 from collections import Counter, defaultdict

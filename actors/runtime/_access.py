@@ -1,4 +1,4 @@
-"""The declaration of a call, and who may make it (``docs/access.md``)."""
+"""The declaration of a call, and who may make it (``docs/reference/access.md``)."""
 
 import inspect
 from collections.abc import Callable, Mapping
@@ -18,7 +18,7 @@ OWN_NAMESPACE = "tfgrid.workloadmanager"
 
 
 class Access(StrEnum):
-    """Who can make a call through a server (``docs/access.md``). The call itself can refuse more."""
+    """Who can make a call through a server (``docs/reference/access.md``). The call itself can refuse more."""
 
     anybody = "anybody"  # everybody: the arguments have a signature of their own
     session = "session"  # clients that are logged in, and everybody on an open address
@@ -113,7 +113,7 @@ def _block_schema(call: Call, registry: Registry, namespace: str, name: str, blo
 
 
 class Role(StrEnum):
-    """The role of a caller (``docs/access.md``)."""
+    """The role of a caller (``docs/reference/access.md``)."""
 
     host = "host"  # code in this process, which could open the store itself
     operator = "operator"  # the operator, logged in

@@ -1,4 +1,4 @@
-"""What a node may do at a grid without newcomers before anybody has admitted it (``docs/access.md``).
+"""What a node may do at a grid without newcomers before anybody has admitted it (``docs/reference/access.md``).
 
 Anybody can make a key, log in with it as a node, and add that node to a farm. So such a login proves no membership.
 """

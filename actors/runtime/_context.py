@@ -103,7 +103,10 @@ class Context:
         return OWN_NAMESPACE
 
     def deadline_time(self) -> int:
-        """Return the time that deadlines follow: the clock, unless it jumped (``docs/operating.md``, "The clock")."""
+        """Return the time that deadlines follow: the clock, unless it jumped.
+
+        See ``docs/reference/server.md``, "The clock".
+        """
         return self.timekeeper.deadline_time() if self.timekeeper else self.clock()
 
     def key_of(self, tid: int, *, path: str = "tid") -> bytes:

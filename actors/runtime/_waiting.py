@@ -1,4 +1,4 @@
-"""Long polls (``docs/lists.md``, "Waiting for work"). One thread answers all of them."""
+"""Long polls (``docs/reference/lists.md``, "Waiting for work"). One thread answers all of them."""
 
 import heapq
 import logging

@@ -1,4 +1,4 @@
-"""Applies farmers' accept rules to waiting reservations, extensions and revisions (``docs/money.md``)."""
+"""Applies farmers' accept rules to waiting reservations, extensions and revisions (``docs/reference/money.md``)."""
 
 from collections.abc import Collection, Mapping
 from contextlib import suppress

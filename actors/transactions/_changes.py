@@ -46,7 +46,7 @@ T = TypeVar("T")
 
 
 class SingleUse(msgspec.Struct, frozen=True):
-    """A signature that does not name its purpose, so it counts only once (``docs/signatures.md``).
+    """A signature that does not name its purpose, so it counts only once (``docs/reference/signatures.md``).
 
     ``digest`` is the SHA-256 of the signature, ``purpose`` its use in this call.
     """

@@ -1,4 +1,4 @@
-"""Keeps an outage of the server from using up grace periods (``docs/expiry.md``)."""
+"""Keeps an outage of the server from using up grace periods (``docs/reference/expiry.md``)."""
 
 from ...bcdb import Filter
 from ...rules import ClockConfirmed, NextAction

@@ -1,4 +1,4 @@
-"""Reads the store, the backed-up apps and the successor of a reservation (``docs/backups.md``)."""
+"""Reads the store, the backed-up apps and the successor of a reservation (``docs/reference/backups.md``)."""
 
 from ... import rules
 from ...bcdb import Filter, Reader

@@ -1,4 +1,4 @@
-"""Archives: the contents of a store of any kind, as a stream of entries (``docs/store.md``)."""
+"""Archives: the contents of a store of any kind, as a stream of entries (``docs/internals/store.md``)."""
 
 import hashlib
 from collections import Counter

@@ -1,7 +1,7 @@
 """The keys of the store: bytes that sort like their values, and the index rows of a document.
 
 Numbers are big-endian. A string is length-prefixed, unless it comes last. Index rows depend only on their document, so
-writing, checking and rebuilding use the same functions. ``docs/store.md`` lists the tables.
+writing, checking and rebuilding use the same functions. ``docs/internals/store.md`` lists the tables.
 """
 
 import struct

@@ -94,7 +94,10 @@ class Reports:
             del self.journal.workloads[gwid]
 
     def _result(self, entry: Entry) -> dict[str, Any]:
-        """Return the report of a deployment, signed in the form of 2020 (``docs/signatures.md``, "Results")."""
+        """Return the report of a deployment, signed in the form of 2020.
+
+        See ``docs/reference/signatures.md``, "Results".
+        """
         state = int(ResultState.error if entry.failure else ResultState.ok)
         message = entry.failure or entry.reverted
         if entry.failure and entry.reverted:

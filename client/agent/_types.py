@@ -41,7 +41,7 @@ class Round:
 
 @dataclass(frozen=True, slots=True)
 class Callbacks:
-    """The callbacks that an agent was given (``docs/client.md``)."""
+    """The callbacks that an agent was given (``docs/reference/client.md``)."""
 
     deploy: Callable[[Workload], object]
     delete: Callable[[Workload], object]

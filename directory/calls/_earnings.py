@@ -1,4 +1,4 @@
-"""The call `farms_earnings` (``docs/money.md``, "Earnings")."""
+"""The call `farms_earnings` (``docs/reference/money.md``, "Earnings")."""
 
 from collections.abc import Iterator
 from decimal import MAX_PREC, localcontext

@@ -1,4 +1,4 @@
-"""The calls with which the operator invites users, and users accept (``docs/access.md``, "Invitations").
+"""The calls with which the operator invites users, and users accept (``docs/reference/access.md``, "Invitations").
 
 The key of an invitation never enters the phonebook, so it can neither log in nor sign anything else. Until the user
 accepts, her entry has a placeholder: a public key whose private half nobody has.

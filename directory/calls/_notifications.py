@@ -1,4 +1,4 @@
-"""The calls that read, set and confirm the notification preferences of users (``docs/notifications.md``)."""
+"""The calls that read, set and confirm the notification preferences of users (``docs/reference/notifications.md``)."""
 
 from concurrent.futures import Future
 from hmac import compare_digest

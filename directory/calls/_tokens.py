@@ -1,4 +1,4 @@
-"""The tokens with which machines join a farm (``docs/directory.md``, "Tokens")."""
+"""The tokens with which machines join a farm (``docs/reference/directory.md``, "Tokens")."""
 
 import hashlib
 import secrets

@@ -1,4 +1,6 @@
-"""Reads Compose files (``docs/compose.md``). It needs no server and no key, and reads only the files it is given.
+"""Reads Compose files (``docs/reference/compose-keys.md``).
+
+It needs no server and no key, and reads only the files it is given.
 
 Where a key is read
     _keys           lists every key as taken, ignored or refused; a new key goes here first

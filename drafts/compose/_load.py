@@ -64,7 +64,7 @@ def read_compose(
     overlays: Sequence[tuple[str, str]] = (),
     outer_env: Path | None = None,
 ) -> Project:
-    """Read a Compose file (``docs/compose.md``).
+    """Read a Compose file (``docs/reference/compose-keys.md``).
 
     Args:
         text: its content.

@@ -1,4 +1,4 @@
-"""Reads the options of a container in an order file, which use Compose's syntax (``docs/options.md``).
+"""Reads the options of a container in an order file, which use Compose's syntax (``docs/reference/order-files.md``).
 
 Limits, and whether options fit together, are checked by `workloadmanager.rules`.
 """

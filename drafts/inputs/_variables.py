@@ -1,4 +1,7 @@
-"""Variables in order files, ``${NAME}``, and commands that are written as in a shell (``docs/options.md``)."""
+"""Variables in order files, ``${NAME}``, and commands that are written as in a shell.
+
+See ``docs/reference/order-files.md``.
+"""
 
 import re
 import shlex

@@ -1,4 +1,6 @@
-"""Resolves requested public names to sites: a full host name, a gateway and a port (``docs/publish.md``).
+"""Resolves requested public names to sites: a full host name, a gateway and a port.
+
+See ``docs/reference/public-names.md``.
 
 Each container has its names under ``publish``, until `complete` gathers them into the list of the signed JSON.
 """

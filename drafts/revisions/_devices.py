@@ -1,4 +1,6 @@
-"""A customer's devices: the WireGuard peers of a network that are not nodes (``docs/changing.md``, "Devices").
+"""A customer's devices: the WireGuard peers of a network that are not nodes.
+
+See ``docs/reference/revisions.md``, "Devices".
 
 Their names are in the list ``devices`` of the signed JSON, outside the model.
 """

@@ -1,4 +1,7 @@
-"""Revisions that stop, start, restart or update containers (``docs/changing.md``, "Stopping and starting")."""
+"""Revisions that stop, start, restart or update containers.
+
+See ``docs/reference/revisions.md``, "Stopping and starting".
+"""
 
 from collections.abc import Collection, Iterable
 

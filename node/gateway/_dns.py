@@ -1,4 +1,4 @@
-"""Finds out from DNS which customer owns a custom domain (``docs/gateways.md``)."""
+"""Finds out from DNS which customer owns a custom domain (``docs/reference/gateways.md``)."""
 
 import re
 import socket

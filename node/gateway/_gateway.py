@@ -1,4 +1,4 @@
-"""A gateway publishes containers under host names, over HTTPS (``docs/gateways.md``).
+"""A gateway publishes containers under host names, over HTTPS (``docs/reference/gateways.md``).
 
 `_claims` records who holds a name, and `_dns` verifies custom domains. `_routes` routes
 from Caddy (`_caddy`) to the container. `_publisher` retries each name until it works.

@@ -1,4 +1,4 @@
-"""Verifies that customers have signed what this node runs (``docs/trust.md``).
+"""Verifies that customers have signed what this node runs (``docs/reference/security.md``).
 
 Begin with `Trust.verify` in `_verify`. `_store` keeps the pinned keys and the verified texts.
 """

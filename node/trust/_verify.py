@@ -1,4 +1,7 @@
-"""Verifies that customers have signed what this node runs, whatever its server says (``docs/trust.md``)."""
+"""Verifies that customers have signed what this node runs, whatever its server says.
+
+See ``docs/reference/security.md``.
+"""
 
 import hashlib
 import json

@@ -1,4 +1,4 @@
-"""Checks the options ``backup`` and ``restore`` (``docs/registration.md``, "Backups").
+"""Checks the options ``backup`` and ``restore`` (``docs/reference/registration.md``, "Backups").
 
 Messages never quote a URL, as a wrong one may have a password.
 """

@@ -1,4 +1,4 @@
-"""What `up` notes about the build of a container, for later revisions from any computer (``docs/build.md``).
+"""What `up` notes about the build of a container, for later revisions from any computer (``docs/reference/builds.md``).
 
 The facts are labels in the option ``secrets``, which every server and node takes, and which plans do not compare.
 """

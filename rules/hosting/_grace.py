@@ -1,4 +1,4 @@
-"""Which grace period a new reservation gets (``docs/expiry.md``)."""
+"""Which grace period a new reservation gets (``docs/reference/expiry.md``)."""
 
 from collections.abc import Mapping
 

@@ -1,4 +1,4 @@
-"""Checks networks and their addresses at registration (``docs/registration.md``, "Networks")."""
+"""Checks networks and their addresses at registration (``docs/reference/registration.md``, "Networks")."""
 
 from collections.abc import Iterator, Sequence
 from ipaddress import ip_network

@@ -1,4 +1,4 @@
-"""What nodes offer, and which workloads they therefore refuse (``docs/directory.md``)."""
+"""What nodes offer, and which workloads they therefore refuse (``docs/reference/directory.md``)."""
 
 from collections.abc import Collection, Iterator, Mapping, Sequence
 

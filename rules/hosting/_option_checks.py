@@ -1,4 +1,4 @@
-"""Checks the options of containers and volumes (``docs/registration.md``, "Options").
+"""Checks the options of containers and volumes (``docs/reference/registration.md``, "Options").
 
 Messages never quote commands, logins or the content of files, as the same checks run on what was sealed.
 """

@@ -1,4 +1,4 @@
-"""The registries that nodes pull images from (``docs/registration.md``, "Registries")."""
+"""The registries that nodes pull images from (``docs/reference/registration.md``, "Registries")."""
 
 import re
 from collections.abc import Iterable

@@ -7,7 +7,7 @@ The models keep their md5, so newer fields travel only in the JSON text that the
 - ``publish``, whose entries `read_sites` reads
 - ``prices``, ``grace``, ``kept``, ``replaces`` and ``resume``
 
-``docs/registration.md`` describes them.
+``docs/reference/registration.md`` describes them.
 """
 
 import hashlib

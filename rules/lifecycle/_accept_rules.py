@@ -1,4 +1,4 @@
-"""Accept rules: what starts at a farm without its farmer's signature (``docs/money.md``)."""
+"""Accept rules: what starts at a farm without its farmer's signature (``docs/reference/money.md``)."""
 
 from collections.abc import Callable, Mapping
 from functools import reduce

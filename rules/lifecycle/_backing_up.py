@@ -1,6 +1,6 @@
-"""Keeps what nodes report of backups, and says when one is overdue (``docs/backups.md``).
+"""Keeps what nodes report of backups, and says when one is overdue (``docs/reference/backups.md``).
 
-The first lines of the docstrings of conditions and effects are printed on the page ``docs/states.md``.
+The first lines of the docstrings of conditions and effects are printed on the page ``docs/reference/states.md``.
 """
 
 from ..reservation._backups import BackupRecord, BackupReport, EarlierRepository, Snapshot

@@ -1,6 +1,6 @@
-"""Conditions and effects of the table of states, for the expiry and its grace period (``docs/expiry.md``).
+"""Conditions and effects of the table of states, for the expiry and its grace period (``docs/reference/expiry.md``).
 
-The first lines of their docstrings are printed on the page ``docs/states.md``.
+The first lines of their docstrings are printed on the page ``docs/reference/states.md``.
 """
 
 from collections.abc import Collection

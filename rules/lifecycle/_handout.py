@@ -1,4 +1,4 @@
-"""The workloads that a node gets (``docs/lists.md``), and what others may see (``docs/access.md``)."""
+"""What a node gets (``docs/reference/lists.md``), and what others may see (``docs/reference/access.md``)."""
 
 from typing import Any, cast
 

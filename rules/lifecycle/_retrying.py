@@ -1,6 +1,6 @@
 """Conditions and effects of the table of states, for retries.
 
-The first lines of the docstrings are printed on the page ``docs/states.md``.
+The first lines of the docstrings are printed on the page ``docs/reference/states.md``.
 """
 
 from ...errors import Conflict

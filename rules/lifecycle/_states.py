@@ -1,4 +1,4 @@
-"""The table of states: everything that can happen to a reservation (``docs/states.md``).
+"""The table of states: everything that can happen to a reservation (``docs/reference/states.md``).
 
 Anything that is not in it is refused as a conflict. The conditions and effects that it names come before it, or are
 in modules of their own; the first lines of their docstrings are printed on that page.

@@ -1,4 +1,4 @@
-"""The payments of a reservation, as its status lists them (``docs/money.md``, "Payments")."""
+"""The payments of a reservation, as its status lists them (``docs/reference/money.md``, "Payments")."""
 
 import msgspec
 

@@ -1,4 +1,7 @@
-"""The capacity and public names that farmers have confirmed, and what a revision adds (``docs/changing.md``)."""
+"""The capacity and public names that farmers have confirmed, and what a revision adds.
+
+See ``docs/reference/revisions.md``.
+"""
 
 from collections.abc import Collection, Iterable, Mapping
 from decimal import Decimal

@@ -41,7 +41,7 @@ class WorkloadKind(IntEnum):
 
 
 class Purpose(StrEnum):
-    """What a signature is for (``docs/signatures.md``)."""
+    """What a signature is for (``docs/reference/signatures.md``)."""
 
     customer = "customer"
     provision = "provision"

@@ -1,4 +1,4 @@
-"""The options of containers and volumes: the fields that the models do not have (``docs/options.md``).
+"""The options of containers and volumes: the fields that the models do not have (``docs/reference/order-files.md``).
 
 The models keep their md5, so options travel in the list ``options`` of the signed text. Their names are Compose's.
 """
@@ -83,7 +83,7 @@ class WorkloadOptions(_Part, frozen=True):
     millicores: int = 0  # what it reserves and pays, if that is less than the whole cores of its capacity
     registry_login: RegistryLogin | None = None  # only inside ``sealed``
     sealed: str = ""  # a JSON object with fields of `SEALABLE`, sealed to the node
-    # These three only tell revisions apart (``docs/registration.md``, "Revisions"):
+    # These three only tell revisions apart (``docs/reference/registration.md``, "Revisions"):
     attempt: int = 0  # raise it to restart the container without another change
     pull: int = 0  # raise it to pull the image's tag again
     secrets: Mapping[str, str] = {}  # a keyed digest of each sealed value, by which the customer recognises it

@@ -1,4 +1,4 @@
-"""Who can sign, who has signed and who is missing (``docs/states.md``, "Quorum")."""
+"""Who can sign, who has signed and who is missing (``docs/reference/states.md``, "Quorum")."""
 
 from collections.abc import Callable
 

@@ -1,4 +1,4 @@
-"""Parses the ``data_json`` of results, and hides the logs in them from third parties (``docs/access.md``)."""
+"""Parses the ``data_json`` of results, and hides the logs in them from third parties (``docs/reference/access.md``)."""
 
 import re
 from collections.abc import Sequence

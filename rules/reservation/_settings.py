@@ -1,4 +1,4 @@
-"""The operator's settings of the rules (``docs/operating.md``, "Settings")."""
+"""The operator's settings of the rules (``docs/reference/server.md``, "Settings")."""
 
 from dataclasses import Field, dataclass, fields
 from typing import Any, Literal, get_args

@@ -1,4 +1,7 @@
-"""The bytes that are signed by people and by nodes, and whether a signature verifies (``docs/signatures.md``)."""
+"""The bytes that are signed by people and by nodes, and whether a signature verifies.
+
+See ``docs/reference/signatures.md``.
+"""
 
 import base64
 import hashlib

@@ -137,7 +137,10 @@ def build_initial_terms(
 
 
 def add_private_terms(terms: Terms, known: KnownEntries, customer_tid: int) -> Terms:
-    """Return the terms of a new reservation with what private farms change (``docs/money.md``, "Private farms")."""
+    """Return the terms of a new reservation with what private farms change.
+
+    See ``docs/reference/money.md``, "Private farms".
+    """
     if not known.private_nodes:
         return terms
     if not known.hosts_privately(customer_tid, known.private_nodes):

@@ -1,4 +1,4 @@
-"""Validates a new reservation, and reports all errors with their paths (``docs/registration.md``).
+"""Validates a new reservation, and reports all errors with their paths (``docs/reference/registration.md``).
 
 The model has already refused unknown fields and wrong types. `_workloads` checks each workload, `hosting` checks
 networks, options and public names, and `_known` checks what depends on other reservations.

@@ -1,4 +1,4 @@
-"""Warnings about what can lose data or end a reservation early (``docs/registration.md``, "Warnings")."""
+"""Warnings about what can lose data or end a reservation early (``docs/reference/registration.md``, "Warnings")."""
 
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from types import MappingProxyType

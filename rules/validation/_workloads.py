@@ -1,4 +1,4 @@
-"""Checks a single workload: its nodes, sizes, secrets, environment and mounts (``docs/registration.md``)."""
+"""Checks a single workload: its nodes, sizes, secrets, environment and mounts (``docs/reference/registration.md``)."""
 
 from collections.abc import Collection, Iterator, Mapping
 from typing import Any

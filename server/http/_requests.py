@@ -1,4 +1,4 @@
-"""Reads requests, and writes JSON replies, and errors as problem details (RFC 9457, ``docs/errors.md``)."""
+"""Reads requests, and writes JSON replies, and errors as problem details (RFC 9457, ``docs/reference/errors.md``)."""
 
 import asyncio
 import hashlib

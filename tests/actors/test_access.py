@@ -1,4 +1,4 @@
-"""Who may make which call, and what each sees (``docs/access.md``)."""
+"""Who may make which call, and what each sees (``docs/reference/access.md``)."""
 
 import pytest
 from support.world import GUEST, HOST, OPERATOR, STRANGER, node, user

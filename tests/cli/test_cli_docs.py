@@ -8,7 +8,7 @@ import pytest
 
 from workloadmanager.cli._app import application  # no doorway: the tree is the command line's own
 
-PAGE = (Path(__file__).resolve().parents[2] / "docs" / "command-line.md").read_text(encoding="utf-8")
+PAGE = (Path(__file__).resolve().parents[2] / "docs" / "reference" / "command-line.md").read_text(encoding="utf-8")
 FLAG = re.compile(r"(?<![\w-])(--?[a-z][a-z-]*)")
 
 

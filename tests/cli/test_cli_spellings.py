@@ -80,7 +80,14 @@ def test_logs_takes_the_short_options_of_docker():
 def test_the_manual_the_pages_and_the_messages_have_one_spelling_of_each_command(repository):
     """`test_cli_page_commands.py` has the commands that pages put together."""
     folders = ("actors", "cli", "client", "directory", "drafts", "examples", "host", "node", "rules", "server", "web")
-    patterns = ["README.md", "docs/*.md", "examples/*.md", "examples/**/*.yaml", "web/templates/*", "web/static/*.js"]
+    patterns = [
+        "README.md",
+        "docs/**/*.md",
+        "examples/*.md",
+        "examples/**/*.yaml",
+        "web/templates/*",
+        "web/static/*.js",
+    ]
     patterns += [f"{folder}/**/*.py" for folder in folders]
     declaration = re.compile(r'^OLD_OPTIONS = .*|Option\("--[a-z-]+", "--[a-z-]+"', re.MULTILINE)
     found = {}

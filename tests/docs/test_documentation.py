@@ -157,8 +157,8 @@ def test_a_newcomer_finds_each_extra():
 
 
 def test_the_libraries_are_listed_with_a_reason_each():
-    """docs/decisions.md has every requirement of the core, and of each extra."""
-    text = (REPOSITORY / "docs" / "decisions.md").read_text(encoding="utf-8")
+    """docs/internals/decisions.md has every requirement of the core, and of each extra."""
+    text = (REPOSITORY / "docs" / "internals" / "decisions.md").read_text(encoding="utf-8")
     wanted = [installation()["options"]["install_requires"], *installation()["options.extras_require"].values()]
     libraries = [re.split(r"\W", line.strip().replace("-", "_"))[0] for part in wanted for line in part.split("\n")]
     assert (
@@ -173,15 +173,15 @@ OPTIONS = [
 
 
 def test_the_options_are_documented():
-    """docs/operating.md has a row for each setting of the manifest and each argument of start()."""
-    text = (REPOSITORY / "docs" / "operating.md").read_text(encoding="utf-8")
+    """docs/reference/server.md has a row for each setting of the manifest and each argument of start()."""
+    text = (REPOSITORY / "docs" / "reference" / "server.md").read_text(encoding="utf-8")
     rows = [line.split("|")[1] for line in text.splitlines() if line.startswith("|")]
     assert [option for option in OPTIONS if not any(f"`{option}`" in row for row in rows)] == []
 
 
 def test_the_errors_are_documented_with_their_kinds():
-    """docs/errors.md has a row for each error class, with its kind."""
-    text = (REPOSITORY / "docs" / "errors.md").read_text(encoding="utf-8")
+    """docs/reference/errors.md has a row for each error class, with its kind."""
+    text = (REPOSITORY / "docs" / "reference" / "errors.md").read_text(encoding="utf-8")
     kinds = {
         name: getattr(errors, name).kind for name in errors.__all__ if name not in ("Problem", "WorkloadManagerError")
     }

@@ -1,4 +1,4 @@
-"""Every promise of docs/promises.md has tests that show it, and these tests are there."""
+"""Every promise of docs/reference/promises.md has tests that show it, and these tests are there."""
 
 import ast
 import functools
@@ -7,7 +7,7 @@ import tomllib
 
 from .pages import REPOSITORY
 
-TEXT = (REPOSITORY / "docs" / "promises.md").read_text(encoding="utf-8")
+TEXT = (REPOSITORY / "docs" / "reference" / "promises.md").read_text(encoding="utf-8")
 LINK = re.compile(r"\[([^]]+)\]\([^)]*\)")
 ROW = re.compile(r"^\| (?!promise \||---)(.+?) \|", re.MULTILINE)
 SHOWN = tomllib.loads((REPOSITORY / "tests" / "docs" / "promises.toml").read_text(encoding="utf-8"))

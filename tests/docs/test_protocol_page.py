@@ -13,7 +13,7 @@ from workloadmanager.server.gedis._resp import Format
 
 from .pages import PAGES, REPOSITORY
 
-PAGE = (REPOSITORY / "docs" / "gedis.md").read_text(encoding="utf-8")
+PAGE = (REPOSITORY / "docs" / "reference" / "redis.md").read_text(encoding="utf-8")
 ROUTES = Names().routes.values()
 PREFIXES = sorted({name.rpartition(".")[0] for route in ROUTES for name in route.names})
 
@@ -48,7 +48,7 @@ def test_the_table_of_limits_is_that_of_the_server():
     """Nothing is in it that is no limit, and no other page has one."""
     table = re.compile(r"^\| `(?P<name>\w+)` \| \d+ \|", re.MULTILINE)
     named = [field.name for field in fields(Limits)]
-    documented = rows("Limits", (REPOSITORY / "docs" / "operating.md").read_text(encoding="utf-8"))
+    documented = rows("Limits", (REPOSITORY / "docs" / "reference" / "server.md").read_text(encoding="utf-8"))
     assert sorted(table.findall(documented)) == sorted(named)
     elsewhere = [page for page in PAGES if page.name != "operating.md"]
     found = {page.name: set(table.findall(page.read_text(encoding="utf-8"))) & set(named) for page in elsewhere}

@@ -43,7 +43,9 @@ def test_the_example_fits_on_two_cores(grid, repository):
 @pytest.mark.parametrize("name", ["guestbook.yaml", "guestbook.conf"])
 def test_the_manual_shows_the_example_as_it_ships(repository, name):
     lines = (repository / "examples" / name).read_text("utf-8").splitlines(keepends=True)
-    assert "".join(line for line in lines if line[0] != "#") in (repository / "docs/options.md").read_text("utf-8")
+    assert "".join(line for line in lines if line[0] != "#") in (
+        repository / "docs/reference/order-files.md"
+    ).read_text("utf-8")
 
 
 def test_only_a_zdb_that_names_its_node_does_without_a_network(shared):

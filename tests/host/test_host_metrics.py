@@ -25,7 +25,7 @@ def samples_of(text):
 
 def test_a_real_parser_reads_all_of_it(store_path, repository):
     """Each metric has a help, a type, our name, and an entry for operators; counters end as they should."""
-    page = (repository / "docs" / "operating.md").read_text(encoding="utf-8")
+    page = (repository / "docs" / "reference" / "server.md").read_text(encoding="utf-8")
     with World(path=store_path) as world:
         world.manager.reservation_list()
         families = list(text_string_to_metric_families(world.manager.metrics()))
@@ -73,7 +73,7 @@ def test_the_example_of_alerts_asks_for_metrics_that_there_are(start, tmp_path, 
     rules = (repository / "examples" / "alerts.yml").read_text(encoding="utf-8")
     manager = start(tmp_path / "store")
     manager.workloads_list(node_id="node-1")
-    text = manager.metrics() + (repository / "docs" / "operating.md").read_text(encoding="utf-8")
+    text = manager.metrics() + (repository / "docs" / "reference" / "server.md").read_text(encoding="utf-8")
     asked = set(re.findall(r"workloadmanager_(\w+?)(?:_bucket)?\b", rules))
     assert len(asked) > 10
     assert [name for name in sorted(asked) if name not in text] == []

@@ -119,12 +119,12 @@ def test_all_wrong_settings_are_reported_at_once(start):
 
 
 def test_every_setting_is_in_the_manifest_and_the_documentation_with_its_default(repository):
-    """An operator who reads package.toml or docs/operating.md sees what the rules do."""
+    """An operator who reads package.toml or docs/reference/server.md sees what the rules do."""
     settings = dict(read_manifest(repository).settings)
     assert (settings.pop("timeout"), settings.pop("map_size")) == (60, MAP_SIZE)
     assert Settings(**settings) == Settings()
     assert set(settings) == set(Settings.__slots__)
-    page = (repository / "docs" / "operating.md").read_text(encoding="utf-8")
+    page = (repository / "docs" / "reference" / "server.md").read_text(encoding="utf-8")
     for name, default in settings.items():
         shown = {str: f'`"{default}"`', bool: f"`{default}`"}.get(type(default), default)
         assert f"| `{name}` | {shown} |" in page

@@ -367,7 +367,7 @@ def test_the_example_has_the_keys_that_are_read(repository, write, monkeypatch, 
 
 
 def test_the_page_for_operators_has_every_key_and_the_unit_enough_files(repository):
-    page = (repository / "docs" / "operating.md").read_text(encoding="utf-8")
+    page = (repository / "docs" / "reference" / "server.md").read_text(encoding="utf-8")
     section = page.partition("### The configuration file")[2].partition("###")[0]
     rows = "".join(line for line in section.splitlines() if line.startswith("|"))
     names = [field.name for field in fields(Configuration) if field.name != "places"]

@@ -32,7 +32,7 @@ def found_in(pages, pattern):
 @pytest.fixture(scope="module")
 def glossary(repository):
     """The words that the glossary explains, also in the plural. Only the test node is called ``node-1``."""
-    text = (repository / "docs/glossary.md").read_text(encoding="utf-8")
+    text = (repository / "docs/reference/glossary.md").read_text(encoding="utf-8")
     words = [word for names in re.findall(r"^\| (.+?) \|", text, re.MULTILINE)[1:] for word in names.split(", ")]
     assert "workload" in words
     words = [word for word in words if word not in EVERYDAY]

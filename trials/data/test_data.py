@@ -1,4 +1,4 @@
-"""No ordinary command loses a record that an app on a real node has acknowledged (``docs/node-workloads.md``)."""
+"""No ordinary command loses a record that an app on a real node has acknowledged (``docs/internals/node.md``)."""
 
 import pytest
 from crash.workers import chance

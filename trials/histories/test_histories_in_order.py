@@ -7,13 +7,13 @@ from histories.host import Host
 from histories.machine import run
 from histories.year.kinds import ROWS
 
-PAGE = Path(__file__).resolve().parents[2] / "docs" / "states.md"
+PAGE = Path(__file__).resolve().parents[2] / "docs" / "reference" / "states.md"
 ENOUGH = 10_000
 """After this number of calls, every row of the table must have been used."""
 
 
 def documented_rows():
-    """Return the rows of the table in ``docs/states.md``, one for each state.
+    """Return the rows of the table in ``docs/reference/states.md``, one for each state.
 
     The two deadlines that make a reservation invalid are one row here. They cannot be told apart,
     as ``expiration_provisioning`` is never the later one.

@@ -355,6 +355,6 @@ FAULTS = {
         ),
     },
 }
-"""By the sections of ``docs/promises.md``."""
+"""By the sections of ``docs/reference/promises.md``."""
 
 ALL_FAULTS = {sentence: fault for section in FAULTS.values() for sentence, fault in section.items()}

@@ -1,4 +1,4 @@
-"""The page "Offer a machine": a farm, then one command with a token (``docs/farmer.md``)."""
+"""The page "Offer a machine": a farm, then one command with a token (``docs/prices.md``)."""
 
 from shlex import quote
 

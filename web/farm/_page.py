@@ -1,4 +1,4 @@
-"""The page "Farm": a farmer's tasks, machines, apps, earnings and terms (``docs/farmer.md``)."""
+"""The page "Farm": a farmer's tasks, machines, apps, earnings and terms (``docs/prices.md``)."""
 
 from collections.abc import Iterator, Mapping, Sequence
 from datetime import UTC, datetime

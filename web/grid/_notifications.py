@@ -1,4 +1,4 @@
-"""The pages for notification preferences, and for confirming an address (``docs/notifications.md``)."""
+"""The pages for notification preferences, and for confirming an address (``docs/reference/notifications.md``)."""
 
 from starlette.datastructures import QueryParams
 

@@ -70,7 +70,7 @@ OPTIONS = {
         "sends your login for a private image, which the farmer can read; or username, and password from a variable",
     ),
 }
-"""The values and the meaning of each option (``docs/options.md``)."""
+"""The values and the meaning of each option (``docs/reference/order-files.md``)."""
 NAME = "the name by which up finds the reservation; by default that of its network, or of the file"
 PUBLISH = "names at which a gateway serves it over HTTPS, as choir:80, or with name, port and gateway"
 IN_FILES = {

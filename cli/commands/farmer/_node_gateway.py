@@ -1,4 +1,4 @@
-"""The options of ``node run`` and ``node doctor`` that make a node a gateway (``docs/gateways.md``)."""
+"""The options of ``node run`` and ``node doctor`` that make a node a gateway (``docs/reference/gateways.md``)."""
 
 from __future__ import annotations
 

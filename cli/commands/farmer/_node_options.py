@@ -1,4 +1,4 @@
-"""The options of a real node, which ``node run`` uses and ``node join`` passes on (``docs/nodes.md``)."""
+"""The options of a real node, which ``node run`` uses and ``node join`` passes on (``docs/reference/nodes.md``)."""
 
 import os
 from dataclasses import dataclass, fields

@@ -1,4 +1,4 @@
-"""The systemd unit of a node (``docs/nodes.md``, "The service")."""
+"""The systemd unit of a node (``docs/reference/nodes.md``, "The service")."""
 
 from collections.abc import Sequence
 from pathlib import Path

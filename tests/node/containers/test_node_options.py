@@ -1,4 +1,4 @@
-"""The options of containers on a real node (``docs/options.md``). The tests share one node."""
+"""The options of containers on a real node (``docs/reference/order-files.md``). The tests share one node."""
 
 from base64 import b64encode
 

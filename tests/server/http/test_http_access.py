@@ -1,4 +1,4 @@
-"""Who may make which call: the same in the process and over both protocols (``docs/access.md``)."""
+"""Who may make which call: the same in the process and over both protocols (``docs/reference/access.md``)."""
 
 import json
 

@@ -1,4 +1,4 @@
-"""What each caller may do and see, written from ``docs/access.md``."""
+"""What each caller may do and see, written from ``docs/reference/access.md``."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""A second implementation of the rules, written from ``docs/states.md`` and not from the code that it checks.
+"""A second implementation of the rules, written from ``docs/reference/states.md`` and not from the code that it checks.
 
 All data is immutable: `happen` takes a reservation and an event, and returns the result or refuses it. So it is both
 the model for the state machine, and the sequential specification for concurrent calls.

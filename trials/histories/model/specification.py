@@ -6,7 +6,7 @@ reservation is checked separately. Lists and polls count as reads of each reserv
 from the same moment is not checked here.
 
 The clock moves during calls. The result of a call can be that of any second between its start and its end. A deadline
-that has passed is stored at any later time, or never, but it always counts (``docs/states.md``, "Deadlines").
+that has passed is stored at any later time, or never, but it always counts (``docs/reference/states.md``, "Deadlines").
 """
 
 from __future__ import annotations
