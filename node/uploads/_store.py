@@ -1,7 +1,7 @@
 """The files of a code volume: one for each manifest and each blob, named after its digest.
 
 A customer can put anything into her volume, for example by a restore. So no symbolic link is followed, and each blob is
-verified before it is used.
+verified before it is used. A deploy reads only the blobs that have changed since the agent last verified them.
 """
 
 import hashlib
@@ -12,7 +12,7 @@ import shutil
 import stat
 from collections.abc import Callable, Collection, Iterator
 from contextlib import ExitStack, contextmanager, suppress
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from io import BytesIO
 from pathlib import Path
 from typing import BinaryIO
@@ -52,6 +52,7 @@ class ImageStore:
 
     _folder: Path
     _owner: int
+    _verified: dict[str, tuple[int, int]] = field(default_factory=dict)  # the inode and the ctime of blobs, by name
 
     def list_images(self) -> dict[str, int]:
         """Return the bytes of each complete image, by its digest. This reads no blob."""
@@ -59,7 +60,8 @@ class ImageStore:
         return {manifest.digest: sum(manifest.sizes.values()) for manifest in complete}
 
     def has_intact(self, digest: str) -> bool:
-        """Return whether an image is complete and undamaged."""
+        """Return whether an image is complete and undamaged. This reads all its blobs."""
+        self._verified.clear()
         manifest = self._read_manifest(digest)
         return manifest is not None and not self.list_missing(manifest)
 
@@ -118,7 +120,11 @@ class ImageStore:
                     _check_config(file.read(_MAX_CONFIG), manifest)
                 (target / _name_blob(blob)).symlink_to(f"/proc/{os.getpid()}/fd/{file.fileno()}")
             (target / "manifest.json").write_bytes(manifest.encode())
-            yield
+            try:
+                yield
+            except Exception:
+                self._verified.clear()  # podman may have found damage of the disk, which changes no ctime
+                raise
 
     def _list_manifests(self) -> list[ImageManifest]:
         """Return the valid manifests, the last used first."""
@@ -166,14 +172,14 @@ class ImageStore:
         name = _name_blob(digest)
         with ExitStack() as stack:
             file = stack.enter_context(self._open(name))
-            if os.fstat(file.fileno()).st_size != length:
+            status = os.fstat(file.fileno())
+            if status.st_size != length:
                 raise FileNotFoundError(name)
-            content = hashlib.sha256()
-            for chunk in _read_chunks(file.read, length):
-                content.update(chunk)
-            if content.hexdigest() != name:
+            stamp = (status.st_ino, status.st_ctime_ns)
+            if self._verified.get(name) != stamp and _compute_hash(file.read, length) != name:
                 (self._folder / name).unlink()
                 raise FileNotFoundError(name)
+            self._verified[name] = stamp
             file.seek(0)
             stack.pop_all()
             return file
@@ -206,6 +212,7 @@ class ImageStore:
             is_own = path.name == _PARTIAL or _BLOB_NAME.fullmatch(path.name.removesuffix(_MANIFEST_SUFFIX))
             if is_own and path.name not in kept:
                 path.unlink(missing_ok=True)
+                self._verified.pop(path.name, None)
         sync(self._folder)  # ext4 reuses the blocks only after that
 
 
@@ -213,6 +220,13 @@ def _read_chunks(read: Read, length: int) -> Iterator[bytes]:
     while length and (chunk := read(min(length, _CHUNK))):
         length -= len(chunk)
         yield chunk
+
+
+def _compute_hash(read: Read, length: int) -> str:
+    content = hashlib.sha256()
+    for chunk in _read_chunks(read, length):
+        content.update(chunk)
+    return content.hexdigest()
 
 
 def _merge_sizes(manifests: Collection[ImageManifest]) -> dict[str, int]:

@@ -5,6 +5,7 @@ import io
 import os
 import time
 import zlib
+from pathlib import Path
 from types import SimpleNamespace
 
 import msgspec
@@ -49,6 +50,10 @@ def upload(disk, image, in_use=(), manifest=None):
     for digest in missing:
         store.receive(digest, manifest.sizes[digest], stream.read)
     return manifest.digest
+
+
+def count_read_bytes():
+    return int(Path("/proc/thread-self/io").read_text().split()[1])
 
 
 def locate(folder, content):
@@ -114,6 +119,32 @@ def test_podman_gets_no_image_unless_each_layer_is_a_sound_file_in_this_volume(d
     with store.expose(digest, tmp_path / "image"):
         layer.unlink()
         assert locate(tmp_path / "image", b"code").read_bytes() == b"code"
+
+
+def test_a_layer_that_is_replaced_after_it_was_verified_is_asked_for_again(disk):
+    image = save_image(b"base", b"code")
+    upload(disk, image)
+    store = open_store(disk)
+    assert store.list_missing(image.manifest) == []
+    (disk / "other").write_bytes(b"c0de")
+    (disk / "other").replace(locate(disk, b"code"))
+    assert store.list_missing(image.manifest) == [digest_of(b"code")]
+
+
+def test_a_layer_is_read_once_and_again_only_after_podman_has_refused_its_image(disk, tmp_path):
+    image = save_image(bytes(2 * MIB))
+    digest = upload(disk, image)
+    store = open_store(disk)
+
+    def count_read_megabytes():
+        before = count_read_bytes()
+        store.list_missing(image.manifest)
+        return (count_read_bytes() - before) // MIB
+
+    assert [count_read_megabytes(), count_read_megabytes()] == [2, 0]
+    with pytest.raises(RuntimeError), store.expose(digest, tmp_path / "image"):
+        raise RuntimeError("digest mismatch")
+    assert count_read_megabytes() == 2
 
 
 def test_a_manifest_has_to_list_all_layers_of_its_configuration(disk, tmp_path):
