@@ -1,10 +1,12 @@
 """An invitation gives a user her key once, within a day, and can do nothing else."""
 
 import json
+from concurrent.futures import ThreadPoolExecutor
 
 import pytest
-from support.world import key_of
+from support.world import World, key_of
 
+import workloadmanager
 from workloadmanager.client.invitations import accept, invite, read_link
 from workloadmanager.errors import Conflict, InputError, PermissionDenied
 from workloadmanager.signing import sign_user
@@ -32,6 +34,19 @@ def test_an_invitation_works_once_and_a_lost_reply_can_be_asked_for_again(grid):
     with pytest.raises(Conflict, match="used already"):
         accept(grid, key, OTHER)
     assert grid.phonebook.get(tid).pubkey == OWN
+
+
+@pytest.mark.parametrize("store", ["lmdb", pytest.param("postgres", marks=pytest.mark.process)])
+def test_an_invitation_outlives_the_server_and_takes_one_of_many_keys_that_come_at_once(store, tmp_path, request):
+    path = str(tmp_path / "store") if store == "lmdb" else request.getfixturevalue("new_database")()
+    with World(path=path) as world:
+        tid, invitation = invite_nadia(world.manager)
+    with workloadmanager.start(path, clock=world.clock, packages=None) as manager:
+        keys = [key_of(f"laptop {number}").public_key for number in range(8)]
+        with ThreadPoolExecutor(8) as pool:
+            calls = {key: pool.submit(accept, manager, invitation, key) for key in keys}
+        (accepted,) = (key for key, call in calls.items() if not call.exception())
+        assert (manager.phonebook.get(tid).pubkey, manager.store.check()) == (accepted, [])
 
 
 def test_an_invitation_expires_after_a_day_and_a_new_one_replaces_it(new_world, grid):

@@ -66,6 +66,7 @@ def test_all_that_a_machine_lacks_is_named_at_once_and_nothing_is_changed(around
     server.serve("another web server")
     server.uninstall("wg")
     server.mount_disk(server.folder, "4G")
+    server.show_ufw("22,80,4430")
     around.dns.clear()
     around.dns.update({HOST: f"{FAR}.77", f"{HOST}/AAAA": "2001:db8:b::77"})
     printed = set_up(around, server, "--yes", "--ssh-port", "80", status=1)
@@ -74,6 +75,7 @@ def test_all_that_a_machine_lacks_is_named_at_once_and_nothing_is_changed(around
     assert f"add an A record for *.{HOST} with {server.address}" in printed
     assert "another program has TCP port 80" in printed
     assert "name a free port with --ssh-port" in printed
+    assert "ufw allow 443,8901/tcp" in printed
     assert "only 3 GiB of disk are free" in printed
     assert "packages are missing: wireguard-tools" in printed
     assert (server.path(ETC).exists(), list(server.units.iterdir()), server.apt_calls()) == (False, [], [])

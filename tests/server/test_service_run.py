@@ -93,6 +93,18 @@ def test_a_key_that_others_may_read_is_warned_of_once(caplog, tmp_path):
     assert caplog.text.count(f"other users can read the TLS key: chmod 600 {both}") == 1
 
 
+@pytest.mark.skipif(os.geteuid() != 0, reason="only root can give a file away")
+@pytest.mark.parametrize(("owner", "warnings"), [(0, 0), (1000, 1)])
+def test_only_root_can_share_a_key_with_a_group_without_a_warning(caplog, tmp_path, owner, warnings):
+    both = tmp_path / "both.pem"
+    both.write_bytes(b"".join((CERTIFICATES / f"{name}.pem").read_bytes() for name in ("certificate", "key")))
+    both.chmod(0o640)
+    os.chown(both, owner, -1)
+    encrypted = replace(HERE, listen="tls://127.0.0.1:0", tls_certificate=both)
+    serve(check(encrypted), lambda _: signal.raise_signal(signal.SIGTERM))
+    assert caplog.text.count("other users can read the TLS key") == warnings
+
+
 def test_a_service_that_is_stopped_from_inside_ends_with_an_error():
     """Whoever watches it starts it again."""
     with pytest.raises(Unavailable, match="stopped unexpectedly"):

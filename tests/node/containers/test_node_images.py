@@ -73,7 +73,7 @@ def test_an_image_whose_reservation_is_deleted_while_it_is_pulled_does_not_stay(
     until(lambda: any("/blobs/" in path for path in faulty.asked), "the download")
     here.delete(reservation)
     faulty.is_open.set()
-    until(lambda: " pull " not in here.nodes[0].run("ps", "-e", "-o", "args="), "the end of the download")
+    until(lambda: " pull " not in here.nodes[0].run("ps", "-e", "-ww", "-o", "args="), "the end of the download")
     until(lambda: not here.nodes[0].disks(), "the removal of the images")
 
 

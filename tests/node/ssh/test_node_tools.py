@@ -90,7 +90,7 @@ def order_for(here, customer, ports):
 
 
 def processes(here):
-    return here.nodes[0].run("ps", "-e", "-o", "args=").splitlines()
+    return here.nodes[0].run("ps", "-e", "-ww", "-o", "args=").splitlines()
 
 
 def listener(here):

@@ -79,6 +79,11 @@ class RentedServer(NewMachine):
         self.run("mount", "--bind", "/dev/null", path)
         self._add_program("apt-get", f'echo "$*" >> {self._apt_log}\ncase "$*" in *install*) umount {path};; esac')
 
+    def show_ufw(self, ports):
+        """Let ``ufw status verbose`` describe a firewall that allows only some TCP ports."""
+        policy = "Default: deny (incoming), allow (outgoing), disabled (routed)"
+        self._add_program("ufw", f"echo 'Status: active\n{policy}\n{ports}/tcp    ALLOW IN    Anywhere'")
+
     def apt_calls(self):
         """The arguments of each call of ``apt-get``."""
         return self._apt_log.read_text().splitlines()

@@ -262,4 +262,6 @@ class RealNode(PodmanHost):
         found += self.mounts(self.folder) + self.disks()
         found += [str(path) for path in self.folder.glob("*/*")]
         own = r"sh -ec |cat$|ps |busybox httpd |.* node run |.* workloadmanager\.node\.ssh\._listener "
-        return found + [line for line in self.run("ps", "-e", "-o", "args=").splitlines() if not re.match(own, line)]
+        return found + [
+            line for line in self.run("ps", "-e", "-ww", "-o", "args=").splitlines() if not re.match(own, line)
+        ]
