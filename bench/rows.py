@@ -11,11 +11,11 @@ Pairs = Sequence[tuple[float, float]]
 Unit = Callable[[float], str]
 
 COLUMNS = {
-    "peer": ("workload manager", "peer", "ratio", "range", "bar"),
-    "nomad": ("workload manager", "Nomad", "ratio", "range", "bar"),
-    "podman": ("workload manager", "podman", "ratio", "difference", "range", "bar"),
-    "restic": ("workload manager", "restic", "ratio", "range", "bar"),
-    "growth": ("measured", "baseline", "ratio", "range", "bar"),
+    "peer": ("workload manager", "peer", "ratio", "range", "target"),
+    "nomad": ("workload manager", "Nomad", "ratio", "range", "target"),
+    "podman": ("workload manager", "podman", "ratio", "difference", "range", "target"),
+    "restic": ("workload manager", "restic", "ratio", "range", "target"),
+    "growth": ("measured", "baseline", "ratio", "range", "target"),
     "budget": ("measured", "range", "budget"),
 }
 """The columns of each table, between the name of a row and whether it holds."""
@@ -34,7 +34,7 @@ class Row:
     def __str__(self) -> str:
         verdict = ""
         if self.has_bar:
-            verdict = "holds" if self.holds else "**missed**"
+            verdict = "met" if self.holds else "**missed**"
         return f"| {' | '.join((self.what, *self.cells, verdict))} |"
 
 

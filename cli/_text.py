@@ -1,7 +1,7 @@
 """Text for people: styles, tables, errors, and objects of the models without unset fields and secrets.
 
-``docs/shell.md`` lists what is masked. Only the text is masked: the attributes of an object and the JSON of the
-command line have the full values.
+``docs/reference/shell.md`` lists what is masked. Only the text is masked: the attributes of an object and the JSON of
+the command line have the full values.
 """
 
 from __future__ import annotations

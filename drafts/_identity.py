@@ -1,4 +1,4 @@
-"""Finds the reservation that a file means, and tells it from another project's (``docs/deploy.md``).
+"""Finds the reservation that a file means, and tells it from another project's (``docs/reference/compose-keys.md``).
 
 Many projects keep their file in a folder such as ``docker``, and have a service ``db``. So a name that only the folder
 gave proves little, and the images and volumes have to agree.

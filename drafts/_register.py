@@ -1,4 +1,4 @@
-"""`reservation register`: completes an order file, and registers it at most once (``docs/reservations.md``)."""
+"""`reservation register`: completes an order file and registers it at most once (``docs/reference/order-files.md``)."""
 
 import hashlib
 import json

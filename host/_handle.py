@@ -172,7 +172,7 @@ class WorkloadManager(CallMethods):
         return self._runtime.supervisor.restarts
 
     def metrics(self) -> str:
-        """Return metrics as text that Prometheus reads (``docs/reference/server.md``, "Seeing it run").
+        """Return metrics as text that Prometheus reads (``docs/reference/server.md``, "Monitoring").
 
         Raises:
             Unavailable: it was stopped, or the store cannot be read.

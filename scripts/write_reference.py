@@ -49,7 +49,7 @@ This page lists the public names, by the module that offers them. Each explains 
 CALLS_HEAD = """# Calls
 
 All calls, as `help(...)` describes them: first those of the workload manager, then those of the
-[directory](directory.md) and the phonebook. [Calls from Python](../python.md) has examples, [access](access.md#calls)
+[directory](directory.md) and the phonebook. [The eleven calls](../python.md) has examples, [access](access.md#calls)
 says who may make them. This page is written by `scripts/write_reference.py`.
 """
 

@@ -1,4 +1,4 @@
-"""Nodes that are offline, marked as lost, or back (``docs/running-reservations.md``)."""
+"""Nodes that are offline, marked as lost, or back (``docs/reference/expiry.md``)."""
 
 from collections.abc import Collection
 from contextlib import suppress

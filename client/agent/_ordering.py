@@ -1,4 +1,4 @@
-"""The order in which containers start and stop (``docs/internals/node.md``, "Revisions" and "Stopping")."""
+"""The order in which containers start and stop (``docs/internals/node.md``, ``docs/reference/containers.md``)."""
 
 import json
 from collections.abc import Collection, Iterable, Mapping, Sequence

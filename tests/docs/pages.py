@@ -13,6 +13,7 @@ _BLOCK = re.compile(
     r"^(?:<!-- (?P<mark>not run|needs): (?P<value>[^\n]+) -->\n)?```(?P<kind>\w+)\n(?P<text>.*?)^```$",
     re.MULTILINE | re.DOTALL,
 )
+_AFTER = re.compile(r"^<!-- after: (.+) -->$", re.MULTILINE)
 _FILE = re.compile(r"(?://|#) (?P<name>[\w-]+\.(?:js|go|sh|yaml|toml|conf))\b")
 
 
@@ -41,6 +42,26 @@ def blocks(page, *kinds):
             needs = found["value"] if found["mark"] else ""
             line = text.count("\n", 0, found.start("text"))
             yield Block(found["kind"], found["text"], line, needs, file["name"] if file else "")
+
+
+def to_anchor(heading):
+    """Return a heading as links name it."""
+    return re.sub(r"[^\w\- ]", "", heading.lower()).replace(" ", "-")
+
+
+def find_preparations(page):
+    """Yield the blocks that a reader types before those of a page, which ``<!-- after: PAGE#SECTION … -->`` names."""
+    for target in " ".join(_AFTER.findall(page.read_text(encoding="utf-8"))).split():
+        name, _, anchor = target.partition("#")
+        other = page.parent / name
+        found = [block for block in blocks(other, "console") if _find_section(other, block) == anchor]
+        assert found, f"{target} has no commands"
+        yield from found
+
+
+def _find_section(page, block):
+    above = page.read_text(encoding="utf-8").splitlines()[: block.line]
+    return next((to_anchor(line.removeprefix("## ")) for line in reversed(above) if line.startswith("## ")), "")
 
 
 def names(pages):

@@ -19,7 +19,7 @@ from workloadmanager import errors, start
 from workloadmanager.actors import CALLS
 from workloadmanager.rules import Settings
 
-from .pages import PAGES, REPOSITORY, blocks, names
+from .pages import PAGES, REPOSITORY, blocks, find_preparations, names, to_anchor
 from .terminal import type_in, variables
 
 DOORWAYS = (
@@ -39,6 +39,11 @@ DOORWAYS = (
 )
 LINK = re.compile(r"\]\((?P<target>[^)#\s]+)?(?:#(?P<anchor>[^)]*))?\)")
 MENTION = re.compile(r"`(?P<page>docs/[\w./-]+)`")
+REFERENCE = re.compile(
+    r"(?P<page>\bdocs/[\w/-]+\.md)(?:#(?P<anchor>[\w-]+))?"
+    r'(?:``(?P<headings>(?:(?:,|\s+and)\s+"[^"]+")+))?'
+)
+SOURCE_SUFFIXES = {".py", ".pyi", ".md", ".toml", ".cfg", ".html", ".js", ".yml", ".yaml", ".service", ".timer"}
 HEADING = re.compile(r"^#+ (?P<words>.+)$", re.MULTILINE)
 
 PAGES_WITH_PYTHON = [page for page in PAGES if any(not block.file for block in blocks(page, "python"))]
@@ -81,7 +86,7 @@ def typed(tmp_path_factory):
 
     @functools.cache
     def type_one(page):
-        found = list(blocks(page))
+        found = [*find_preparations(page), *blocks(page)]
         if any("redis-cli" in block.text for block in found if block.kind == "console") and not which("redis-cli"):
             pass_over("redis-cli", page)
         folder = tmp_path_factory.mktemp(page.stem)
@@ -105,7 +110,7 @@ def test_the_commands_of_a_page_run_from_top_to_bottom(page, typed):
 def anchors(page):
     """The headings of a page, as links name them."""
     headings = HEADING.findall(page.read_text(encoding="utf-8"))
-    return {re.sub(r"[^\w\- ]", "", heading.lower()).replace(" ", "-") for heading in headings}
+    return {to_anchor(heading) for heading in headings}
 
 
 @pytest.mark.parametrize("page", PAGES, ids=names(PAGES))
@@ -123,7 +128,35 @@ def test_the_links_of_a_page_lead_somewhere(page):
 def test_the_index_of_the_manual_leads_to_every_page():
     index = REPOSITORY / "docs" / "README.md"
     linked = {found["target"] for found in LINK.finditer(index.read_text(encoding="utf-8"))}
-    assert sorted(page.name for page in index.parent.glob("*.md") if page != index and page.name not in linked) == []
+    pages = {page.relative_to(index.parent).as_posix() for page in index.parent.rglob("*.md") if page != index}
+    assert pages - linked == set()
+
+
+def find_dead_references(text):
+    """Return the pages, anchors and quoted headings that a text names, and that the manual does not have."""
+    dead = []
+    for found in REFERENCE.finditer(text):
+        page = REPOSITORY / found["page"]
+        headings = [" ".join(each.split()) for each in re.findall(r'"([^"]+)"', found["headings"] or "")]
+        wanted = {to_anchor(each) for each in (found["anchor"], *headings) if each}
+        if not page.exists() or not wanted <= anchors(page):
+            dead.append(found[0])
+    return dead
+
+
+def test_planted_dead_references_are_found():
+    alive = ["README.md", "README.md#start", 'README.md``, "Start" and "Run an app"']
+    dead = ["gone.md", "README.md#gone", 'README.md``, "Start" and "Gone"']
+    text = " ".join(f"(``docs/{each})" for each in alive + dead)
+    assert find_dead_references(text) == [f"docs/{each}" for each in dead]
+
+
+def test_each_page_and_heading_that_the_source_names_exists():
+    tops = [each for each in REPOSITORY.iterdir() if each.name[0] != "." and each.name not in ("build", "dist")]
+    files = [file for top in tops for file in (top, *top.rglob("*")) if file.suffix in SOURCE_SUFFIXES]
+    assert REPOSITORY / "rules/money/_prices.py" in files
+    dead = {str(file): find_dead_references(file.read_text(encoding="utf-8", errors="replace")) for file in files}
+    assert {file: references for file, references in dead.items() if references} == {}
 
 
 def test_the_readme_names_the_eleven_calls_before_it_says_how_to_install():
@@ -205,3 +238,20 @@ def test_every_public_name_has_a_docstring():
         offered = {name: getattr(module, name) for name in module.__all__}
         explained = {name: value for name, value in offered.items() if callable(value) and get_origin(value) is None}
         assert [name for name, value in explained.items() if not value.__doc__] == [], doorway
+
+
+def test_the_figures_of_the_readme_are_those_of_the_page_on_performance():
+    page = (REPOSITORY / "docs/reference/performance.md").read_text(encoding="utf-8")
+
+    def read_cell(row, column):
+        return next(line for line in page.splitlines() if f"| {row}" in line).split(" | ")[column]
+
+    figures = [
+        f"{float(read_cell('register, signed, 8 callers |', 4)) * 100:.0f} %",
+        f"{read_cell('register, processor time of the server', 4)} times",
+        f"{read_cell('get by id, processor time of the server', 4)} times",
+        read_cell("last signature until the node has the work", 2),
+        read_cell("five services until the first answer", 5),
+    ]
+    speed = (REPOSITORY / "README.md").read_text(encoding="utf-8").partition("## Speed")[2].partition("\n## ")[0]
+    assert re.findall(r"[\d.]+ (?:%|times|ms|s)(?!\w)", speed) == figures

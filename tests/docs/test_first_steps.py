@@ -14,7 +14,7 @@ from support.machines.node_grids import application
 from .pages import REPOSITORY, Block, blocks
 from .terminal import commands_of, variables
 
-PAGE = REPOSITORY / "docs/first-container.md"
+PAGE = REPOSITORY / "docs/practice.md"
 ROOT = 'sudo "$(which workloadmanager)"'
 STAYS = "workloadmanager node run"
 """The command that goes on in the first terminal."""

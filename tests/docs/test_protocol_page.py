@@ -1,4 +1,4 @@
-"""The manual is held to the server: names, session commands and errors in gedis.md, and limits in operating.md."""
+"""The manual is held to the server: names, session commands and errors in redis.md, and limits in server.md."""
 
 import json
 import re
@@ -50,7 +50,7 @@ def test_the_table_of_limits_is_that_of_the_server():
     named = [field.name for field in fields(Limits)]
     documented = rows("Limits", (REPOSITORY / "docs" / "reference" / "server.md").read_text(encoding="utf-8"))
     assert sorted(table.findall(documented)) == sorted(named)
-    elsewhere = [page for page in PAGES if page.name != "operating.md"]
+    elsewhere = [page for page in PAGES if page.name != "server.md"]
     found = {page.name: set(table.findall(page.read_text(encoding="utf-8"))) & set(named) for page in elsewhere}
     assert {name for name, limits in found.items() if limits} == set()
     for limit in fields(Limits):  # each with its default, and what happens to who is above it

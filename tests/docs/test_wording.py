@@ -4,7 +4,9 @@ import re
 import tomllib
 
 import pytest
+from packaging.version import Version
 
+from workloadmanager import __version__
 from workloadmanager.actors import CALLS
 from workloadmanager.directory import DIRECTORY_CALLS, PHONEBOOK_CALLS
 
@@ -21,9 +23,11 @@ TYPED_IN_ORDER_FILES = {
 
 def list_customer_pages():
     """Return the pages that the index lists for customers."""
-    section = (DOCS / "README.md").read_text(encoding="utf-8").partition("## Customers")[2].partition("\n## ")[0]
-    pages = re.findall(r"\(([\w-]+\.md)\)", section)
-    assert "first-app.md" in pages
+    index = (DOCS / "README.md").read_text(encoding="utf-8")
+    headings = ("Start", "Run an app", "For customers")
+    sections = [index.partition(f"## {heading}\n")[2].partition("\n#")[0] for heading in headings]
+    pages = re.findall(r"\(([\w/-]+\.md)\)", "".join(sections))
+    assert {"first-app.md", "deploy.md", "reference/money.md"} <= set(pages)
     return pages
 
 
@@ -43,17 +47,16 @@ def test_planted_protocol_words_are_found():
 
 @pytest.mark.parametrize("page", list_customer_pages())
 def test_a_page_for_customers_has_no_protocol_words(page):
-    """Such facts belong into registration.md, lists.md or python.md."""
-    allowed = TYPED_IN_ORDER_FILES if page in ("reservations.md", "options.md") else set()
+    """Such facts belong into registration.md, lists.md or status.md."""
+    allowed = TYPED_IN_ORDER_FILES if page == "reference/order-files.md" else set()
     assert find_protocol_words((DOCS / page).read_text(encoding="utf-8")) - allowed == set()
 
 
 def find_releases(text):
     """Return our versions in a text. The tag of an image, an IP address and a number of cores are none."""
-    releases = re.findall(r"(?m)^## (\d+\.\d+\.\d+)", (REPOSITORY / "CHANGELOG.md").read_text(encoding="utf-8"))
     full = re.findall(r"(?<![\d.:])\d+\.\d+\.\d+(?!\.?\d)", text)
     short = re.findall(r"(?i)\b(?:versions?|release|before|since|until)\s+(\d+\.\d+)(?!\.?\d)", text)
-    return {version for version in full + short if version in releases or f"{version}.0" in releases}
+    return {version for version in full + short if Version("0.1") <= Version(version) <= Version(__version__)}
 
 
 def test_planted_releases_are_found():
@@ -61,7 +64,7 @@ def test_planted_releases_are_found():
     assert find_releases(text) == {"0.3", "0.4.0"}
 
 
-def test_only_the_page_on_upgrading_tells_of_releases():
+def test_only_the_page_on_compatibility_tells_of_releases():
     """Benchmarks also name the version that they measured, and the steps of a release have an example."""
     pages = {page.name for page in PAGES if find_releases(page.read_text(encoding="utf-8"))}
-    assert pages == {"upgrading.md", "performance.md", "CONTRIBUTING.md"}
+    assert pages == {"compatibility.md", "performance.md", "CONTRIBUTING.md"}

@@ -1,4 +1,4 @@
-"""No ordinary command loses a record that an app on a real node has acknowledged (``docs/internals/node.md``)."""
+"""No ordinary command loses a record that a real app has acknowledged (``docs/reference/containers.md``)."""
 
 import pytest
 from crash.workers import chance

@@ -1,4 +1,4 @@
-"""The message of each fault. The table of docs/failures.md has a row for each one."""
+"""The message of each fault. The table of docs/reference/errors.md has a row for each one."""
 
 import pytest
 

@@ -1,11 +1,11 @@
-"""Every message of a fault has a row in the table of docs/failures.md."""
+"""Every message of a fault has a row in the table of docs/reference/errors.md."""
 
 from pathlib import Path
 
 import pytest
 from faults.messages import MESSAGES
 
-PAGE = Path(__file__).resolve().parents[2] / "docs" / "failures.md"
+PAGE = Path(__file__).resolve().parents[2] / "docs" / "reference" / "errors.md"
 HEADING = "# Troubleshooting"
 LEAST = 12
 """The minimum length of a part of a message, so that it is unique."""

@@ -1,4 +1,4 @@
-"""The second implementation of the rules for running reservations, written from ``docs/running-reservations.md``."""
+"""The second implementation of the rules for running reservations, written from ``docs/reference/expiry.md``."""
 
 from __future__ import annotations
 
