@@ -14,6 +14,7 @@ from pathlib import Path
 from types import SimpleNamespace
 
 import pytest
+from packaging.version import Version
 from support.surface import calls, commands, extended, names, released, routes
 from support.world import EXPIRED
 
@@ -29,10 +30,10 @@ def test_the_package_its_manifest_and_the_changelog_have_one_version():
     manifest = tomllib.loads((REPOSITORY / "package.toml").read_text(encoding="utf-8"))
     changelog = (REPOSITORY / "CHANGELOG.md").read_text(encoding="utf-8")
     headings = [each for each in re.findall(r"(?m)^## (.*)", changelog) if each != "Unreleased"]
-    sections = [re.fullmatch(r"([0-9]+\.[0-9]+\.[0-9]+) \((.*)\)", each).groups() for each in headings]
+    sections = [re.fullmatch(r"([0-9]+\.[0-9]+\.[0-9]+(?:\.post[0-9]+)?) \((.*)\)", each).groups() for each in headings]
     assert configuration["metadata"]["version"] == manifest["source"]["version"] == sections[0][0]
     versions, days = (
-        [[*map(int, name.split("."))] for name, _ in sections],
+        [Version(name) for name, _ in sections],
         [date.fromisoformat(d) for _, d in sections],
     )
     assert (versions, days) == (sorted(versions, reverse=True), sorted(days, reverse=True))
