@@ -55,6 +55,11 @@ def query(alice, statement, **how):
     return alice.type("exec", "choir/web", "--", "psql", "-qAt", "-c", statement, **how)
 
 
+def wait_for_database(alice):
+    """Wait until ``exec`` reaches PostgreSQL. The first call starts the SSH listener, which is slow here."""
+    eventually(lambda: query(alice, "select 6 * 7", status=None) == "42", "an answer of PostgreSQL")
+
+
 def wait_for_grid(around):
     """Wait until the dashboard, the app and port 8901 answer."""
     eventually(lambda: around.visit(f"{URL}/ready"), "an answer of the dashboard")
@@ -85,7 +90,7 @@ def test_up_serves_her_code_with_postgresql_and_redis_without_a_registry(around,
     printed = deploy(alice, "--publish", "web")
     assert f"choir runs at {APP}" in printed
     assert not re.search(r"(?i)\b(pay|paid|price|cost)", printed)
-    eventually(lambda: query(alice, "select 6 * 7", status=None) == "42", "an answer of PostgreSQL")
+    wait_for_database(alice)
     query(alice, "create table singers (name text); insert into singers values ('ada'), ('bea')")
     assert around.visit(APP) == PAGE.replace("Second", "First")
 
@@ -145,6 +150,7 @@ def test_setup_again_leaves_caddy_and_the_containers_running(around, machine):
 def test_all_works_after_a_reboot(around, machine):
     machine.reboot()
     wait_for_grid(around)
+    wait_for_database(around.alice)
 
 
 def test_containers_that_eat_all_memory_take_down_neither_server_nor_agent_nor_caddy(around, machine, alice):
