@@ -4,6 +4,7 @@ import os
 import re
 import shutil
 import subprocess
+from contextlib import suppress
 from datetime import datetime
 from tempfile import NamedTemporaryFile
 
@@ -34,6 +35,12 @@ class _Listed(msgspec.Struct):
 
 class _Lock(msgspec.Struct):
     hostname: str = ""
+
+
+class _Failure(msgspec.Struct):
+    """An error, as restic prints it with ``--json``."""
+
+    message: str
 
 
 def fetch_points(manager: Manager, repository: Repository, timeout: int = _READ_TIMEOUT) -> list[Point]:
@@ -99,7 +106,16 @@ def _run(repository: Repository, *arguments: str, timeout: int | None = _READ_TI
         try:
             return subprocess.run(command, env=variables, capture_output=True, check=True, timeout=timeout).stdout  # noqa: S603 - no shell
         except (subprocess.CalledProcessError, subprocess.TimeoutExpired) as error:
-            printed: bytes = error.stderr or b"no answer"
-            lines = printed.decode(errors="replace").splitlines()
-            reason = next((line for line in lines if "Fatal" in line), lines[0])
-            raise Unavailable(f"restic cannot use {repository.url}: {printable(reason)}") from error
+            raise _explain_failure(repository, error.stderr or b"no answer") from error
+
+
+def _explain_failure(repository: Repository, printed: bytes) -> Unavailable:
+    lines = printed.decode(errors="replace").splitlines()
+    reason = next((line for line in lines if "Fatal" in line), lines[0])
+    with suppress(ValueError):
+        reason = msgspec.json.decode(reason, type=_Failure).message.partition("\n")[0]
+    error = Unavailable(f"restic cannot use {repository.url}: {printable(reason)}")
+    if "repository does not exist" in reason:
+        error.add_note("Each app has a folder of its own in the bucket, with a name such as choir-5f0c2a9e.")
+        error.add_note("If you gave only the bucket, find that folder at your provider, and add its name to the URL.")
+    return error

@@ -175,7 +175,8 @@ def test_after_a_power_cut_the_dashboard_comes_back_without_the_agent(around, ma
     eventually(lambda: around.visit(f"{URL}/ready"), "an answer of the dashboard")
 
 
-def test_on_a_new_machine_her_key_and_her_backup_bring_back_the_rows_and_the_code(around, alice, repository):
+def test_on_a_new_machine_her_key_and_her_backup_bring_back_the_rows_and_the_code(around, alice):
+    repository = json.loads(alice.type("backup", "password", "choir", "--json"))["RESTIC_REPOSITORY"]
     around.replace_machine()
     shutil.rmtree(alice.home / "choir")
     alice.run("podman", "rmi", "--all", "--force")

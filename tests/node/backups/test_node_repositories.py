@@ -202,6 +202,10 @@ def test_a_copy_of_a_store_is_restored_by_its_url_once_she_has_restic_and_a_plac
     if not shutil.which("restic"):
         assert "install version" in alice.sign(restore, status=1)
     install_restic(alice.grid.laptop)
+    refusal = alice.sign(f"restore notes --node south --from {copy.url('bucket')}", status=1)
+    assert "repository does not exist" in refusal
+    assert "add its name to the URL" in refusal
+    assert "message_type" not in refusal
     assert "--backup: is needed" in alice.sign(restore, status=1)
     alice.sign(f"{restore} --backup {copy.url('new')}")
     assert read_note(alice) == "kept secret"
