@@ -32,7 +32,7 @@ NOUNS = {
     "key": "Your keys, and secrets for logging in: create, show, import, export, sign with, delete.",
     "user": "Users and their public keys: the phonebook.",
     "farm": "Farms: prices, accounts and earnings.",
-    "node": "Machines: join a farm, run, approve, pause, find.",
+    "node": "Nodes: join a farm, run, approve, pause, find.",
     "reservation": "Reservations: list, get, sign, extend, roll back.",
     "workload": "Containers and volumes: copies of data, usage, ports.",
     "backup": "Backups: order a store, list, take, open, delete.",

@@ -37,7 +37,7 @@ def first_order(page: Page, grid: DemoGrid) -> Iterator[str]:
     page.get_by_role("link", name="Order…").click()
     page.get_by_label("Image").fill("nginx:1.27")
     page.get_by_label("Name", exact=True).fill("choir")
-    page.get_by_role("textbox", name="Web address").fill("choir")
+    page.get_by_role("textbox", name="Public name").fill("choir")
     page.get_by_label("Port", exact=True).fill("80")
     page.get_by_label("Ghent").check()
     page.get_by_text("You pay tilia").wait_for()

@@ -1,4 +1,4 @@
-"""The texts of notifications. They use the dashboard's words: order, machine, version."""
+"""The texts of notifications. They call a reservation an order, as the reference of a payment does."""
 
 from collections.abc import Iterable, Iterator, Sequence
 from decimal import Decimal
@@ -44,13 +44,13 @@ _IF_PAID = "If you have paid for it, ask the farmer to confirm that: it is then 
 _NEWS = {
     RUNS: "It runs",
     DELETED: "{who} deleted it",
-    LOST: "One of its machines is lost, with the data on it",
+    LOST: "One of its nodes is lost, with the data on it",
     DECLINED: "The farmer declined it",
     EXPIRED: "It was not signed and {paid} in time",
     NOT_EXTENDED: "The extension was declined",
-    CHANGED: "Version {revision} runs",
-    NOT_CHANGED: "Version {revision} was declined",
-    ON_CREDIT: "Pay for the resources that version {revision} added",
+    CHANGED: "Revision {revision} runs",
+    NOT_CHANGED: "Revision {revision} was declined",
+    ON_CREDIT: "Pay for the resources that revision {revision} added",
 }
 
 
@@ -75,10 +75,10 @@ def task_part(context: Context, case: Case, task: Task) -> Part:
     details = list[str]()
     if task.does == "look" and not case.failed():
         label = WENT_BACK
-        facts = ["Its new version failed. Data is not rolled back."]
+        facts = ["Its new revision failed. Data is not rolled back."]
     if task.does == "free_space":
         details += [
-            f"Disk {label_of(case, number)}: nine tenths of its {used_up} are used."
+            f"Volume {label_of(case, number)}: nine tenths of its {used_up} are used."
             for number, used_up in full_volumes(case).items()
         ]
     if task.does in ("check_backups", "allow_pause"):
@@ -107,9 +107,9 @@ def _describe_backups(context: Context, case: Case) -> Iterator[str]:
     backup = build_backup_status(case, context.deadline_time())
     yield f"Last backup: {date(backup.last)}" if backup.last else "It has no backup yet."
     if backup.failure:
-        yield f"Its machine says: {backup.failure}"
+        yield f"Its node says: {backup.failure}"
     if long_pause := describe_long_pause(case):
-        yield f"Its machine says that {long_pause}."
+        yield f"Its node says that {long_pause}."
 
 
 def _add_export(context: Context, part: Part, case: Case) -> Part:
@@ -143,7 +143,7 @@ def suspension_part(context: Context, case: Case) -> Part | None:
 def _plan(case: Case, proposal: Proposal) -> Iterator[str]:
     """Yield a summary of a revision's plan. It names variables and files, but never their values."""
     plan = plan_of(case, proposal)
-    yield f"Version {proposal.number}:"
+    yield f"Revision {proposal.number}:"
     yield from (f"- {brief(str(each), 1000)}" for each in plan[:_MAX_STEPS])
     if len(plan) > _MAX_STEPS:
         yield f"- and {len(plan) - _MAX_STEPS} more"
@@ -189,7 +189,7 @@ def node_part(context: Context, task: NodeTask) -> Part:
     name = brief(context.names_of([task.node_id]).get(task.node_id, task.node_id), 44)
     path = f"/nodes/{quote(task.node_id, safe='')}"
     if task.does == APPROVE:
-        return Part(f"Machine {name}: Approve it, if it is yours", ["It gets no orders until then."], f"{path}/approve")
+        return Part(f"Node {name}: Approve it, if it is yours", ["It gets no orders until then."], f"{path}/approve")
     if task.does == COMPARE:
         facts = ["It has forgotten the latest payments and extensions.", "Confirm again what your account shows."]
         return Part("The server was restored from a backup: Compare your payments", facts, "/farm")
@@ -198,10 +198,10 @@ def node_part(context: Context, task: NodeTask) -> Part:
         first, *others = task.reservations
         orders = f"Order {first} and {len(others)} more: Their" if others else f"Order {first}: Its"
         facts = [last_poll, "What runs on it may have stopped. Its data is out of reach until it is back."]
-        details = [f"Machine: {name}. Ask its farmer when it will be back."]
-        return Part(f"{orders} machine is offline", facts, f"/reservations/{first}", details, waits=False)
+        details = [f"Node: {name}. Ask its farmer when it will be back."]
+        return Part(f"{orders} node is offline", facts, f"/reservations/{first}", details, waits=False)
     return Part(
-        f"Machine {name}: It is offline", [last_poll, f"It should run {count(len(task.reservations), 'order')}."], path
+        f"Node {name}: It is offline", [last_poll, f"It should run {count(len(task.reservations), 'order')}."], path
     )
 
 
@@ -223,7 +223,7 @@ def news_part(context: Context, case: Case, news: News) -> Part:
         details += [f"The farmer's reason: {brief(reason)}" for reason in reasons[-1:] if reason]
     if news.kind == RUNS:
         served = (each for each in site_statuses(case, statuses_of(case), {}) if each.status == "ok")
-        details += [f"Web address: {each.url}" for each in served]
+        details += [f"Public name: {each.url}" for each in served]
     else:
         if costs:
             facts += _money_after(case, payments, news.kind)
@@ -255,7 +255,7 @@ def revision_part(context: Context, case: Case, news: News) -> Part | None:
             return None
     headline = _NEWS[news.kind].format(revision=number)
     if news.kind == CHANGED and is_stopped(case.reservation.data_reservation, statuses_of(case), case.backup_id):
-        headline = f"It is stopped, as version {number}"
+        headline = f"It is stopped, as revision {number}"
     title = f"Order {news.reservation_id}: {headline}"
     return Part(title, facts, f"/reservations/{news.reservation_id}", details, waits=news.kind == ON_CREDIT)
 

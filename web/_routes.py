@@ -51,7 +51,6 @@ from .grid._people import people_page, person_page
 from .grid._reservation_list import find, reservations_page
 from .order._page import order_page
 from .order._secrets import after_login
-from .page._labels import in_page_words, label_sealed
 from .page._menu import menu_of, plain_menu
 from .page._site import Download, PageData, PageRequest, Redirect, Site, path_of
 from .page._state import DONE, ENDED, OFFLINE, RUNNING
@@ -285,10 +284,9 @@ def _templates() -> Environment:
     """Return the Jinja environment. All servers of a process share it, so each template is compiled once."""
     loader = PackageLoader("workloadmanager.web")
     found = Environment(loader=loader, autoescape=True, undefined=StrictUndefined, trim_blocks=True, lstrip_blocks=True)
-    found.filters.update(number="{:,}".format, time=_time, span=span, date=date, in_page_words=in_page_words)
+    found.filters.update(number="{:,}".format, time=_time, span=span, date=date)
     found.filters["urlencode"] = lambda text: quote(str(text), safe="")  # a node id can have a slash
     found.globals.update(static=f"/static/{_digest()}", ENDED=ENDED, OFFLINE=OFFLINE, RUNNING=RUNNING, DONE=DONE)
-    found.globals["label_sealed"] = label_sealed
     return found
 
 

@@ -35,7 +35,7 @@ _AFTER_ALL = 2**31 - 2  # a cursor with which a node gets only its queue
 _NGINX = {"ports": ["80/tcp"], "http_ports": [80]}  # what every container reports
 _WELCOME = """\
 Open {url} in your browser, join, and order. Ctrl-C stops the grid.
-Its farmers confirm your orders within seconds. Its machines and web addresses are simulated.
+Its farmers confirm your orders within seconds. Its nodes and public names are simulated.
 No real machine can join it.
 
 To be a farmer, log in at {url}/login with a key:

@@ -140,7 +140,7 @@ GUARDS = {
         lambda alice: alice.plan_restore("choir"),
         "2/backups",
         lambda grid: {"snapshot": grid.status(2).backup.snapshots[-1].snapshot_id},
-        on_page="Its machine does not answer",
+        on_page="Its node does not answer",
     ),
     "a new image hides no data": Guard(
         write_postgres_18, "out of sight", "up", apps.Client.plan_up, "2/compose", paste_file, apps.ConsentNeeded

@@ -168,7 +168,7 @@ def test_a_customer_hears_that_her_signers_deleted_it_and_that_the_rest_is_gone(
 def test_a_customer_hears_that_a_node_is_lost(grid, running, notify):  # noqa: ARG001 - the order
     grid.call("nodes_remove", node_id=grid.north.node_id, lost=True)
     (text,) = notify()
-    assert text.startswith("Order 1: One of its machines is lost, with the data on it\nThe farmer owes you 6.00 EUR")
+    assert text.startswith("Order 1: One of its nodes is lost, with the data on it\nThe farmer owes you 6.00 EUR")
 
 
 def test_a_customer_hears_why_a_reservation_was_declined_and_how_to_get_money_back(grid, notify):
@@ -206,7 +206,7 @@ def test_a_farmer_hears_once_of_a_node_that_waits_for_approval(grid, notify):
     grid.subscribe(grid.frank)
     grid.call("nodes_approve", node_id="node-1", approved=False)
     link = f"{GRID}/nodes/node-1/approve"
-    assert notify() == [f"Machine node-1: Approve it, if it is yours\nIt gets no orders until then.\n{link}"]
+    assert notify() == [f"Node node-1: Approve it, if it is yours\nIt gets no orders until then.\n{link}"]
     assert notify() == []
 
 
@@ -220,7 +220,7 @@ def test_a_farmer_hears_of_each_time_that_a_node_goes_offline_but_not_right_afte
         grid.clock.now += 4 * 3600
         check(grid.notifier(mail=mail.url))
         assert mail.is_empty()
-        assert [text.splitlines()[0] for text in notify()] == ["Machine node-1: It is offline"]
+        assert [text.splitlines()[0] for text in notify()] == ["Node node-1: It is offline"]
         check(grid.notifier(mail=mail.url))
         assert notify() == []
 
@@ -234,7 +234,7 @@ def test_a_customer_hears_once_that_her_node_is_offline_but_not_of_a_short_outag
     grid.clock.now += 30 * 60
     assert notify() == []
     grid.clock.now += 30 * 60
-    assert [text.splitlines()[0] for text in notify()] == ["Order 1: Its machine is offline"]
+    assert [text.splitlines()[0] for text in notify()] == ["Order 1: Its node is offline"]
     assert notify() == []
 
 
@@ -243,7 +243,7 @@ def test_a_customer_hears_once_that_her_volume_is_nearly_full(grid, notify):
     grid.bring("deploy", disks(grid, {grid.north: 1}))
     grid.report("1-1", grid.north, data_json='{"nearly_full": "files"}')
     (text,) = notify()
-    assert "Disk 1-1: nine tenths of its files are used." in text
+    assert "Volume 1-1: nine tenths of its files are used." in text
     assert notify() == []
 
 

@@ -73,7 +73,7 @@ def test_a_co_signer_is_told_the_plan_without_values_and_the_customer_that_it_ru
         app.answer("change", person)
     assert notify() == []
     app.work()
-    assert titles(notify()) == ["Order 1: Version 2 runs"]
+    assert titles(notify()) == ["Order 1: Revision 2 runs"]
     assert notify() == []
 
 
@@ -88,7 +88,7 @@ def test_a_customer_hears_that_a_co_signed_stop_has_stopped_her_app(grid, runnin
     for person in (grid.bob, grid.carol):
         app.answer("change", person)
     app.work(stopped=True)
-    assert titles(notify()) == ["Order 1: It is stopped, as version 2"]
+    assert titles(notify()) == ["Order 1: It is stopped, as revision 2"]
 
 
 def test_a_revision_that_replaces_another_is_told_with_the_data_that_it_deletes(grid, running, notify):
@@ -97,7 +97,7 @@ def test_a_revision_that_replaces_another_is_told_with_the_data_that_it_deletes(
     notify()
     app.change(app.without(2, 3, delete_data=[2]))
     (text,) = notify()
-    assert "Version 3:\n" in text
+    assert "Revision 3:\n" in text
     assert "It deletes the data of volume data.\n" in text
     assert notify() == []
 
@@ -106,13 +106,13 @@ def test_customer_and_farmer_get_the_payment_of_the_added_capacity_alone(grid, r
     app = running()
     app.change(app.edited(2, size=30))
     texts = notify()
-    assert titles(texts) == ["Order 1: Pay the farmers", "Order 1: Confirm the payment of the customer for more room"]
+    assert titles(texts) == ["Order 1: Pay the farmers", "Order 1: Confirm the payment of the customer for more capacity"]
     assert [(PAYMENT in text, text.count("Amount:")) for text in texts] == [(True, 1), (True, 1)]
     app.change(app.edited(2, size=40))
     assert ["Reference: order 1 revision 3\n" in text for text in notify()] == [True, True]
     app.answer("change-paid", grid.frank)
     app.work()
-    assert titles(notify()) == ["Order 1: Version 3 runs"]
+    assert titles(notify()) == ["Order 1: Revision 3 runs"]
 
 
 def test_no_message_about_free_capacity_speaks_of_paying(grid, running, notify):
@@ -122,7 +122,7 @@ def test_no_message_about_free_capacity_speaks_of_paying(grid, running, notify):
     texts = notify()
     app.answer("decline", grid.frank)
     texts += notify()
-    assert titles(texts) == ["Order 1: Accept that the customer uses more room", "Order 1: Version 2 was declined"]
+    assert titles(texts) == ["Order 1: Accept that the customer uses more capacity", "Order 1: Revision 2 was declined"]
     assert not [text for text in texts if "pay" in text.lower() or "paid" in text.partition("https:")[0].lower()]
 
 
@@ -131,7 +131,7 @@ def test_a_declined_revision_is_not_taken_for_a_declined_extension(grid, running
     app.change(app.edited(2, size=30))
     app.answer("decline", grid.frank, reason="no disks left")
     (text,) = notify()
-    assert text.startswith("Order 1: Version 2 was declined\n")
+    assert text.startswith("Order 1: Revision 2 was declined\n")
     assert ("no disks left" in text, "farmer to confirm" in text) == (True, True)
     grid.answer("extend", app.reservation, grid.alice, until=grid.clock.now + 40 * DAY)
     grid.answer("decline", app.reservation, grid.frank)
@@ -154,7 +154,7 @@ def test_capacity_on_credit_is_told_with_its_payment_also_after_the_next_revisio
     app.change(app.edited(2, size=30))
     app.change(app.edited(4, entrypoint="serve"))
     (text,) = notify()
-    assert (titles([text]), PAYMENT in text) == (["Order 1: Pay for the resources that version 2 added"], True)
+    assert (titles([text]), PAYMENT in text) == (["Order 1: Pay for the resources that revision 2 added"], True)
     app.work()
     assert notify() == []
 
@@ -184,7 +184,7 @@ def test_a_customer_hears_where_it_runs_and_before_its_end_how_to_copy_its_data(
     app = Website(grid, site(grid))
     (text,) = notify()
     assert text.startswith("Order 1: It runs\n")
-    assert "\nWeb address: https://choir.gw.example\n" in text
+    assert "\nPublic name: https://choir.gw.example\n" in text
     grid.clock.now = app.status().ends - DAY
     for machine in (grid.north, grid.south):
         grid.call("workloads_list", node_id=machine.node_id)

@@ -278,7 +278,7 @@ def test_a_reservation_is_made_signed_and_found_on_its_page(world, visit):
     page = visit("/order", width=390)
     page.get_by_label("Who orders").fill("nobody")
     page.get_by_label("Name", exact=True).fill("Choir")
-    page.get_by_text("More disks, databases").press("Enter")
+    page.get_by_text("More volumes, databases").press("Enter")
     page.get_by_role("button", name="Add a service").press("Enter")
     expect(page.get_by_role("group", name="Service 2")).to_be_focused()
     for place in (1, 2):
@@ -554,7 +554,7 @@ def test_without_scripts_all_can_be_read_filtered_and_ordered(world, browser):
     page.wait_for_url("**/people/1")
     page.goto("/order")
     page.get_by_label("Who orders").fill("alice.3bot")
-    page.get_by_text("More disks, databases").click()
+    page.get_by_text("More volumes, databases").click()
     for button in ("Add a 0-db", "Review the order", "Keep it for later"):
         page.get_by_role("button", name=button).click()
     page.wait_for_url("**/sign?purpose=customer&as=1")

@@ -68,14 +68,14 @@ def test_a_place_that_takes_no_small_app_is_left_out(grid, get_new_page, call, a
 
 def test_without_a_machine_that_answers_the_page_says_so(grid, get_new_page):
     grid.clock.now += 3600
-    assert "No machine takes orders now." in get_new_page("/", **STRANGER)
+    assert "No node takes orders now." in get_new_page("/", **STRANGER)
 
 
 def test_free_places_come_first_and_no_web_address_is_promised_without_a_gateway(new_world, get_new_page):
     new_world.call("nodes_set_free_to_use", node_id=new_world.south.node_id, free_to_use=True)
     page = get_new_page("/", **STRANGER)
     assert "A small app south farm run by grace.3bot none free" in page
-    assert ("Some places are free." in page, "with HTTPS" in page) == (True, False)
+    assert ("Some farms are free." in page, "with HTTPS" in page) == (True, False)
 
 
 def test_the_places_are_looked_up_once_in_ten_seconds(grid, get_new_page):
@@ -96,7 +96,7 @@ def test_what_a_farmer_calls_her_town_stays_text(grid, get_new_page):
 def test_guests_get_the_front_page_and_the_operator_gets_now(new_world, get_new_page):
     new_world.register()
     guest = get_new_page("/")
-    assert ("Places and prices" in guest, "/now" in guest.links) == (True, True)
+    assert ("Farms and prices" in guest, "/now" in guest.links) == (True, True)
     assert "Who has to act next" in get_new_page("/", secret=SECRET)
     assert "Who has to act next" in get_new_page("/?all=1"), "a released address"
 

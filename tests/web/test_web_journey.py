@@ -103,7 +103,7 @@ def test_two_people_with_phones_get_a_container_to_run(grid, open_page):
     customer.get_by_role("navigation", name="Main").get_by_role("link", name="Order").tap()
     customer.get_by_label("Name", exact=True).fill("Choir website")
     customer.get_by_label("Image").fill("example/choir:1")
-    customer.get_by_label("Disk", exact=True).fill("1")
+    customer.get_by_label("Volume", exact=True).fill("1")
     tap(customer, "Review the order")
     tap(customer, "Sign the order")
     expect(customer.get_by_text("Pay 5.10 EUR to Ingrid")).to_be_visible()

@@ -52,8 +52,8 @@ def test_a_guest_finds_the_way_to_a_first_order(world, get_page):
         ("create", "Waits for alice.3bot to sign"),
         ("sign", "Waits for 2 of bob.3bot, carol.3bot, dave.3bot to sign"),
         ("pay", "Waits for frank.3bot and grace.3bot to confirm payment"),
-        ("deploy", "It is starting Waits for 2 machines to report."),
-        ("delete", "It is being deleted Waits for 2 machines to remove it."),
+        ("deploy", "It is starting Waits for 2 nodes to report."),
+        ("delete", "It is being deleted Waits for 2 nodes to remove it."),
         ("deleted", "It is deleted"),
         ("invalid", "It never started It was not signed or paid in time."),
     ],
@@ -76,11 +76,11 @@ def test_an_invalid_reservation_never_ran(world, get_page):
 def test_a_workload_that_failed_is_seen_on_the_first_page_and_in_the_list(world, get_page):
     reservation = world.bring("deploy")
     world.report(f"{reservation.id}-1", world.north, "error", message="the disk is broken")
-    assert "alice.3bot has a disk that failed the disk is broken" in get_page("/now")
+    assert "alice.3bot has a volume that failed the disk is broken" in get_page("/now")
     assert "1 part failed" in get_page("/reservations?state=look")
     page = get_page(f"/reservations/{reservation.id}")
-    assert f"disk {reservation.id}-1 failed the disk is broken" in page
-    assert f"reports that disk {reservation.id}-1 failed" in page
+    assert f"volume {reservation.id}-1 failed the disk is broken" in page
+    assert f"reports that volume {reservation.id}-1 failed" in page
 
 
 def test_every_link_of_every_page_leads_somewhere(new_world, get_new_page, new_server):
@@ -210,7 +210,7 @@ def test_a_pending_workload_says_what_its_node_is_doing(new_world, get_new_page)
         "workload_progress", gwid=f"{made.id}-1", message="loading the image <nginx>", node_id=new_world.north.node_id
     )
     page = get_new_page(f"/reservations/{made.id}")
-    assert f"It is starting disk {made.id}-1: loading the image <nginx>." in page
+    assert f"It is starting volume {made.id}-1: loading the image <nginx>." in page
 
 
 def test_who_ordered_reads_how_to_reach_what_runs(new_world, get_new_page):
@@ -317,7 +317,7 @@ def test_beside_a_failed_workload_only_those_run_that_were_reported(new_world, g
     new_world.report(f"{made.id}-1", new_world.north, "error", message="the disk is broken")
     new_world.report(f"{made.id}-2", new_world.north)
     page = get_new_page(f"/reservations/{made.id}")
-    assert "1-1 10 GiB Failed hard disk disk 1-2 10 GiB hard disk disk 1-3 10 GiB Starting" in page
+    assert "1-1 10 GiB Failed hard disk volume 1-2 10 GiB hard disk volume 1-3 10 GiB Starting" in page
     assert "1 reservation needs a look." in get_new_page("/now")
 
 
@@ -614,8 +614,8 @@ def test_who_deletes_is_told_what_is_removed_from_which_nodes(world, get_page):
     paths = [f"/reservations/{world.bring(state).id}/delete" for state in ("deploy", "pay")]
     running, waiting = (get_page(path, secret=SECRET) for path in paths)
     for page in (running, waiting):
-        assert "Ordered by alice.3bot What disk, 10 GiB Where north farm, machine CuN8V5…w6yz" in page
-    assert "Its machines remove all of it, with its data." in running
+        assert "Ordered by alice.3bot What volume, 10 GiB Where north farm, node CuN8V5…w6yz" in page
+    assert "Its nodes remove all of it, with its data." in running
     assert "It never runs." in waiting
 
 
@@ -701,7 +701,7 @@ def test_scripts_of_others_are_the_files_that_they_released(name, digest):
             " frank.3bot and grace.3bot must confirm the payment. Then it starts.",
         ),
         ("pay", "farmer", "with frank.3bot, account GABC Reference order 1 Afterwards grace.3bot must confirm the"),
-        ("deploy", "delete", "Afterwards 1 of carol.3bot, dave.3bot must sign, too. Its machines remove"),
+        ("deploy", "delete", "Afterwards 1 of carol.3bot, dave.3bot must sign, too. Its nodes remove"),
     ],
 )
 def test_who_signs_reads_what_it_is_who_is_paid_and_what_happens_next(new_world, get_new_page, state, purpose, said):
@@ -717,7 +717,7 @@ def test_who_signs_reads_what_it_is_who_is_paid_and_what_happens_next(new_world,
     assert end in page
     assert said in page
     assert "Ordered by alice.3bot What service, 1 core, 1 GiB" in page
-    assert "disk, 10 GiB" in page
+    assert "volume, 10 GiB" in page
     assert ("0-db, 5 GiB" in page) == (purpose != "farmer")
 
 

@@ -20,7 +20,7 @@ def test_a_co_signer_for_whom_nothing_waits_sees_what_they_sign(new_world, get_n
         new_world.order(signing_request_provision={"signers": [new_world.bob.tid], "quorum_min": 1})
     )
     page = get_new_page(f"/people/{new_world.bob.tid}")
-    assert "Orders that bob.3bot signs" in page
+    assert "Apps that bob.3bot signs" in page
     assert f"/reservations/{made.id}" in page.links
 
 
@@ -55,8 +55,8 @@ def test_what_runs_waits_for_its_customer_when_it_failed_ends_or_is_extended(pri
     made = priced.bring("deploy", priced.order(description="Choir", **DAYS))
     priced.report(f"{made.id}-1", priced.north, "error", message="the disk is broken")
     assert "1 thing waits for alice.3bot" in get_new_page(path)
-    assert "Choir does not run disk 1-1: the disk is broken View…" in get_new_page(path)
-    assert "Choir 1 disk · 1 part failed" in get_new_page(path)
+    assert "Choir does not run volume 1-1: the disk is broken View…" in get_new_page(path)
+    assert "Choir 1 volume · 1 part failed" in get_new_page(path)
     priced.report(f"{made.id}-1", priced.north)
     priced.clock.now += 28 * 86400
     page = get_new_page(path)
@@ -91,7 +91,7 @@ def test_a_person_has_reservations_and_nodes(new_world, get_new_page):
     new_world.report(f"{made.id}-1", new_world.north)
     new_world.register(new_world.order(description="Photo archive", **DAYS))
     page = get_new_page(f"/people/{new_world.alice.tid}")
-    assert "Choir 1 disk · runs ends 14 Feb" in page
+    assert "Choir 1 volume · runs ends 14 Feb" in page
     assert repr(page).count("Photo archive") == 1
     farmer = get_new_page(f"/people/{new_world.frank.tid}")
     assert {f"/nodes/{new_world.north.node_id}", f"/nodes/{new_world.named.node_id}"} < set(farmer.links)
@@ -108,7 +108,7 @@ def test_a_node_that_waits_for_approval_waits_for_its_farmer(new_world, get_new_
     new_world.call("nodes_approve", node_id=new_world.south.node_id, approved=False)
     page = get_new_page(f"/people/{new_world.grace.tid}")
     assert "1 thing waits for grace.3bot" in page
-    assert f"Is the machine {new_world.south.node_id[:6]}…{new_world.south.node_id[-4:]} yours?" in page
+    assert f"Is the node {new_world.south.node_id[:6]}…{new_world.south.node_id[-4:]} yours?" in page
     now = get_new_page("/now")
     assert ("1 node waits for approval." in now, "grace.3bot has to approve a node" in now) == (True, True)
     assert f"/nodes/{new_world.south.node_id}" in set(page.links) & set(now.links)
@@ -122,4 +122,4 @@ def test_an_offline_node_with_running_reservations_waits_for_its_farmer(new_worl
     new_world.clock.now += 20 * 86400
     assert "does not answer Apps run on it, at north farm." in get_new_page(f"/people/{new_world.frank.tid}")
     now = get_new_page("/now")
-    assert ("frank.3bot has an offline node with running orders" in now, "Nothing is stuck" in now) == (True, False)
+    assert ("frank.3bot has an offline node with running apps" in now, "Nothing is stuck" in now) == (True, False)

@@ -53,10 +53,10 @@ def order(customer, farmer):
 
 
 def order_postgres(grid, customer, farmer, fields):
-    fill(customer, {"Disk": "1", **fields})
+    fill(customer, {"Volume": "1", **fields})
     press(customer, "Review the order")
-    expect(customer.get_by_label("Passwords", exact=True)).to_have_value("POSTGRES_PASSWORD=")
-    fill(customer, {"Passwords": "POSTGRES_PASSWORD=la-la-la"})
+    expect(customer.get_by_label("Sealed variables", exact=True)).to_have_value("POSTGRES_PASSWORD=")
+    fill(customer, {"Sealed variables": "POSTGRES_PASSWORD=la-la-la"})
     order(customer, farmer)
     query(grid, WRITE)
 
@@ -83,7 +83,7 @@ def query(grid, sql):
 
 def test_a_newcomer_orders_postgres_writes_rows_updates_it_and_keeps_them(grid, customer, farmer):
     order_postgres(grid, customer, farmer, {"Image": "postgres"})
-    expect(customer.get_by_role("region", name="Disks")).to_contain_text("/var/lib/postgresql in app")
+    expect(customer.get_by_role("region", name="Volumes")).to_contain_text("/var/lib/postgresql in app")
     assert run_inside(grid, f"stat -c %m {ROWS}/PG_VERSION") == "/var/lib/postgresql"
     grid.registry.push("library/postgres:latest", postgres().but({"/release": "second"}))
     press(customer, "Update…")
@@ -94,12 +94,12 @@ def test_a_newcomer_orders_postgres_writes_rows_updates_it_and_keeps_them(grid, 
 
 @pytest.mark.long
 def test_rows_beside_the_disk_move_onto_it_and_outlast_a_restart_and_a_stop(grid, customer, farmer):
-    order_postgres(grid, customer, farmer, {"Image": "postgres:17", "Folder of the disk": "/data"})
-    warning = customer.get_by_text(f"has no disk at {ROWS}")
+    order_postgres(grid, customer, farmer, {"Image": "postgres:17", "Folder of the volume": "/data"})
+    warning = customer.get_by_text(f"has no volume at {ROWS}")
     expect(warning).to_be_visible()
     disk = run_inside(grid, "stat -c %d /data")
     press(customer, "Change…")
-    fill(customer, {"Folder of disk data": ROWS})
+    fill(customer, {"Folder of volume data": ROWS})
     press(customer, "Review the change")
     sign(customer, button="Sign, and go on")
     expect(warning).to_be_hidden()
@@ -119,8 +119,8 @@ def test_rows_beside_the_disk_move_onto_it_and_outlast_a_restart_and_a_stop(grid
 def test_an_app_reaches_the_postgresql_that_was_added_to_it_from_its_first_start(grid, customer, farmer):
     program = ["sh", "-ec", f'psql "$DATABASE_URL" -c "{WRITE}"; exec sleep infinity']
     grid.registry.push("example/songs:1", postgres().but(Cmd=program, Volumes={}, ExposedPorts={}))
-    fill(customer, {"Image": "example/songs:1", "Disk": "0"})
-    customer.get_by_text("More disks, databases and people").click()
+    fill(customer, {"Image": "example/songs:1", "Volume": "0"})
+    customer.get_by_text("More volumes, databases and people").click()
     press(customer, "Add a PostgreSQL database")
     fill(customer, {"Size": "1", "Password": "p@ss/word"})
     order(customer, farmer)

@@ -71,13 +71,13 @@ def offer_a_gateway(grid, farmer):
     assert status == 0, printed
     expect(farmer.get_by_text("It is online, and takes orders")).to_be_visible()
     press(farmer, "Go to your farm")
-    expect(farmer.get_by_role("region", name="Machines")).to_contain_text("Online")
+    expect(farmer.get_by_role("region", name="Nodes")).to_contain_text("Online")
 
 
 def reload_offers(page):
     """Return the offers of the front page. The server caches them, so a new farm appears some seconds later."""
     page.reload()
-    return page.get_by_role("region", name="Places and prices").inner_text()
+    return page.get_by_role("region", name="Farms and prices").inner_text()
 
 
 def order_with_a_typo(customer):
@@ -87,9 +87,9 @@ def order_with_a_typo(customer):
     press(customer, "Continue")
     customer.wait_for_url("**/apps")
     press(customer, "Order")
-    fill(customer, {"Image": "example/chior:1", "Name": "choir", "Web address": "choir", "Port": "80"})
-    fill(customer, {"Cores": "1", "Memory": "1", "Disk": "1"})
-    expect(customer.get_by_role("region", name="Place and price")).to_contain_text("3.10 EUR")
+    fill(customer, {"Image": "example/chior:1", "Name": "choir", "Public name": "choir", "Port": "80"})
+    fill(customer, {"Cores": "1", "Memory": "1", "Volume": "1"})
+    expect(customer.get_by_role("region", name="Farm and price")).to_contain_text("3.10 EUR")
     press(customer, "Review the order")
     press(customer, "Sign the order")
     shows(customer, "Waiting")

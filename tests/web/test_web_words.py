@@ -1,4 +1,4 @@
-"""The pages that ask a customer for something need no glossary."""
+"""Pages, guide and help have one word for each thing, and customers need only the main words of the glossary."""
 
 import json
 import re
@@ -17,11 +17,25 @@ ORDER = {"image": "https://hub.example/shop.flist", "size": "1", "room": "1", "s
 APART = '<p class="crumbs">.*?</p>|<details id="(?:terminal|technical)".*?</details>|<pre.*?</pre>'
 APART += "|<code>workloadmanager .*?</code>"  # commands have the words of the command line
 WRONG = {**ORDER, "image": "My shop", "cpu": "few", "variables": "A", "machines": "1", "ssh_keys": "none", "signer": ""}
-PROTOCOL = re.compile(r"\b\d+ d\b|\b\d+(?:-\d+)? \([\w-]+\)|\bthreebot\b|\b[Cc]ontainers? \d|\b[Nn]ode \S+ has\b")
-"""As in ``30 d``, ``7-2 (db)``, ``threebot 5``, ``container 7-2`` and ``node attic has``."""
+PROTOCOL = re.compile(r"\b\d+ d\b|\b\d+(?:-\d+)? \([\w-]+\)|\bthreebot\b|\b[Cc]ontainers? \d")
+"""As in ``30 d``, ``7-2 (db)``, ``threebot 5`` and ``container 7-2``."""
 
-EVERYDAY = ("order", "extension", "operator", "sealed", "lost", "3Bot")
+EVERYDAY = ("offline", "extension", "operator", "sealed", "lost", "3Bot")
 """Words of the glossary that pages use on purpose. The last one is in the names of the tests' users."""
+
+SYNONYMS = re.compile(
+    r"(?<!-)\b(?:web address|sealed setting|(?:more|added) room|places and prices|(?:version|disk) \d+(?![.\d])"
+    r"|(?:its|no|all|empty|add a) disks?\b|(?:its|no|these|all) machines? (?:is|are|has|can|takes)\b)",
+    re.IGNORECASE,
+)
+"""Phrases with another word for a public name, a variable, capacity, a farm, a revision, a volume or a node."""
+
+OTHER_THINGS = re.compile(
+    r"\b(?:(?<!hard )(?<!of )disk(?! space)|(?<!Kubernetes )(?<!a )(?<!server.s )machine"
+    r"|version|place|room|setting)s?\b",
+    re.IGNORECASE,
+)
+"""Words for hardware, software and servers, which the pages of an app do not need."""
 
 
 def found_in(pages, pattern):
@@ -31,12 +45,12 @@ def found_in(pages, pattern):
 
 @pytest.fixture(scope="module")
 def glossary(repository):
-    """The words that the glossary explains, also in the plural. Only the test node is called ``node-1``."""
+    """The words in the table of the glossary, also in the plural."""
     text = (repository / "docs/reference/glossary.md").read_text(encoding="utf-8")
     words = [word for names in re.findall(r"^\| (.+?) \|", text, re.MULTILINE)[1:] for word in names.split(", ")]
     assert "workload" in words
     words = [word for word in words if word not in EVERYDAY]
-    return re.compile(rf"\b(?:{'|'.join((*words, 'reservation', 'volume', 'node'))})s?\b(?!-1)", re.IGNORECASE)
+    return re.compile(rf"\b(?:{'|'.join(words)})s?\b", re.IGNORECASE)
 
 
 @pytest.fixture
@@ -53,6 +67,14 @@ def read(new_world):
 
     yield words
     server.stop()
+
+
+def test_guide_help_and_templates_use_no_synonym_of_a_main_word(repository):
+    patterns = ("docs/*.md", "docs/reference/commands.md", "docs/reference/dashboard.md", "web/templates/*.html")
+    for pattern in patterns:
+        texts = {path.name: path.read_text(encoding="utf-8") for path in repository.glob(pattern)}
+        assert texts
+        assert found_in(texts, SYNONYMS) == {}
 
 
 def test_no_page_asks_a_customer_for_a_word_of_the_glossary(new_world, read, glossary):
@@ -78,6 +100,7 @@ def test_no_page_asks_a_customer_for_a_word_of_the_glossary(new_world, read, glo
     pages["mistakes"] = read("/order", **WRONG)
     assert "Order this?" in pages["review"]
     assert found_in(pages, glossary) == found_in(pages, PROTOCOL) == {}
+    assert found_in(pages, SYNONYMS) == found_in(pages, OTHER_THINGS) == {}
 
 
 def test_named_parts_and_warnings_have_the_words_of_pages_while_the_api_keeps_its_own(new_world, read, glossary):
@@ -90,9 +113,9 @@ def test_named_parts_and_warnings_have_the_words_of_pages_while_the_api_keeps_it
     app, sign = f"/reservations/{choir.id}", f"sign?as={new_world.alice.tid}&purpose="
     pages = {path: read(path) for path in ("/apps", app, f"{app}/{sign}delete", f"{app}/extend", f"{app}/change")}
     for words in (pages[app], pages[f"{app}/{sign}delete"]):
-        assert "Service db has no disk at /var/lib/db" in words
-        assert re.search(r"rank.3bot declined the extension.*Machine \S+ has been offline", words, re.DOTALL)
-    assert {word for found in found_in(pages, glossary).values() for word in found} <= {"farmer"}, "pages say that, too"
-    assert found_in(pages, PROTOCOL) == {}
+        assert "Service db has no volume at /var/lib/db" in words
+        assert re.search(r"rank.3bot declined the extension.*Node \S+ has been offline", words, re.DOTALL)
+    assert found_in(pages, glossary) == found_in(pages, PROTOCOL) == {}
+    assert found_in(pages, SYNONYMS) == found_in(pages, OTHER_THINGS) == {}
     status_text = "\n".join(new_world.call("reservation_get", reservation_id=choir.id, status=True).status.warnings)
     assert re.search(rf"container {db} \(db\) has no volume.*\nthe farmer frank.3bot declined.*\nnode ", status_text)

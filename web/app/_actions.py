@@ -6,7 +6,7 @@ from functools import partial
 from ... import rules
 from ...errors import Conflict, PermissionDenied
 from ...rules import PaymentReturned, Purpose, Retried
-from ..page._labels import in_page_words, noun_of
+from ..page._labels import noun_of
 from ..page._money import amount_of, money_after, parts_of, payments_in
 from ..page._parts import items_of
 from ..page._sign_summary import afterwards, heading, keep_in_mind, otherwise, summary_of
@@ -52,9 +52,9 @@ def retry_page(page: PageRequest) -> PageData:
         raise Redirect(f"/reservations/{case.reservation.id}")
     parts = [item for item in items_of(page, case) if item.id in deleted]
     items = [", ".join(filter(None, (f"{noun_of(part.kind)} {part.label}", part.what))) for part in parts]
-    after = ["Its machine deletes what is left of it, and starts it again."]
+    after = ["Its node deletes what is left of it, and starts it again."]
     if loses := _deleted(page, Retried(number)) is None:
-        after.append("All data on it is lost. If you need it, wait: the machine may still repair it.")
+        after.append("All data on it is lost. If you need it, wait: the node may still repair it.")
     command = f"workload retry {gwid}{' --delete-data' if loses else ''}"
     return {
         **heading(page, "Try this again?", [("What", items), ("Afterwards", after)]),
@@ -76,7 +76,7 @@ def returned_page(page: PageRequest) -> PageData:
     if deleted is None:
         raise Redirect(f"/reservations/{number}")
     refunds = [refund for refund in rules.refunds_of(case) if refund.farmer_tid == tid]
-    owed = [f"{refund.amount or 'money'}: {in_page_words(refund.reason)}" for refund in refunds]
+    owed = [f"{refund.amount or 'money'}: {refund.reason}" for refund in refunds]
     paid = [payment for payment in payments_in(page, case, farmer=tid) if amount_of(payment, "owed")]
     money = [f"Of {amount_of(payment)} for “{payment.reference}”: {parts_of(payment)}." for payment in paid]
     after = [f"This counts as returned, and {page.person(tid)} is no longer reminded. It moves no money."]

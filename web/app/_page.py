@@ -87,7 +87,7 @@ def _describe_backups(page: PageRequest, case: Case) -> PageData:
 
 def _location(page: PageRequest, node_id: str) -> str:
     """Return where a node is, as ``mill in Ghent``."""
-    return " in ".join(filter(None, page.location(node_id)[:2])) or f"the machine {page.node(node_id)}"
+    return " in ".join(filter(None, page.location(node_id)[:2])) or f"the node {page.node(node_id)}"
 
 
 def _left(page: PageRequest, case: Case) -> str:
@@ -101,7 +101,7 @@ def _left(page: PageRequest, case: Case) -> str:
 def _quoted(message: str) -> tuple[str, list[str]]:
     """Split a node's error message into the reason and the log lines that it quotes."""
     reason, logs = rules.split_log_lines(message.strip())
-    first, *more = reason.splitlines() or ["its machine gave no reason"]
+    first, *more = reason.splitlines() or ["its node gave no reason"]
     return first, more + logs
 
 
@@ -157,7 +157,7 @@ def _while_running(page: PageRequest, case: Case, items: Sequence[Item]) -> Iter
         is_change = any(each.state.word == CHANGING for each in starting)
         nodes = list(dict.fromkeys(page.node(each.node_id) for each in starting))
         notes = [f"{each.name}: {each.state.reason}." for each in starting if each.state.reason]
-        headline = f"Version {case.revision} is starting" if is_change else "It is starting"
+        headline = f"Revision {case.revision} is starting" if is_change else "It is starting"
         yield _notice(headline, "\n".join(notes) or f"Waits for {_machines(nodes)} to report.")
     stopped = [item.name for item in items if item.state.word == STOPPED]
     if stopped and not case.is_preloading:
@@ -172,7 +172,7 @@ def _while_running(page: PageRequest, case: Case, items: Sequence[Item]) -> Iter
         erased = rules.next_deadline(case)
         note = f"Extend it before {date(erased)}, and it starts again. The added time counts from its old end."
         if successor_id := read_successor_id(page.site.context, case):
-            note = f"Order {successor_id} has replaced it, so it needs no extension."
+            note = f"Reservation {successor_id} has replaced it, so it needs no extension."
         farmers = " and ".join(map(page.person, case.terms.suspended))
         what = "It" if case.has_expired else f"The part at {farmers}"
         yield _notice(f"{what} has expired, and its data is erased in {page.left(erased)}", note, is_bad=True)
@@ -188,14 +188,14 @@ def _notice(headline: str, note: str, node_id: str = "", *, is_bad: bool = False
 
 
 def _machines(names: Sequence[str]) -> str:
-    return f"the machine {names[0]}" if len(names) == 1 else count(len(names), "machine")
+    return f"the node {names[0]}" if len(names) == 1 else count(len(names), "node")
 
 
 def _what_is_left(page: PageRequest, items: Sequence[Item]) -> str:
     """Describe what may remain of a deleted reservation on lost nodes."""
     if lost := dict.fromkeys(page.node(each.node_id) for each in items if each.status.status == "lost"):
-        return f"Its data may still be on machines that were marked as lost: {', '.join(lost)}."
-    return "Nothing of it is left on any machine."
+        return f"Its data may still be on nodes that were marked as lost: {', '.join(lost)}."
+    return "Nothing of it is left on any node."
 
 
 def _may(page: PageRequest, case: Case) -> PageData:

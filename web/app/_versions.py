@@ -88,11 +88,11 @@ def _waiting(page: PageRequest, case: Case, ahead: Case, proposal: Proposal, *, 
     if is_private(case):
         cost = ""
     elif price := sum_of(payments):
-        cost = f"The added room costs {price}."
+        cost = f"The added capacity costs {price}."
     elif any(each.state is not PaymentState.free for each in payments):
-        cost = "The added room costs what is agreed with its farmer."
+        cost = "The added capacity costs what is agreed with its farmer."
     else:
-        cost = "The added room is free." if payments else "It costs nothing more."
+        cost = "The added capacity is free." if payments else "It costs nothing more."
     may_decline = case.growth and tid in rules.quorum(case, Purpose.change_paid).missing
     return {
         "number": proposal.number,
@@ -113,7 +113,7 @@ def _listed(case: Case, revision: Revision, runs: int, rollbacks: Mapping[int, i
     lines = [in_short(step.kind, step.text, step.fields) for step in revision.plan]
     lines = lines or ["the order" if revision.number == 1 else "no part changes"]
     if revision.number in rollbacks:
-        lines.insert(0, f"rollback to version {rollbacks[revision.number]}")
+        lines.insert(0, f"rollback to revision {rollbacks[revision.number]}")
     if revision.reason:
         lines.append(f"The farmer's reason: {revision.reason}")
     return {

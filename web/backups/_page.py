@@ -11,16 +11,16 @@ from ...rules import BackupStatus, Case, NextAction, Snapshot
 from ...words import size
 from ..change._page import about, changeable, make_planner, may_change
 from ..change._review import own_review
-from ..page._labels import in_page_words, sentence_of
+from ..page._labels import sentence_of
 from ..page._site import PageData, PageRequest
 from ..page._twins import find_namesakes
 
 _OBSTACLES: dict[apps.RestoreObstacle, str] = {
     "ended": "This app has ended.",
-    "lost": "Its machine was marked as lost.",
-    "offline": "Its machine does not answer.",
+    "lost": "Its node was marked as lost.",
+    "offline": "Its node does not answer.",
     "expired": "This app has expired. Extend it to restore it where it is.",
-    "no password": "Its machine no longer has the password of these backups.",
+    "no password": "Its node no longer has the password of these backups.",
 }
 
 
@@ -61,7 +61,7 @@ def backups_page(page: PageRequest) -> PageData:
 
 def describe_refusal(error: WorkloadManagerError) -> str:
     """Return all problems of an error as sentences."""
-    return " ".join(sentence_of(in_page_words(problem.message)) for problem in error.problems)
+    return " ".join(sentence_of(problem.message) for problem in error.problems)
 
 
 def _get_settings(case: Case) -> rules.Backup | None:
@@ -105,12 +105,12 @@ def _review_restore(page: PageRequest, given: QueryParams) -> PageData:
         typed["snapshot"], data_only=bool(typed["data-only"]), discard_present=bool(typed["discard-present"])
     )
     if not plan.text:
-        raise Conflict("the version that waits for signatures restores this backup already")
-    return own_review(page, plan, "Restore", [*typed.items()], remarks=[*map(in_page_words, plan.change.remarks)])
+        raise Conflict("the revision that waits for signatures restores this backup already")
+    return own_review(page, plan, "Restore", [*typed.items()], remarks=plan.change.remarks)
 
 
 def _review_turning_off(page: PageRequest) -> PageData:
     plan = changeable(page).plan_backups(None)
     if not plan.text:
-        raise Conflict("its backups are off already, or will be with the version that waits for signatures")
+        raise Conflict("its backups are off already, or will be with the revision that waits for signatures")
     return own_review(page, plan, "Turn off the backups of", [])

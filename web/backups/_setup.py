@@ -16,7 +16,7 @@ from ...errors import Conflict, InputError
 from ...words import DAY, HOUR, count_seconds, span
 from ..change._page import about, changeable
 from ..change._review import own_review
-from ..page._labels import in_backup_words, in_page_words, line_of
+from ..page._labels import in_backup_words, line_of
 from ..page._site import PageData, PageRequest
 from ._page import describe_refusal
 
@@ -102,7 +102,7 @@ class _SetupForm:
         if not plan.text:
             raise Conflict("nothing differs, so there is nothing to sign")
         verb = "Change the backups of" if self.settings.to else "Turn on backups for"
-        remarks = [in_backup_words(in_page_words(remark)) for remark in plan.change.remarks]
+        remarks = [in_backup_words(remark) for remark in plan.change.remarks]
         return own_review(page, plan, verb, [*self.values.items()], remarks=remarks)
 
     def _review_admission(self, plan: apps.ChangePlan) -> PageData:

@@ -15,8 +15,8 @@ def describe_replacement(case: Case, proposal: Proposal) -> str:
     listed = case.terms.backups.snapshots if case.terms.backups else ()
     for snapshot in listed:
         if snapshot.id == restore.snapshot:
-            return f"Its disks go back to the backup of {date(snapshot.time)}, and lose all that was written since."
-    return "Its disks lose all that is on them, and get the content of a backup that is not in the list of this app."
+            return f"Its volumes go back to the backup of {date(snapshot.time)}, and lose all that was written since."
+    return "Its volumes lose all that is on them, and get the content of a backup that is not in the list of this app."
 
 
 def describe_effects(case: Case, proposal: Proposal) -> Iterator[str]:
@@ -27,13 +27,13 @@ def describe_effects(case: Case, proposal: Proposal) -> Iterator[str]:
         if restore.discard_present:
             yield "No backup of the present data is taken first, so it is lost for good."
         elif before and not case.is_preloading:
-            yield "Its machine first takes one more backup, of the present data."
+            yield "Its node first takes one more backup, of the present data."
         yield "Its services are stopped while the data is restored. That takes longer the more data there is."
     if before and not after:
         yield "No more backups are taken. Those that exist stay where they are."
     elif after and after.backup and (before is None or before.backup != after.backup):
         pause = count_seconds(after.backup.max_pause)
-        yield f"A copy of its disks leaves its machine with each backup. Meanwhile, writes wait for up to {pause}."
+        yield f"A copy of its volumes leaves its node with each backup. Meanwhile, writes wait for up to {pause}."
         yield f"Backups are kept for {after.backup.keep_days} days."
 
 

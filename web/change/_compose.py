@@ -11,14 +11,14 @@ from ...errors import Problem, WorkloadManagerError
 from ..order._form import at_line
 from ..order._secrets import VARIABLE, boxed, with_secrets, without_secrets
 from ..order._variables import TYPE_PASSWORD, Variables
-from ..page._labels import in_disk_words, in_page_words, name_disk
+from ..page._labels import name_disk, with_volume_names
 from ..page._site import PageData, PageRequest
 from ._page import about, changeable
 from ._review import own_review
 
 _UNUSED_VOLUME = re.compile(r"Volume (\S+) (?:\((\S+)\) )?is not used any more\. (.*), until you give .*")
 _DELETES_DATA = (
-    "The file lacks a service that keeps data on no disk, and that data would be deleted. Give it a disk first. "
+    "The file lacks a service that keeps data on no volume, and that data would be deleted. Give it a volume first. "
     "Only workloadmanager up, in a terminal, deletes data."
 )
 
@@ -96,7 +96,7 @@ class _FileForm:
             self.questions.append(("same", "yes", f"This is the file of this app, although {doubt}."))
         plan = self._planner.plan_project(project)
         for folder in plan.change.unasked:
-            label = f"{in_disk_words(str(folder))} Go on without that data."
+            label = f"{with_volume_names(str(folder))} Go on without that data."
             self.questions.append(("hide", f"{folder.workload_id}:{folder.path}", label))
         return plan
 
@@ -104,11 +104,11 @@ class _FileForm:
         if any(variable.name == problem.path for variable in self.pasted.variables):
             self.errors[f"{VARIABLE}{problem.path}"] = TYPE_PASSWORD
             return
-        sentence = _DELETES_DATA if problem.path == drafts.DELETE_DATA else in_page_words(at_line(problem))
+        sentence = _DELETES_DATA if problem.path == drafts.DELETE_DATA else at_line(problem)
         self.errors["file"] = f"{self.errors['file']} {sentence}".strip()
 
 
 def _reword_remark(remark: str) -> str:
     if unused := _UNUSED_VOLUME.fullmatch(remark):
-        return f"Disk {name_disk(unused[2] or unused[1])} is not used any more. {unused[3]}."
-    return in_page_words(remark)
+        return f"Volume {name_disk(unused[2] or unused[1])} is not used any more. {unused[3]}."
+    return remark

@@ -93,7 +93,7 @@ def _one_device(page: PageRequest, public_key: str) -> PageData:
     if page.form and page.form.get("do") == "review":
         plan = changeable(page).plan_device_removal(public_key)
         if not plan.text:
-            raise Conflict("the version that waits for signatures removes this device already")
+            raise Conflict("the revision that waits for signatures removes this device already")
         return own_review(page, plan, "Remove a device from", [])
     node_of = calls_of(page).directory.get_node
     return {

@@ -6,7 +6,7 @@ from collections.abc import Iterable, Iterator, Sequence
 from typing import NamedTuple
 
 from ... import rules
-from ...drafts import Device, is_password_name
+from ...drafts import Device
 from ...errors import printable
 from ...rules import Case, Difference, Peer, Proposal, Resources, WorkloadKind, WorkloadOptions, WorkloadRef
 from ...schema import to_dict
@@ -15,15 +15,15 @@ from ..page._labels import (
     as_typed,
     describe_site,
     in_backup_words,
-    in_disk_words,
     isolated,
     name_disk,
     noun_of,
     option_lines,
+    with_volume_names,
 )
 
 _MAX_STAYING = 6  # unchanged parts that are listed by name
-_ADDRESSES = "Web addresses"
+_ADDRESSES = "Public names"
 _DEVICES = "Devices"
 _HIDDEN = "It differs in a part that only the exact text has."
 _OPTIONS = (
@@ -207,7 +207,7 @@ def what_stays(case: Case, proposal: Proposal, changes: Sequence[Change]) -> str
     parts = parts if len(parts) <= _MAX_STAYING else [f"{len(parts)} other parts"]
     names = {each.name for each in changes if each.icon == "network"}
     if proposal.sites and _ADDRESSES not in names:
-        parts.append("the web addresses" if len(proposal.sites) > 1 else "the web address")
+        parts.append("the public names" if len(proposal.sites) > 1 else "the public name")
     if rules.client_peers(proposal.data) and _DEVICES not in names:
         parts.append("the devices")
     staying = f"the end on {date(case.ends)}"
@@ -246,9 +246,9 @@ def plan_data(case: Case, proposal: Proposal, folders: Sequence[rules.DataChange
     before = [ref for ref in present if ref.workload_id not in case.removed]
     revising = rules.Revising(case.reservation, before, rules.workloads_of(proposal.data, proposal.options))
     folders = folders or rules.plan_data(revising)
-    hidden = [in_disk_words(printable(str(folder))) for folder in folders if folder.is_hidden]
+    hidden = [with_volume_names(printable(str(folder))) for folder in folders if folder.is_hidden]
     noted = [folder for folder in folders if folder.fate in ("moved", "at risk", "discarded")]
-    remarks = [in_disk_words(printable(str(folder))) for folder in noted]
+    remarks = [with_volume_names(printable(str(folder))) for folder in noted]
     return hidden, [*remarks, *rules.warn_of_passwords(revising)]
 
 
@@ -261,7 +261,7 @@ def losses_of(case: Case, proposal: Proposal) -> list[str]:
         number = step.workload_id
         label = _label(case, step)
         if number in sizes and step.action == "remove":
-            lines.append(f"disk {label}, {sizes[number]:,} GiB, with all that is on it")
+            lines.append(f"volume {label}, {sizes[number]:,} GiB, with all that is on it")
         elif step.action == "remove" and (number in proposal.delete_data or folders[number]):
             lines.append(f"what service {label} keeps in {printable(', '.join(folders[number])) or 'its root'}")
     return lines
@@ -271,7 +271,7 @@ def describe_resources(resources: Resources, names: int = 0) -> str:
     """Describe resources, as ``1 core, 20 GiB of hard disk, 2 web addresses``."""
     parts = (count(resources.cpu, "core"), f"{_memory(resources.memory)} of memory")
     disks = (f"{resources.hdd:,} GiB of hard disk", f"{resources.ssd:,} GiB of SSD")
-    listed = zip((*resources, names), (*parts, *disks, count(names, "web address", "web addresses")), strict=True)
+    listed = zip((*resources, names), (*parts, *disks, count(names, "public name", "public names")), strict=True)
     return ", ".join(text for amount, text in listed if amount)
 
 
@@ -351,7 +351,7 @@ def _container(
     yield "hub_url", "hub", [container.hub_url] if container.hub_url else []
     yield "cpu", "cores", [f"{resources.cpu:g}"]
     yield "memory", "memory", [_memory(resources.memory)]
-    mounts = [f"disk {disks.get(each.volume_id, each.volume_id)} at {each.mountpoint}" for each in container.volumes]
+    mounts = [f"volume {disks.get(each.volume_id, each.volume_id)} at {each.mountpoint}" for each in container.volumes]
     yield "volumes", "mounts", mounts
     addresses = [
         f"{connection.ipaddress}, and a public one" if connection.public_ip6 else connection.ipaddress
@@ -361,9 +361,9 @@ def _container(
     yield "interactive", "shell", ["its customer can open one alone"] if container.interactive else []
     yield "stats_aggregator", "statistics to", [f"{each.addr}:{each.port}" for each in container.stats_aggregator]
     for name, value in container.environment.items():
-        yield f"environment.{name}", "setting", [f"{name}={value if isinstance(value, str) else json.dumps(value)}"]
+        yield f"environment.{name}", "variable", [f"{name}={value if isinstance(value, str) else json.dumps(value)}"]
     for name in container.secret_environment:
-        yield f"secret_environment.{name}", "password" if is_password_name(name) else "sealed setting", [name]
+        yield f"secret_environment.{name}", "sealed variable", [name]
 
 
 def _options(ref: WorkloadRef, options: WorkloadOptions) -> Iterator[tuple[str, str, list[str]]]:

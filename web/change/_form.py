@@ -116,7 +116,7 @@ class ChangeForm:
             with self._field(f"size-{number}") as text:
                 edits.sizes[number] = size_of(text, "GiB") if self.is_touched(f"size-{number}") else disk.fields["size"]
                 if edits.sizes[number] < disk.fields["size"]:
-                    raise InputError(f"a disk cannot shrink: type {disk.fields['size']} or more")
+                    raise InputError(f"a volume cannot shrink: type {disk.fields['size']} or more")
         return edits
 
     def _edit(self, number: int) -> Edit:
@@ -139,7 +139,7 @@ class ChangeForm:
             edit.secret_environment = self._secrets(number, text)
             before = fields["environment"].keys() & fields["secret_environment"].keys()
             if twice := ((edit.environment or {}).keys() & edit.secret_environment.keys()) - before:
-                raise InputError(f"{min(twice)} is a setting above, too; delete one of its lines")
+                raise InputError(f"{min(twice)} is a variable above, too; delete one of its lines")
         if self.is_touched(*(f"{name}-{row}" for row in self.rows(number) for name in ("address", "port"))):
             edit.publish = [each for row in self.rows(number) for each in self._publication(row)]
         self._read_mounts(number, edit)
@@ -153,7 +153,7 @@ class ChangeForm:
         def take_folder(text: str) -> str:
             folder = read_folder(text)
             if folder in taken:
-                raise InputError("another disk is at this folder")
+                raise InputError("another volume is at this folder")
             taken.append(folder)
             return folder
 

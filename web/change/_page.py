@@ -12,7 +12,7 @@ from ...models.manager import Manager
 from ...rules import NextAction
 from ...words import as_sentence
 from ..page._draft_manager import calls_of
-from ..page._labels import in_page_words, title_of
+from ..page._labels import title_of
 from ..page._site import PageData, PageRequest
 from ._diff import in_short, name_of
 from ._form import ChangeForm
@@ -67,18 +67,18 @@ def change_page(page: PageRequest) -> PageData:
     form = ChangeForm(planner.manager, present, QueryParams() if is_stale else given)
     is_sent = given.get("do") == "review"
     if is_stale:
-        form.errors["all"] = f"The app was changed meanwhile. The form now has version {shown}: type your change again."
+        form.errors["all"] = f"The app was changed meanwhile. The form has revision {shown}: type your change again."
     elif is_sent:
         try:
             edits = form.edits()
             if not form.errors and (plan := planner.plan_edits(edits)).text:
                 typed = [*form.values.items(), ("version", shown)]
-                remarks = [*map(in_page_words, plan.change.remarks), *_describe_moves(edits, plan.change)]
+                remarks = [*plan.change.remarks, *_describe_moves(edits, plan.change)]
                 return own_review(page, plan, "Change", typed, remarks=remarks)
         except WorkloadManagerError as error:
             form.note(error)
         if not form.errors:
-            same = f"Version {present.waiting.number} says the same" if present.waiting else "Nothing differs"
+            same = f"Revision {present.waiting.number} says the same" if present.waiting else "Nothing differs"
             form.errors["all"] = (
                 f"{same}, so there is nothing to sign. For a newer image with the same tag, use Update…"
             )
@@ -112,14 +112,14 @@ def _describe_moves(edits: drafts.Edits, change: drafts.Change) -> Iterator[str]
         planned = {folder.path for folder in change.data if folder.workload_id == number}
         for old, new in edit.moved_mounts.items():
             yield (
-                f"What is on the disk appears in {new} instead of {old}. If data has to move onto it "
+                f"What is on the volume appears in {new} instead of {old}. If data has to move onto it "
                 "while it has files of its own, the change fails, and both stay as they are."
             )
         for folder in (*edit.moved_mounts.values(), *edit.new_volumes):
             if folder not in planned:
                 yield (
                     f"Warning: the image does not declare {folder} for its data. Files that were written there "
-                    "without a disk are lost, unless this page says that they move. Save them first."
+                    "without a volume are lost, unless this page says that they move. Save them first."
                 )
 
 
@@ -138,16 +138,16 @@ def rollback_page(page: PageRequest) -> PageData:
     problem = ""
     if page.form and page.form.get("do") == "review":
         try:
-            problem = "Choose one of these versions."
+            problem = "Choose one of these revisions."
             if any(each["number"] == to for each in versions):
                 plan = planner.plan_rollback(to)
                 if plan.text:
                     return own_review(page, plan, "Roll back", [("to", str(to))], back_to=to)
-                problem = f"The services of version {to} run or wait already, so there is nothing to sign."
+                problem = f"The services of revision {to} run or wait already, so there is nothing to sign."
         except WorkloadManagerError as error:
             problem = " ".join(as_sentence(each.message) for each in error.problems)
             if any(each.path == drafts.DELETE_DATA for each in error.problems):
-                problem = f"Version {to} lacks a service that keeps data now. Going back would delete that data."
+                problem = f"Revision {to} lacks a service that keeps data now. Going back would delete that data."
     numbers = [each["number"] for each in sorted(versions, key=lambda each: not each["has_run"])]
     chosen = to if to in numbers else next(iter(numbers), 0)
     return {**about(page), "versions": versions, "chosen": chosen, "problem": problem, "version": page.case.revision}

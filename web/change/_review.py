@@ -24,10 +24,10 @@ from ._diff import Change, Row, changes_in, describe_resources, losses_of, name_
 
 _QUESTIONS = {
     Purpose.change: ("Do you agree to this change?", "Agree"),
-    Purpose.change_paid: ("Were you paid for the added room?", "Confirm the payment"),
-    Purpose.decline: ("Decline the added room?", "Decline"),
+    Purpose.change_paid: ("Were you paid for the added capacity?", "Confirm the payment"),
+    Purpose.decline: ("Decline the added capacity?", "Decline"),
 }
-_FREE_QUESTION = ("Give this more room, for free?", "Accept")
+_FREE_QUESTION = ("Give this more capacity, for free?", "Accept")
 _NO_WAY_BACK = Markup("<strong>Data is not rolled back</strong>")
 
 
@@ -58,9 +58,9 @@ def own_review(
     known = page.site.context.parties((), {placement.node_id for placement in case.placements})
     ahead = rules.apply(case, rules.Proposed(proposal, change.present.base, known.tariffs, known.free_nodes), now).case
     unpaid = " Do not pay for that one." if case.growth else ""
-    replaces = [f"It replaces version {case.proposal.number}, which waits.{unpaid}"] if case.proposal else []
+    replaces = [f"It replaces revision {case.proposal.number}, which waits.{unpaid}"] if case.proposal else []
     privacy = warn_of_relays(page, case) if set(proposal.sites) - set(case.terms.sites) else ()
-    like = f", with the services of version {back_to}" if back_to else ""
+    like = f", with the services of revision {back_to}" if back_to else ""
     review = _review(page, ahead, number, (Purpose.change, tid), text, proposal, change.data)
     services = " and ".join(name_of(case, service) for service in sorted(only))
     subject = f"{services} of {line_of(case)}" if services else line_of(case)
@@ -68,7 +68,7 @@ def own_review(
     return {
         **review,
         "question": f"{verb} {subject}?",
-        "lead": f"From version {case.revision} to version {number}{like}. Nothing changes before everybody has signed.",
+        "lead": f"From revision {case.revision} to revision {number}{like}. Nothing changes before all have signed.",
         "remarks": [*_name_twin(page), *replaces, *remarks, *privacy],
         "afterwards": list(_afterwards(case, proposal, is_rollback=bool(back_to))),
         "button": "Sign, and replace the data" if review["replacement"] else button,
@@ -100,17 +100,15 @@ def revision_page(page: PageRequest, purpose: Purpose) -> PageData:
     if not waits:
         closing = list(_too_late(page, growth, tid))
     elif purpose is Purpose.decline:
-        closing = [f"Nothing changes: version {after.revision} stays."]
+        closing = [f"Nothing changes: revision {after.revision} stays."]
     else:
-        closing = (
-            list(_afterwards(case, shown)) if shown else ["Once all have signed, its machines change what differs."]
-        )
+        closing = list(_afterwards(case, shown)) if shown else ["Once all have signed, its nodes change what differs."]
     others = [signer for signer in rules.can_sign(case, purpose, page.deadline_time) if signer != tid and waits]
     verb = "decline" if purpose is Purpose.decline else f"sign {purpose}"
     customer = case.reservation.customer_tid
-    lead = f"{page.person(customer)} changes {line_of(case)} to version {number}."
+    lead = f"{page.person(customer)} changes {line_of(case)} to revision {number}."
     if waits:
-        lead += " Nothing changes before everybody has signed."
+        lead += " Nothing changes before all have signed."
     return {
         **data,
         "question": question,
@@ -225,25 +223,25 @@ def _added_resources(page: PageRequest, growth: Growth, farmer: int) -> Iterator
     for node_id, share in growth.shares.items():
         if farmer in (0, case.owner_of(node_id)):
             names = [each.name for each in sites if each.node_id == node_id and each not in case.terms.sites]
-            rows = [Row("room", after=describe_resources(Resources.of(share.resources), share.names), note="added")]
+            rows = [Row("capacity", after=describe_resources(Resources.of(share.resources), share.names), note="added")]
             rows += [Row("public at", after=f"https://{name}", note="added") for name in names]
-            yield Change("node", f"Machine {page.node(node_id)}", "", rows)
+            yield Change("node", f"Node {page.node(node_id)}", "", rows)
 
 
 def _name_twin(page: PageRequest) -> list[str]:
     """Return a remark if a move or a restore has left a second app with the same name."""
     case = page.case
     twin = describe_twin(case, find_namesakes(page, case)) if case.terms.backups else ""
-    return [f"{twin}. This change is only for order {case.reservation.id}."] if twin else []
+    return [f"{twin}. This change is only for reservation {case.reservation.id}."] if twin else []
 
 
 def _remarks(page: PageRequest, purpose: Purpose, number: int) -> list[str]:
     """Return a remark if the link was for an earlier revision, which the signer may have read, or been paid for."""
     if 1 < (was := page.number("was")) < number:
-        return [f"Version {was} no longer waits. This page is about version {number}."]
+        return [f"Revision {was} no longer waits. This page is about revision {number}."]
     if purpose is Purpose.change_paid and page.case.growth and page.case.growth.revision == number:
         earlier = [each for each in rules.get_changes(page.case).growths[-2:-1] if each.prices and not each.since]
-        return [f"Version {each.revision} asked for room before. Check the reference." for each in earlier]
+        return [f"Revision {each.revision} asked for capacity before. Check the reference." for each in earlier]
     return []
 
 
@@ -259,14 +257,14 @@ def _afterwards(case: Case, proposal: Proposal, *, is_rollback: bool = False) ->
     is_restore = bool(describe_replacement(case, proposal))
     yield from describe_effects(case, proposal)
     if is_rollback:
-        yield _NO_WAY_BACK + ": disks keep their size and all that was written since. Web addresses stay, too."
+        yield _NO_WAY_BACK + ": volumes keep their size and all that was written since. Public names stay, too."
     running = [step for step in changed if step.workload_id not in idle]
     if running and not is_restore:
         has_new_image = any({"flist", "pull"} & set(step.fields) for step in running)
         fetched = "The new image is fetched while the old one serves. " if has_new_image else ""
         names = [name_of(case, step.workload_id) for step in running]
         yield f"{fetched}Then {' and '.join(names)} {'are' if names[1:] else 'is'} away for a moment."
-        yield "If the new version fails to start, the old one starts again by itself. " + _NO_WAY_BACK + "."
+        yield "If the new revision fails to start, the old one starts again by itself. " + _NO_WAY_BACK + "."
     yield from (f"Then {name_of(case, step.workload_id)} starts anew." for step in changed if step not in running)
     for step in touched:
         if step not in changed:
@@ -289,7 +287,7 @@ def _too_late(page: PageRequest, growth: Growth | None, tid: int) -> Iterator[st
         yield "It no longer counts as credit. Nothing else changes."
     else:
         customer = page.person(page.case.reservation.customer_tid)
-        yield f"This version no longer waits, so its payment comes too late to count. Return the money to {customer}."
+        yield f"This revision no longer waits, so its payment comes too late to count. Return the money to {customer}."
 
 
 # The price and the signers
@@ -316,7 +314,7 @@ def _price_of(page: PageRequest, ahead: Case, growth: Growth | None, tid: int, f
         return _Cost([], [])
     later = _new_price(page, ahead, farmer) if growth is ahead.growth else []
     if growth is None:
-        return _Cost([("Nothing to pay", "")], ["It needs no more room, so no farmer has to sign.", *later])
+        return _Cost([("Nothing to pay", "")], ["It needs no more capacity, so no farmer has to sign.", *later])
     payments = payments_in(page, ahead if farmer else once_accepted(page, ahead), 0, farmer, growth.revision)
     if farmer and not payments:  # nobody asks for it any more, so only its confirmation makes it a payment
         payments = payments_in(
@@ -329,7 +327,7 @@ def _price_of(page: PageRequest, ahead: Case, growth: Growth | None, tid: int, f
     for payment in payments:
         payee = "you" if farmer else page.person(payment.farmer_tid)
         if payment.state is PaymentState.free:
-            amounts.append((f"Added room from {payee}", "free"))
+            amounts.append((f"Added capacity from {payee}", "free"))
             continue
         amounts.append((f"{payer} {payee} once", amount_of(payment) or "as agreed"))
         credit = "On credit: it is paid afterwards. " if payment.state is PaymentState.credit else ""
@@ -379,7 +377,7 @@ def _signers_of(page: PageRequest, ahead: Case, growth: Growth | None, tid: int,
         if payee == farmer:
             yield you
         elif growth and payee in missing:
-            when = "gives the room" if payee in growth.free else "when the payment arrives"
+            when = "gives the capacity" if payee in growth.free else "when the payment arrives"
             yield _Signer("open", page.person(payee), when)
         else:
             has_signed = growth and any(paid.tid == payee for paid in growth.paid)

@@ -9,7 +9,7 @@ from ._page import changeable
 from ._review import own_review
 
 _FRESH = (
-    "Disks keep their data, and so do the folders that an image declares for its data. All other files start afresh."
+    "Volumes keep their data, and so do the folders that an image declares for its data. All other files start afresh."
 )
 
 
@@ -46,7 +46,7 @@ def services_page(page: PageRequest) -> PageData:
     numbers = planner.find_services(action.name, names)
     plan = planner.plan_action(action.name, numbers)
     if not plan.text:
-        reason = f"version {present.waiting.number} waits for signatures" if present.waiting else action.why_not
+        reason = f"revision {present.waiting.number} waits for signatures" if present.waiting else action.why_not
         raise Conflict(f"there is nothing to sign: {reason}")
     remarks = action.remarks
     if verb == "stop" and page.shows_money:

@@ -141,7 +141,7 @@ def _prices(terms: FarmTerms, nodes: Sequence[NodeCapacity]) -> Iterator[tuple[s
     units: list[tuple[str, float | str]] = [("Core", terms.cru), ("GiB of memory", terms.mru)]
     units += disks if terms.sru != terms.hru else [("GiB of disk", terms.sru)]
     names = {Decimal(node.availability.name_price or 0) for node in nodes if node.availability.gateway}
-    units += [("Web address", str(price)) for price in sorted(names)]
+    units += [("Public name", str(price)) for price in sorted(names)]
     for unit, price in units:
         yield unit, f"{unit_price(price, terms.digits)} {terms.currency}" if float(price) else "free"
 

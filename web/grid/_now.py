@@ -139,7 +139,7 @@ _WITHOUT_MONEY = (
 )
 _FOR_NODES = {
     "nodes_approve": ("has to approve a node", "has to approve {} nodes"),
-    "node_offline": ("has an offline node with running orders", "has {} offline nodes with running orders"),
+    "node_offline": ("has an offline node with running apps", "has {} offline nodes with running apps"),
 }
 
 

@@ -181,7 +181,7 @@ class Earlier:
         container = ref.container
         lines = [("name", options.name)] if options and options.name else []
         lines += option_lines(options, container.entrypoint)
-        lines += [("setting", name) for name, value in container.environment.items() if not _fits_a_line(value)]
+        lines += [("variable", name) for name, value in container.environment.items() if not _fits_a_line(value)]
         if _is_public(ref):
             lines.append(("address", "a public one, IPv6"))
         return lines
@@ -189,12 +189,12 @@ class Earlier:
     def left_out(self) -> Iterator[str]:
         """Yield a line for each thing that cannot be copied."""
         if not self._reservation.json:
-            yield "its settings and options, which only those who take part in it can read"
+            yield "its variables and options, which only those who take part in it can read"
         if self._has_backups:
             yield "its backups, which you can turn on once it runs"
         in_use = ", which the earlier app still has" if self._reservation.next_action in LIVE else ""
         copied = {site.name for site in self._free_sites().values()}
-        yield from (f"the web address {site.name}{in_use}" for site in self._sites if site.name not in copied)
+        yield from (f"the public name {site.name}{in_use}" for site in self._sites if site.name not in copied)
         own = {network.name for network in self._data.networks}
         is_pinned = bool(self._pinned())
         for ref in self._refs.values():
@@ -203,11 +203,11 @@ class Earlier:
                 mounts = [mount.volume_id for mount in ref.container.volumes]
                 names = [connection.network_id for connection in ref.container.network_connection]
                 lacks += [
-                    f"disk {volume_id} of another order" for volume_id in mounts if volume_id not in self._volumes
+                    f"volume {volume_id} of another app" for volume_id in mounts if volume_id not in self._volumes
                 ]
                 lacks += [f"network {name}" for index, name in enumerate(names) if index or name not in own]
                 if _has_sealed(ref) and not is_pinned:
-                    lacks.append("what is sealed for its machine, which takes no orders")
+                    lacks.append("what is sealed for its node, which takes no orders")
             elif ref.kind is WorkloadKind.kubernetes and ref.kubernetes.size != 1:
                 lacks.append(f"size {ref.kubernetes.size}; it gets size 1")
             if lacks:
@@ -264,7 +264,7 @@ class Earlier:
                 is_same = (node_id, tid) == (old["node_id"], self._reservation.customer_tid)
                 new.fields["secret_environment"] = {name: old["secret_environment"][name] for name in copy.secrets}
                 if copy.secrets and not is_same:
-                    message = f"type {', '.join(copy.secrets)} again: it is sealed for another machine or person"
+                    message = f"type {', '.join(copy.secrets)} again: it is sealed for another node or person"
                     problems.append(Problem(message, f"containers[{new.index}].secret_environment"))
                 beside = {link.like: other for other, link, _ in pairs if nodes[other.group] == node_id}
                 names = [named.name for like in beside if (named := self._refs[like].options)]
@@ -291,7 +291,7 @@ class Earlier:
                     volume_id = f"-{beside[like].fields['workload_id']}"
                     new.setdefault("volumes", []).append({"volume_id": volume_id, "mountpoint": mount.mountpoint})
                 else:
-                    lacks.append(f"shares no disk at {mount.mountpoint}")
+                    lacks.append(f"shares no volume at {mount.mountpoint}")
         return lacks
 
 
@@ -305,7 +305,7 @@ def _fit(options: _Fields, neighbours: Sequence[str], *, is_same: bool) -> list[
         del options["depends_on"][name]
     lacks = [f"does not wait for {name}" for name in gone]
     if not is_same and options.pop("sealed", ""):
-        lacks.append("lacks the files, commands or registry login that are sealed for another machine or person")
+        lacks.append("lacks the files, commands or registry login that are sealed for another node or person")
     return lacks
 
 

@@ -30,7 +30,7 @@ from ._variables import Variables, ask_for_passwords
 _SMALL = Container(cpu=0.25)  # prices are shown for this until a file is pasted
 _WEB_PORTS = ("80", "3000", "5000", "8000", "8080")  # which get a web address by default
 _MAX_PORTS = 8  # of a service, to choose from
-_SIZES = {"cpu": ("Cores of", ""), "memory": ("Memory of", "GiB"), "size": ("Disk", "GiB")}
+_SIZES = {"cpu": ("Cores of", ""), "memory": ("Memory of", "GiB"), "size": ("Volume", "GiB")}
 _BESIDE = {"for": "How long", "farm": "Where"}  # keys of a file that the form overrides
 
 
@@ -198,7 +198,7 @@ class ComposeForm(OrderForm):
         has = count(len(services), "service")
         sizes = [count(cores if cores % 1 else int(cores), "core"), f"{size(memory, 'MiB')} of memory"]
         if disks:
-            has += f" and {count(len(disks), 'disk')}"
+            has += f" and {count(len(disks), 'volume')}"
             sizes.append(f"{size(sum(disk.size for disk in disks), 'GiB')} of disk")
         return f"{self.project.name or 'The file'} has {has}", ", ".join(sizes)
 

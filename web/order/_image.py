@@ -245,9 +245,7 @@ class ImageForm(OrderForm):
         names = list[Publication]()
         with self.field(f"port-{index}"):
             if not (port := port_in(typed["port"])) and typed["web"].strip():
-                raise InputError(
-                    "type the port to which the web address leads, such as 80 or 8000; or empty the address"
-                )
+                raise InputError("type the port to which the public name leads, such as 80 or 8000; or empty the name")
         with self.field(f"web-{index}"):
             if typed["web"].strip():
                 names.append(Publication(typed["web"], port, origin=Problem("", f"web[{index - 1}]")))
@@ -260,7 +258,7 @@ class ImageForm(OrderForm):
             one.environment = variables_of(_lines(typed["variables"]))
         with self.field(f"secrets-{index}"):
             if not all(re.match(r"[^\s=]+=", line) for _, line in _lines(typed["secrets"])):  # never quote the line
-                raise InputError("write each password in a line of its own, as NAME=VALUE, with no space before =")
+                raise InputError("write each variable in a line of its own, as NAME=VALUE, with no space before =")
             secrets = variables_of(_lines(typed["secrets"]))
             kept = [
                 name
@@ -269,7 +267,7 @@ class ImageForm(OrderForm):
             ]
             one.secret_environment = {name: value for name, value in secrets.items() if name not in kept}
             if twice := one.environment.keys() & secrets.keys():
-                raise InputError(f"{min(twice)} is a setting above, too")
+                raise InputError(f"{min(twice)} is a variable above, too")
             if empty := [name for name, value in one.secret_environment.items() if not value]:
                 raise InputError(f"{empty[0]} has no value")
         return kept
@@ -311,9 +309,9 @@ def _warn_of_folder(service: _Container) -> Iterator[str]:
     mountpoints = [path for _, path in service.mounts]
     folder = service.known.folder
     if folder and not service.known.is_on_volume(mountpoints):
-        yield f"Warning: {image} keeps its data in {folder}, where it has no disk."
+        yield f"Warning: {image} keeps its data in {folder}, where it has no volume."
     elif not folder and mountpoints == [DATA_FOLDER]:
-        yield f"Only what {image} writes to {DATA_FOLDER} is on its disk. Check that it keeps its data there."
+        yield f"Only what {image} writes to {DATA_FOLDER} is on its volume. Check that it keeps its data there."
 
 
 def _list_default_names(spec: Spec) -> Iterator[tuple[WorkloadSpec, str]]:

@@ -12,7 +12,6 @@ from ...models.manager import Manager
 from ...models.replies import FoundNode
 from ...rules import NOTHING, AcceptRule, KnownEntries, Price, Resources, cores_of, prices_of
 from ...words import as_sentence
-from ..page._labels import in_page_words
 from ..page._money import totals_of
 from ..page._site import PageRequest
 from ._form import OrderForm
@@ -20,7 +19,7 @@ from ._form import OrderForm
 _MAX_OFFERS = 8
 """The farms that the form lists. Others can be found by country."""
 _PREFERRED = frozenset({"options", "change"})  # a node with these takes names, and can change what runs
-_SMALLER = {"cpu": "fewer cores", "memory": "less memory", "disk": "a smaller disk"}
+_SMALLER = {"cpu": "fewer cores", "memory": "less memory", "disk": "a smaller volume"}
 
 _Allocations = Sequence[tuple[FoundNode, Resources]]
 _Rank = tuple[int, str, Decimal]
@@ -77,7 +76,7 @@ class Places:
         self.number = len(near)
         self.countries = sorted({*countries.values()} - {""})
         if self.listed and not self.chosen:
-            form.errors["farm"] = "There is no room for this where you chose. This is the next place."
+            form.errors["farm"] = "There is no capacity for this where you chose. This is the next farm."
 
     def _farms(self) -> dict[int, list[tuple[FoundNode, Resources]]]:
         try:
@@ -153,14 +152,14 @@ class Places:
         contact = self._page.site.contact
         later = f"Try again later{f', or ask who runs this grid: {contact}' if contact else '.'}"
         if form.requirements.nodes:
-            return f"{_reason_of(error)} Choose another machine, or none."
+            return f"{_reason_of(error)} Choose another node, or none."
         nodes = self._calls.nodes_find(country="", farm_id=0).nodes
         taking = [node for node in nodes if node.approved and not node.paused]
         if not nodes:
-            return f"This grid has no machines yet. {later}"
+            return f"This grid has no nodes yet. {later}"
         if not taking:
             why = "are paused, as for a repair" if any(node.approved for node in nodes) else "still wait for approval"
-            return f"No machine takes orders now: they {why}. {later}"
+            return f"No node takes orders now: they {why}. {later}"
         if not self._lacks_only_capacity():
             return f"{_reason_of(error)} Leave out what needs that. Or: t{later[1:]}"
         free = Resources(
@@ -170,14 +169,14 @@ class Places:
             ssd=max(node.free.ssd for node in taking),
         )
         if not (free.cpu and free.memory):
-            return f"All machines are full. {later}"
+            return f"All nodes are full. {later}"
         lacking = {
             "cpu": any(part.resources.cpu > free.cpu for part in form.needs),
             "memory": any(part.resources.memory > free.memory for part in form.needs),
             "disk": any(sum(part.disks) >= max(free.ssd, free.hdd, 1) for part in form.needs),
         }
         smaller = " and ".join(_SMALLER[resource] for resource in lacking if lacking[resource]) or "smaller sizes"
-        return f"{as_sentence(in_page_words(error.message))} Try {smaller}."
+        return f"{as_sentence(error.message)} Try {smaller}."
 
     def _lacks_only_capacity(self) -> bool:
         """Return whether the order could be placed if its parts needed no resources."""
@@ -192,7 +191,7 @@ class Places:
 def _reason_of(error: WorkloadManagerError) -> str:
     """Return an error as a sentence. `Unavailable` loses its advice, as the page has its own."""
     message = split_advice(error.message)[0] if isinstance(error, Unavailable) else error.message
-    return as_sentence(in_page_words(message))
+    return as_sentence(message)
 
 
 def _town_of(farm_id: int, allocations: _Allocations) -> tuple[str, str]:

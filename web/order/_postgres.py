@@ -41,7 +41,7 @@ class PostgresPart:
 
     def _give_address(self, clients: Sequence[Container]) -> None:
         if not re.fullmatch(r"[^\s=]+", self._setting):
-            raise InputError("type only the name of a setting, such as DATABASE_URL")
+            raise InputError("type only the name of a variable, such as DATABASE_URL")
         for client, typed in zip(clients, self._form.parts["container"], strict=True):
             if self._setting in client.environment or f"{self._setting}=" in names_only(typed["secrets"]).splitlines():
                 raise InputError(f"a service has {self._setting} already; delete that line, or empty this field")

@@ -28,7 +28,6 @@ from ...rules import (
     with_fields,
     with_signature,
 )
-from ..page._labels import in_page_words
 from ..page._sign_summary import afterwards, keep_in_mind, signing, summary_of, terms_of_order
 from ..page._site import PageData, PageRequest, sign_path
 from ..page._warnings import warnings_in
@@ -36,7 +35,7 @@ from ._form import OrderForm, person_of
 from ._places import Offer
 from ._secrets import without_secrets
 
-_NODE_ID = re.compile(r"(?P<noun>machine )?(?P<id>\w{20,})")
+_NODE_ID = re.compile(r"(?P<noun>node )?(?P<id>\w{20,})")
 _OWN = ("do", "json", "token", "tid")  # the fields of the review itself
 
 
@@ -127,29 +126,29 @@ def _describe_backups(case: Case) -> Iterator[str]:
     data = case.reservation.data_reservation
     if data.volumes:
         later = " Once it runs, its page can turn them on." if data.containers else ""
-        yield f"No backups: its data has one copy, on its machine.{later}"
+        yield f"No backups: its data has one copy, on its node.{later}"
 
 
 def _limits(form: OrderForm, offer: Offer) -> Iterator[str]:
     """Yield limits of the app that its customer may not expect."""
     if form.requirements.containers and not form.names:
-        yield "It has no web address: only the devices that you connect to it reach it."
+        yield "It has no public name: only the devices that you connect to it reach it."
     if form.requirements.containers and not all("change" in each.features for each in offer.nodes):
-        yield "Its machine has an earlier version, so you cannot change what runs there."
+        yield "Its node has older software, so you cannot change what runs there."
 
 
 def _worded(page: PageRequest, offer: Offer, remarks: Iterable[str]) -> Iterator[str]:
-    """Yield the remarks of a draft with "machine" for nodes. A node without a name is called by its farm."""
+    """Yield the remarks of a draft for the review. A node without a name is called by its farm."""
     node_ids = {*offer.route.gateways, *(each.node_id for each in offer.nodes)}
 
-    def name_machine(found: re.Match[str]) -> str:
+    def name_node(found: re.Match[str]) -> str:
         if found["id"] not in node_ids:
             return found[0]
-        noun = found["noun"] or ("the machine " if found.start() else "The machine ")
+        noun = found["noun"] or ("the node " if found.start() else "The node ")
         return f"{noun}at {page.location(found['id']).farm}"
 
-    for remark in map(in_page_words, remarks):
-        yield _NODE_ID.sub(name_machine, remark).replace("the reservation", "the order")
+    for remark in remarks:
+        yield _NODE_ID.sub(name_node, remark).replace("the reservation", "the order")
 
 
 def _case_of(page: PageRequest, checked: ReservationWithStatus) -> Case:

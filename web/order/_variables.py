@@ -50,7 +50,7 @@ class Variables:
             field = self._make_field(variable.name)
             hint = f"Line {variable.line} asks for it{', and has a default' if variable.has_default else ''}."
             if variable.name in sealed:
-                hint += " It is sealed for the machine."
+                hint += " It is sealed for the node."
             may_be_empty = field.is_empty or variable.is_missing or (may_keep and variable.name in sealed)
             yield field._replace(hint=hint, is_masked=variable.is_password, may_be_empty=may_be_empty)
         if pasted.project is None:

@@ -28,12 +28,12 @@ _DID = {
     "sign_extend_paid": "confirmed the payment of the extension",
     "workload_retry": "retried a failed part",
     "payment_returned": "has a payment back",
-    "nodes_remove": "marked a machine as lost",
+    "nodes_remove": "marked a node as lost",
     "workloads_list": "came back after it was marked as lost",
     "clock_confirm": "confirmed the clock after an outage, so its data is kept longer",
-    "recovery_adopt": "brought it back from its machines, after the server was restored",
+    "recovery_adopt": "brought it back from its nodes, after the server was restored",
     "deletion_postponed": "passed, but its data is kept while the server recovers from a backup",
-    HOLD_RELEASED: "passed, so this unpaid order no longer holds room, names and ports",
+    HOLD_RELEASED: "passed, so this unpaid order no longer holds capacity, names and ports",
     SUSPENDED: "passed, so it stopped, and kept its data",
     ASSUMED: "had a day to remove a part, and never reports that",
 }
@@ -126,10 +126,10 @@ def revisions_in(case: Case, entries: Sequence[HistoryEntry]) -> Iterator[int]:
 def _about_revision(entry: HistoryEntry, revision: int, *, is_for_free: bool) -> str:
     """Return what somebody did about a revision. ``is_for_free``: she is a farmer who charges nothing for it."""
     if entry.call in ACCEPTED:
-        return f"accepted version {revision} by a rule: {ACCEPTED[entry.call]}"
+        return f"accepted revision {revision} by a rule: {ACCEPTED[entry.call]}"
     if entry.call == "sign_change_paid" and is_for_free:
-        return f"accepted version {revision}, which is free"
-    return f"{_REVISED[entry.call]} version {revision}"
+        return f"accepted revision {revision}, which is free"
+    return f"{_REVISED[entry.call]} revision {revision}"
 
 
 def _results(case: Case, entries: Sequence[HistoryEntry]) -> dict[str, list[Result]]:
@@ -202,7 +202,7 @@ def _who(page: PageRequest, call: str, who: str) -> str:
     if call in ("deadline", HOLD_RELEASED, SUSPENDED):
         return "A deadline"
     if call in (_REPORT, "workload_deleted", "workloads_list", ASSUMED):
-        return f"machine {page.node(who)}"
+        return f"node {page.node(who)}"
     return page.person(int(who)) if who.isdecimal() else f"the {who or 'operator'}"
 
 

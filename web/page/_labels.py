@@ -1,14 +1,9 @@
-"""Display names for reservations, workloads, images and nodes.
-
-Customers' pages say app, service, disk and machine for reservation, container, volume and node.
-"""
+"""Display names for reservations, workloads, images and nodes."""
 
 import re
 from collections import Counter
-from collections.abc import Iterable
 from unicodedata import bidirectional
 
-from ...drafts import is_password_name
 from ...rules import (
     Case,
     Site,
@@ -35,8 +30,7 @@ ACTS = {
 }
 """What a reservation waits for in each state before it ends, in order. In ``deploy``, it waits for nothing."""
 STATES = tuple(ACTS)
-_NOUNS = {"container": "service", "volume": "disk", "zdb": "0-db", "kubernetes": "Kubernetes machine"}
-_NODE = re.compile(r"\b((?:[Aa]|[Tt]he|[Nn]o|[Ii]ts|other) )(?:node|gateway)(?=(?:s|'s)?(?:[ ,]|\.?$))")
+_NOUNS = {"container": "service", "zdb": "0-db", "kubernetes": "Kubernetes machine"}
 
 
 def noun_of(kind: str) -> str:
@@ -44,25 +38,14 @@ def noun_of(kind: str) -> str:
     return _NOUNS.get(kind, kind)
 
 
-def in_page_words(message: str) -> str:
-    """Return a message of the API with "machine" for the nouns "node" and "gateway"."""
-    return _NODE.sub(r"\1machine", message)
-
-
 def name_disk(name: str) -> str:
     """Return a disk's name as its Compose file has it, without the suffix that tells it from a service's."""
     return name.removesuffix(".volume")
 
 
-def in_disk_words(sentence: str) -> str:
-    """Return a sentence about data with "disk" for "volume", and with the names of `name_disk`."""
-    sentence = re.sub(r"\b(volume \S+)\.volume\b", r"\1", sentence)
-    return re.sub(r"\b(the|that|no|a) volume\b", r"\1 disk", sentence)
-
-
-def label_sealed(names: Iterable[str]) -> str:
-    """Return the label for some sealed variables. A Compose file seals all, also those that are no passwords."""
-    return "Passwords" if all(map(is_password_name, names)) else "Sealed settings"
+def with_volume_names(sentence: str) -> str:
+    """Return a sentence about data with the names of `name_disk`."""
+    return re.sub(r"\b(volume \S+)\.volume\b", r"\1", sentence)
 
 
 def sentence_of(message: str) -> str:
@@ -76,7 +59,7 @@ def number_of_part(status: WorkloadStatus) -> int:
 
 
 def part_name(case: Case, status: WorkloadStatus) -> str:
-    """Return the name of a service or another part of an app, or else its kind and id, as ``disk 7-2``."""
+    """Return the name of a service or another part of an app, or else its kind and id, as ``volume 7-2``."""
     number = number_of_part(status)
     kind = next(WorkloadKind(each.kind) for each in case.placements if each.workload_id == number)
     return name_disk(status.name) or f"{noun_of(kind.name)} {status.workload_id}"
@@ -105,7 +88,7 @@ def present(case: Case) -> Case:
 
 
 def kinds_of(case: Case) -> str:
-    """Count the workloads, as ``1 disk, 2 services``. Networks are named only if there is nothing else."""
+    """Count the workloads, as ``1 volume, 2 services``. Networks are named only if there is nothing else."""
     refs = workloads_of(present(case).reservation.data_reservation, case.options)
     counted = Counter(ref.kind.name for ref in refs if not ref.is_backup)
     others = [count(number, noun_of(kind)) for kind, number in counted.items() if kind != "network"]
@@ -132,7 +115,7 @@ def as_typed(image: str) -> str:
 def variables_of(ref: WorkloadRef) -> list[str]:
     """Return the environment of a container, a line for each variable."""
     plain = [f"{name}={value}" for name, value in ref.container.environment.items()]
-    return plain + [f"{name}, which only its machine can read" for name in ref.container.secret_environment]
+    return plain + [f"{name}, which only its node can read" for name in ref.container.secret_environment]
 
 
 def option_lines(options: WorkloadOptions | None, entrypoint: str) -> list[tuple[str, str]]:
@@ -143,13 +126,13 @@ def option_lines(options: WorkloadOptions | None, entrypoint: str) -> list[tuple
 
 def _reword_option(label: str, text: str) -> str:
     if label in ("backups", "restore"):
-        return in_backup_words(text).replace("revision ", "version ")
-    return in_page_words(text) if label == "sealed" else text
+        return in_backup_words(text)
+    return text
 
 
 def in_backup_words(text: str) -> str:
-    """Return what the API says of a backup container with "disks" and "backup" for "volumes" and "snapshot"."""
-    return text.replace(" volumes", " disks").replace(" snapshot", " backup")
+    """Return what the API says of a backup container with "backup" for "snapshot"."""
+    return text.replace(" snapshot", " backup")
 
 
 def contents_of(ref: WorkloadRef, digest: str = "") -> list[tuple[str, str]]:
@@ -158,7 +141,7 @@ def contents_of(ref: WorkloadRef, digest: str = "") -> list[tuple[str, str]]:
         ("image", image_of(ref)),
         *([("digest", digest)] if digest else []),
         *option_lines(ref.options, ref.container.entrypoint),
-        *[("setting", each) for each in variables_of(ref)],
+        *[("variable", each) for each in variables_of(ref)],
     ]
 
 

@@ -123,7 +123,7 @@ def describe_total(payments: Sequence[Payment]) -> str:
 def _price_line(page: PageRequest, payment: Payment) -> str:
     farmer = page.person(payment.farmer_tid)
     if payment.state is PaymentState.free:
-        return f"free on the machines of {farmer}"
+        return f"free on the nodes of {farmer}"
     text = f"{amount_of(payment)} to {farmer}" if payment.amount else f"as agreed with {farmer}"
     credit = "on credit" if payment.state is PaymentState.credit else ""
     account = payment.account and f"account {payment.account}"
@@ -153,7 +153,7 @@ def money_after(page: PageRequest, case: Case, ended: Case) -> list[str]:
             lines.append(f"{farmer} does not pay back {of}.")
     has_offline_node = any(page.offline_for(placement.node_id) for placement in case.placements)
     if has_offline_node and any(amount_of(payment, "forfeited") for payment in payments_in(page, ended)):
-        lines.append("If its offline machine is marked as lost later, the time from then on is paid back all the same.")
+        lines.append("If its offline node is marked as lost later, the time from then on is paid back all the same.")
     lines += [
         f"{page.person(each.farmer_tid)} has not confirmed “{each.reference}”. If it was paid, it has to be returned."
         for each in payments_in(page, case)

@@ -46,7 +46,7 @@ def summary_of(page: PageRequest, case: Case, farmer: int = 0, *, is_whole: bool
     items = [each for each in items if case.owner_of(each.node_id) == farmer] or items
     yield "Ordered by", [page.person(case.reservation.customer_tid)]
     if case.revision > 1:
-        yield "Version", [str(case.revision)]
+        yield "Revision", [str(case.revision)]
     parts = sorted((each for each in items if each.kind != "network"), key=lambda each: each.kind) or items
     numbers = Counter(", ".join(filter(None, (each.title, each.what))) for each in parts)
     yield "What", [f"{what}, {number} times" if number > 1 else what for what, number in numbers.items()]
@@ -124,7 +124,7 @@ def _contents(case: Case, node_ids: Collection[str]) -> Iterator[tuple[str, Iter
         else:
             plain.append(ref)
     variables = [line for each in plain for line in variables_of(each)]
-    for name, lines in {"Images": [image_of(each) for each in plain], "Settings": variables}.items():
+    for name, lines in {"Images": [image_of(each) for each in plain], "Variables": variables}.items():
         if lines:
             yield name, dict.fromkeys(lines)
     data = case.reservation.data_reservation
@@ -172,10 +172,10 @@ def afterwards(page: PageRequest, case: Case, purpose: Purpose, tid: int = 0) ->
     if purpose in EXTENDING:
         yield f"Then it runs until {date(case.terms.requests[-1].until)}."
     elif purpose is Purpose.decline and is_running:
-        yield f"What runs on your machines ends {date(case.end_of(tid))}, as before."
+        yield f"What runs on your nodes ends {date(case.end_of(tid))}, as before."
     elif purpose not in (Purpose.delete, Purpose.decline):
         yield "Then it starts."
     elif is_running:
-        yield "Its machines remove all of it, with its data. This cannot be undone."
+        yield "Its nodes remove all of it, with its data. This cannot be undone."
     else:
         yield "It never runs. This cannot be undone."

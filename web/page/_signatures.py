@@ -65,13 +65,13 @@ def _of_revision(page: PageRequest, case: Case, ahead: Case) -> Iterator[PageDat
     customer = case.reservation.customer_tid
     when = {customer: proposal.epoch} | {each.tid: each.epoch for each in proposal.agreed}
     tids = dict.fromkeys((customer, *rules.signers_of(case, Purpose.change)))
-    yield {"title": f"Version {proposal.number}", "signers": [_signer(page, tid, when.get(tid)) for tid in tids]}
+    yield {"title": f"Revision {proposal.number}", "signers": [_signer(page, tid, when.get(tid)) for tid in tids]}
     if growth := ahead.growth:
         when = {each.tid: each.epoch for each in growth.paid}
         by_rule = {each.tid for each in growth.accepted}
         signers = [_signer(page, tid, when.get(tid), by_rule=tid in by_rule) for tid in growth.ends]
         title = "Acceptance" if growth.ends.keys() <= {*growth.free, *(by_rule - when.keys())} else "Payment"
-        yield {"title": f"{title} of the added room", "signers": signers}
+        yield {"title": f"{title} of the added capacity", "signers": signers}
 
 
 def _signer(page: PageRequest, tid: int, at: int | None, *, by_rule: bool = False) -> PageData:

@@ -58,7 +58,7 @@ def app_state(page: PageRequest, case: Case) -> State:
     if rules.is_stopped(case.reservation.data_reservation, [status for status, _ in parts], case.backup_id):
         return State(STOPPED)
     went_back = next((status for status, _ in parts if status.reverted), None)
-    return State(RUNNING, f"{part_name(case, went_back)} went back to its earlier version" if went_back else "")
+    return State(RUNNING, f"{part_name(case, went_back)} went back to its earlier revision" if went_back else "")
 
 
 def _is_failed_backup(case: Case, status: WorkloadStatus) -> bool:
@@ -79,17 +79,17 @@ def service_state(page: PageRequest, case: Case, status: WorkloadStatus) -> Stat
     if case.state in SIGNING:
         return State(WAITING)
     if case.is_ending(node_id, number) and not is_retried:
-        return State(ENDED, "its machine has not removed it yet" if status.status == "pending" else "")
+        return State(ENDED, "its node has not removed it yet" if status.status == "pending" else "")
     if status.status == "lost":
-        return State(OFFLINE, f"the machine {page.node(node_id)} was marked as lost")
+        return State(OFFLINE, f"the node {page.node(node_id)} was marked as lost")
     if case.is_suspended(node_id) and not page.offline_for(node_id):
         return State(EXPIRED)
     if status.status == "error" and not (case.terms.sites and not can_retry(page, case, number)):  # or only a name
-        return State(FAILED, message or "its machine gave no reason")
+        return State(FAILED, message or "its node gave no reason")
     if status.status == "deleted":
-        return State(FAILED, "its machine has removed it")
+        return State(FAILED, "its node has removed it")
     if seconds := page.offline_for(node_id):
-        return State(OFFLINE, f"the machine {page.node(node_id)} has not answered for {span(seconds)}")
+        return State(OFFLINE, f"the node {page.node(node_id)} has not answered for {span(seconds)}")
     if status.status == "pending":
         is_change = case.stamp_of(node_id, number).is_pending and not is_retried
         return State(CHANGING if is_change else STARTING, message)
@@ -98,7 +98,7 @@ def service_state(page: PageRequest, case: Case, status: WorkloadStatus) -> Stat
 
 def _describe_settled(status: WorkloadStatus) -> State:
     """Return the state of a workload whose status is ok."""
-    reason = "it went back to its earlier version" if status.reverted else ""
+    reason = "it went back to its earlier revision" if status.reverted else ""
     if status.done:
         return State(DONE, reason)
     return State(STOPPED if status.stopped else RUNNING, reason)
@@ -135,7 +135,7 @@ def can_extend(case: Case) -> bool:
 
 def _why_ended(page: PageRequest, case: Case) -> str:
     if case.state is NextAction.invalid and case.terms.lost and not case.terms.declined:
-        return f"the machine {page.node(next(iter(case.terms.lost)))} was marked as lost"
+        return f"the node {page.node(next(iter(case.terms.lost)))} was marked as lost"
     if case.state is NextAction.invalid:
         return f"it {rules.why_invalid(case, page.person) or 'was not signed or paid in time'}"
-    return "its machines are removing it" if case.state is NextAction.delete else "it was deleted, or its time was over"
+    return "its nodes are removing it" if case.state is NextAction.delete else "it was deleted, or its time was over"

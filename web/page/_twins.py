@@ -22,14 +22,14 @@ def describe_twin(case: Case, others: Iterable[Case]) -> str:
     if case.state not in LIVE:
         return ""
     if case.is_preloading:
-        return f"Order {number} is the target of a move that has not ended"
+        return f"Reservation {number} is the target of a move that has not ended"
     named = {other.reservation.id: other for other in others if other.terms.name == case.terms.name}
     live = [other_id for other_id, other in named.items() if other.state in LIVE and other_id != number]
     if not (case.terms.name and live):
         return ""
     latest = max(live)
     if latest < number:
-        return f"Order {number} replaces order {latest}"
+        return f"Reservation {number} replaces reservation {latest}"
     if named[latest].is_preloading or named[latest].state < NextAction.deploy:
-        return f"Order {number} is moving to order {latest}"
-    return f"Order {number} was replaced by order {latest}"
+        return f"Reservation {number} is moving to reservation {latest}"
+    return f"Reservation {number} was replaced by reservation {latest}"

@@ -24,12 +24,12 @@ TASK_LABELS = {
     "upload": ("container", "Run workloadmanager up, to upload its code", "View…"),
     "check_backups": ("volume", "Its backup is overdue", "View…"),
     "allow_pause": ("volume", "Allow its backups a longer pause", "Change…"),
-    "free_space": ("volume", "A disk is nearly full: make it larger, or delete files", "View…"),
+    "free_space": ("volume", "A volume is nearly full: make it larger, or delete files", "View…"),
     "end": ("clock", "Extend it, or copy your data", "Extend…"),
     "sign_extend": ("person", "Agree that {customer} uses it longer", "Agree…"),
     "sign_extend_paid": ("pay", "Confirm the payment of {customer} for more time", "Confirm…"),
     "sign_change": ("person", "Agree that {customer} changes it", "Agree…"),
-    "sign_change_paid": ("pay", "Confirm the payment of {customer} for more room", "Confirm…"),
+    "sign_change_paid": ("pay", "Confirm the payment of {customer} for more capacity", "Confirm…"),
     "refund": ("pay", "Return the payment of {customer}", "View…"),
     "payment_returned": ("pay", "Get your payment back", "View…"),
 }
@@ -37,10 +37,10 @@ TASK_LABELS = {
 FREE_TASK_LABELS = {
     "sign_farmer": ("person", "Accept the order of {customer}", "Accept…"),
     "sign_extend_paid": ("person", "Accept that {customer} uses it longer", "Accept…"),
-    "sign_change_paid": ("person", "Accept that {customer} uses more room", "Accept…"),
+    "sign_change_paid": ("person", "Accept that {customer} uses more capacity", "Accept…"),
 }
 """The same for a farmer's tasks if nothing has to be paid."""
-WENT_BACK = "Look at what went back to its earlier version"
+WENT_BACK = "Look at what went back to its earlier revision"
 """The text for the task ``look`` if a workload was reverted and none failed."""
 
 
@@ -90,12 +90,12 @@ def _machines(page: PageRequest, actor: AttentionActor, _tid: int) -> Iterator[T
         farm = page.location(node_id).farm
         if actor.does == "nodes_approve":
             note = f"It gets no orders at {farm} until it is approved."
-            yield Task("node", f"Is the machine {name} yours?", note, "Approve…", f"{path}/approve", path)
+            yield Task("node", f"Is the node {name} yours?", note, "Approve…", f"{path}/approve", path)
         elif actor.does == "compare_payments":
             note = "The server was restored from a backup. Confirm again what only your account shows."
             yield Task("pay", "Compare your payments", note, "View…", "/farm#earnings", "/farm#earnings")
         else:
-            head = f"The machine {name} does not answer"
+            head = f"The node {name} does not answer"
             seconds = page.offline_for(node_id)
             due = f"offline for {span(seconds)}" if seconds else ""
             yield Task("node", head, f"Apps run on it, at {farm}.", "View…", path, path, due, is_urgent=True)
@@ -147,7 +147,7 @@ def _full_disk(_page: PageRequest, case: Case) -> Task:
     disks = " and ".join(part_label(case, number) for number in rules.full_volumes(case))
     note = f"Make {disks} larger, or delete files."
     return Task(
-        "volume", f"A disk of {line_of(case)} is nearly full", note, "View…", f"/reservations/{case.reservation.id}"
+        "volume", f"A volume of {line_of(case)} is nearly full", note, "View…", f"/reservations/{case.reservation.id}"
     )
 
 

@@ -8,7 +8,7 @@ from ...words import date
 from ._labels import isolated, noun_of, part_label
 from ._site import PageRequest
 
-_NOUNS = {"node": "machine", "reservation": "order", "revision": "version", "interactive": "the option “interactive”"}
+_NOUNS = {"interactive": "the option “interactive”"}
 
 
 def warnings_in(page: PageRequest, case: Case, until: int = 0) -> list[str]:
@@ -32,7 +32,7 @@ class _OfPages(Wording):
         is_named = any(each.name for each in case.options if each.workload_id == workload_id)
         if number == self.own.reservation.id or not is_named:  # an id says whose it is
             return label
-        return f"{label} of {isolated(case.terms.name) or f'order {number}'}"
+        return f"{label} of {isolated(case.terms.name) or f'reservation {number}'}"
 
     def disk(self, gwid: Gwid) -> str:
         is_own = gwid.reservation_id == self.own.reservation.id

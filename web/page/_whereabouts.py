@@ -16,7 +16,7 @@ def list_places(page: PageRequest, case: Case, node_ids: Collection[str], *, wit
     lines = []
     for node_id in sorted(node_ids, key=lambda node_id: node_id in relays):
         place = " in ".join(filter(None, page.location(node_id)[:2]))
-        machine = f"machine {page.node(node_id)}" if with_ids or named.get(node_id) or not place else ""
+        machine = f"node {page.node(node_id)}" if with_ids or named.get(node_id) or not place else ""
         line = ", ".join(filter(None, (place, machine)))
         lines.append(f"reached through {line}" if node_id in relays else line)
     return list(dict.fromkeys(lines))
@@ -32,8 +32,8 @@ def warn_of_relays(page: PageRequest, case: Case) -> Iterator[str]:
     for farmer in sorted({case.owner_of(node_id) for node_id in relays} - hosts):
         name = page.person(farmer)
         yield (
-            f"Visitors and devices reach it through a machine of {name}. {name} can read and change that traffic, "
-            "also with a web address that has HTTPS, and reach the private network."
+            f"Visitors and devices reach it through a node of {name}. {name} can read and change that traffic, "
+            "also with a public name that has HTTPS, and reach the private network."
         )
 
 

@@ -106,7 +106,7 @@ def order_store(
     session: Session,
     name: Annotated[str, Argument(metavar="NAME", help="Its name, for up --backup.")],
     *,
-    disk: Annotated[str, Option("--size", metavar="SIZE", help="Its disk, which can grow; at first 50GiB.")] = "",
+    disk: Annotated[str, Option("--size", metavar="SIZE", help="Its volume, which can grow; at first 50GiB.")] = "",
     duration: Duration = "",
     farm: Farm = "",
     node: Annotated[str, Option(metavar="NODE", help="Its node; best one of another farmer than your apps.")] = "",
@@ -117,7 +117,7 @@ def order_store(
     key: OwnKey = "",
     timeout: Timeout = 0,
 ) -> None:
-    """Order a place for backups, or enlarge it. It is an ordinary app, with the price and the exit statuses of up."""
+    """Order a backup store, or enlarge it. It is an ordinary app, with the price and the exit statuses of up."""
     run = Run(session, Owner(session, key).find_customer(), yes, dry_run, timeout)
     with run.open_client() as client:
         plan = client.plan_backup_store(

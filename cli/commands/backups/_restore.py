@@ -18,7 +18,7 @@ from ._copies import NewBackup, NewDuration, NewFarm, NewGateway, NewNode, carry
 AT = 'A snapshot, or the last one up to a time in UTC, as "2026-12-24 18:00" or "3h ago"; by default the latest.'
 FROM = "Take the snapshot from another app, or from the URL of a repository; a URL needs restic on this computer."
 NAME = "Restore into a new app with this name. It has no public names, and is stopped."
-DATA_ONLY = "In place: keep the present images and settings."
+DATA_ONLY = "In place: keep the present images and variables."
 DELETE_DATA = "In place: delete what a service has written beside its code, as web:/app; can be repeated."
 DISCARD_PRESENT = "In place: take no snapshot of the present data first, for example because the repository is full."
 

@@ -83,7 +83,7 @@ def join_farm(
     if found.paused or not found.approved:
         session.note(f"Warning: it gets no reservations until you {'resume' if found.approved else 'approve'} it.")
     session.note(f"The service {NAME} starts with the machine. Its log: sudo {LOG} --follow")
-    session.note("Next: open Farm in the dashboard, where you see the machine, and confirm payments.")
+    session.note("Next: open Farm in the dashboard, where you see the node, and confirm payments.")
 
 
 def _examine(session: Session, remote: client.Client, server: str, options: Options) -> None:

@@ -33,7 +33,7 @@ PUBLIC = "Give containers that ask for it a public address of this IPv6 CIDR ran
 ROOT = "The root file system of each container; by default 2GiB."
 IMAGES = "The disk for images, which is not offered; by default a fifth, up to 20 GiB."
 REGISTRY = "Let customers pull from this registry on this machine or in its LAN. It can be repeated."
-TRIAL = "How long a changed container has to run before its earlier version is removed."
+TRIAL = "How long a changed container has to run before its earlier revision is removed."
 ZDB = "Offer 0-db, with this image."
 SSH = "The TCP port at which customers get logs, a shell and their data; 0 turns that off."
 SshPort = Annotated[int, Option(metavar="PORT", min=0, max=65_535, help=SSH)]

@@ -68,14 +68,14 @@ def test_a_running_app_says_what_runs_where_for_how_long_and_for_how_much(new_wo
     for fragment in (
         "Apps / app app Running At north farm, until 14 Feb : 20 more days.",
         "db 1 core, 1 GiB registry.example/db:1 Running since 15 Jan",
-        "Disks data /data in db 10 GiB hard disk",
+        "Volumes data /data in db 10 GiB hard disk",
         "Price 1.00 EUR for 30 days Order paid 15 Jan “order 1”, 30 days until 14 Feb 1.00 EUR",
-        "Version 1 runs The order",
-        "Deleting erases the disks. The remaining days are not paid back.",
+        "Revision 1 runs The order",
+        "Deleting erases the volumes. The remaining days are not paid back.",
     ):
         assert fragment in page
     assert "mailto:frank@north.example" in page.links
-    protocol = ("deploy", "not needed", "0 of 1", "10.1.1.0/24", "eservation", "container", "node", "evision")
+    protocol = ("deploy", "not needed", "0 of 1", "10.1.1.0/24", "eservation", "container", "node", "ersion")
     assert [each for each in protocol if each in unfolded(page).partition("Apps / ")[2]] == []
     assert "1, revision 1, state deploy" in page
     assert "Price 1.00 EUR for 30 days" in read(path=f"{PAGE}/extend")
@@ -142,14 +142,16 @@ def test_a_private_app_leads_to_its_port(new_world, read):
 def test_a_failed_change_leaves_the_app_running_and_says_why_and_what_to_do(app, read):
     for number in (2, 3):
         app.change(app.edited(4, flist=f"docker://registry.example/web:{number}"))
-        assert ("app Changing" in read(), f"Version {number} is starting" in read()) == (True, True)
+        assert ("app Changing" in read(), f"Revision {number} is starting" in read()) == (True, True)
         app.work(message=CRASH, reverted=True)
     page = read()
     assert "app Running" in page
-    assert "The old one runs on. Version 3 of web, 08:00 : it ended with code 1 Its last lines: starting error:" in page
+    assert (
+        "The old one runs on. Revision 3 of web, 08:00 : it ended with code 1 Its last lines: starting error:" in page
+    )
     assert "<strong>error: &lt;MAIL_FROM&gt; is not set</strong>" in page.response.text
     assert "web registry.example/web:1 Went back from registry.example/web:3 Running" in page
-    assert ("Version 3 failed" in page, "Version 1 runs" in page, "Try again" in page) == (True, True, False)
+    assert ("Revision 3 failed" in page, "Revision 1 runs" in page, "Try again" in page) == (True, True, False)
     assert {f"{PAGE}/change", f"{PAGE}/rollback?to=1"} <= set(page.links)
     assert "MAIL_FROM" not in read("mallory").response.text
 
@@ -191,7 +193,7 @@ def test_the_page_asks_for_the_log_only_if_a_device_can_connect(app, read):
     assert "<iframe" not in read().response.text
     add_device(app)
     page = read()
-    assert ("<iframe" in page.response.text, "Version 2 runs Change the devices" in page) == (True, True)
+    assert ("<iframe" in page.response.text, "Revision 2 runs Change the devices" in page) == (True, True)
     assert [each for each in page.links if "/device?key=J6Fr" in each]
 
 

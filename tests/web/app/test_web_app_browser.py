@@ -40,7 +40,7 @@ def test_the_page_follows_a_change_that_fails_and_keeps_open_what_was_opened(app
     app.change(app.edited(4, flist=LONG))
     expect(page.locator("h1")).to_have_text("app Changing")
     app.work(message=CRASH, reverted=True)
-    expect(page.get_by_role("link", name="Roll back to version 2…")).to_be_visible()
+    expect(page.get_by_role("link", name="Roll back to revision 2…")).to_be_visible()
     expect(page.locator("#history")).to_be_visible()
     assert findings(page) == []
     page.route("http://10.1.1.1/**", lambda route: route.fulfill(body="ready to sing", content_type="text/plain"))

@@ -78,7 +78,7 @@ def test_ended_apps_have_a_page_of_their_own_and_many_apps_several(new_world, re
     assert "Choir it was deleted, or its time was over Ended" in read("/apps?ended=1")
     first, *_ = (new_world.register(new_world.order(**DAYS)) for _ in range(51))
     assert f"/apps?cursor={first.id}" in read("/apps").links
-    assert repr(read(f"/apps?cursor={first.id}")).count("No web address") == 1
+    assert repr(read(f"/apps?cursor={first.id}")).count("No public name") == 1
 
 
 def test_a_customer_is_not_offered_the_buttons_of_her_farmer(new_world, read):

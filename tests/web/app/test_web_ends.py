@@ -18,7 +18,7 @@ def ask_for_a_year(app):
 def test_a_store_that_ends_first_is_named_before_and_after_the_extension(new_world, submit):
     app = BackedUpApp(new_world)
     add_store(new_world, days=30)
-    warning = "Its store vault (order 2) ends first"
+    warning = "Its store vault (reservation 2) ends first"
     assert warning not in submit(APP)
     assert warning in submit(ask_for_a_year(app))
     new_world.answer("extend", app.reservation, new_world.alice, until=app.status().ends + 365 * DAY)
@@ -29,7 +29,7 @@ def test_the_pages_that_extend_a_replaced_app_name_its_successor(new_world, subm
     app = BackedUpApp(new_world)
     replace(app)
     for path in (f"{APP}/extend", ask_for_a_year(app)):
-        assert "Order 2 has replaced it: extend that one" in submit(path)
+        assert "Reservation 2 has replaced it: extend that one" in submit(path)
 
 
 def test_a_refund_that_has_grown_since_the_page_was_read_is_not_confirmed(new_world, submit):

@@ -141,7 +141,7 @@ def test_paid_days_begin_when_it_is_deployed_and_all_pages_have_that_end(new_wor
     made, end = ordered(new_world), "2027-02-24 08:00 UTC"
     new_world.clock.now += 10 * DAY
     page = read("/reservations/1")
-    assert ("Paid days begin when it starts." in page, "no longer holds room" in page) == (True, True)
+    assert ("Paid days begin when it starts." in page, "no longer holds capacity" in page) == (True, True)
     confirm = read("/reservations/1/sign", FRANK)
     assert (
         f"How long 30 days, until {end} Price 30.00 EUR to frank.3bot, account BE68 5390 Reference order 1" in confirm

@@ -37,7 +37,7 @@ def test_everybody_who_signs_reads_what_will_run(new_world, get_new_page, data, 
     made = new_world.bring(state, data)
     path = get_new_page(f"/reservations/{made.id}/sign", status=303).response.headers["location"]
     text = str(get_new_page(path)).partition("The exact text")[0]
-    assert [each for each in (*SHOWN, "Service db", "disk data") if each not in text] == []
+    assert [each for each in (*SHOWN, "Service db", "volume data") if each not in text] == []
 
 
 def test_an_entrypoint_is_shown_without_options_too(new_world, get_new_page):
@@ -91,7 +91,7 @@ def test_a_database_gets_no_link_and_a_job_is_done(new_world, get_new_page, data
 def test_data_in_a_root_is_named_and_deleted_only_with_consent(new_world, get_new_page, data):
     made = new_world.bring("deploy", data)
     new_world.report(f"{made.id}-{DB}", new_world.north, "error", data_json='{"image_volumes": ["/var/lib/mysql"]}')
-    assert "has no disk at /var/lib/mysql" in get_new_page(f"/reservations/{made.id}")
+    assert "has no volume at /var/lib/mysql" in get_new_page(f"/reservations/{made.id}")
     page = get_new_page(f"/reservations/{made.id}/retry?workload={DB}")
     assert ("All data on it is lost" in page, "--delete-data" in page) == (True, True)
 
@@ -102,7 +102,7 @@ def test_a_second_writer_is_named_before_anybody_signs(new_world, get_new_page, 
     reservation, warning = {"customer_tid": new_world.alice.tid, "data_reservation": second}, "both write to"
     dry = new_server("POST", "/api/v2/reservations?dry_run=true&status=true", json=reservation).json()
     assert (dry["customer_tid"], warning in dry["status"]["warnings"][0]) == (new_world.alice.tid, True)
-    assert f"{warning} disk" in get_new_page(
+    assert f"{warning} volume" in get_new_page(
         f"/reservations/{new_world.register(second).id}/sign?purpose=customer&as={new_world.alice.tid}"
     )
 

@@ -100,7 +100,7 @@ def test_a_customer_withdraws_a_request(new_world, get_new_page, running, path):
     new_world.answer("extend", running, new_world.alice, until=NOW + 30 * DAY)
     (withdraw,) = {link for link in get_new_page(path).links if "until=" in link}
     page = get_new_page(withdraw)
-    assert f"Withdraw your request? order 1 , order {running.id}" in page
+    assert f"Withdraw your request? order 1 , reservation {running.id}" in page
     assert f"Afterwards Then it runs until {END}. Sign" in page
 
 
@@ -109,7 +109,7 @@ def test_a_farmer_declines_before_or_after_the_start(new_world, get_new_page, ru
     pay = f"{path}/sign?purpose=extend-paid&as={new_world.frank.tid}"
     decline = pay.replace("extend-paid", "decline")
     assert decline in get_new_page(pay).links
-    assert f"What runs on your machines ends {END}, as before." in get_new_page(decline)
+    assert f"What runs on your nodes ends {END}, as before." in get_new_page(decline)
     new_world.answer("decline", running, new_world.frank, reason="sold")
     assert "frank.3bot declined the extension: sold" in get_new_page(path)
     waiting = new_world.bring("pay")
@@ -183,9 +183,9 @@ def test_a_node_that_was_given_up_is_named(new_world, get_new_page, running, pat
     new_world.call("nodes_remove", caller=user(new_world.grace), node_id=new_world.south.node_id, lost=True)
     name = f"{new_world.south.node_id[:6]}…{new_world.south.node_id[-4:]}"
     page = get_new_page(path)
-    assert f"The machine {name} was marked as lost" in page
-    assert "grace.3bot marked a machine as lost" in page
-    assert "grace.3bot has to return a payment to alice.3bot It was for “order 1”: a machine was" in page
+    assert f"The node {name} was marked as lost" in page
+    assert "grace.3bot marked a node as lost" in page
+    assert "grace.3bot has to return a payment to alice.3bot It was for “order 1”: a node was" in page
     assert f"nothing: node {name} was marked as lost" in get_new_page("/reservations")
     back = get_new_page(f"{path}/returned?from={new_world.grace.tid}", secret=SECRET)
     assert f"These parts are deleted, with their data: {running.id}-2." in back

@@ -32,27 +32,27 @@ def test_a_rollback_names_its_version_and_the_next_change_does_not(new_world, ap
     present = drafts.read_present(manager, app.id, alice)
     _, change = drafts.rollback(manager, present, alice, new_world.clock.now, to=target)
     change.sign(manager, alice)
-    assert f"Version 4 is starting Rollback to version {target}" in read()
+    assert f"Revision 4 is starting Rollback to revision {target}" in read()
     app.work(image_digest=digest)
-    assert f"Version 4 runs Rollback to version {target}" in read()
+    assert f"Revision 4 runs Rollback to revision {target}" in read()
     app.change(app.edited(2, size=30))
     assert read().count("Rollback to") == 1
 
 
 def test_an_earlier_image_with_other_settings_is_no_rollback(app, read):
     app.change(app.edited(4, flist="docker://registry.example/web:2", environment={"MODE": "new"}))
-    assert "Version 4 is starting Change" in read()
+    assert "Revision 4 is starting Change" in read()
 
 
 def test_an_earlier_tag_that_has_moved_is_no_rollback(app, read):
     app.change(app.edited(4, flist="docker://registry.example/web:2"))
     app.work(image_digest=f"sha256:{'3' * 64}")
-    assert "Version 4 runs Change" in read()
+    assert "Revision 4 runs Change" in read()
 
 
 def test_going_back_from_a_failed_version_is_a_rollback_and_trying_it_again_is_not(app, read):
     for image, is_reverted in (("web:4", True), (f"web@{NEW}", False), ("web:4", True)):
         app.change(app.edited(4, flist=f"docker://registry.example/{image}"))
         app.work(image_digest=NEW, reverted=is_reverted)
-    assert "Version 5 runs Rollback to version 3" in read()
+    assert "Revision 5 runs Rollback to revision 3" in read()
     assert read().count("Rollback to") == 1

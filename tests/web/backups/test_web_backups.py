@@ -43,7 +43,7 @@ def test_an_app_without_backups_says_so_and_leads_to_them(submit):
 
 @pytest.mark.usefixtures("app")
 def test_parties_see_time_size_and_pause_and_others_only_the_age(submit):
-    assert "2027-01-15 07:48 UTC 12 min ago · 5 GiB · version 2 · paused for 1.5 s" in submit(BACKUPS)
+    assert "2027-01-15 07:48 UTC 12 min ago · 5 GiB · revision 2 · paused for 1.5 s" in submit(BACKUPS)
     for who, is_party in (("alice", True), ("mallory", False)):
         page = submit(APP, who=who)
         assert "Last backup: 12 minutes ago" in page
@@ -69,7 +69,7 @@ def test_an_app_runs_though_its_backup_container_has_failed(app, submit):
 
 def test_backups_to_a_bucket_seal_their_login_and_no_page_has_it(new_world, choir, submit):
     page = submit(SETUP, BUCKET, every="900")
-    assert "sends a copy of all disks to s3:https://s3.example/mine/choir-0a0b0c0d every 15 min" in shown(page)
+    assert "sends a copy of all volumes to s3:https://s3.example/mine/choir-0a0b0c0d every 15 min" in shown(page)
     assert not has_secrets(page)
     sign_review(choir, page)
     choir.answer("change-paid", new_world.frank)
@@ -129,7 +129,7 @@ def test_a_restore_brings_back_the_services_unless_she_asks_only_for_the_data(ap
     app.change(app.edited(4, flist="docker://registry.example/web:2"))
     app.work()
     page = submit(BACKUPS, snapshot=snapshot, data_only=data_only)
-    assert "It replaces the data Its disks go back to the backup of 2027-01-15 07:48 UTC" in page
+    assert "It replaces the data Its volumes go back to the backup of 2027-01-15 07:48 UTC" in page
     assert touched(sign_review(app, page)) == fields
 
 
@@ -172,10 +172,10 @@ def test_the_backup_container_is_no_service_in_forms(app, submit):
 
 def test_two_apps_with_one_name_say_which_is_which(new_world, app, submit):
     twin = new_world.bring("pay", new_world.order(name="app", replaces=app.id))
-    assert "Order 1 is moving to order 2" in submit("/apps")
+    assert "Reservation 1 is moving to reservation 2" in submit("/apps")
     new_world.sign(twin, "farmer", new_world.frank)
-    assert "Order 2 replaces order 1" in submit("/apps")
-    assert "Order 1 was replaced by order 2" in submit(APP)
+    assert "Reservation 2 replaces reservation 1" in submit("/apps")
+    assert "Reservation 1 was replaced by reservation 2" in submit(APP)
 
 
 def test_the_target_of_a_move_says_so_and_offers_no_start(app, submit):
@@ -183,7 +183,7 @@ def test_the_target_of_a_move_says_so_and_offers_no_start(app, submit):
     app.work(stopped=True)
     assert "workloadmanager start" in submit(APP)
     app.change(app.with_options(stopped=True, restore={"snapshot": "ab" * 32, "number": 4, "preload": True}))
-    assert "Order 1 is the target of a move" in submit("/apps")
+    assert "Reservation 1 is the target of a move" in submit("/apps")
     assert "workloadmanager start" not in submit(APP)
 
 
@@ -242,4 +242,4 @@ def test_a_replaced_app_does_not_start_beside_its_successor_and_its_reviews_name
     service = container(new_world, 1)
     new_world.bring("deploy", new_world.order(name="app", replaces=app.id, volumes=[], containers=[service]))
     assert "2 replaces 1; stop that first" in submit(f"{APP}/services?do=start", status=409)
-    assert "Order 1 was replaced by order 2" in submit(SETUP, {"place": "same"}, every="900")
+    assert "Reservation 1 was replaced by reservation 2" in submit(SETUP, {"place": "same"}, every="900")

@@ -88,11 +88,11 @@ def test_the_form_has_what_runs_and_the_review_only_what_differs_with_its_price(
     before = new_world.content()
     page = submit(CHANGE, form | typed | {f"secrets-{web}": "TOKEN=\r\nMODE\r\nMAIL=pass wörd\r\n"})
     for fragment in (
-        "Change choir? From version 1 to version 2.",
+        "Change choir? From revision 1 to revision 2.",
         "web restarts Image registry.example/songbook:2.4 → registry.example/songbook: 2.5",
-        "Sealed setting MAIL added",
-        "disk uploads cannot shrink again Size 5 GiB → 10 GiB",
-        "The rest stays: db, the web address, the devices and the end",
+        "Sealed variable MAIL added",
+        "volume uploads cannot shrink again Size 5 GiB → 10 GiB",
+        "The rest stays: db, the public name, the devices and the end",
         "You pay frank.3bot once 2.00 EUR",
         "You now frank.3bot when the payment arrives",
     ):
@@ -164,7 +164,7 @@ def test_a_new_password_survives_the_way_back_to_the_form_without_being_shown(ne
     assert ("Typed anew: TOKEN" in back, "hunter2" in back.response.text) == (True, False)
     sign_review(app, submit(CHANGE, inputs(back), secrets_4="TOKEN="))
     assert unseal(new_world.north.key, app.draft()["containers"][1]["secret_environment"]["TOKEN"]) == "hunter2"
-    assert "Password TOKEN removed" in submit(CHANGE, secrets_4="")
+    assert "Sealed variable TOKEN removed" in submit(CHANGE, secrets_4="")
 
 
 def test_a_sealed_command_stays_and_a_sealed_login_goes_to_no_other_registry(app, submit):
@@ -209,7 +209,7 @@ def test_a_form_of_an_earlier_version_undoes_nothing(app, submit):
 def test_the_review_says_which_version_it_replaces(app, submit):
     app.change(app.edited(2, size=30))
     page = submit(CHANGE, size_2="10")
-    assert ("It replaces version 2" in page, "Nothing differs from what runs" in page) == (True, True)
+    assert ("It replaces revision 2" in page, "Nothing differs from what runs" in page) == (True, True)
     sign_review(app, page)
     assert app.status().waiting == 0
 
@@ -233,7 +233,7 @@ def test_the_review_names_the_data_that_a_new_image_would_not_find(new_world, su
 
 
 def test_rolling_back_offers_the_last_version_that_ran_and_keeps_volumes(new_world, app, submit):
-    assert "no earlier version" in submit(ROLLBACK)
+    assert "no earlier revision" in submit(ROLLBACK)
     for tag, state in (("2", "ok"), ("3", "error"), ("4", "ok")):
         app.change(app.edited(4, flist=f"docker://registry.example/web:{tag}"))
         app.work(state)
@@ -241,10 +241,10 @@ def test_rolling_back_offers_the_last_version_that_ran_and_keeps_volumes(new_wor
     app.answer("change-paid", new_world.frank)
     page = submit(f"{ROLLBACK}?to=2")
     assert [mark["value"] for _, mark in page.elements if "checked" in mark] == ["2"]
-    assert ("Version 3 failed" in page, "Data is not rolled back" in page) == (True, True)
+    assert ("Revision 3 failed" in page, "Data is not rolled back" in page) == (True, True)
     assert ("run or wait already" in submit(ROLLBACK, to="4"), "Choose one" in submit(ROLLBACK, to="9")) == (True, True)
     page = submit(ROLLBACK, to="2")
-    assert ("with the services of version 2" in page, "Data is not rolled back" in page) == (True, True)
+    assert ("with the services of revision 2" in page, "Data is not rolled back" in page) == (True, True)
     assert touched(sign_review(app, page)) == ["flist"]
     assert (app.draft()["containers"][1]["flist"][-5:], app.draft()["volumes"][0]["size"]) == ("web:2", 30)
 
@@ -306,7 +306,7 @@ def test_co_signers_sign_devices_and_no_later_version_loses_one(new_world, submi
     written = f"{order}networks: {json.dumps([choir.text()['networks'][0] | {'farmer_tid': new_world.frank.tid}])}"
     assert "bob.3bot as co-signer" in submit(DEVICE, {"name": "Phone", "public_key": PHONE})
     add(choir, submit, "Phone", PHONE)
-    assert "Its file works once everybody has signed version 2" in submit(path_of(PHONE))
+    assert "Its file works once everybody has signed revision 2" in submit(path_of(PHONE))
     assert choir.up(order) == []
     add(choir, submit, "Laptop", LAPTOP)
     asked = shown(submit("/reservations/1/sign", who="bob"))

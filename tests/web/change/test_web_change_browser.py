@@ -16,7 +16,7 @@ def test_an_uploaded_file_gets_its_fields_and_leads_to_a_review(open_page, tmp_p
     with World(settings={"http": "127.0.0.1:0"}) as own:
         Choir(own)
         page = open_page(own.manager.addresses[0], "/reservations/1/change")
-        page.get_by_text("Where its disks are").first.click()
+        page.get_by_text("Where its volumes are").first.click()
         assert findings(page) == []
         page.get_by_role("link", name="Compose file").click()
         page.wait_for_url("**/compose")

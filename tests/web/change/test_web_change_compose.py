@@ -95,7 +95,7 @@ def test_a_disk_that_the_file_lacks_stays_and_the_review_says_so(submit):
     file = COMPOSE.replace('    volumes: ["uploads:/uploads"]\n', "").partition("volumes:")[0]
     review = submit(PASTE, file=file)
     assert "It takes data out of sight The data of web in /uploads" in review
-    assert "Disk uploads is not used any more. It stays with its data" in review
+    assert "Volume uploads is not used any more. It stays with its data" in review
     assert [flag for flag in ("--delete-data", "--backup") if flag in shown(review)] == []
 
 

@@ -68,16 +68,16 @@ def misplaced(new_world, app):
 
 
 def test_a_disk_moves_to_the_data_and_the_review_names_both_folders(misplaced, submit):
-    assert f"It keeps data in {ROWS} , which is on no disk" in submit(CHANGE)
+    assert f"It keeps data in {ROWS} , which is on no volume" in submit(CHANGE)
     review = submit(CHANGE, folder_3_1=ROWS)
-    assert f"The data of db in {ROWS} moves to the disk data." in review
-    assert "The data of db in /data stays on the disk data, but goes out of sight" in review
+    assert f"The data of db in {ROWS} moves to the volume data." in review
+    assert "The data of db in /data stays on the volume data, but goes out of sight" in review
     assert touched(sign_review(misplaced, review)) == ["volumes"]
 
 
 def test_a_new_disk_takes_the_data_and_hides_none(new_world, misplaced, submit):
     review = submit(CHANGE, inputs(submit(CHANGE)) | {"new-size-3": "2"})
-    assert f"The data of db in {ROWS} moves to the disk data-2." in review
+    assert f"The data of db in {ROWS} moves to the volume data-2." in review
     assert "out of sight" not in shown(review)
     sign_review(misplaced, review)
     misplaced.answer("change-paid", new_world.frank)
@@ -106,9 +106,9 @@ def test_a_read_only_disk_stays_so_at_its_new_folder(app, submit):
 
 
 def test_the_plain_variables_of_a_compose_file_are_not_called_passwords(choir, submit):
-    assert "Sealed settings TOKEN= MODE=" in submit(CHANGE)
+    assert "Sealed variables TOKEN= MODE=" in submit(CHANGE)
     review = submit(CHANGE, {f"secrets-{choir.number('web')}": "TOKEN=new\nMODE=fancy"})
-    assert "Password TOKEN changed Sealed setting MODE changed" in review
+    assert "Sealed variable TOKEN changed Sealed variable MODE changed" in review
 
 
 @pytest.mark.usefixtures("misplaced")

@@ -65,8 +65,8 @@ def test_a_co_signer_reads_what_differs_and_signs_that_text_with_its_number(new_
         f"Image registry.example/web:1 → {IMAGE}",
         "Entrypoint env added",
         "Command rm -r /db",
-        "Mounts disk 1-2 (data) at /db",
-        r"Setting MODE=plain → MODE=a\u202eb",
+        "Mounts volume 1-2 (data) at /db",
+        r"Variable MODE=plain → MODE=a\u202eb",
         "alice.3bot has signed You now carol.3bot as co-signer",
     ):
         assert fragment in shown(page)
@@ -84,11 +84,11 @@ def test_secrets_are_only_named_and_no_change_goes_unmentioned(shared, read):
         return shown(read(f"{PAGE}/sign", "bob"))
 
     first = revise("ab", "/w==")
-    assert ("Password TOKEN added" in first, "abab" in first) == (True, False)
+    assert ("Sealed variable TOKEN added" in first, "abab" in first) == (True, False)
     for person in (shared.world.bob, shared.world.carol):
         shared.answer("change", person)
     second = revise("cd", "/g==")
-    assert ("Password TOKEN changed" in second, "cdcd" in second) == (True, False)
+    assert ("Sealed variable TOKEN changed" in second, "cdcd" in second) == (True, False)
     assert "File /etc/key (1 byte, mode 644) File It differs in a part that only the exact text has." in second
     assert "its tag is looked up again" in first
 
@@ -100,10 +100,10 @@ def test_a_co_signer_reads_who_gets_into_the_network_and_what_is_taken_away(shar
     shared.change(draft)
     page = read(f"{PAGE}/sign", "bob")
     assert f"Device First device added Its key {key}, for 10.1.9.0/24" in page
-    assert ("Setting MODE=plain removed" in page, "Description Text order 1 → Wiki" in page) == (True, True)
+    assert ("Variable MODE=plain removed" in page, "Description Text order 1 → Wiki" in page) == (True, True)
     for person in (shared.world.bob, shared.world.carol):
         shared.answer("change", person)
-    assert "Version 2 is starting Change the devices" in read(PAGE)
+    assert "Revision 2 is starting Change the devices" in read(PAGE)
 
 
 def test_a_co_signer_reads_a_peer_that_is_no_device(shared, read):
@@ -119,15 +119,15 @@ def test_data_that_a_revision_deletes_comes_first(new_world, shared, read):
     draft["containers"].append(container(new_world, 5, "cache:1", entrypoint="serve --all"))
     shared.change(draft)
     page = shown(read(f"{PAGE}/sign", "bob"))
-    assert page.index("It deletes data disk 1-2 (data), 10 GiB") < page.index("db is removed")
+    assert page.index("It deletes data volume 1-2 (data), 10 GiB") < page.index("db is removed")
     assert "service 1-5 is added Image registry.example/cache:1" in page
     assert ("Entrypoint serve --all" in page, "Agree, and delete the data" in page) == (True, True)
-    assert "It deletes data: disk 1-2 (data)" in read(PAGE, "bob")
+    assert "It deletes data: volume 1-2 (data)" in read(PAGE, "bob")
 
 
 def test_only_parties_see_what_revisions_do(new_world, shared, read):
     shared.change(shared.edited(4, flist=f"docker://{IMAGE}"))
-    assert "Version 2 waits for bob.3bot and carol.3bot to sign Change service web" in read(PAGE, "frank")
+    assert "Revision 2 waits for bob.3bot and carol.3bot to sign Change service web" in read(PAGE, "frank")
     paths = (
         PAGE,
         f"{PAGE}/sign?purpose=change&as={new_world.bob.tid}",
@@ -137,7 +137,7 @@ def test_only_parties_see_what_revisions_do(new_world, shared, read):
     )
     assert [path for path in paths if "web:2" in read(path, "mallory").response.text] == []
     assert "Only participants can sign here" in read(paths[1], "mallory")
-    assert "Versions" not in read(PAGE, "mallory")
+    assert "Revisions" not in read(PAGE, "mallory")
 
 
 def test_everybody_finds_the_tasks_of_a_revision(new_world, shared, read):
@@ -153,13 +153,13 @@ def test_everybody_finds_the_tasks_of_a_revision(new_world, shared, read):
     assert "Pay 2.00 EUR to frank.3bot" in read("/")
     page = read(PAGE)
     assert "Pay 2.00 EUR to frank.3bot Account first bank . Write “order 1 revision 2”" in page
-    assert "bob.3bot agreed to version 2" in page
+    assert "bob.3bot agreed to revision 2" in page
 
 
 def test_a_farmer_reads_the_added_capacity_alone_and_can_decline_it(new_world, app, read):
     app.change(app.edited(2, size=30))
     page = read(link(read("/", "frank"), "/sign?"), "frank")
-    assert "Room 20 GiB of hard disk added" in page
+    assert "Capacity 20 GiB of hard disk added" in page
     assert ("alice.3bot pays you once 2.00 EUR" in page, "until 2027-02-14 08:00 UTC" in page) == (True, True)
     assert "Reference “order 1 revision 2”, account first bank." in page
     assert signed(page).startswith(f"tfgrid.workloads/2 change-paid 1 {new_world.frank.tid} 2\n".encode())
@@ -168,21 +168,21 @@ def test_a_farmer_reads_the_added_capacity_alone_and_can_decline_it(new_world, a
     arguments = {"reservation_id": 1, "tid": new_world.frank.tid, "revision": 2, "reason": "no disks left"}
     new_world.call("sign_decline", signature=new_world.frank.key.sign_bytes(signed(decline)).hex(), **arguments)
     page = read(PAGE)
-    assert ("frank.3bot declined version 2" in page, "declined the extension" in page) == (True, False)
-    assert "declined Change disk data: size 10 GiB → 30 GiB The farmer's reason: no disks left" in page
+    assert ("frank.3bot declined revision 2" in page, "declined the extension" in page) == (True, False)
+    assert "declined Change volume data: size 10 GiB → 30 GiB The farmer's reason: no disks left" in page
 
 
 def test_the_link_to_a_replaced_revision_says_so(new_world, shared, read):
     for size in (30, 40):
         shared.change(shared.edited(2, size=size))
     page = read(f"{PAGE}/sign?purpose=change&as={new_world.bob.tid}&revision=2", "bob")
-    assert "Version 2 no longer waits. This page is about version 3." in page
+    assert "Revision 2 no longer waits. This page is about revision 3." in page
     late = read(f"{PAGE}/sign?purpose=change-paid&as={new_world.frank.tid}&revision=2", "frank")
     assert "pays you once 2.00 EUR" in late
     assert "too late to count. Return the money to alice.3bot." in late
     shared.answer("change-paid", new_world.frank, number=2)
     assert "has to return 2.00 EUR to alice.3bot It was for “order 1 revision 2”" in read(PAGE)
-    assert "frank.3bot confirmed the payment of version 2" in read(PAGE)
+    assert "frank.3bot confirmed the payment of revision 2" in read(PAGE)
 
 
 def test_the_reservation_and_its_added_capacity_are_confirmed_apart_if_both_are_on_credit(new_world, read):
@@ -191,7 +191,7 @@ def test_the_reservation_and_its_added_capacity_are_confirmed_apart_if_both_are_
     app = App(new_world)
     app.change(app.edited(2, size=30))
     page = read(PAGE, "frank")
-    assert "frank.3bot accepted version 2 by a rule" in page
+    assert "frank.3bot accepted revision 2 by a rule" in page
     order, capacity = (shown(read(each, "frank")) for each in page.links if "/sign?" in each)
     assert ("Price 1.00 EUR" in order, "2.00 EUR" in order) == (True, False)
     assert ("once 2.00 EUR" in capacity, "1.00 EUR" in capacity, "no longer counts as credit" in capacity) == (
@@ -204,20 +204,20 @@ def test_the_reservation_and_its_added_capacity_are_confirmed_apart_if_both_are_
 def test_free_capacity_does_not_make_a_paid_reservation_look_free(new_world, app, read):
     new_world.call("nodes_set_free_to_use", node_id=new_world.north.node_id, free_to_use=True)
     app.change(app.edited(2, size=30))
-    assert "Give this more room, for free?" in read(f"{PAGE}/sign", "frank")
+    assert "Give this more capacity, for free?" in read(f"{PAGE}/sign", "frank")
     assert "frank.3bot confirmed payment" in read(PAGE)
     assert "1.00 EUR of 1.00 EUR for “order 1”" in read(f"{PAGE}/sign?purpose=delete")
 
 
 def test_an_extension_and_a_revision_wait_side_by_side(new_world, shared, read):
     shared.change(shared.edited(2, size=30))
-    assert "This withdraws version 2" in read(f"{PAGE}/extend?days=30")
+    assert "This withdraws revision 2" in read(f"{PAGE}/extend?days=30")
     new_world.answer("extend", shared.reservation, new_world.alice, until=new_world.clock.now + 60 * DAY)
     for person in (new_world.bob, new_world.carol):
         new_world.answer("extend", shared.reservation, person, until=new_world.clock.now + 60 * DAY)
     shared.change(shared.edited(4, entrypoint="serve"))
     page = read(PAGE)
-    assert "Version 3 waits for bob.3bot and carol.3bot to sign" in page
+    assert "Revision 3 waits for bob.3bot and carol.3bot to sign" in page
     assert "UTC Waits for frank.3bot to confirm payment." in page
     assert "EUR" not in read("/", "bob")
     assert "Do you agree to this change?" in read(f"{PAGE}/sign", "bob")
@@ -225,12 +225,12 @@ def test_an_extension_and_a_revision_wait_side_by_side(new_world, shared, read):
 
 def test_a_container_that_went_back_is_shown_with_its_reason(app, read):
     app.change(app.edited(4, flist="docker://registry.example/web:2"))
-    assert f"{PAGE}?service=1-4#logs" in read(PAGE).links, "the earlier version still runs"
+    assert f"{PAGE}?service=1-4#logs" in read(PAGE).links, "the earlier revision still runs"
     app.work(message="it ended with code 1: no such table", reverted=True)
     page = read(PAGE)
-    assert "Version 2 of web, 08:00 : it ended with code 1: no such table Data is not rolled" in page
+    assert "Revision 2 of web, 08:00 : it ended with code 1: no such table Data is not rolled" in page
     assert "alice.3bot has a service that went back it ended with code 1" in read("/now")
-    assert "A change of app failed web went back to its earlier version" in read("/")
+    assert "A change of app failed web went back to its earlier revision" in read("/")
     assert "1 part went back" in read("/reservations")
     assert not any("no such table" in read(path, "mallory") for path in (PAGE, "/now"))
 
@@ -249,7 +249,7 @@ def test_all_pages_have_what_the_revision_that_counts_says(app, read):
     assert signed(read(f"{PAGE}/sign?purpose=delete")).endswith(app.reservation.json.encode())
     app.work()
     page = read(PAGE)
-    assert ("app Running" in page, "1-3" in page, "Version 2 runs Remove service db" in page) == (1, 0, 1)
+    assert ("app Running" in page, "1-3" in page, "Revision 2 runs Remove service db" in page) == (1, 0, 1)
 
 
 def test_nothing_waits_in_a_reservation_that_is_deleted(new_world, app, read):
@@ -257,7 +257,7 @@ def test_nothing_waits_in_a_reservation_that_is_deleted(new_world, app, read):
     new_world.sign(app.reservation, "delete", new_world.alice)
     for _ in range(2):
         page = read(PAGE)
-        assert ("Version 2 waits" in page, "Pay 2.00 EUR" in page) == (False, False)
+        assert ("Revision 2 waits" in page, "Pay 2.00 EUR" in page) == (False, False)
         assert "too late" in read(f"{PAGE}/sign?purpose=change-paid&as={new_world.frank.tid}&revision=2", "frank")
         app.work()
 
@@ -269,7 +269,7 @@ def test_the_page_links_to_a_name_and_its_gateways_farmer_reads_the_name_that_sh
     assert link(read(PAGE), "https://choir") == "https://choir.gw.example"
     app.change(app.publishing(site(new_world), site(new_world, "www.choir.example")))
     asked = shown(read(f"{PAGE}/sign?purpose=change-paid", "frank"))
-    assert ("1 web address" in asked, "https://www.choir.example" in asked) == (True, True)
+    assert ("1 public name" in asked, "https://www.choir.example" in asked) == (True, True)
     app.answer("change-paid", new_world.frank)
     assert f"www.choir.example CNAME customer-{new_world.alice.tid}.gw.example" in str(read(PAGE))
 
@@ -290,12 +290,12 @@ def test_the_page_lists_the_newest_versions_payments_and_history_and_leads_to_th
     for size in range(11, 37):
         app.change(app.edited(2, size=size))
         app.answer("change-paid", new_world.frank)
-    oldest = ("Version 1 ", "“order 1”", "alice.3bot registered it")
-    newest = ("Version 27 ", "“order 1 revision 27”", "confirmed the payment of version 27")
+    oldest = ("Revision 1 ", "“order 1”", "alice.3bot registered it")
+    newest = ("Revision 27 ", "“order 1 revision 27”", "confirmed the payment of revision 27")
     whole = read(f"{PAGE}?all=1")
     assert all(text in whole for text in (*oldest, *newest))
     page = read(PAGE)
-    assert all(text in page for text in (*newest, "Show all 27 versions", "Show all 27 payments"))
+    assert all(text in page for text in (*newest, "Show all 27 revisions", "Show all 27 payments"))
     assert not any(text in page for text in oldest)
     assert f"{PAGE}?all=1#history" in page.links
     assert "Show all" not in whole

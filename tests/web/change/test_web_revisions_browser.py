@@ -41,7 +41,7 @@ def test_each_signs_the_revision_that_the_page_showed_and_no_other(app, open_pag
     expect(page.get_by_role("heading", name="It deletes data")).to_be_visible()
     assert findings(page) == []
     page.get_by_role("button", name="Agree, and delete the data").click()
-    expect(page.locator("#waiting")).to_contain_text("Version 3 waits for frank.3bot to confirm payment")
+    expect(page.locator("#waiting")).to_contain_text("Revision 3 waits for frank.3bot to confirm payment")
     assert findings(page) == []
 
     page.get_by_role("link", name="Sign…").click()
@@ -71,8 +71,8 @@ def test_a_customer_changes_an_app_and_rolls_it_back_with_her_key(choir, open_pa
     page = open_page(choir.world.manager.addresses[0], "/reservations/1/change")
     web = page.get_by_role("group", name="web")
     web.get_by_label("Image").fill("registry.example/a-team-with-a-long-name/a-project-with-a-long-name/songbook:2.5")
-    web.get_by_text("Command, settings and passwords").click()
-    web.get_by_label("Sealed settings").fill("TOKEN=\nMODE=\nMAIL=hunter2")
+    web.get_by_text("Command and variables").click()
+    web.get_by_label("Sealed variables").fill("TOKEN=\nMODE=\nMAIL=hunter2")
     assert findings(page) == []
     for button in ("Review the change", "Back to the form", "Review the change"):
         page.get_by_role("button", name=button).click()

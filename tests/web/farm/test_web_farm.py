@@ -93,9 +93,9 @@ def test_a_farmer_begins_at_her_farm_with_its_machines_apps_and_earnings(new_wor
     page = read("/")
     assert "north farm Your farm runs 1 app , and has earned 30.00 EUR in January." in page
     assert "attic Online 1 app · serves *.gw.example Pause Cores 0 of 4 Memory 0 of 8 GiB Hard disk 10 of 500" in page
-    assert "<b>shop</b> alice.3bot · order 1 · ends 14 Feb Running" in page
+    assert "<b>shop</b> alice.3bot · reservation 1 · ends 14 Feb Running" in page
     assert "January so far 1 30.00 EUR This year 1 30.00 EUR" in page
-    assert "Core 1.50 EUR GiB of memory free GiB of disk 3.00 EUR Web address 0.50 EUR Account BE68 5390" in page
+    assert "Core 1.50 EUR GiB of memory free GiB of disk 3.00 EUR Public name 0.50 EUR Account BE68 5390" in page
     assert "workloadmanager " not in page.response.text
     assert "named farm Your farm runs no apps" in read(link(page, "/farms/3"))
 
@@ -150,7 +150,7 @@ def test_a_machine_is_paused_and_resumed_and_every_page_says_so(new_world, read,
 def test_a_machine_that_came_by_itself_is_approved_or_removed(new_world, read, send):
     new_world.call("nodes_approve", node_id=new_world.north.node_id, approved=False)
     page = read("/farm")
-    assert ("Is the machine attic yours?" in page, "attic Waiting for approval" in page) == (True, True)
+    assert ("Is the node attic yours?" in page, "attic Waiting for approval" in page) == (True, True)
     question = read(link(page, "/approve"))
     assert new_world.north.node_id in question
     assert "attic Online" in send(link(question, "/approve"))
@@ -222,7 +222,7 @@ def test_a_large_farm_has_pages_of_machines_with_those_first_that_need_a_look(ne
     for number in range(50):
         new_world.manager.directory.add_node(node_id=f"zz-{number}", farm_id=1)
     page = read("/farm")
-    assert ("has 51 machines" in page, "attic" in page) == (True, False)
+    assert ("has 51 nodes" in page, "attic" in page) == (True, False)
     assert "attic Online" in read(link(page, "/farm?page=2"))
 
 

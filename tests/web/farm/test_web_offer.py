@@ -49,7 +49,7 @@ def test_one_form_makes_a_farm_and_gives_the_command_whose_machine_is_noticed(ne
     (path,) = (attributes["hx-get"] for _, attributes in page.elements if "hx-get" in attributes)
     new_world.call("nodes_join", node_id=MACHINE, token=token_of(page))
     new_world.call("nodes_edit", node_id=MACHINE, name="attic")
-    assert "The machine attic has joined. It is starting" in get_new_page(path, secret=MALLORY)
+    assert "The node attic has joined. It is starting" in get_new_page(path, secret=MALLORY)
     new_world.call("nodes_offer", node_id=MACHINE, kinds=["volume"])
     assert "It is online" in get_new_page(path, secret=MALLORY)
 
@@ -72,7 +72,7 @@ def test_further_machines_skip_the_first_step_and_a_form_sent_twice_makes_one_fa
     assert ("Make the command" in page, "Name of the farm" in page) == (True, False)
     assert len({token_of(each) for each in (first, again, send(f"/offer?farm={NEW}"))}) == 3
     new_world.call("nodes_join", node_id=MACHINE, token=token_of(first))
-    assert wrong(send(name="MILL-LOFT", cru="9")) == ["name"], "a farm with machines is not replaced"
+    assert wrong(send(name="MILL-LOFT", cru="9")) == ["name"], "a farm with nodes is not replaced"
     assert len(new_world.call("farms_list").farms) == NEW
     send(name="barn")
     assert f"/offer?farm={NEW + 1}" in get_new_page("/offer", secret=MALLORY).links
@@ -135,15 +135,15 @@ def test_only_its_farmer_and_the_operator_get_a_token_and_others_join_first(send
 
 def test_a_server_without_an_address_for_machines_says_so(new_world, get_new_page):
     new_world.machine("east", new_world.mallory)
-    assert "this server has no address for machines" in get_new_page("/offer", secret=MALLORY)
+    assert "this server has no address for nodes" in get_new_page("/offer", secret=MALLORY)
 
 
 def test_it_says_so_before_the_form_of_a_new_farm(new_server, get_new_page):
-    before, _, form = str(get_new_page("/offer", secret=MALLORY)).partition("Your machines form a farm")
-    assert "this server has no address for machines" in before
+    before, _, form = str(get_new_page("/offer", secret=MALLORY)).partition("Your nodes form a farm")
+    assert "this server has no address for nodes" in before
     assert "Create the farm" in form
     new_server.state.bound += (Address("tcp", "10.0.0.1", 8901),)
-    assert "no address for machines" not in get_new_page("/offer", secret=MALLORY)
+    assert "no address for nodes" not in get_new_page("/offer", secret=MALLORY)
 
 
 def test_prices_of_zero_make_a_private_farm_unless_the_farmer_opens_it(new_world, send, get_new_page):

@@ -95,7 +95,7 @@ def test_the_cheapest_place_is_chosen_and_its_price_is_signed(priced, send, new_
     page = get_new_page("/order")
     assert "Oslo, Norway north farm · SSD 3.50 EUR Rome, Italy south farm · SSD 5.50 EUR" in page
     review = text_of(send())
-    assert "Ordered by alice.3bot What service, 2 cores, 4 GiB disk, 10 GiB" in review
+    assert "Ordered by alice.3bot What service, 2 cores, 4 GiB volume, 10 GiB" in review
     assert "How long 30 days, until 2027-02-14 08:00 UTC or later Paid days begin when it starts." in review
     assert "Price 7.00 EUR to frank.3bot" in review
     made = kept(priced, send, new_server)
@@ -198,9 +198,9 @@ def test_parts_are_added_and_removed_by_buttons_that_send_the_form(send):
 
 def test_who_is_too_late_learns_what_is_left(priced, send, new_server):
     """The chosen farm is full, or all are; or the price has risen since the review."""
-    assert "There is no room for this where you chose." in text_of(send(farm="99"))
+    assert "There is no capacity for this where you chose." in text_of(send(farm="99"))
     full = text_of(send(cpu="17"))
-    assert ("No machine has room for 17 cores" in full, "Try fewer cores." in full) == (True, True)
+    assert ("No node has room for 17 cores" in full, "Try fewer cores." in full) == (True, True)
     review = hidden(send(name="Choir"))
     priced.call("farms_edit", farm_id=1, resource_prices=[{"currency": "EUR", "cru": 30}])
     refused = new_server("POST", "/order", data={**review, "do": "keep"})
@@ -235,7 +235,7 @@ def test_a_node_without_ssd_gets_volumes_and_zdbs_on_its_hard_disk(priced, send,
         assert [each["amount"] for each in json.loads(made.json)["prices"]] == ["15.00"]
     assert "the most that any has left is 4 cores, 8192 MiB of memory and 50 GiB of disk" in text_of(send(disk="51"))
     cluster = {"machines": "1", "ssh_keys": "ssh-ed25519 AAAA alice"}
-    assert "No machine has room" in text_of(send(**cluster))
+    assert "No node has room" in text_of(send(**cluster))
     priced.call("nodes_pause", node_id=priced.named.node_id)  # the only one that may have an SSD
     assert "Leave out what needs that." in text_of(send(**cluster))
 
@@ -246,8 +246,8 @@ def test_nodes_can_be_chosen_also_of_several_farms(priced, send, new_server, get
     assert f"/order?node={south}" in get_new_page(f"/nodes/{south}").links
     page = get_new_page(f"/order?node={south}")
     assert ("5.50 EUR" in page, "3.50 EUR" in page) == (True, False)
-    assert "7.00 EUR" in text_of(send("", node=south, drop="computer-1")), "without it, there are other places, too"
-    assert "Choose another machine, or none." in text_of(send(node="nowhere"))
+    assert "7.00 EUR" in text_of(send("", node=south, drop="computer-1")), "without it, there are other farms, too"
+    assert "Choose another node, or none." in text_of(send(node="nowhere"))
     two = {name: [value, value] for name, value in ONE.items()}
     assert "7.00 EUR to frank.3bot 11.00 EUR to grace.3bot" in text_of(send(**two, node=[north, south], farm="2"))
     made = kept(priced, send, new_server, **two, node=[north, south])
@@ -310,7 +310,7 @@ def test_an_earlier_reservation_fills_in_the_form_and_its_secrets_can_be_replace
     first = kept(priced, send, new_server, **typed)
     assert f"/order?again={first.id}" in get_new_page(f"/reservations/{first.id}").links
     page = get_new_page(f"/order?again={first.id}")
-    assert "with empty disks" in page
+    assert "with empty volumes" in page
     fields = sent_by(page)
     assert fields["secrets"] == ["", "ADMIN="]
     second = kept(priced, send, new_server, **{**fields, "secrets": ["", "ADMIN=hunter3"]})

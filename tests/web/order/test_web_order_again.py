@@ -104,7 +104,7 @@ def test_the_form_names_only_what_it_cannot_copy(grid, get_new_page):
     first = earlier(grid, SEALED, volumes=[{"volume_id": f"{lender.id}-{VOLUME}", "mountpoint": "/data"}])
     grid.call("nodes_pause", node_id=grid.north.node_id)
     lacks = (
-        f"service db: disk {lender.id}-{VOLUME} of another order, what is sealed for its machine, which takes no orders"
+        f"service db: volume {lender.id}-{VOLUME} of another app, what is sealed for its node, which takes no orders"
     )
     assert f"It leaves out: {lacks} All else" in get_new_page(f"/order?again={first.id}")
 

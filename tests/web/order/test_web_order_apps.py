@@ -96,8 +96,8 @@ def wrong(page):
 
 def test_places_kinds_of_disk_and_prices_show_at_once_and_while_an_image_is_half_typed(grid, send, get_new_page):
     both = "Braga south farm · hard disk reached through north farm 2.00 EUR Ghent north farm · SSD 3.00 EUR"
-    assert "hard disk web address through north farm 2.25 EUR Ghent north farm · SSD 3.25 EUR" in get_new_page("/order")
-    assert "From 2.25 EUR for 30 days, at 2 places." in get_new_page("/order")
+    assert "hard disk public name through north farm 2.25 EUR Ghent north farm · SSD 3.25 EUR" in get_new_page("/order")
+    assert "From 2.25 EUR for 30 days, at 2 farms." in get_new_page("/order")
     assert both in send(IMAGE, "", image="ghcr.io/")
     assert "0.50 EUR" in get_new_page("/order?compose")
     assert orders(grid) == []
@@ -105,7 +105,7 @@ def test_places_kinds_of_disk_and_prices_show_at_once_and_while_an_image_is_half
 
 def test_the_price_of_a_place_has_that_of_the_web_address_and_is_what_is_signed(grid, send, order):
     page = send(PUBLIC, "")
-    assert "web address through north farm 2.25 EUR Ghent north farm · SSD 3.25 EUR" in page
+    assert "public name through north farm 2.25 EUR Ghent north farm · SSD 3.25 EUR" in page
     assert ".mill.example" in page
     assert "Public at https://guests.mill.example: port 8000" in send(PUBLIC)
     made, text = order(PUBLIC)
@@ -149,10 +149,10 @@ def test_the_review_has_the_dns_record_of_an_own_domain(send):
 
 
 def test_what_nobody_could_reach_says_so_before_the_payment(grid, send, get_new_page):
-    assert "It has no web address: only the devices" in send(IMAGE)
+    assert "It has no public name: only the devices" in send(IMAGE)
     offer(grid, grid.north, features=FEATURES)
     page = get_new_page("/order")
-    assert "This grid gives no web addresses yet" in page
+    assert "This grid gives no public names yet" in page
     assert "3.00 EUR Braga south farm · hard disk Nobody can reach it from the internet. 2.00 EUR" in page
     assert "nobody can reach it from the internet" in send(IMAGE, farm="2")
     assert wrong(send(PUBLIC)) == ["web-1"]
@@ -160,10 +160,10 @@ def test_what_nobody_could_reach_says_so_before_the_payment(grid, send, get_new_
 
 def test_the_advice_without_a_place_is_what_can_help(grid, send, order):
     assert "Try less memory." in send(IMAGE, "", memory="17")
-    assert "Try a smaller disk." in send(IMAGE, "", disk="201")
+    assert "Try a smaller volume." in send(IMAGE, "", disk="201")
     for farm in ("1", "2"):
         grid.sign(order(IMAGE, name="", cpu="8", farm=farm)[0], "customer", grid.alice)
-    assert "All machines are full. Try again later." in send(IMAGE, "")
+    assert "All nodes are full. Try again later." in send(IMAGE, "")
     for machine in (grid.north, grid.south):
         grid.call("nodes_pause", node_id=machine.node_id)
     page = send(IMAGE, "")
@@ -181,7 +181,7 @@ def test_a_customer_reads_no_command_of_a_farmer_while_machines_wait_for_approva
 def test_an_ended_app_is_ordered_again_with_its_name_and_its_web_address(grid, order, get_new_page):
     first, _ = order(PUBLIC, cpu="0.5")
     path = f"/order?again={first.id}"
-    assert "the web address guests.mill.example, which the earlier app still has" in get_new_page(path)
+    assert "the public name guests.mill.example, which the earlier app still has" in get_new_page(path)
     second, text = order(sent_by(get_new_page(path)))
     assert (text["name"], "publish" in text) == ("guest-book-2", False)
     grid.sign(first, "delete", grid.alice)
@@ -193,7 +193,7 @@ def test_an_ended_app_is_ordered_again_with_its_name_and_its_web_address(grid, o
 
 def test_a_pasted_file_shows_its_notes_its_variables_and_its_price(send):
     page = send(FILE, "", file=CHOIR.replace("\n", "\r\n"))
-    assert "choir has 2 services and 2 disks Line 5, services.web.ports: nothing becomes public" in page
+    assert "choir has 2 services and 2 volumes Line 5, services.web.ports: nothing becomes public" in page
     assert "TAG Line 4 asks for it, and has a default. DB_PASSWORD Line 11 asks for it. It is sealed" in page
     assert ("web, port 8000" in page, "Sizes: 0.5 cores, 2 GiB of memory, 10 GiB of disk" in page) == (True, True)
     assert "From 1.00 EUR" in page

@@ -80,7 +80,7 @@ def test_the_disk_is_where_the_image_keeps_its_data_and_stays_there_in_a_copy(or
 
 
 def test_the_review_says_if_data_may_be_on_no_disk(send):
-    warning = "postgres:17 keeps its data in /var/lib/postgresql/data, where it has no disk"
+    warning = "postgres:17 keeps its data in /var/lib/postgresql/data, where it has no volume"
     assert warning in send(POSTGRES, folder="/data")
     assert warning in send(POSTGRES, disk="0")
     assert warning not in send(POSTGRES)
@@ -120,7 +120,7 @@ def test_the_review_shows_the_password_that_was_made_for_postgresql(grid, send):
     assert unseal(grid.north.key, db["secret_environment"]["POSTGRES_PASSWORD"]) == password
     form = send(hidden(review.response), "change")
     assert password not in form.response.text
-    assert password in send(sent_by(form)), "she may have copied it into a setting"
+    assert password in send(sent_by(form)), "she may have copied it into a variable"
 
 
 def test_a_0_db_is_called_so_and_the_page_of_its_app_has_its_address(new_world, get_new_page):
@@ -145,7 +145,7 @@ def test_the_web_address_and_the_port_follow_the_image_and_the_name_until_they_a
     form = sent_by(page) | {"customer": "alice.3bot"}
     assert read_address(send(form, "", image="ghost:5", name="My blog")) == ("my-blog", "2368")
     assert read_address(send(form, "", image="ghost:5", web="", port="81")) == ("", "81")
-    assert "It has no web address" in send(form, image="redis:7")
+    assert "It has no public name" in send(form, image="redis:7")
     assert wrong(send(form, image="example/unknown:1")) == ["port-1"]
 
 
@@ -161,7 +161,7 @@ def test_a_pasted_website_gets_a_web_address_but_none_that_the_form_has_not_show
     form = sent_by(get_new_page("/order?compose")) | FILE
     assert sent_by(send(form, ""))["web"] == ["choir"]
     assert sent_by(send(form, "", file=CHOIR.replace("8000", "25")))["web"] == [""]
-    assert "It has no web address" in send(form)
+    assert "It has no public name" in send(form)
 
 
 def test_a_disk_with_the_name_of_its_service_is_called_as_in_the_file(send, order, get_new_page):
@@ -171,5 +171,5 @@ def test_a_disk_with_the_name_of_its_service_is_called_as_in_the_file(send, orde
     assert "db.volume" in made.json
     for page in (*pages, get_new_page(f"/reservations/{made.id}")):
         words = str(page).partition("The exact text")[0]
-        assert "disk db" in words.lower()
+        assert "volume db" in words.lower()
         assert "db.volume" not in words
