@@ -67,10 +67,17 @@ class ServerFigures:
 class Calls:
     """Asks actors by the name of their call. The meters count the calls that no actor answered."""
 
-    def __init__(self, actors: Mapping[str, ActorRef], timeout: float, meters: Meters | None = None) -> None:
+    def __init__(
+        self,
+        actors: Mapping[str, ActorRef],
+        timeout: float,
+        meters: Meters | None = None,
+        were_all_stopped: Callable[[], bool] = lambda: False,
+    ) -> None:
         self.timeout = timeout  # seconds to wait for an answer, after the time that a poll asks to wait
         self._actors = actors
         self._meters = meters or Meters()
+        self._were_all_stopped = were_all_stopped
         self._process = os.getpid()
         self._is_open = True
 
@@ -149,7 +156,9 @@ class Calls:
     def _unavailable(self, message: str, name: str) -> Unavailable:
         """Count and return an error that no actor has counted."""
         self._meters.of(name).refuse(Unavailable.kind)
-        return Unavailable(message if self._is_open else "the workload manager is stopped; start it again", call=name)
+        if not self._is_open or self._were_all_stopped():
+            message = "the workload manager is stopped; start it again"
+        return Unavailable(message, call=name)
 
 
 @dataclass(slots=True, eq=False, repr=False)

@@ -70,7 +70,7 @@ def start_host(
         if clock is None:
             context.timekeeper = Timekeeper(store, now, found=lambda _: logger.warning("%s", clock_warning(context)))
         upgrade_reservations(context)
-        calls = Calls(supervisor.actors, chosen.timeout, context.meters)
+        calls = Calls(supervisor.actors, chosen.timeout, context.meters, lambda: supervisor.were_all_stopped)
         stopper.callback(calls.close)
         runtime = Runtime(without_password(location), context, supervisor, calls, loader, stopper)
         _supervisors[stopper] = supervisor

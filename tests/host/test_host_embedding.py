@@ -62,7 +62,7 @@ def test_calls_and_the_stop_work_when_no_further_thread_can_start(monkeypatch):
 def test_a_start_right_after_stop_all_gets_the_same_store(start, tmp_path, packages):
     stopped = start(tmp_path / "store", packages=packages)
     pykka.ActorRegistry.stop_all()
-    with pytest.raises(Unavailable):
+    with pytest.raises(Unavailable, match=r"the workload manager is (stopped|stopping)"):
         stopped.reservation_list()
     assert not stopped.running
     assert not stopped.health().alive
