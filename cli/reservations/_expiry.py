@@ -25,10 +25,11 @@ def say_end(session: Session, reply: ReservationWithStatus | None) -> None:
     """Print the effective end, if it has passed, or differs from the one in the signed text."""
     if reply is None:
         return
+    ordered = reply.reservation.data_reservation.expiration_reservation
     if reply.status.kept_until:
         say_expired(session, reply)
-    elif reply.status.ends not in (0, reply.reservation.data_reservation.expiration_reservation):
-        session.note(f"It runs until {date(reply.status.ends)}; the signed text keeps its first end.")
+    elif reply.status.ends not in (0, ordered):
+        session.note(f"It runs until {date(reply.status.ends)}; it was originally ordered until {date(ordered)}.")
 
 
 def say_expired(session: Session, reply: ReservationWithStatus) -> None:

@@ -332,15 +332,18 @@ def delete(session: Session, reservation: ReservationId, *, key: SignersKey = ""
 
 
 def _delete_as_operator(session: Session, reservation: int, *, yes: bool) -> None:
+    consequences = []
+    if session.role == "operator":  # the server refuses anybody else
+        consequences = after_deletion(session, _read_again(session, reservation), "operator")
     if not yes:
         before = session.manager.reservation_get(reservation_id=reservation, status=True)
         about = "; ".join([before.status.summary, *before.status.warnings])
         message = f"this ends reservation {reservation} for everybody who uses it ({about}): confirm with --yes"
         error = InputError(message, path="--yes")
-        for sentence in after_deletion(session, before, "operator"):
+        for sentence in consequences:
             error.add_note(sentence)
         raise error
-    for sentence in after_deletion(session, _read_again(session, reservation), "operator"):
+    for sentence in consequences:
         session.note(sentence, Style.WARNING)
     reply = session.as_person.sign_delete(reservation_id=reservation)
     session.say(reply, f"Reservation {reservation} {is_in(reply.next_action)}.")

@@ -75,6 +75,8 @@ def list_nodes(session: Session, *, farm: OfFarm = "") -> None:
     found = sorted(session.manager.nodes_find(farm_id=farm_id).nodes, key=label_node)
     empty = "There are no nodes in this farm yet." if farm else "There are no nodes yet."
     wanted = "node add NODE_ID --farm NAME"
+    if session.server:
+        wanted = f"farm token {farm_id or 'FARM'}"
     columns = node_columns(session, found)
     session.rows({"nodes": nodes}, found, empty=empty, next_step=wanted, columns=columns)
     if len(found) < len(nodes):  # a server limits the length of a reply

@@ -165,8 +165,9 @@ def test_the_end_of_a_reservation_that_waited_is_shown_as_it_counts(shop):
     for _ in range(4):  # in steps, as the clock must not jump
         shop.ago -= 1800
         shop.status()
-    assert "It runs until" in shop.run("sign farmer 1 --key farmer")
+    printed = shop.run("sign farmer 1 --key farmer")
     end = date(shop.status().ends)
+    assert f"It runs until {end}; it was originally ordered until {date(first)}." in printed
     assert (shop.status().ends - first >= 9000, end in shop.run("get 1"), end[:16] in shop.run("list")) == (True,) * 3
 
 
@@ -181,6 +182,14 @@ def test_a_deletion_says_first_what_happens_to_the_money(swapped, how, said, owe
     assert "fred will have to return 30.00 EUR" in swapped.tries("delete 1").err
     assert swapped.run(f"delete 1 {how}").splitlines()[0] == said
     assert [each.amount for each in swapped.status().refunds] == owed
+
+
+def test_a_deletion_that_is_refused_announces_no_refund(swapped, monkeypatch):
+    monkeypatch.delenv("WORKLOADMANAGER_SECRET")
+    for line in ("delete 1", "delete 1 --yes"):
+        refused = swapped.tries(f"{line} --role user:fred --login farmer")
+        assert "If you are not the operator" in refused.err
+        assert "will have to return" not in refused.out + refused.err
 
 
 @pytest.mark.parametrize("where", ["store", "open server"])

@@ -266,3 +266,10 @@ def test_a_node_that_adds_itself_is_approved_and_shows_what_it_offers(cli, serve
 @pytest.mark.usefixtures("grid")
 def test_the_removal_of_a_user_says_what_stays(cli):
     assert "ended reservations stay" in cli("user", "remove", "bob").out
+
+
+@pytest.mark.usefixtures("grid", "served")
+def test_a_farm_without_nodes_at_a_server_leads_to_a_token(cli):
+    assert cli("farm", "add", "hillside", "--farmer", "alice").status == 0
+    command = cli("node", "list", "--farm", "hillside").out.partition("Next: workloadmanager ")[2]
+    assert "node join" in cli(*command.split()).out
