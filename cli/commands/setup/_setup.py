@@ -17,8 +17,8 @@ from ..._lazy import address, rules
 from ..._option_groups import with_option_group
 from ..._session import Session
 from ..._text import Style
-from ..farmer._node_options import NodeOptions
 from ._server_files import CONFIGURATION, MAIL_PASSWORD, SECRETS, SINGLE_HOST, Installation
+from ._single_host_options import SingleHostOptions
 
 Host = Annotated[str, Argument(metavar="HOST", help="The name of this machine in DNS, as grid.example.")]
 IsSingleHost = Annotated[bool, Option("--single-host", help="Also run your apps here, and admit only whom you invite.")]
@@ -65,12 +65,11 @@ def setup(
     tls_certificate: CertificateFile = "",
     tls_key: KeyFile = "",
     root: Root = "",
-    typed: NodeOptions,
+    typed: SingleHostOptions,
 ) -> None:
     """With --single-host, it checks the machine, starts server, gateway and node, and prints your invitation.
 
-    DNS has to lead HOST and *.HOST here. The options of `node join` apply, but the defaults are --overcommit 4 and
-    --root-size 1GiB.
+    DNS has to lead HOST and *.HOST here. The options from --cpu on are for its node, as in `node join`.
 
     Without --single-host, it starts only a server and its nightly backup. Get a certificate for that first, with
     `certbot certonly --standalone -d HOST`.

@@ -1,7 +1,7 @@
 """The files of a single host: its server is behind the gateway's Caddy, and uses a copy of Caddy's certificate."""
 
 import os
-from dataclasses import fields, replace
+from dataclasses import asdict, fields, replace
 from importlib.metadata import version
 from pathlib import Path
 from shlex import quote
@@ -16,6 +16,7 @@ from .._systemd import UNITS, authority_variables, format_command, format_enviro
 from ..farmer._node_options import NodeOptions
 from ..farmer._node_unit import NAME as NODE
 from ._server_files import CONFIGURATION, SERVICE, SINGLE_HOST, Installation
+from ._single_host_options import SingleHostOptions
 
 GATEWAY = "workloadmanager-gateway.service"
 CERTIFICATE_TIMER = "workloadmanager-certificate.timer"
@@ -27,7 +28,7 @@ LOCAL_SERVER = f"tcp://127.0.0.1:{LOCAL_PORT}"
 """The node connects here, so it needs neither DNS nor a certificate."""
 
 # On one's own server, a limit is a cap and not a reservation. Small roots leave the disk to volumes.
-_NODE_DEFAULTS = NodeOptions(overcommit=4, root_size="1GiB")
+_NODE_DEFAULTS = NodeOptions(**asdict(SingleHostOptions()))  # so that `argv` compares with the defaults of `node run`
 _CERTIFICATE = CONFIGURATION.with_name("tls.pem")
 _REPLACED = "# workloadmanager setup replaces this file."
 _SITE = """# workloadmanager setup replaces this file.

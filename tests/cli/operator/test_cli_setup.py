@@ -182,3 +182,9 @@ def test_the_configuration_of_another_grid_is_not_changed(setup):
 def test_an_option_that_would_have_no_effect_is_refused(setup, root, options, refusal):
     assert refusal in setup(*options).err
     assert not (root / "etc/workloadmanager").exists()
+
+
+def test_the_help_shows_the_defaults_of_a_single_host(cli):
+    text = " ".join(cli("setup", "--help").out.replace("│", " ").split())
+    assert "no guarantee. [default: 4;" in text
+    assert "each container. [default: 1GiB]" in text
