@@ -13,6 +13,7 @@ WHOLE = ("/data", ROWS)
 MOUNTPOINTS = (*WHOLE, f"{ROWS}/part")
 BUILT = "built"
 """In place of a tag, it stands for the image of her own Dockerfile."""
+REGISTRY = f"{FAR}.5:5000/alice"
 _FLAG = re.compile(r"(--hide-data|--delete-data) ([a-z0-9-]+)")
 _LOSS = re.compile(r"The data of \S+ in (\S+) .*(?:out of sight:|deleted for good)")
 
@@ -25,11 +26,12 @@ class Project:
     image: str = "1"
     mountpoint: str = ""  # of its one volume; empty if that is not mounted
     size: int = 1  # GiB
+    registry: str = REGISTRY  # for her own image
 
     def as_compose(self, witness):
         """The text of the file."""
         service = {"image": f"example/writer:{self.image}", "environment": {"WITNESS": witness.url}, "mem_limit": "64m"}
-        settings = {"registry": f"{FAR}.5:5000/alice"}
+        settings = {"registry": self.registry}
         file = {"name": "notes", "services": {self.service: service}, "x-workloadmanager": settings}
         if self.image == BUILT:
             del service["image"]
@@ -94,13 +96,19 @@ class ComposeCustomer(Customer):
         if not self._revise(earlier, command, may_lose=bool(is_moved) or earlier.service != self.project.service):
             assert self.up(self.project)
 
-    def step_rebuild(self):
+    def step_rebuild_and_push(self):
+        self._rebuild(REGISTRY)
+
+    def step_rebuild_and_upload(self):
+        self._rebuild("none")
+
+    def _rebuild(self, registry):
         code = self.grid.laptop.home / "code"
         code.mkdir(exist_ok=True)
         version = str(self.random.random())
         (code / "Dockerfile").write_text("FROM docker.io/example/writer:1\nCOPY version /version\n")
         (code / "version").write_text(version)
-        assert self.up(replace(self.project, image=BUILT))
+        assert self.up(replace(self.project, image=BUILT, registry=registry))
         assert self.run_beside_records("cat /version") == version
 
     def step_kill_agent(self):

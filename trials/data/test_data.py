@@ -41,6 +41,29 @@ def test_every_acknowledged_record_stays_in_view_through_random_steps(grid, amou
     print(f"{len(alice.witness.heard('wrote'))} records; {dict(alice.counts)}")
 
 
+@pytest.mark.long
+@pytest.mark.node
+def test_uploaded_code_stays_with_its_records_through_each_way_of_recovery(grid):
+    alice = ComposeCustomer(grid(2, *NODE), chance("uploads"))
+    alice.begin()
+    alice.step_rebuild_and_upload()
+    version = alice.run_beside_records("cat /version")
+    for step in (
+        alice.step_broken_image,
+        alice.step_back_up_and_restore,
+        alice.step_expire_and_extend,
+        alice.step_move,
+        alice.step_reboot,
+        alice.step_delete_and_restore_elsewhere,
+    ):
+        step()
+        alice.check()
+        assert alice.run_beside_records("cat /version") == version
+    alice.step_rebuild_and_push()
+    alice.check()
+    alice.end()
+
+
 def add_a_volume_above_the_rows(alice):
     alice.change(mountpoint="/data")
 
