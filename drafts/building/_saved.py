@@ -6,7 +6,8 @@ import json
 import tarfile
 import weakref
 import zlib
-from collections.abc import Iterable, Iterator
+from collections.abc import Collection, Iterable, Iterator
+from pathlib import PurePosixPath
 from typing import IO
 
 from ...errors import Conflict, Unavailable, in_words
@@ -14,6 +15,7 @@ from ...rules.hosting._uploads import MAX_LAYERS, Blob, ImageManifest
 from ..inputs._site_syntax import tcp_ports_in
 
 _CHUNK = 2**18  # bytes
+_LAYER_TYPE = "application/vnd.oci.image.layer.v1.tar"
 _GZIP = b"\x1f\x8b"
 _COMPRESSION_LEVEL = 3  # higher ones are slower than many lines, and save little
 _DAMAGE = (OSError, EOFError, ValueError, LookupError, TypeError, tarfile.TarError, zlib.error)
@@ -36,8 +38,8 @@ class SavedImage:
             self._archive = tarfile.TarFile(fileobj=file)
             (listed,) = json.loads(b"".join(self._read("manifest.json")))
             config = json.loads(b"".join(self._read(listed["Config"])))
-            self.manifest = self._make_manifest(listed["Config"], listed["Layers"])
             layers = config["rootfs"]["diff_ids"]
+            self.manifest = self._make_manifest(listed["Config"], listed["Layers"], layers)
         except _DAMAGE as error:
             raise Unavailable(f"the saved image cannot be read: {in_words(error)}") from error
         if layers != [layer.digest for layer in self.manifest.layers]:
@@ -55,11 +57,20 @@ class SavedImage:
             yield from map(compressor.compress, self._read(self._members[digest]))
         yield compressor.flush()
 
-    def _make_manifest(self, config: str, layers: Iterable[str]) -> ImageManifest:
+    def _make_manifest(self, config: str, members: Iterable[str], layers: Collection[str]) -> ImageManifest:
         return ImageManifest(
             Blob("application/vnd.oci.image.config.v1+json", *self._index(config)),
-            tuple(Blob("application/vnd.oci.image.layer.v1.tar", *self._index(layer)) for layer in layers),
+            tuple(Blob(_LAYER_TYPE, *self._index_layer(member, layers)) for member in members),
         )
+
+    def _index_layer(self, member: str, layers: Collection[str]) -> tuple[str, int]:
+        """Do as `_index`, but read no file that the builder has named after its digest. The node verifies it."""
+        digest = f"sha256:{PurePosixPath(member).stem}"
+        entry = self._archive.getmember(member)
+        if digest not in layers or not entry.isfile():
+            return self._index(member)
+        self._members[digest] = member
+        return digest, entry.size
 
     def _index(self, member: str) -> tuple[str, int]:
         """Remember a blob, and return its digest and its size."""

@@ -12,10 +12,12 @@ def digest_of(content):
     return f"sha256:{hashlib.sha256(content).hexdigest()}"
 
 
-def write_archive(*layers, compress=bytes, **settings):
+def write_archive(*layers, compress=bytes, path="{number}/layer.tar", **settings):
     """The archive of an image. The settings are those of its configuration, such as ``Volumes``."""
     config = {"config": settings, "rootfs": {"type": "layers", "diff_ids": [digest_of(layer) for layer in layers]}}
-    files = {f"{number}/layer.tar": compress(layer) for number, layer in enumerate(layers)}
+    files = {}
+    for number, content in enumerate(map(compress, layers)):
+        files[path.format(number=number, hash=hashlib.sha256(content).hexdigest())] = content
     files["manifest.json"] = json.dumps([{"Config": "config.json", "Layers": list(files)}]).encode()
     files["config.json"] = json.dumps(config).encode()
     stream = io.BytesIO()

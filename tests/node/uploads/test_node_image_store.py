@@ -60,9 +60,19 @@ def locate(folder, content):
     return folder / digest_of(content).removeprefix("sha256:")
 
 
-def test_the_digest_of_an_image_depends_on_no_compression_and_no_version_of_this_program():
-    digests = {save_image(b"base", b"code", compress=compress).manifest.digest for compress in (bytes, gzip.compress)}
+@pytest.mark.parametrize("path", ["{number}/layer.tar", "{hash}.tar", "blobs/sha256/{hash}"])
+def test_the_digest_of_an_image_depends_on_no_builder_no_compression_and_no_version_of_this_program(path):
+    images = [save_image(b"base", b"code", compress=compress, path=path) for compress in (bytes, gzip.compress)]
+    digests = {image.manifest.digest for image in images}
     assert digests == {"sha256:60182ae88b307cce6a6247cde64e16048c40e3167bc95e50ebd07582a8fde6b9"}
+
+
+def test_her_computer_does_not_read_a_layer_that_the_builder_has_named_after_its_digest(tmp_path):
+    archive = tmp_path / "image.tar"
+    archive.write_bytes(write_archive(bytes(4 * MIB), path="{hash}.tar"))
+    before = count_read_bytes()
+    assert SavedImage(archive.open("rb")).manifest.layers[0].size == 4 * MIB
+    assert count_read_bytes() - before < MIB
 
 
 def test_an_archive_that_is_cut_short_or_has_other_layers_is_refused_on_her_computer():
