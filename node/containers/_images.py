@@ -30,7 +30,7 @@ from ..uploads._loading import UploadedImages
 from ._pull_backoff import PullBackoff
 from ._pull_meter import UNPACKING, PullMeter
 from ._pull_overlap import UNKNOWN_LAYER, Disturbed, RunningPulls
-from ._registries import NO_SPACE, PULL_TIMEOUT, NotServed, Registries, full_name, split_name
+from ._registries import NO_SPACE, PULL_TIMEOUT, NotServed, Registries, full_name, is_out_of_space, split_name
 
 logger = logging.getLogger(__name__)
 
@@ -258,7 +258,14 @@ class Images:
 
     def _pull_folder(self, folder: Path, watch: Callable[[], None]) -> str:
         pull = ("pull", "--quiet", f"dir:{folder}")
-        return run("podman", *pull, timeout=PULL_TIMEOUT, env=self._podman.env, watch=watch).split()[-1]
+        try:
+            with TemporaryDirectory(dir=self._storage.downloads) as copies:  # a killed podman leaves them behind
+                env = {**(self._podman.env or {}), "TMPDIR": copies}
+                return run("podman", *pull, timeout=PULL_TIMEOUT, env=env, watch=watch).split()[-1]
+        except RuntimeError as error:
+            if is_out_of_space(error):
+                raise RuntimeError(NO_SPACE) from error
+            raise
 
     def _pin(self, workload: LocalWorkload, record: Record, image_id: str, name: str) -> Image | None:
         """Pin an image in a container's record. Return None if the image was removed since its pull."""

@@ -30,7 +30,10 @@ from ..system._terminal import Terminal
 from ._pull_meter import PullMeter
 
 PULL_TIMEOUT = 3600.0  # seconds
-NO_SPACE = "it does not fit into the space that this node has for images"
+NO_SPACE = (
+    "it does not fit into the space that this node has for images, as unpacking takes up to twice its size; "
+    "make it smaller, or ask the farmer for a larger --image-space"
+)
 
 _FIRST_GID = 2**30 - 2**24  # of pulls; below those of customers
 _GIDS = 2**24

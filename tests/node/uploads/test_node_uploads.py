@@ -31,12 +31,12 @@ FILES = {"compose.yaml": COMPOSE, "Dockerfile": DOCKERFILE, "index.html": "first
 SIGN = f"--yes --timeout {PATIENCE}"
 
 
-def set_up_server(grid):
+def set_up_server(grid, *options):
     """Give Alice one machine that is node and gateway, and a place for backups elsewhere."""
     manager = grid.world.manager
     manager.farms_edit(farm_id=manager.directory.find_farm(grid.farm).id, farmer_tid=grid.world.alice.tid)
     grid.public = public_around(grid)
-    grid.public.add_gateway("--trial-time", "1").start_agent()
+    grid.public.add_gateway("--trial-time", "1", *options).start_agent()
     push_restic_images(grid.registry)
     grid.store = RestServer(grid.add_host(9))
     grid.wait_for_offers()
@@ -167,3 +167,20 @@ def test_her_code_reaches_a_node_behind_nat_and_outlives_its_five_versions_in_sn
     assert visit(farm) == "first"
     assert "uploading 1 of 3 layers" in choir.up()
     assert visit(farm) == "version 4"
+
+
+@pytest.mark.long
+def test_an_image_that_the_node_has_no_room_to_unpack_leaves_the_app_running_and_takes_no_space(grid):
+    farm = set_up_server(grid(0), "--image-space", "1GiB")
+    choir = Clone(farm, farm.laptop, "choir", FILES)
+    choir.up("--publish web")
+    choir.write({"Dockerfile": f"{DOCKERFILE}COPY video /srv/\n", "index.html": "second"})
+    (choir.folder / "video").write_bytes(b"x" * 550 * 2**20)
+    printed = choir.up(status=1)
+    assert "twice its size" in printed
+    assert "--image-space" in printed
+    assert visit(farm) == "first"
+
+    (choir.folder / "video").write_bytes(b"x" * 400 * 2**20)
+    choir.up()
+    assert visit(farm) == "second"
