@@ -2,7 +2,9 @@
 
 from dataclasses import dataclass, field
 from functools import partial
+from importlib import import_module
 from pathlib import Path
+from threading import Thread
 from time import monotonic
 
 from ... import drafts
@@ -60,6 +62,8 @@ class Builds:
             context.on_event(Question(f"Build with {builder.program}?"))
         else:
             context.on_event(Question(f"Build with {builder.program}, and push?"))
+        if any(is_uploaded(job.repository) for job in jobs):
+            Thread(target=import_module, args=["asyncssh"]).start()  # it is slow to load, and the upload needs it
         images = dict[str, Provided]()
         for name in dict.fromkeys(job.name for job in jobs):
             sharing = [job for job in jobs if job.name == name]

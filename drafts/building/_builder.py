@@ -174,8 +174,9 @@ class Builder:
     def save(self, name: str) -> SavedImage:
         """Copy an image to a temporary file."""
         file = TemporaryFile()  # noqa: SIM115 - the saved image closes it
+        options = ["--output=/dev/stdout"] if self._is_podman else []  # otherwise, it copies all through a pipe
         done = subprocess.run(  # noqa: S603 - no shell
-            [self.program, "save", name],
+            [self.program, "save", *options, name],
             stdin=subprocess.DEVNULL,
             stdout=file,
             stderr=subprocess.PIPE,
