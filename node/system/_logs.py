@@ -2,12 +2,16 @@
 
 import io
 import os
-from collections.abc import Generator, Iterable, Iterator
+import re
+from collections.abc import Callable, Generator, Iterable, Iterator
 from contextlib import suppress
+from datetime import UTC, datetime
 from pathlib import Path
 from typing import IO
 
 from ._log_rotation import RotationWatcher, keep_previous_part, previous_part, remove_log
+
+_Render = Callable[[Iterable[bytes]], bytes]
 
 FOLLOW_INTERVAL = 0.3  # seconds between polls for new lines
 _QUOTED_LINES = 5  # in the message about a container that ended
@@ -63,22 +67,63 @@ class Logs:
                 path.parent.rmdir()
 
 
-def follow(path: Path, lines: int) -> Generator[bytes, None, None]:
-    """Yield a log file, or its last ``lines``, and then follow it. An empty chunk means the end of the file for now."""
+def follow(path: Path, lines: int, *, since: int = 0, timestamps: bool = False) -> Generator[bytes, None, None]:
+    """Yield a log file, or its last ``lines``, and then follow it. An empty chunk means the end of the file for now.
+
+    Lines that began before ``since``, in nanoseconds of Unix time, are left out. With ``timestamps``, each line begins
+    with its time and a space, as ``2026-11-24T18:00:00.000000000Z``.
+    """
+    render = _Times(since, timestamps=timestamps).render if since or timestamps else _text_of
     is_first = True
     part = path
     while True:
         with part.open("rb") as file:
             if is_first:
-                yield from _read_past(path, file, lines)
+                yield from _read_past(path, file, lines, render)
             is_first = False
             is_current = True
             while is_current:  # until podman rotates the file
                 is_current = path.samefile(f"/proc/self/fd/{file.fileno()}")  # before the end is read
-                yield from _read_texts(file)
+                yield from _read_texts(file, render)
                 if is_current:
                     yield b""
             part = _find_next_part(path, file)
+
+
+def time_of(line: bytes) -> int:
+    """Return the time with which a line begins, in nanoseconds of Unix time; 0 if it has none."""
+    if found := re.match(rb"([0-9T:-]{19})(?:\.([0-9]{1,9}))?(Z|[+-][0-9:]{5}) ", line):
+        seconds, fraction, zone = found.groups(b"")
+        with suppress(ValueError):
+            moment = datetime.fromisoformat((seconds + zone).decode())
+            return int(moment.timestamp()) * 10**9 + int(fraction.ljust(9, b"0"))
+    return 0
+
+
+class _Times:
+    """Selects and stamps the lines of a log. A line that was written in pieces has the time of its first piece."""
+
+    def __init__(self, since: int, *, timestamps: bool) -> None:
+        self._since = since
+        self._timestamps = timestamps
+        self._is_inside_line = False
+        self._is_selected = False
+
+    def render(self, pieces: Iterable[bytes]) -> bytes:
+        text = bytearray()
+        for piece in pieces:
+            if not (payload := _text_of([piece])):
+                continue
+            if not self._is_inside_line:
+                time = time_of(piece)
+                self._is_selected = time >= self._since
+                if self._is_selected and self._timestamps:
+                    seconds, fraction = divmod(time, 10**9)
+                    text += f"{datetime.fromtimestamp(seconds, UTC):%Y-%m-%dT%H:%M:%S}.{fraction:09}Z ".encode()
+            if self._is_selected:
+                text += payload
+            self._is_inside_line = not payload.endswith(b"\n")
+        return bytes(text)
 
 
 def _find_next_part(path: Path, finished: IO[bytes]) -> Path:
@@ -90,7 +135,7 @@ def _find_next_part(path: Path, finished: IO[bytes]) -> Path:
     return path
 
 
-def _read_past(path: Path, file: IO[bytes], lines: int) -> Iterator[bytes]:
+def _read_past(path: Path, file: IO[bytes], lines: int, render: _Render) -> Iterator[bytes]:
     """Yield the last ``lines`` of both parts of a log, or with 0 its previous part. ``file`` is the current part."""
     past = _read_previous_part(path)
     if lines:
@@ -101,7 +146,7 @@ def _read_past(path: Path, file: IO[bytes], lines: int) -> Iterator[bytes]:
     kept = io.BytesIO(past)
     if lines:
         _seek_last_lines(kept, lines)
-    yield from _read_texts(kept)
+    yield from _read_texts(kept, render)
 
 
 def _read_previous_part(path: Path) -> bytes:
@@ -112,10 +157,10 @@ def _read_previous_part(path: Path) -> bytes:
         return b""
 
 
-def _read_texts(file: IO[bytes]) -> Iterator[bytes]:
+def _read_texts(file: IO[bytes], render: _Render) -> Iterator[bytes]:
     """Yield what the container wrote, in chunks that are not empty, up to the last whole line of a file."""
     while whole := _whole_lines(file):
-        if text := _text_of(whole):
+        if text := render(whole):
             yield text
 
 
