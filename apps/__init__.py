@@ -20,6 +20,7 @@ from ..key_files import read_key
 from ._app import App
 from ._app import label_workload as label_workload
 from ._client import Client
+from ._earlier_images import find_earlier_images as find_earlier_images
 from ._errors import Failure, NotServed, SignaturesNeeded, WorkloadsFailed
 from ._errors import NodeUnreachable as NodeUnreachable
 from ._events import Event, Notice, Progress, Question, Signed, Step

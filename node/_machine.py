@@ -25,7 +25,6 @@ from .containers._images import Images
 from .containers._legacy import LegacyContainers
 from .containers._lifecycle import ContainerLifecycle
 from .containers._versions import Versions
-from .containers._watcher import is_shutting_down
 from .gateway._caddyfile import GatewayOptions
 from .gateway._gateway import Gateway
 from .gateway._publisher import Publisher
@@ -35,6 +34,7 @@ from .network._networks import NetworkManager
 from .network._wireguard import NodeHosts
 from .network._wireguard_peers import Peers
 from .ssh import Inside, Ports
+from .system._exits import is_shutting_down
 from .system._logs import Logs
 from .system._loop_disks import make_traversable, parse_size, remove_folder, unmount
 from .system._podman import Podman

@@ -18,6 +18,7 @@ from ... import rules
 from ...bcdb import Expected, Reader, Record, SignatureUse, Transaction, read_unconfirmed_id
 from ...errors import Conflict, InputError, Internal, NotFound
 from ...rules import Case, DeadlinePassed, Event, Gwid, Purpose, Step
+from ...rules.lifecycle._crashing import is_repeated_run
 from ..claims._capacity import update_reserved
 from ..claims._checks import claim
 from ..claims._free_sums import update_free_sums
@@ -112,7 +113,9 @@ def change_one(context: Context, reservation_id: int, event: Event, cause: Cause
     before = current_case(context, transaction, record_of(transaction, reservation_id), cause.deadline_time)
     use_signature(context, transaction, reservation_id, cause.single_use)
     step = rules.apply(before, event, cause.deadline_time, context.settings)
-    if step.changed and rules.is_routine_report(before, step.case, event, cause.deadline_time):
+    if step.changed and (
+        rules.is_routine_report(before, step.case, event, cause.deadline_time) or is_repeated_run(before, step, event)
+    ):
         transaction.replace(context.documents.record(step.case))
         return step.case
     claim(context, transaction, event, before, step.case, cause.deadline_time)

@@ -7,6 +7,7 @@ from typing import Any
 
 from ...errors import in_words
 from ...rules import embedded_text, with_fields
+from ...rules.reservation._runs import Runs, parse_runs
 from ...schema import to_dict
 from ._journal import Entry
 from ._reports import Reports, data_json_of, logger
@@ -28,7 +29,7 @@ class Phase(Enum):
     """The in-memory state of a workload. The steps of a revision are in its `Entry`, to survive the agent."""
 
     NEW = auto()  # the first attempt of its version has no outcome yet
-    RESTORING = auto()  # it ran before an agent restart or a revision, so being down is not yet a failure
+    RESTORING = auto()  # it ran before an agent restart, a revision or one of many exits; it has not failed yet
     SWITCHING = auto()  # it is being suspended, or started again after that
     RUNNING = auto()
     DOWN = auto()  # it failed, and waits for the next attempt
@@ -54,7 +55,7 @@ class RestartBackoff:
         return 0 <= now - self._since < self._delay
 
     def is_at_maximum(self) -> bool:
-        """Return whether the delay has reached its maximum. Further failures are then not reported."""
+        """Return whether the delay has reached its maximum. Further failures to start are then not reported."""
         return self._delay == _MAX_BACKOFF
 
     def reset_if_stable(self, now: float) -> None:
@@ -256,7 +257,7 @@ class TrackedWorkload:
             self._is_starting(str(progress))
             return
         except Exception as error:  # noqa: BLE001 - as above
-            if not self._backoff.is_at_maximum():
+            if not self._backoff.is_at_maximum() or self.entry.state == "runs":
                 logger.warning("workload %s could not be deployed: %s", self.gwid, in_words(error))
                 self._fail(error_message(error))
             self.phase = Phase.DOWN
@@ -284,13 +285,15 @@ class TrackedWorkload:
         """Handle the result of the ``check`` callback: report a change, and restart the workload if that is due."""
         now = self._reports.clock()
         if problem and self.phase is Phase.RUNNING:
-            logger.warning("workload %s does not run: %s", self.gwid, problem)
-            self._fail(problem)
-            self._backoff.has_ended = True
+            self._handle_end(problem, now)
         elif problem and self.phase is Phase.DOWN and str(self.workload.type) == "network":
             self._report_other_failure(problem)
+        elif problem and self.phase in (Phase.DOWN, Phase.RECOVERING) and self._has_new_exit():
+            self._fail(problem)
         if not problem and self.phase is Phase.RESTORING:
             self.phase = Phase.RUNNING if self.entry.state == "runs" else Phase.DOWN
+            if self._backoff.has_ended:
+                self._backoff.record_attempt(now)
         if (not problem and self._report_update()) or self._backoff.is_waiting(now):
             return
         if problem or self.phase in (Phase.DOWN, Phase.STARTING):
@@ -299,6 +302,28 @@ class TrackedWorkload:
             self._runs(self._data)
         else:
             self._backoff.reset_if_stable(now)
+
+    def _handle_end(self, problem: str, now: float) -> None:
+        """Report that a workload no longer runs.
+
+        One that often exits, but can be restarted at once, stays ``ok`` and reports only the exit. Each change of its
+        state would add to the history.
+        """
+        logger.warning("workload %s does not run: %s", self.gwid, problem)
+        self._backoff.has_ended = True
+        if self._backoff.is_at_maximum() and not self._backoff.is_waiting(now) and self._has_new_exit():
+            self.phase = Phase.RESTORING
+            self._started = now
+        else:
+            self._fail(problem)
+
+    def _has_new_exit(self) -> bool:
+        """Return whether its program has exited since its last result, if that lists its runs."""
+        reported = parse_runs(self.entry.data_json)
+        if reported is None:
+            return False
+        current = parse_runs(embedded_text(self._callbacks.describe(self.workload))) or Runs()
+        return current.has_exited and current != reported
 
     def _report_update(self) -> bool:
         """Report new result data, or a recovery without a restart. Return whether there was either."""

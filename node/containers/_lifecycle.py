@@ -14,6 +14,7 @@ from typing import Protocol
 
 from ...rules import WorkloadOptions, append_log_lines, unseal_options
 from ..network._networks import NetworkManager
+from ..system._exits import is_shutting_down, record_exit, record_start, record_stop
 from ..system._logs import Logs
 from ..system._loop_disks import mount_disk, remove_folder, unmount_below
 from ..system._podman import ContainerState, Podman, PodmanHangs
@@ -27,7 +28,7 @@ from ._legacy import LegacyContainers
 from ._probes import healthcheck_of
 from ._versions import Versions
 from ._volume_homes import adopt_homes, list_volumes_with_data
-from ._watcher import Unhealthy, Watcher, describe_end, is_shutting_down, report_of
+from ._watcher import Unhealthy, Watcher, describe_end, report_of, report_runs
 from ._zdb import is_configured, start_zdb, zdb_result_data
 
 # How many run at once, so that no customer starves the others.
@@ -76,6 +77,8 @@ class ContainerLifecycle:
             return self.run_backups(self, task)
         record, found = self._look_up(task)
         task.is_outside = not found.is_running
+        if not found.is_running:  # it can have ended while no agent watched it
+            record_exit(workload, found)
         state = found if found.since == workload.since else ContainerState()
         task.result_data = report_of(workload, record)
         if not state.is_running and self._is_finished_job(workload, record, state):
@@ -89,6 +92,8 @@ class ContainerLifecycle:
         addresses = None
         if not state.is_running:
             state, addresses = self._start_container(task, record, found, options)
+        record_start(workload, state)
+        _report_runs(task)
         # Version 0.2 did not run health checks, and an upgrade changes nothing for a container that runs.
         image = Image("") if record.is_inherited or not record.image else record.image
         check = healthcheck_of(options.healthcheck, image.healthcheck)
@@ -105,6 +110,8 @@ class ContainerLifecycle:
             except Unhealthy as error:
                 raise RuntimeError(self._with_last_logs(str(error), workload, record)) from error
         state = self._state_after_end(workload, record)
+        record_exit(workload, state, on_trial=watcher.is_on_trial)
+        _report_runs(task)
         if self._is_finished_job(workload, record, state):
             return self._finish_job(task, record)
         raise RuntimeError(self._why_it_ended(workload, record, state))
@@ -242,6 +249,7 @@ class ContainerLifecycle:
         had_image = record.image is not None
         image = self._provide_image(task, record, options)
         self._end(task, record, old)
+        _report_runs(task)
         if old.is_running:
             old = old._replace(status="exited")
         task.is_outside = True
@@ -293,6 +301,7 @@ class ContainerLifecycle:
     def _end(self, task: Task, record: Record, state: ContainerState) -> None:
         """End the program of any version of a container. A later version can give it a longer grace period."""
         workload = task.workload
+        record_stop(workload)
         task.is_ending = state.is_running
         try:
             end_program(self.podman_of(record), workload.name, state, workload.options.stop_grace_period)
@@ -344,6 +353,10 @@ class ContainerLifecycle:
 
     def podman_of(self, record: Record) -> Podman:
         return self.farmers_podman if record.is_inherited else self.containers.podman
+
+
+def _report_runs(task: Task) -> None:
+    task.result_data = {**(task.result_data or {}), **report_runs(task.workload)}
 
 
 @contextmanager

@@ -1,19 +1,18 @@
 """Watches a started container until it exits, and sets its status from health checks and HTTP probes."""
 
 import math
-import subprocess
 import time
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
-from pathlib import Path
 
 import msgspec
 
 from ...rules import ContainerReport, Healthcheck
+from ...rules.reservation._runs import KILLED, RUNS_FIELD
 from ...words import count_seconds
 from ..network._networks import Namespace
+from ..system._exits import load_runs
 from ..system._podman import ContainerState, Podman
-from ..system._process import spawn
 from ..system._tasks import KeyedSemaphore, Task, Trial, seconds_until
 from ..system._workload import Image, LocalWorkload, Record
 from ._arguments import normal_path
@@ -30,7 +29,6 @@ _PROBE_TIMEOUT = 600.0  # seconds of HTTP probing
 _UNEXPOSED_PROBE_TIMEOUT = 30.0  # the same without EXPOSE
 _MAX_LISTED = 32  # ports and volumes of an image in a result
 _MAX_LISTED_LENGTH = 200  # characters of each
-_KILLED = 137  # the exit code of a program that got SIGKILL
 
 
 class Unhealthy(RuntimeError):
@@ -55,7 +53,12 @@ def report_of(workload: LocalWorkload, record: Record, http_ports: tuple[int, ..
         mounted_image_volumes=_shorten(mounted),
         mounts=tuple(zip(mountpoints, volume_ids, strict=True)),
     )
-    return {"id": workload.gwid, "ipv4": "", "ipv6": "", **msgspec.to_builtins(report)}
+    return {"id": workload.gwid, "ipv4": "", "ipv6": "", **msgspec.to_builtins(report), **report_runs(workload)}
+
+
+def report_runs(workload: LocalWorkload) -> dict[str, object]:
+    """Return the part of a container's result that has its starts and exits."""
+    return {} if workload.options.backup else {RUNS_FIELD: msgspec.to_builtins(load_runs(workload))}
 
 
 def _shorten(texts: Sequence[str]) -> tuple[str, ...]:
@@ -69,7 +72,7 @@ def describe_end(workload: LocalWorkload, state: ContainerState) -> str:
     if state.is_out_of_memory:
         return "it ran out of memory"
     why = f"it ended with code {state.exit_code}"
-    if state.exit_code == _KILLED:  # not every podman knows the reason
+    if state.exit_code == KILLED:  # not every podman knows the reason
         return f"{why}: it was killed, probably because it ran out of memory"
     if state.exit_code == 0 and workload.kind == "container":
         return f"{why}, but it has to keep running; a job needs restart: no"
@@ -79,14 +82,6 @@ def describe_end(workload: LocalWorkload, state: ContainerState) -> str:
 def _time_to_pass(check: Healthcheck) -> float:
     """Return the seconds that a started program has until its health check must pass, as under Docker."""
     return check.start_period + check.retries * check.interval
-
-
-def is_shutting_down() -> bool:
-    """Return whether systemd is stopping the machine."""
-    if not Path("/run/systemd/system").exists():
-        return False
-    with spawn(("systemctl", "is-system-running"), stderr=subprocess.DEVNULL) as process:
-        return process.communicate()[0].strip() == b"stopping"
 
 
 @dataclass(slots=True)
@@ -130,6 +125,11 @@ class Watcher:
             if not problem and not self._was_healthy:
                 next_probe = self._probe_http(netns)
             next_check = time.monotonic() + self._record_check(check, problem)
+
+    @property
+    def is_on_trial(self) -> bool:
+        """Whether the program is a new version that has not passed its trial."""
+        return self._trial is not None
 
     @property
     def _age(self) -> float:

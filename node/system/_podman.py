@@ -6,6 +6,7 @@ import re
 import threading
 from collections.abc import Mapping
 from contextlib import suppress
+from datetime import datetime
 from pathlib import Path
 from typing import Any, NamedTuple
 
@@ -35,6 +36,8 @@ class ContainerState(NamedTuple):
     since: int = 0  # identifies its version, as `LocalWorkload.since`
     stop_signal: str = ""  # its name or number
     grace_period: int = 0  # the seconds that it has to end after that signal
+    started: int = 0  # when its program started, in Unix time; 0 if it has not
+    finished: int = 0  # when that exited
 
     @property
     def is_running(self) -> bool:
@@ -93,6 +96,8 @@ class Podman:
             since=_number(config.get("Labels") or {}, SINCE_LABEL),
             stop_signal=str(config.get("StopSignal") or "SIGTERM"),
             grace_period=config.get("StopTimeout") or 0,
+            started=_parse_time(state.get("StartedAt", "")),
+            finished=_parse_time(state["FinishedAt"]) if has_ended else 0,
         )
 
 
@@ -106,6 +111,14 @@ def _has_stale_pids(container: Mapping[str, Any]) -> bool:
             if container["Id"].encode() in Path(file).read_bytes():
                 return False
     return True
+
+
+def _parse_time(text: str) -> int:
+    """Return one of podman's times in Unix time; 0 for the year 1, which stands for never."""
+    try:
+        return max(int(datetime.fromisoformat(text).timestamp()), 0)
+    except ValueError:
+        return 0
 
 
 def _number(labels: Mapping[str, str], name: str) -> int:

@@ -16,6 +16,7 @@ from ._case import Case, Placement, with_fields
 from ._enums import CATEGORY_OF, ResultState, WorkloadKind
 from ._formats import is_port, read_address
 from ._options import ContainerReport
+from ._runs import RUNS_FIELD
 
 FULL = "nearly_full"
 """The field in the result of a volume that says what is nine tenths used: ``bytes`` or ``files``."""
@@ -195,6 +196,16 @@ def _hide_backup_report(result: Result) -> Result:
     return with_fields(result, message="", data_json=msgspec.json.encode(fields).decode())
 
 
+def drop_field(data_json: str, name: str) -> str:
+    """Return the data of a result without a field; empty if it is no JSON object."""
+    try:
+        fields = _decode_fields(data_json)
+    except (ValueError, RecursionError):
+        return ""
+    fields.pop(name, None)
+    return msgspec.json.encode(fields).decode()
+
+
 def append_log_lines(reason: str, lines: Sequence[str]) -> str:
     """Return the message of a failed container's result: the reason, and the end of its logs."""
     if not lines:
@@ -222,9 +233,12 @@ def without_logs(case: Case) -> Case:
 def hide_logs(result: Result) -> Result:
     """Return a result without message and data if they can quote logs: that of a container that is not ok.
 
-    A reverted container is ok, but its message is hidden too, as it says why the revision failed.
+    A reverted container is ok, but its message is hidden too, as it says why the revision failed. So are the exits
+    of a container that runs again.
     """
     result = _hide_backup_report(result)
+    if f'"{RUNS_FIELD}"' in result.data_json and '"exits"' in result.data_json:
+        result = with_fields(result, data_json=drop_field(result.data_json, RUNS_FIELD))
     if report_of(result).reverted and result.state == ResultState.ok:
         return with_fields(result, message=_FOR_PARTIES)
     if result.state == ResultState.ok or result.category != CATEGORY_OF[WorkloadKind.container]:

@@ -1,11 +1,10 @@
 """The card "Versions" of an app, its pending revision, and the workloads that were reverted."""
 
-import json
-from collections.abc import Iterator, Mapping, Sequence
-from typing import Any
+from collections.abc import Mapping, Sequence
 
 from ... import rules
 from ...actors import sees_secrets
+from ...apps import find_earlier_images
 from ...models.replies import Revision
 from ...rules import SIGNING, Case, NextAction, PaymentState, Proposal, Purpose
 from ...rules.money._due import is_private
@@ -46,39 +45,16 @@ def revision_data(page: PageRequest, case: Case, ahead: Case, items: Sequence[It
     is_stopped = rules.is_stopped(case.reservation.data_reservation, [item.status for item in items], case.backup_id)
     if is_offline or is_stopped or not is_running:
         runs = 0
+    images = find_earlier_images(calls_of(page), revisions, [item.status for item in reverted])
     rollbacks = find_rollbacks(calls_of(page), case.reservation.id, revisions)
     return {
         "waiting": proposal and _waiting(page, case, ahead, proposal, is_party=is_party),
         "versions": [_listed(case, revision, runs, rollbacks) for revision in reversed(revisions)],
         "reverted": reverted if is_running else [],
-        "earlier_images": dict(_earlier_images(page, counted, reverted)),
+        "earlier_images": {gwid: as_typed(image) for gwid, image in images.items()},
         "has_earlier": bool(counted),
         "last_good": good,
     }
-
-
-def _earlier_images(
-    page: PageRequest, counted: Sequence[Revision], reverted: Sequence[Item]
-) -> Iterator[tuple[str, str]]:
-    """Yield the image that each reverted container runs, if the revisions determine it."""
-    texts = dict[int, dict[str, Any]]()
-    for item in reverted:
-        for revision in reversed(counted):
-            touched = [step.workload_id for step in revision.plan]
-            if not touched and revision.number == 1:
-                touched = [item.number]
-            if revision.number >= item.status.revision or item.number not in touched:
-                continue
-            if revision.outcome == "reverted" and touched == [item.number]:
-                continue
-            if revision.outcome == "ok" and item.kind == "container":
-                if revision.number not in texts:
-                    reply = page.calls.reservation_revisions(reservation_id=page.path_id, number=revision.number)
-                    texts[revision.number] = json.loads(reply.revisions[0].json)
-                for container in texts[revision.number].get("containers") or ():
-                    if container.get("workload_id") == item.number:
-                        yield item.id, as_typed(str(container.get("flist")))
-            break
 
 
 def _waiting(page: PageRequest, case: Case, ahead: Case, proposal: Proposal, *, is_party: bool) -> PageData:

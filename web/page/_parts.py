@@ -6,6 +6,7 @@ from typing import NamedTuple
 from ... import rules
 from ...actors import sees_secrets
 from ...rules import Case, NextAction, WorkloadKind, WorkloadRef, WorkloadStatus
+from ...rules.status._exits import Uptime, explain_uptime
 from ...schema import NOT_SET
 from ...words import count
 from ._labels import contents_of, image_of, name_disk, noun_of, one_line, part_name
@@ -23,6 +24,7 @@ class Item(NamedTuple):
     state: State
     name: str  # its own, or else its kind and id
     since: int  # when its node last reported on it; 0 for never
+    uptime: Uptime
 
     @property
     def id(self) -> str:
@@ -98,6 +100,7 @@ def items_of(page: PageRequest, case: Case) -> list[Item]:
             service_state(page, case, status),
             part_name(case, status),
             result.epoch if result else 0,
+            explain_uptime(status, result),
         )
         for (placement, result), status in zip(case.reports(), rules.statuses_of(case), strict=True)
     ]

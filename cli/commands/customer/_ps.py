@@ -1,12 +1,17 @@
-"""``workloadmanager ps``: the services of an app, with their state, image and addresses."""
+"""``workloadmanager ps``: the services of an app, with their state, uptime and exits."""
 
 from __future__ import annotations
 
-from collections.abc import Sequence
-from typing import TYPE_CHECKING, TypedDict
+import time
+from collections.abc import Mapping, Sequence
+from typing import TYPE_CHECKING, Annotated, TypedDict
 
+from typer import Option
+
+from ....errors import PermissionDenied
+from ....words import duration, moment
 from ..._command import command
-from ..._lazy import rules
+from ..._lazy import apps, rules
 from ..._session import Session
 from ..._text import Column, Style, status_of
 from ...reservations._backups import say_last_backup
@@ -19,6 +24,11 @@ from ._up_files import Name, Owner
 
 if TYPE_CHECKING:
     from ....models.replies import ReservationWithStatus
+    from ....rules.status._exits import Uptime
+
+_SHOWN_EXITS = 3  # of each service, without --all
+
+All = Annotated[bool, Option("--all", "-a", help="Show all exits that the node keeps, not only the last three.")]
 
 
 class Row(TypedDict):
@@ -31,6 +41,10 @@ class Row(TypedDict):
     message: str
     image: str
     addresses: list[str]  # where it answers now: its public names first
+    started: int | None
+    restarts: int | None
+    exits: list[dict[str, object]]
+    advice: str
 
 
 COLUMNS: Sequence[Column[Row]] = (
@@ -38,26 +52,72 @@ COLUMNS: Sequence[Column[Row]] = (
     Column("state", lambda row: row["state"]),
     Column("image", lambda row: row["image"]),
     Column("addresses", lambda row: ", ".join(row["addresses"]), folds=True),
+    Column("uptime", lambda row: _format_uptime(row["started"])),
+    Column("restarts", lambda row: _format_number(row["restarts"]), right=True),
 )
 
 
 @command("ps", "", "db", "choir --json")
-def list_services(session: Session, services: Services = None, *, key: OwnKey = "", name: Name = "") -> None:
-    """It also lists those that are stopped or have failed."""
+def list_services(
+    session: Session, services: Services = None, *, show_all: All = False, key: OwnKey = "", name: Name = ""
+) -> None:
+    """It also lists those that are stopped or have failed, and says when and why each has exited."""
     reply, found = read_services(session, select_services(Owner(session, key), services or (), name))
-    rows = [_describe_service(reply, service) for service in found]
+    images = _find_images(session, reply, found)
+    rows = [_describe_service(reply, service, images) for service in found]
     document = {"reservation_id": reply.reservation.id, "name": reply.status.name, "services": rows}
     session.rows(document, rows, columns=COLUMNS, empty="")
     for row in rows:
         if row["message"] and row["state"] not in ("running", "stopped", "expired", "done"):
             session.note(f"{row['name']}: {' | '.join(row['message'].splitlines())}", Style.WARNING)
+    for service in found:
+        _say_exits(session, service.name, _explain_uptime(reply, service), show_all=show_all)
     session.note(describe_state(reply.reservation, reply))
     say_last_backup(session, reply)
     say_expired(session, reply)
     say_warnings(session, reply)
 
 
-def _describe_service(reply: ReservationWithStatus, service: Service) -> Row:
+def _format_uptime(started: int | None) -> str:
+    return duration(max(int(time.time()) - started, 0)) if started else ""
+
+
+def _format_number(number: int | None) -> str:
+    return "" if number is None else str(number)
+
+
+def _explain_uptime(reply: ReservationWithStatus, service: Service) -> Uptime:
+    from ....rules.status._exits import explain_uptime  # slow to load
+
+    results = {result.workload_id: result for result in reply.reservation.results}
+    return explain_uptime(service.status, results.get(service.status.workload_id))
+
+
+def _say_exits(session: Session, name: str, uptime: Uptime, *, show_all: bool) -> None:
+    shown = uptime.exits if show_all else uptime.exits[:_SHOWN_EXITS]
+    for ended in shown:
+        session.note(f"{name} exited at {moment(ended.time)}: {ended.text}", Style.WARNING)
+    if earlier := len(uptime.exits) - len(shown):
+        session.note(f"{name}: --all shows {earlier} more.")
+    if uptime.advice:
+        session.note(f"{name}: {uptime.advice}")
+
+
+def _find_images(session: Session, reply: ReservationWithStatus, services: Sequence[Service]) -> dict[str, str]:
+    """Return the image of each service by its global id; for a reverted one, the image that runs, if that is known."""
+    images = {each.status.workload_id: each.container.flist for each in services if not each.status.reverted}
+    reverted = [service.status for service in services if service.status.reverted]
+    if not reverted:
+        return images
+    try:
+        revisions = session.manager.reservation_revisions(reservation_id=reply.reservation.id).revisions
+    except PermissionDenied:
+        return images
+    return images | apps.find_earlier_images(session.manager, revisions, reverted)
+
+
+def _describe_service(reply: ReservationWithStatus, service: Service, images: Mapping[str, str]) -> Row:
+    uptime = _explain_uptime(reply, service)
     status = service.status
     answering = [] if status.workload_id == reply.status.backup.workload_id else [status]
     inside, outside = rules.answers_at(reply.reservation.data_reservation, answering)
@@ -70,6 +130,10 @@ def _describe_service(reply: ReservationWithStatus, service: Service) -> Row:
         node_id=status.node_id,
         state="running" if state == "ok" else state,
         message=status.message,
-        image=service.container.flist.removeprefix("docker://"),
+        image=images.get(status.workload_id, "").removeprefix("docker://"),
         addresses=list(dict.fromkeys((*urls, *outside, *inside))),
+        started=uptime.started,
+        restarts=uptime.restarts,
+        exits=[ended._asdict() for ended in uptime.exits],
+        advice=uptime.advice,
     )

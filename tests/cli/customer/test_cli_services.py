@@ -33,7 +33,7 @@ def find_gwid(shop, name):
 
 def test_ps_lists_the_services_of_this_folder_with_state_image_and_addresses(shop):
     heading, web, db, summary = (line.split() for line in shop.run("ps").out.splitlines())
-    assert heading == ["service", "state", "image", "addresses"]
+    assert heading == ["service", "state", "image", "addresses", "uptime", "restarts"]
     assert web[:3] == ["web", "running", "docker.io/library/nginx:1.27"]
     assert db[3] == shop.runs["db"]["network_connection"][0]["ipaddress"]
     assert summary[:4] == ["Reservation", "1", "(shop)", "runs:"]

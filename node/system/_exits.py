@@ -1,0 +1,75 @@
+"""Records the starts and exits of a container in its folder, so that they outlive the agent and each revision."""
+
+import logging
+import subprocess
+import time
+from pathlib import Path
+
+import msgspec
+from msgspec.structs import replace
+
+from ...errors import in_words
+from ...private_files import replace_private_file
+from ...rules.reservation._runs import MAX_EXITS, Exit, Runs
+from ._podman import ContainerState
+from ._process import spawn
+from ._workload import LocalWorkload
+
+logger = logging.getLogger(__name__)
+
+_FILE = "runs.json"
+
+
+def load_runs(workload: LocalWorkload) -> Runs:
+    """Return the record of a container. A missing or damaged one begins anew."""
+    try:
+        return msgspec.json.decode((workload.folder / _FILE).read_bytes(), type=Runs)
+    except (OSError, ValueError):
+        return Runs()
+
+
+def record_start(workload: LocalWorkload, state: ContainerState) -> None:
+    """Record that a program was started, or was found running. Idempotent."""
+    runs = load_runs(workload)
+    if runs.started:
+        return
+    restarts = runs.restarts + 1 if runs.has_exited else runs.restarts
+    _save(workload, Runs(state.started or int(time.time()), restarts, runs.exits))
+
+
+def record_stop(workload: LocalWorkload) -> None:
+    """Record that a program ends as it should, so that its end does not count as an exit."""
+    runs = load_runs(workload)
+    if runs.started:
+        _save(workload, replace(runs, started=0))
+
+
+def record_exit(workload: LocalWorkload, state: ContainerState, *, on_trial: bool = False) -> None:
+    """Record how a program has ended, unless its end is recorded."""
+    runs = load_runs(workload)
+    if not runs.started:
+        return
+    if state.exit_code == 0 and workload.options.restart != "always":
+        record_stop(workload)
+        return
+    ended = Exit(state.finished or int(time.time()), revision=workload.revision, on_trial=on_trial)
+    booted = time.time() - time.clock_gettime(time.CLOCK_BOOTTIME)
+    if state.exit_code in range(256) and ended.time > booted and not is_shutting_down():
+        memory = workload.spec["capacity"]["memory"]
+        ended = replace(ended, code=state.exit_code, out_of_memory=state.is_out_of_memory, memory=memory)
+    _save(workload, replace(runs, started=0, exits=(*runs.exits, ended)[-MAX_EXITS:], has_exited=True))
+
+
+def _save(workload: LocalWorkload, runs: Runs) -> None:
+    try:
+        replace_private_file(workload.folder / _FILE, msgspec.json.encode(runs))
+    except OSError as error:  # a full disk must not keep a container from starting or stopping
+        logger.warning("the exits of workload %s could not be recorded: %s", workload.gwid, in_words(error))
+
+
+def is_shutting_down() -> bool:
+    """Return whether systemd is stopping the machine."""
+    if not Path("/run/systemd/system").exists():
+        return False
+    with spawn(("systemctl", "is-system-running"), stderr=subprocess.DEVNULL) as process:
+        return process.communicate()[0].strip() == b"stopping"
