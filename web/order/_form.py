@@ -65,6 +65,7 @@ class OrderForm(ABC):
         self.needs = list[Part]()
         self.names = list[Publication]()
         self.own_copies = dict[str, str]()  # of the sealed values, for the customer; `draft` makes them
+        self.passwords = dict[str, str]()  # those that `draft` has made up, by the name of their database
         for kind, fields in self.PARTS.items():
             typed = {name: given.getlist(name) for name in fields}
             if (number := len(next(iter(typed.values())))) > _MAX_PARTS:

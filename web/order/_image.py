@@ -285,13 +285,23 @@ class ImageForm(OrderForm):
         if self.earlier:
             self.own_copies.update(self.earlier.own_copies)
         draft = make_draft(self._calls, tid, self.requirements, more, self._now, spec, kept=self.own_copies)
+        self._collect_passwords(spec, draft)
         draft.remarks.extend(unlike)
         draft.remarks.extend(remark for service in self.services for remark in _warn_of_folder(service))
         return draft
 
+    def _collect_passwords(self, spec: Spec, draft: Draft) -> None:
+        """Take note of the passwords that only the review shows. They get a box there, in place of a remark."""
+        if self.postgres and self.postgres.made_password:
+            self.passwords["PostgreSQL"] = self.postgres.made_password
+        if any(zdb["password"] for zdb in draft.data["zdbs"]):
+            password = str(spec.select("zdbs")[0].secrets["password"])
+            self.passwords["0-db"] = password
+            draft.remarks[:] = [remark for remark in draft.remarks if password not in remark]
+
     def list_rows(self) -> list[tuple[str, list[str]]]:
         """Return the row about an added PostgreSQL."""
-        return [("PostgreSQL", list(self.postgres.describe()))] if self.postgres else []
+        return [("PostgreSQL", [self.postgres.describe()])] if self.postgres else []
 
     def _field_of(self, problem: Problem) -> str:
         keys = re.findall("[a-z_]+", problem.path)

@@ -1,7 +1,7 @@
 """The part of the order form that adds a PostgreSQL, and tells the other services how to reach it."""
 
 import re
-from collections.abc import Iterator, Sequence
+from collections.abc import Sequence
 from secrets import token_hex
 
 from ...drafts import Container, Postgres, Spec
@@ -54,8 +54,11 @@ class PostgresPart:
             if nodes[client.group] == nodes[own.group]:
                 client.options.public.setdefault("depends_on", {})[self.database.name] = "service_healthy"
 
-    def describe(self) -> Iterator[str]:
-        """Yield what the review says of it."""
-        yield f"Your services reach it with {self.database.describe_login()}."
-        if not self.secrets[_TYPED]:
-            yield f"Its password is {self.database.password}: keep it, as no page shows it once you have signed."
+    @property
+    def made_password(self) -> str:
+        """Its password, unless she has typed that."""
+        return "" if self.secrets[_TYPED] else self.database.password
+
+    def describe(self) -> str:
+        """Return what the review says of it."""
+        return f"Your services reach it with {self.database.describe_login()}."

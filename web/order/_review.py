@@ -28,6 +28,7 @@ from ...rules import (
     with_fields,
     with_signature,
 )
+from ..page._money import sum_of
 from ..page._sign_summary import afterwards, keep_in_mind, signing, summary_of, terms_of_order
 from ..page._site import PageData, PageRequest, sign_path
 from ..page._warnings import warnings_in
@@ -81,6 +82,9 @@ def review(page: PageRequest, calls: Manager, form: OrderForm, offer: Offer, sec
             *keep_in_mind(warnings, remarks),
             ("Afterwards", afterwards(page, after, Purpose.customer, tid)),
         ],
+        "total": "" if offer.asked else sum_of(case.terms.prices),
+        "seconds": seconds,
+        "passwords": form.passwords,
         "button": "Sign the order",
         **signing(page, Purpose.customer, tid, text),
         "json": made.json,

@@ -115,12 +115,19 @@ def test_an_added_postgresql_has_a_disk_and_a_password_and_the_app_gets_its_addr
 
 def test_the_review_shows_the_password_that_was_made_for_postgresql(grid, send):
     review = send(IMAGE, postgres_size="5", farm="1")
-    password = re.search(r"Its password is (\w+)", str(review))[1]
+    password = re.search(r"Save the password of PostgreSQL (\w+)", str(review))[1]
     db = json.loads(hidden(review.response)["json"][0])["containers"][1]
     assert unseal(grid.north.key, db["secret_environment"]["POSTGRES_PASSWORD"]) == password
     form = send(hidden(review.response), "change")
     assert password not in form.response.text
     assert password in send(sent_by(form)), "she may have copied it into a variable"
+
+
+@pytest.mark.usefixtures("grid")
+def test_the_review_begins_with_the_sum_for_all_farmers(send):
+    review = send(IMAGE, web="guests", port="8000", farm="2")
+    assert "2.25 EUR for 30 days Ordered by" in review
+    assert "Save the password" not in review
 
 
 def test_a_0_db_is_called_so_and_the_page_of_its_app_has_its_address(new_world, get_new_page):
