@@ -2,7 +2,9 @@
 
 from collections.abc import Iterator, Sequence
 from contextlib import suppress
+from decimal import Decimal
 from functools import cache, cached_property, partial
+from typing import NamedTuple
 
 from ...errors import InputError, NotFound, WorkloadManagerError, printable
 from ...models.documents import NodeEntry
@@ -17,6 +19,16 @@ from ._nodes import is_online
 
 _OLD_SERVER = "this server is an earlier version, which has no gateways; ask its operator to upgrade it"
 _PATH = "gateway"  # the path of errors about the requested gateway
+
+
+class GatewayRank(NamedTuple):
+    """Sorts the gateways that a network does not have yet, the best first."""
+
+    is_behind_nat: bool
+    is_offline: bool
+    is_foreign: bool  # one of the same farmer needs no extra signature
+    name_price: Decimal
+    node_id: str
 
 
 class Gateways:
@@ -162,12 +174,17 @@ class Gateways:
         return True
 
     def _ranked(self, nodes: Sequence[FoundNode]) -> Iterator[FoundNode]:
-        """Yield the usable gateways, the best first. One of the same farmer needs no extra signature."""
+        """Yield the usable gateways, the best first."""
 
-        def rank(node: FoundNode) -> tuple[bool, ...]:
-            is_new = node.node_id not in self.used, node.node_id not in self._members
-            risks = is_behind_nat(self._entry(node.node_id)), not is_online(node)
-            return *is_new, *risks, self._is_foreign(node)
+        def rank(node: FoundNode) -> tuple[bool, bool, GatewayRank]:
+            among_new = GatewayRank(
+                is_behind_nat=is_behind_nat(self._entry(node.node_id)),
+                is_offline=not is_online(node),
+                is_foreign=self._is_foreign(node),
+                name_price=Decimal(node.name_price or 0),
+                node_id=node.node_id,
+            )
+            return node.node_id not in self.used, node.node_id not in self._members, among_new
 
         return (each for each in sorted(nodes, key=rank) if not self._refusal(each))
 

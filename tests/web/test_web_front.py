@@ -6,6 +6,8 @@ from support.sites import offer_gateway
 from support.world import World
 
 import workloadmanager
+from workloadmanager.drafts import route_of
+from workloadmanager.signing import Key
 
 from .conftest import looking, serving
 
@@ -35,6 +37,28 @@ def test_a_stranger_sees_places_and_prices_the_cheapest_first(get_new_page):
     assert f"{north} {south} named farm run by frank.3bot through north farm 0.50 EUR ask the farmer" in page
     assert "from 3.50 EUR for 30 days" in page
     assert {"/login", "/offer"} < set(page.links)
+
+
+@pytest.mark.parametrize(
+    ("farmer", "price", "address", "farm"),
+    [
+        ("bob", "0.1", "hill.example", "hill farm"),
+        ("bob", "0.9", "hill.example", "north farm"),
+        ("grace", "0.9", "hill.example", "hill farm"),
+        ("grace", "0.1", "192.168.1.9", "north farm"),
+    ],
+    ids=["cheaper", "dearer", "of the same farmer", "behind NAT"],
+)
+def test_the_front_page_names_the_gateway_that_an_order_gets(grid, get_new_page, farmer, price, address, farm):
+    directory = grid.manager.directory
+    hill = directory.add_farm(name="hill farm", farmer_tid=getattr(grid, farmer).tid)
+    grid.call("farms_edit", farm_id=hill.id, resource_prices=[{"currency": "EUR", "cru": 9}])
+    node = grid.call("nodes_add", node={"node_id": Key.generate().node_id, "farm_id": hill.id, "address": address})
+    grid.call("nodes_add", node={"node_id": grid.north.node_id, "farm_id": 1, "address": "mill.example"})
+    offer_gateway(grid, node, "hill.example", name_price=price)
+    (gateway,) = route_of(grid.manager, [grid.south.node_id], "", ()).gateways
+    assert directory.get_farm(directory.get_node(gateway).farm_id).name == farm
+    assert f"0.045 through {farm}" in get_new_page("/", **STRANGER)
 
 
 def test_a_stranger_learns_nothing_of_accounts_contacts_machines_or_customers(grid, get_new_page):

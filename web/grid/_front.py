@@ -7,6 +7,8 @@ from typing import NamedTuple
 
 from ...actors import Context, Role
 from ...directory import Directory, NodeCapacity, Phonebook, capacity_of_nodes
+from ...drafts.placement._gateways import GatewayRank
+from ...drafts.placement._network import is_behind_nat
 from ...rules import KnownEntries, Price, Resources, Tariff, prices_of
 from ...words import DAY
 from ..app._list import start_of
@@ -40,6 +42,12 @@ class Offer(NamedTuple):
     through: str  # the farm of the gateway, if that is another one
     small: str  # the price of a small app; empty if it has to be agreed with the farmer
     order: tuple[bool, bool, str, Decimal]  # free ones first, then the cheapest of each currency
+
+
+class _Gateway(NamedTuple):
+    node: NodeCapacity
+    farmer_tid: int
+    rank: GatewayRank  # for the nodes of its own farmer
 
 
 def entrance_of(site: Site) -> PageData:
@@ -98,22 +106,42 @@ class FrontPage:
 def _offers_of(context: Context) -> list[Offer]:
     """Return the farms that take orders now, the cheapest first."""
     able = dict[int, NodeCapacity]()
-    gateways = dict[int, NodeCapacity]()
+    gateways = list[NodeCapacity]()
     for node in capacity_of_nodes(context):
         offer = node.availability
         if not (offer.waits or offer.paused or node.is_silent):
             if offer.gateway:
-                gateways.setdefault(node.farm_id, node)
+                gateways.append(node)
             if node.farm_id not in able and _runs_a_small_app(node):
                 able[node.farm_id] = node
     if not (able and isinstance(directory := context.directory, Directory)):  # a host's own directory has no prices
         return []
-    known, _ = directory.known_entries({each.node_id for each in (*able.values(), *gateways.values())})
+    known, _ = directory.known_entries({each.node_id for each in (*able.values(), *gateways)})
     able = {farm_id: node for farm_id, node in able.items() if node.node_id not in known.private_nodes}
-    gateways = {farm_id: node for farm_id, node in gateways.items() if node.node_id not in known.private_nodes}
-    cheapest = min(gateways.values(), key=lambda each: Decimal(each.availability.name_price or 0), default=None)
-    found = [_offer(context, directory, known, node, gateways.get(key, cheapest)) for key, node in able.items()]
+    ranks = [_rank_gateway(directory, node) for node in gateways if node.node_id not in known.private_nodes]
+    found = []
+    for farm_id, node in able.items():
+        gateway = _choose_gateway(ranks, directory.get_farm(farm_id).threebot_id)
+        found.append(_offer(context, directory, known, node, node if node.availability.gateway else gateway))
     return sorted(found, key=lambda each: (each.order, each.farm))
+
+
+def _rank_gateway(directory: Directory, node: NodeCapacity) -> _Gateway:
+    rank = GatewayRank(
+        is_behind_nat=is_behind_nat(directory.get_node(node.node_id)),
+        is_offline=node.is_silent,
+        is_foreign=False,
+        name_price=Decimal(node.availability.name_price or 0),
+        node_id=node.node_id,
+    )
+    return _Gateway(node, directory.get_farm(node.farm_id).threebot_id, rank)
+
+
+def _choose_gateway(gateways: Sequence[_Gateway], farmer_tid: int) -> NodeCapacity | None:
+    """Return the gateway that an order at a farmer's node would get."""
+    if not gateways:
+        return None
+    return min(gateways, key=lambda gateway: gateway.rank._replace(is_foreign=gateway.farmer_tid != farmer_tid)).node
 
 
 def _runs_a_small_app(node: NodeCapacity) -> bool:
