@@ -4,6 +4,7 @@ import hashlib
 import re
 import unicodedata
 from collections.abc import Callable, Iterator
+from contextlib import suppress
 from itertools import islice, takewhile
 from typing import Protocol
 
@@ -151,6 +152,17 @@ def name_node(transaction: Transaction, node_id: str, name: str, *, again: bool)
     refuse(name_problems(name))
     check_name(transaction, names, name, "name", own=node_id)
     names.put(transaction, node_id, plain_spaces(name))
+
+
+def name_after_host(transaction: Transaction, node_id: str, hostname: str) -> None:
+    """Give a node without a name that of its host. Many hosts have the same, so a part of its id can follow."""
+    label = hostname.strip().partition(".")[0]
+    if label in ("", "localhost"):
+        return
+    for name in (label, f"{label}-{node_id[:4]}"):
+        with suppress(Conflict, InputError):
+            name_node(transaction, node_id, name, again=False)
+            return
 
 
 def nodes_with_prefix(reader: Reader, text: str) -> list[str]:

@@ -187,7 +187,8 @@ class DemoGrid:
             for index in range(farm["nodes"]):
                 key = _key(f"{farm['name']} {index}")
                 node = {"node_id": key.node_id, "farm_id": farm_id, "location": farm["location"]}
-                self.manager.nodes_add(node={**node, "total_resources": farm["each"]})
+                name = f"{farm['name'].replace(' ', '-')}-{index + 1}"
+                self.manager.nodes_add(node={**node, "total_resources": farm["each"]}, name=name)
                 if "domain" in farm and not index:  # the farms that follow without a domain use it, too
                     gateway = (key.node_id, farm["domain"])
                     public = {"master": "eth0", "ipv4": f"192.0.2.{farm_id}/24"}

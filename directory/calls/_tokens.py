@@ -12,6 +12,7 @@ from ...bcdb import Key, Reader, Transaction
 from ...errors import Conflict, InputError, NotFound, PermissionDenied
 from ...rules import with_fields
 from .._checks import errors_by_argument
+from .._names import name_after_host
 from ._base import EntryCall
 
 TOKENS = "farm_token"
@@ -143,6 +144,7 @@ class NodesJoin(EntryCall):
     ```in
     node_id = (S)     # the node
     token = (S)       # of `farms_token`
+    hostname = (S)    # names a node that has no name; if that name is taken, a part of the node's id is added
     ```
 
     ```out
@@ -152,7 +154,7 @@ class NodesJoin(EntryCall):
     ```
     """
 
-    def nodes_join(self, *, node_id: str, token: str) -> Future[object]:
+    def nodes_join(self, *, node_id: str, token: str, hostname: str = "") -> Future[object]:
         node_id = acting_node(self._caller, node_id)
         digest = _digest(token_in(token))
         directory = self._directory
@@ -173,6 +175,7 @@ class NodesJoin(EntryCall):
                     entry = directory.nodes.new(node_id=node_id, farm_id=found.farm_id)
                     limits = None if found.by_operator else self._context.settings
                     node = directory.node_change(entry, approved=True, limits=limits)(transaction)
+                name_after_host(transaction, node_id, hostname)
                 _put(transaction, number, with_fields(found, node_id=node_id))
             name = directory.farms.name_of(transaction, node.farm_id)
             return self._output.type(node_id=node_id, farm_id=node.farm_id, farm_name=name)

@@ -52,6 +52,17 @@ def test_a_machine_joins_as_approved_and_its_farmer_learns_of_it(new_world):
     assert is_approved(new_world, "attic")
 
 
+def test_a_node_is_named_after_its_host_unless_it_has_a_name_and_no_host_name_keeps_it_from_joining(new_world):
+    def join(machine, hostname):
+        node_id = new_world.call("nodes_join", **joining(machine, new_token(new_world)), hostname=hostname).node_id
+        return new_world.manager.directory.names_of([node_id]).get(node_id)
+
+    assert join("attic", "debian.home.example") == "debian"
+    assert join("cellar", "Debian") == f"Debian-{key_of('cellar').node_id[:4]}"
+    assert join("attic", "other") == "debian"
+    assert [join("shed", hostname) for hostname in ("localhost", "a\x1bb", "x" * 500)] == [None, None, None]
+
+
 @pytest.mark.parametrize("store", ["lmdb", pytest.param("postgres", marks=pytest.mark.process)])
 def test_a_token_outlives_the_server_and_lets_in_one_of_many_machines_that_come_at_once(store, tmp_path, request):
     path = str(tmp_path / "store") if store == "lmdb" else request.getfixturevalue("new_database")()

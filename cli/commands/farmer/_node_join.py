@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import socket
 import time
 from collections.abc import Iterable, Sequence
 from contextlib import suppress
@@ -11,7 +12,7 @@ from typing import TYPE_CHECKING, Annotated
 
 from typer import Argument
 
-from ....errors import Unavailable, WorkloadManagerError, printable
+from ....errors import InputError, Unavailable, WorkloadManagerError, printable
 from ..._command import command
 from ..._lazy import address, client, host
 from ..._option_groups import with_option_group
@@ -65,7 +66,10 @@ def join_farm(
     manager = session.with_resource(client.connect(server, role=f"node:{key.node_id}", key=key))
     _examine(session, manager, server, options)
     warn_of_nat(session, typed)
-    joined = manager.nodes_join(node_id=key.node_id, token=token)
+    try:
+        joined = manager.nodes_join(node_id=key.node_id, token=token, hostname=socket.gethostname())
+    except InputError:  # an older server does not take the host name
+        joined = manager.nodes_join(node_id=key.node_id, token=token)
     run = node_command(server, joined.farm_id, argv)
     result = {"node_id": key.node_id, "farm_id": joined.farm_id, "command": run, "polls": has_systemd()}
     said = f'This machine is node {key.node_id} of the farm "{joined.farm_name}"'

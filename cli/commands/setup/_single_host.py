@@ -3,6 +3,7 @@
 Each step first looks at what exists. So nothing is undone after a failure, and the next run goes on from there.
 """
 
+import socket
 import time
 from contextlib import ExitStack, suppress
 from dataclasses import replace
@@ -121,7 +122,8 @@ def _provide_farm(manager: client.Client, node_id: str, owner: str, url: str) ->
     if farm is None:
         farm = directory.add_farm(name=_FARM, farmer_tid=tid)
     manager.farms_accept(farm_id=farm.id, add=[tid])
-    directory.add_node(node_id=node_id, farm_id=farm.id)
+    token = manager.farms_token(farm_id=farm.id).token
+    manager.nodes_join(node_id=node_id, token=token, hostname=socket.gethostname())
     return farm
 
 
