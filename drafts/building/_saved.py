@@ -8,14 +8,14 @@ import weakref
 import zlib
 from collections.abc import Collection, Iterable, Iterator
 from pathlib import PurePosixPath
-from typing import IO
+from typing import IO, Final
 
 from ...errors import Conflict, Unavailable, in_words
 from ...rules.hosting._uploads import MAX_LAYERS, Blob, ImageManifest
 from ..inputs._site_syntax import tcp_ports_in
 
 _CHUNK = 2**18  # bytes
-_LAYER_TYPE = "application/vnd.oci.image.layer.v1.tar"
+_LAYER_TYPE: Final = "application/vnd.oci.image.layer.v1.tar"
 _GZIP = b"\x1f\x8b"
 _COMPRESSION_LEVEL = 3  # higher ones are slower than many lines, and save little
 _DAMAGE = (OSError, EOFError, ValueError, LookupError, TypeError, tarfile.TarError, zlib.error)
