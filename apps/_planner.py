@@ -128,17 +128,18 @@ class Planner:
             return "it has other services, images or disks"
         return ""
 
-    def plan_project(self, project: drafts.Project) -> ChangePlan:
-        """Plan to make the app match a pasted Compose file."""
-        draft = self._draft_project(project)
+    def plan_project(self, project: drafts.Project, digest_key: bytes = b"") -> ChangePlan:
+        """Plan to make the app match a pasted Compose file. ``digest_key`` is as in `drafts.Sources`."""
+        draft = self._draft_project(project, digest_key)
         draft.find(self.base.reply.reservation.customer_tid)  # for the public names of her other apps
         change = draft.revise(self.customer, self.base.id)
         if self.base.current.backup:
             change = drafts.add_review(self.manager, change)
         return self.plan(change)
 
-    def _draft_project(self, project: drafts.Project) -> drafts.App:
-        return drafts.App(self.manager, project, "", self.now, drafts.Sources(), self.base.current.name or "app", "")
+    def _draft_project(self, project: drafts.Project, digest_key: bytes = b"") -> drafts.App:
+        sources = drafts.Sources(digest_key=digest_key)
+        return drafts.App(self.manager, project, "", self.now, sources, self.base.current.name or "app", "")
 
     def plan_rollback(self, to: int, sources: drafts.Sources | None = None) -> ChangePlan:
         """Plan to run the containers of an earlier revision again; for 0, of the last one that ran completely."""

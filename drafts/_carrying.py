@@ -20,6 +20,7 @@ def keep_secrets(
     only_with_options: bool = False,
     pull: bool = False,
     copies_reused: bool = False,
+    digest_key: bytes = b"",
 ) -> list[str]:
     """Add the digests of secrets, and reuse sealed values. Return the missing inputs whose values were kept.
 
@@ -37,7 +38,7 @@ def keep_secrets(
             continue
         if number in listed or not only_with_options:
             new = Entry(fields, listed.setdefault(number, {"workload_id": number}))
-            keeper = Keeper(key, new, present.versions_of(number) if present else [], container.path)
+            keeper = Keeper(key, new, present.versions_of(number) if present else [], container.path, digest_key)
             may_pull = pull or (present is not None and number in present.unsuccessful())
             keeper.keep(list_plaintexts(container, made.logins), container.needs, were_set, may_pull=may_pull)
             kept += keeper.kept

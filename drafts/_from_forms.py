@@ -7,6 +7,7 @@ from typing import Any, NamedTuple
 
 from ..errors import InputError
 from ..models.manager import Manager
+from ._carrying import keep_secrets
 from ._plan import Plan, plan
 from .compose import Project, read_project_spec
 from .finishing._kept import Kept, make_copies
@@ -86,13 +87,15 @@ def _plan_requirements(manager: Manager, customer_tid: int, sources: Sources, sp
 class ProjectDraft:
     """A Compose project on its way to a draft. It reads no file and no variable, and contacts no registry.
 
-    Its secrets get no digests, which need the key. So the first `App.revise` that has their values seals them again.
+    Its secrets get digests only with a ``digest_key``, as in `Sources`. The first ``up`` that has their values seals
+    them again.
 
     Attributes:
         part: what it needs from its node.
     """
 
-    def __init__(self, manager: Manager, project: Project, now: int) -> None:
+    def __init__(self, manager: Manager, project: Project, now: int, digest_key: bytes = b"") -> None:
+        self._digest_key = digest_key
         self._manager = manager
         self._now = now
         self._spec = read_project_spec(project)
@@ -112,4 +115,6 @@ class ProjectDraft:
         with self.locating():
             self._plan = plan(self._manager, spec, customer_tid, Sources(requirements=requirements), self._now)
             InputError.raise_if_any(self._plan.problems)
+            if self._digest_key:
+                keep_secrets(None, self._plan, None, digest_key=self._digest_key)
         return _finish_draft(self._manager, customer_tid, self._plan, kept)

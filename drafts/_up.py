@@ -335,7 +335,8 @@ class App:
             made = plan(manager, self._spec, tid, self._sources, self._now, Running(present, unpublish))
             InputError.raise_if_any(made.problems)
             has_backups = bool(backups and (backups.repository or present.current.backup))
-            kept = keep_secrets(customer, made, present, pull=pull, copies_reused=has_backups)
+            digest_key = self._sources.digest_key
+            kept = keep_secrets(customer, made, present, pull=pull, copies_reused=has_backups, digest_key=digest_key)
             carry_over_options(made, present, pull=pull)
             record_builds(made, present, self._project)
             data = made.as_revision()

@@ -6,7 +6,9 @@ sealed value, keyed with the customer's private key. Its label is like ``environ
 each variable that was set has a digest under ``variable.NAME``. With these, a computer that lacks a variable can still
 tell that nothing else changed.
 
-The dashboard has no key. It writes the same labels, with random placeholders that match no value.
+The dashboard does not have her key. It writes the same labels with placeholders, which match no digest of ``up``.
+They are keyed with a secret that her browser derives, so that the dashboard recognises the values that it has sealed
+itself. Without that secret, they are random.
 """
 
 import hashlib
@@ -73,7 +75,7 @@ def _find_origin(digests: Mapping[str, str]) -> str:
 class Keeper:
     """Adds digests to a newly sealed container, and restores the earlier ciphertext of each unchanged value.
 
-    ``earlier`` has the container's versions in the reservation, the latest first.
+    ``earlier`` has the container's versions in the reservation, the latest first. ``digest_key`` is as in `Sources`.
 
     Attributes:
         kept: the variables and files that this computer lacks, and whose sealed values were kept.
@@ -81,7 +83,8 @@ class Keeper:
         reused: for each earlier box that it has put back, the new one with the same content.
     """
 
-    def __init__(self, key: Key | None, new: Entry, earlier: Sequence[Entry], path: str) -> None:
+    def __init__(self, key: Key | None, new: Entry, earlier: Sequence[Entry], path: str, digest_key: bytes) -> None:
+        self._digest_key = digest_key
         self._seed = bytes.fromhex(key.seed_hex()) if key else b""
         self._new = new
         self._earlier = earlier
@@ -121,10 +124,12 @@ class Keeper:
 
     def _digest(self, label: str, value: object) -> str:
         """Return a keyed digest. The same value has different digests in different containers."""
-        if not self._seed:
+        if not (self._seed or self._digest_key):
             return _PLACEHOLDER + token_hex(_DIGITS // 4)
         parts = (self._origin or self._new.fields["node_id"], self._new.options.get("name", ""), label, value)
         text = msgspec.json.encode(parts, order="sorted")
+        if not self._seed:
+            return _PLACEHOLDER + hashlib.blake2b(text, digest_size=_DIGITS // 4, key=self._digest_key).hexdigest()
         return hashlib.blake2b(text, digest_size=_DIGITS // 2, key=self._seed, person=b"secrets").hexdigest()
 
     def _reuse_variables(self) -> None:

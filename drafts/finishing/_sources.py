@@ -20,3 +20,4 @@ class Sources:
     saved: Mapping[str, SavedImage] = field(default_factory=dict)  # the images to upload, by address
     customer: Callable[[], int] = lambda: 0  # returns the customer, if the file names none
     requirements: Requirements = field(default_factory=Requirements)  # node, gateway and network, if the file has none
+    digest_key: bytes = field(default=b"", repr=False)  # from her browser, for the digests of sealed values

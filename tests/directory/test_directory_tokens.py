@@ -57,10 +57,10 @@ def test_a_node_is_named_after_its_host_unless_it_has_a_name_and_no_host_name_ke
         node_id = new_world.call("nodes_join", **joining(machine, new_token(new_world)), hostname=hostname).node_id
         return new_world.manager.directory.names_of([node_id]).get(node_id)
 
+    assert [join("attic", hostname) for hostname in ("localhost", "a\x1bb", "x" * 500)] == [None, None, None]
     assert join("attic", "debian.home.example") == "debian"
     assert join("cellar", "Debian") == f"Debian-{key_of('cellar').node_id[:4]}"
     assert join("attic", "other") == "debian"
-    assert [join("shed", hostname) for hostname in ("localhost", "a\x1bb", "x" * 500)] == [None, None, None]
 
 
 @pytest.mark.parametrize("store", ["lmdb", pytest.param("postgres", marks=pytest.mark.process)])

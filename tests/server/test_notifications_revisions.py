@@ -106,7 +106,10 @@ def test_customer_and_farmer_get_the_payment_of_the_added_capacity_alone(grid, r
     app = running()
     app.change(app.edited(2, size=30))
     texts = notify()
-    assert titles(texts) == ["Order 1: Pay the farmers", "Order 1: Confirm the payment of the customer for more capacity"]
+    assert titles(texts) == [
+        "Order 1: Pay the farmers",
+        "Order 1: Confirm the payment of the customer for more capacity",
+    ]
     assert [(PAYMENT in text, text.count("Amount:")) for text in texts] == [(True, 1), (True, 1)]
     app.change(app.edited(2, size=40))
     assert ["Reference: order 1 revision 3\n" in text for text in notify()] == [True, True]

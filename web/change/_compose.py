@@ -9,7 +9,7 @@ from ... import apps, drafts
 from ...drafts import Pasted, Project
 from ...errors import Problem, WorkloadManagerError
 from ..order._form import at_line
-from ..order._secrets import VARIABLE, boxed, with_secrets, without_secrets
+from ..order._secrets import VARIABLE, boxed, read_digest_key, with_secrets, without_secrets
 from ..order._variables import TYPE_PASSWORD, Variables
 from ..page._labels import name_disk, with_volume_names
 from ..page._site import PageData, PageRequest
@@ -94,7 +94,7 @@ class _FileForm:
     def _plan(self, project: Project) -> apps.ChangePlan:
         if doubt := self._planner.doubt_project(project):
             self.questions.append(("same", "yes", f"This is the file of this app, although {doubt}."))
-        plan = self._planner.plan_project(project)
+        plan = self._planner.plan_project(project, read_digest_key(self.given))
         for folder in plan.change.unasked:
             label = f"{with_volume_names(str(folder))} Go on without that data."
             self.questions.append(("hide", f"{folder.workload_id}:{folder.path}", label))

@@ -24,6 +24,7 @@ from ...models.manager import Manager
 from ...words import count, size
 from ..page._labels import name_disk
 from ._form import Fields, OrderForm, at_line, number_of, size_of
+from ._secrets import read_digest_key
 from ._suggestions import Suggestions
 from ._variables import Variables, ask_for_passwords
 
@@ -107,7 +108,7 @@ class ComposeForm(OrderForm):
             return
         project.readings = [each for each in project.readings if not each.refusal]  # which are listed already
         try:
-            self._draft = ProjectDraft(self._calls, project, self._now)
+            self._draft = ProjectDraft(self._calls, project, self._now, read_digest_key(self.given))
             self.needs = [self._draft.part]
         except InputError as error:
             self.note(error)

@@ -3,6 +3,7 @@
 Between two pages, they travel in the hidden field ``kept``, encrypted with a key that only this process has.
 """
 
+import re
 from collections.abc import Iterator, Mapping
 from contextlib import suppress
 from secrets import token_bytes
@@ -22,7 +23,13 @@ _Content = tuple[str, list[tuple[str, str]]]  # the owner, and the secret fields
 
 def is_secret(field: str) -> bool:
     """Return whether a form field can contain a secret."""
-    return field in ("secrets", "file") or field.startswith(VARIABLE)
+    return field in ("secrets", "file", "digest_key") or field.startswith(VARIABLE)
+
+
+def read_digest_key(fields: QueryParams) -> bytes:
+    """Return the secret that ``order.js`` adds to a pasted file. A browser without her key sends none."""
+    text = fields.get("digest_key", "")
+    return bytes.fromhex(text) if re.fullmatch("[0-9a-f]{64}", text) else b""
 
 
 def boxed(fields: QueryParams, owner: str) -> str:

@@ -2,16 +2,6 @@
 "use strict";
 const setup = $("#backups");
 
-async function findSeed() {
-  const found = await keys("readonly", all => all.get(setup.dataset.key));
-  return found?.seed;
-}
-
-async function derive(seed, purpose, name) {
-  const key = await crypto.subtle.importKey("raw", bytes(seed), {name: "HMAC", hash: "SHA-256"}, false, ["sign"]);
-  return hex(await crypto.subtle.sign("HMAC", key, new TextEncoder().encode(`workloadmanager/1 backup ${purpose} ${name}`)));
-}
-
 // The name that a store has just admitted waits in this tab. If it came in the URL, a link could ask for the password of another app.
 function chooseName() {
   const slot = `repository ${setup.dataset.id}`;
@@ -21,14 +11,14 @@ function chooseName() {
 
 async function review() {
   if (!canSign) throw new Error("Browsers can use your key only over https:// or on the server's own machine. Use a terminal.");
-  const seed = await findSeed();
+  const seed = await findSeed(setup.dataset.key);
   if (!seed) {
     $("#add-key").hidden = false;
     $("#seed").focus();
     return;
   }
   const repository = chooseName();
-  const fields = {repository, password: await derive(seed, "password", repository), login: await derive(seed, "login", repository)};
+  const fields = {repository, password: await derive(seed, `backup password ${repository}`), login: await derive(seed, `backup login ${repository}`)};
   const addFields = event => Object.entries(fields).forEach(([name, value]) => event.formData.set(name, value));
   setup.addEventListener("formdata", addFields, {once: true});  // so they are never in the page
   setup.submit();

@@ -24,6 +24,17 @@ async function keyOf(name) {
 const library = file => import($("link[rel=stylesheet]").href.replace("page.css", file));
 const signed = async (key, text) => hex(await crypto.subtle.sign("Ed25519", key, new TextEncoder().encode(text)));
 
+async function findSeed(name) {
+  const found = await keys("readonly", all => all.get(name));
+  return found?.seed;
+}
+
+// Return a secret for one purpose. It reveals nothing of the key.
+async function derive(seed, purpose) {
+  const key = await crypto.subtle.importKey("raw", bytes(seed), {name: "HMAC", hash: "SHA-256"}, false, ["sign"]);
+  return hex(await crypto.subtle.sign("HMAC", key, new TextEncoder().encode(`workloadmanager/1 ${purpose}`)));
+}
+
 const NO_ANSWER = "The server does not answer. Try again in a moment.";
 const REASONS = {NotSupportedError: "This browser cannot sign with Ed25519. Use a terminal.", TypeError: NO_ANSWER, SyntaxError: NO_ANSWER, NotAllowedError: "The camera cannot be used here."};  // as fetch() and json() fail
 const explain = error => REASONS[error.name] || error.message;

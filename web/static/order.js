@@ -19,6 +19,15 @@ function offerUpload() {
 addEventListener("page", offerUpload);
 offerUpload();
 
+// With this secret, the server recognises the sealed values of a file that she has pasted before.
+async function sendDigestKey() {
+  const seed = await findSeed($("#file").dataset.key);
+  if (!seed) return;
+  const digestKey = await derive(seed, "digests");
+  $("#file").form.addEventListener("formdata", event => event.formData.set("digest_key", digestKey));
+}
+if (canSign && $("#file")) sendDigestKey();
+
 // Prices that are on their way would undo a newer choice. Each input asks for them again.
 addEventListener("input", ({target}) => target.closest("#order") && htmx.trigger("#places", "htmx:abort"));
 

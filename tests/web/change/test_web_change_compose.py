@@ -59,6 +59,19 @@ def test_sealed_values_outlast_any_turns_of_pasting_and_up(choir, submit, has_di
     assert set(choir.up(file, value="")) == {"secret_environment.MODE", "secret_environment.TZ"}
 
 
+def test_a_file_that_is_pasted_again_changes_only_what_differs(choir, submit):
+    fields = {"file": COMPOSE, "digest_key": "5a" * 32}
+    review = submit(PASTE, {**fields, "variable.TOKEN": "second"})
+    assert fields["digest_key"] not in review.response.text
+    sign_review(choir, review)
+    choir.work()
+    assert "Nothing differs" in submit(PASTE, fields)
+    assert "Nothing differs" in submit(PASTE, {**fields, "variable.TOKEN": "second"})
+    assert "MODE changed" in submit(PASTE, {**fields, "digest_key": "6b" * 32})
+    changed = sign_review(choir, submit(PASTE, {**fields, "variable.TOKEN": "third"}))
+    assert list(touched(changed)) == ["secret_environment.TOKEN", "sealed"]  # the command of db reads it, too
+
+
 def test_a_typed_password_is_on_no_page_outlasts_the_way_back_and_is_kept_by_up(choir, submit):
     review = submit(PASTE, {"file": COMPOSE, "variable.TOKEN": "hunter2"})
     form = submit(PASTE, {"kept": inputs(review)["kept"], "do": "change"})

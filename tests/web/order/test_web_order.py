@@ -215,6 +215,15 @@ def test_a_database_comes_with_a_network(priced, send, new_server):
     assert (data.containers, len(data.zdbs), len(data.networks)) == ([], 1, 1)
 
 
+def test_the_review_shows_the_password_of_a_0_db_in_its_box(priced, send):
+    review = send(room="5")
+    (zdb,) = json.loads(hidden(review)["json"][0])["zdbs"]
+    key = next(node.key for node in (priced.north, priced.south) if node.node_id == zdb["node_id"])
+    password = unseal(key, zdb["password"])
+    assert f"Save the password of 0-db {password}" in text_of(review)
+    assert text_of(review).count(password) == 1
+
+
 def test_a_place_without_hard_disks_is_offered_though_they_are_overbooked(priced, get_new_page):
     node = {"node_id": priced.north.node_id, "farm_id": 1}
     for hard_disk in (10, 0):

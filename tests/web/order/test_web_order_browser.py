@@ -5,7 +5,7 @@ from support.world import World
 
 from workloadmanager.signing import unseal
 
-from ..browsers import browser, expect, findings, open_page
+from ..browsers import browser, expect, findings, join, open_page
 from .test_web_order import orders
 from .test_web_order_apps import CHOIR, PASSWORD, build
 
@@ -85,4 +85,28 @@ def test_a_password_that_is_ticked_to_stay_empty_stays_so_while_she_types_on(ope
         expect(page.get_by_role("textbox", name="Public name")).to_have_value("singers")
         page.get_by_role("button", name="Review the order").click()
         expect(page.get_by_role("heading", name="Order this?")).to_be_visible()
+        page.close()
+
+
+def test_the_file_that_she_has_ordered_differs_in_nothing_when_she_pastes_it_again(open_page):
+    file = CHOIR.replace("${DB_PASSWORD}", PASSWORD)
+    with World(settings={"http": "127.0.0.1:0"}) as own:
+        page = open_page(build(own).manager.addresses[0], "/login")
+        join(page, "Nadia")
+        page.goto("/order?compose")
+        page.get_by_label("Paste your Compose file").fill(file)
+        expect(page.get_by_role("textbox", name="Public name")).to_have_value("choir")
+        page.get_by_role("button", name="Review the order").click()
+        page.get_by_role("button", name="Sign the order").click()
+        page.wait_for_url("**/reservations/1")
+        made = own.call("reservation_get", reservation_id=1)
+        for farmer in (own.frank, own.grace):
+            own.sign(made, "farmer", farmer)
+        page.goto("/reservations/1/compose")
+        page.get_by_label("Paste your Compose file").fill(file)
+        page.get_by_role("button", name="Review the change").click()
+        expect(page.get_by_text("Nothing differs").first).to_be_visible()
+        page.get_by_label("Paste your Compose file").fill(file.replace(PASSWORD, "another one"))
+        page.get_by_role("button", name="Review the change").click()
+        expect(page.get_by_role("region", name="What differs")).to_contain_text("POSTGRES_PASSWORD changed")
         page.close()
