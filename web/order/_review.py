@@ -36,7 +36,7 @@ from ._form import OrderForm, person_of
 from ._places import Offer
 from ._secrets import without_secrets
 
-_NODE_ID = re.compile(r"(?P<noun>node )?(?P<id>\w{20,})")
+_NODE_ID = re.compile(r"(?P<noun>node |gateway )?(?P<id>\w{20,})")
 _OWN = ("do", "json", "token", "tid")  # the fields of the review itself
 
 

@@ -130,6 +130,11 @@ def test_the_review_begins_with_the_sum_for_all_farmers(send):
     assert "Save the password" not in review
 
 
+@pytest.mark.usefixtures("grid")
+def test_the_review_calls_a_gateway_without_a_name_by_its_farm(send):
+    assert "is reached through the gateway at north farm." in send(IMAGE, farm="2")
+
+
 def test_a_0_db_is_called_so_and_the_page_of_its_app_has_its_address(new_world, get_new_page):
     app = new_world.bring("deploy", new_world.every_kind())
     (zdb,) = app.data_reservation.zdbs
