@@ -14,6 +14,7 @@ from ..released import Letter, Stored, Together, answer_here, old_class, once_to
 from . import (
     changing_calls,
     clock_confirm,
+    mailbox_calls,
     polling_calls,
     reading_calls,
     recovery_calls,
@@ -167,6 +168,7 @@ CALLS = calls_in(
     reservations_attention,
     clock_confirm,
     recovery_calls,
+    mailbox_calls,
 )
 """The actor of each documented call, by its name."""
 

@@ -18,7 +18,7 @@ from .runtime._access import (
 )
 from .runtime._call import CallActor
 from .runtime._context import Context
-from .runtime._waiting import MAX_WAIT, WaitingPolls, WaitingRequest
+from .runtime._waiting import WaitingPolls, WaitingRequest, check_wait
 from .transactions._changes import case_of
 from .transactions._lost_nodes import mark_node_found
 from .transactions._reading import Page, check_numbers, reading
@@ -52,6 +52,7 @@ class WorkloadsList(CallActor):
     limit = (I)     # the maximum number from the cursor on, but at least one whole reservation; 0 for all
     ends = (B)      # true: include ends, which says until when each workload is paid
     wait = (F)      # the seconds to wait for work if there is none, at most 60
+    tools = (B)     # true: also stop waiting when tools_poll has a question for the node
     ```
 
     ```out
@@ -74,7 +75,15 @@ class WorkloadsList(CallActor):
         self._waiting.stop()
 
     def workloads_list(
-        self, *, node_id: str = "", epoch: int = 0, cursor: int = 0, limit: int = 0, ends: bool = False, wait: float = 0
+        self,
+        *,
+        node_id: str = "",
+        epoch: int = 0,
+        cursor: int = 0,
+        limit: int = 0,
+        ends: bool = False,
+        wait: float = 0,
+        tools: bool = False,
     ) -> object:
         check_numbers(epoch=epoch, cursor=cursor, limit=limit)
         context = self._context
@@ -103,7 +112,7 @@ class WorkloadsList(CallActor):
         empty = self._reply([], node_id, ends=ends)
         if not wait:
             return empty
-        answer, end = self._waiting.add(node_id, wait, reply_if_work, empty, since=since)
+        answer, end = self._waiting.add(node_id, wait, reply_if_work, empty, since=since, tools=tools)
         if isinstance(request, WaitingRequest):
             request.ended.add_done_callback(lambda _: end())
         return answer
@@ -118,8 +127,7 @@ class WorkloadsList(CallActor):
 
 
 def _check_wait(seconds: float, node_id: str) -> None:
-    if not 0 <= seconds <= MAX_WAIT:
-        raise InputError(f"must be from 0 to {MAX_WAIT} seconds, not {seconds:g}", path="wait")
+    check_wait(seconds)
     if not node_id:
         raise InputError("only the poll of one node can wait: give its node_id", path="wait")
 

@@ -90,7 +90,7 @@ class Nodes:
     async def _poll(connection: Connection, wait: float) -> float:
         await asyncio.sleep(random.uniform(0, WINDOW))
         waits = chain([random.uniform(0.1, wait)], repeat(wait))  # so that the nodes ask again evenly, as in a grid
-        while not (await connection.call(POLL, wait=next(waits)))["workloads"]:
+        while not (await connection.call(POLL, wait=next(waits), tools=True))["workloads"]:
             pass
         return time.perf_counter()
 

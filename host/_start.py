@@ -167,6 +167,17 @@ class Periodic(pykka.ThreadingActor):
                 logger.warning("%s, retrying: %s", self._failure, error)
 
 
+def _sweep(context: Context) -> int:
+    """Apply deadlines as `expire_due` does, and remove old questions from the mailbox."""
+    changed = expire_due(context)
+    now = context.clock()
+    with context.store.read() as reader:
+        has_expired = reader.mailbox.has_expired(now)
+    if has_expired:
+        context.store.write(lambda transaction: transaction.mailbox.remove_expired(now))
+    return changed
+
+
 class Sweep(Periodic):
     """Applies the deadlines that have passed, at its start and with each message.
 
@@ -174,7 +185,7 @@ class Sweep(Periodic):
     """
 
     def __init__(self, context: Context) -> None:
-        super().__init__(context, expire_due, "deadlines could not be applied")
+        super().__init__(context, _sweep, "deadlines could not be applied")
 
     def on_start(self) -> None:
         """Apply what became due while nothing ran."""

@@ -201,6 +201,7 @@ class CallMethods(Protocol):
         limit: int | None = ...,
         ends: Literal[False] | None = ...,
         wait: float | None = ...,
+        tools: bool | None = ...,
     ) -> replies.WorkloadList: ...
     @overload
     def workloads_list(
@@ -212,6 +213,7 @@ class CallMethods(Protocol):
         limit: int | None = ...,
         ends: Literal[True],
         wait: float | None = ...,
+        tools: bool | None = ...,
     ) -> replies.WorkloadListWithEnds: ...
     @overload
     def workloads_list(
@@ -223,6 +225,7 @@ class CallMethods(Protocol):
         limit: int | None = ...,
         ends: bool | None = ...,
         wait: float | None = ...,
+        tools: bool | None = ...,
     ) -> replies.WorkloadList | replies.WorkloadListWithEnds: ...
     def workload_get(self, *, gwid: str) -> documents.Workload: ...
     def sign_customer(
@@ -275,6 +278,17 @@ class CallMethods(Protocol):
         self, *, reservation_id: int, delete_data: bool | None = ...
     ) -> replies.ForgottenReservation: ...
     def recovery_confirm(self) -> replies.RecoveryConfirmation: ...
+    def tools_ask(self, *, grant: str, signature: str, wait: float) -> replies.NodeAnswer: ...
+    def tools_poll(self, *, node_id: str | None = ...) -> replies.QuestionList: ...
+    def tools_answer(
+        self,
+        *,
+        question_id: str,
+        node_id: str | None = ...,
+        answer: str | None = ...,
+        signature: str | None = ...,
+        refusal: str | None = ...,
+    ) -> replies.StoredAnswer: ...
     def nodes_add(
         self, *, node: documents.NodeEntry | Mapping[str, object], name: str | None = ...
     ) -> documents.NodeEntry: ...

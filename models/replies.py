@@ -48,6 +48,11 @@ SCHEMAS = {
     # Polls
     "WorkloadList": f"{_CALL}.workloads_list.out",
     "WorkloadListWithEnds": f"{_CALL}.workloads_list.ends",
+    # The mailbox
+    "Question": "tfgrid.workloads.question.1",
+    "QuestionList": f"{_CALL}.tools_poll.out",
+    "NodeAnswer": f"{_CALL}.tools_ask.out",
+    "StoredAnswer": f"{_CALL}.tools_answer.out",
     # Nodes
     "NodeList": f"{_CALL}.nodes_list.out",
     "NodeName": f"{_CALL}.nodes_resolve.out",

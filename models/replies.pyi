@@ -291,6 +291,22 @@ class WorkloadListWithEnds(Protocol):
     workloads: list[documents.Workload]
     ends: list[int]
 
+class Question(Protocol):
+    question_id: str
+    grant: str
+    signature: str
+
+class QuestionList(Protocol):
+    questions: list[Question]
+
+class NodeAnswer(Protocol):
+    answer: str
+    signature: str
+    refusal: str
+
+class StoredAnswer(Protocol):
+    stored: bool
+
 class NodeList(Protocol):
     nodes: list[documents.NodeEntry]
 

@@ -28,6 +28,7 @@ from .containers._versions import Versions
 from .gateway._caddyfile import GatewayOptions
 from .gateway._gateway import Gateway
 from .gateway._publisher import Publisher
+from .live import Sampler
 from .network._firewall import Firewall
 from .network._log_server import LogServer
 from .network._networks import NetworkManager
@@ -121,6 +122,7 @@ class Machine:
         )
         self._volumes = VolumeLifecycle(self._tasks, self._lifecycle)
         self.inside = Inside(self._tasks, self._lifecycle, self.news, self.apps)
+        self.sampler = Sampler(self._tasks)
         self.ssh_ports = Ports(options.ssh_port)
 
     @property

@@ -15,11 +15,13 @@ from ..client import NodeAgent, Round, Workload, ssh_protocol
 from ..errors import NotFound, PermissionDenied, in_words
 from ..models.manager import Manager
 from ..rules import BACKUP_FEATURE, INVENTORY_FEATURE, RECOVERY_FEATURE
+from ..rules.hosting._grants import LIVE_FEATURE
 from ..rules.hosting._uploads import UPLOAD_FEATURE
 from ._inventory import Inventory
 from ._machine import Machine, Options
 from .backups._app import App
 from .containers._images import ARCHITECTURE
+from .live import Questions
 from .network._firewall import ChangeMonitor
 from .network._wireguard import used_udp_ports
 from .ssh import SshServer
@@ -40,6 +42,7 @@ FEATURES = (
     "grace",
     BACKUP_FEATURE,
     INVENTORY_FEATURE,
+    LIVE_FEATURE,
     RECOVERY_FEATURE,
     UPLOAD_FEATURE,
 )
@@ -77,6 +80,7 @@ class Node(NodeAgent):
         with ExitStack() as undo:
             undo.callback(self._ssh.close)
             self._trust = undo.enter_context(closing(Trust(manager, key.node_id, options.folder)))
+            self._questions = undo.enter_context(closing(Questions(manager, key, options.folder, machine.inside)))
             self._inventory = Inventory(manager, key.node_id, self._trust)
             super().__init__(
                 manager,
@@ -99,15 +103,14 @@ class Node(NodeAgent):
             for gwid, entry in self._journal.workloads.items():
                 self._note_text(gwid, entry.workload["user"], entry.workload["created"])
             self._note_progress()
-            _, hard_limit = resource.getrlimit(
-                resource.RLIMIT_NOFILE
-            )  # for containers, log readers and gateway traffic
+            _, hard_limit = resource.getrlimit(resource.RLIMIT_NOFILE)  # for containers, logs and gateway traffic
             resource.setrlimit(resource.RLIMIT_NOFILE, (hard_limit, hard_limit))
             machine.gateway.start(self._closed)
             undo.pop_all()
         if machine.ssh_ports.problem:
             logger.warning("%s", machine.ssh_ports.problem)
         threading.Thread(target=self._maintain_firewall, args=(ChangeMonitor(),), name="firewall", daemon=True).start()
+        threading.Thread(target=machine.sampler.run, args=(self._closed,), name="samples", daemon=True).start()
 
     @property
     def is_busy(self) -> bool:
@@ -144,6 +147,7 @@ class Node(NodeAgent):
         self._machine.stop_for_shutdown()
         self._closed.set()
         self._ssh.close()
+        self._questions.close()
         self._trust.close()
         super().close()
 
@@ -153,6 +157,15 @@ class Node(NodeAgent):
         listed = {workload.workload_id for workload in workloads}
         discarded = self._inventory.list_discarded(self._journal.workloads.values())
         return workloads + [workload for workload in discarded if workload.workload_id not in listed], is_full
+
+    def _list_workloads(self, cursor: int) -> list[Workload]:
+        workloads = super()._list_workloads(cursor)
+        self._questions.check_soon()
+        return workloads
+
+    def _wait_for_workloads(self, seconds: float) -> list[Workload]:
+        workloads = self._questions.wait_for_workloads(self.cursor, seconds)
+        return super()._wait_for_workloads(seconds) if workloads is None else workloads
 
     def _report_offer(self) -> None:
         """Report what this node can run. Older servers ignore unknown arguments."""

@@ -11,7 +11,7 @@ from collections.abc import Awaitable, Callable, Sequence
 from datetime import UTC, datetime
 from functools import cache, partial
 from pathlib import Path
-from typing import Any, cast
+from typing import Any
 from urllib.parse import quote, unquote
 
 from jinja2 import Environment, PackageLoader, StrictUndefined
@@ -251,8 +251,6 @@ class _Pages:
         # Browsers keep what was typed into a form only if they may store its page.
         storing = {"cache-control": "private, no-cache"} if data.pop("may_store", False) else {}
         headers = {**_HEADERS, **storing}
-        if frames := " ".join(cast("list[str]", data.get("frames", []))):
-            headers["content-security-policy"] += f"; connect-src 'self' {frames}; frame-src {frames}"
         template = str(data.pop("template", template))
         text = self._render(template, {"page": page, "now": page.now, **data})
         return HTMLResponse(text, status, headers)

@@ -24,6 +24,7 @@ _OWN_CALLS = frozenset(
         "nodes_update_total_capacity",
         "nodes_update_used_capacity",
         "nodes_uptime_update",
+        "tools_poll",
         "workloads_list",
     }
 )

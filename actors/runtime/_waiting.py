@@ -11,7 +11,7 @@ from time import monotonic
 
 import msgspec
 
-from ...errors import WorkloadManagerError
+from ...errors import InputError, WorkloadManagerError
 from ._access import Request
 from ._actor import Postponed
 from ._context import Context
@@ -38,7 +38,7 @@ class WaitingRequest(Request, frozen=True):
 
 def seconds_to_wait(call: str, message: object) -> float:
     """Return for how long a call can wait on purpose, given its arguments or its request. Timeouts add this time."""
-    if call != "workloads_list":
+    if call not in ("workloads_list", "tools_ask"):
         return 0.0
     arguments = message.arguments if isinstance(message, Request) else message
     try:
@@ -46,6 +46,12 @@ def seconds_to_wait(call: str, message: object) -> float:
     except (TypeError, ValueError, OverflowError):
         return 0.0  # the call refuses it
     return seconds if 0 < seconds <= MAX_WAIT else 0.0
+
+
+def check_wait(seconds: float) -> None:
+    """Refuse an argument ``wait`` that is negative or too long."""
+    if not 0 <= seconds <= MAX_WAIT:
+        raise InputError(f"must be from 0 to {MAX_WAIT} seconds, not {seconds:g}", path="wait")
 
 
 def _end_of(seconds: float) -> float:
@@ -59,6 +65,7 @@ class _Poll(msgspec.Struct, frozen=True):
     look: Callable[[], object | None]  # returns the reply, or None while there is no work
     empty: object  # the reply without work
     answer: Postponed
+    tools: bool  # whether a question in the mailbox ends it
 
 
 class WaitingPolls:
@@ -84,10 +91,17 @@ class WaitingPolls:
         self._thread = threading.Thread(target=self._run, name="waiting polls", daemon=True)
 
     def add(
-        self, node_id: str, seconds: float, look: Callable[[], object | None], empty: object, *, since: int
+        self,
+        node_id: str,
+        seconds: float,
+        look: Callable[[], object | None],
+        empty: object,
+        *,
+        since: int,
+        tools: bool = False,
     ) -> tuple[Postponed, Callable[[], None]]:
         """Keep a poll that found no work in the round ``since``. Return its answer, and what ends it early."""
-        poll = _Poll(node_id, look, empty, Postponed())
+        poll = _Poll(node_id, look, empty, Postponed(), tools)
         number = next(self._numbers)
         if self._thread.ident is None:
             self._context.feed.wake(self._on_change)
@@ -98,7 +112,7 @@ class WaitingPolls:
             if not self._polls or self._missed:
                 self._woken.set()
             self._polls[number] = poll
-            self._context.meters.polls.waiting = len(self._polls)
+            self._update_meter()
             self._by_node.setdefault(node_id, set()).add(number)
             heapq.heappush(self._ends, (_end_of(seconds), number))
         return poll.answer, lambda: self._end(number)
@@ -113,6 +127,9 @@ class WaitingPolls:
             self._woken.set()
             self._thread.join(1)  # it can hang on a database that is away
 
+    def _update_meter(self) -> None:
+        self._context.meters.polls.waiting = len(self._polls)
+
     def _on_change(self) -> None:
         if self._polls:
             self._woken.set()
@@ -122,13 +139,30 @@ class WaitingPolls:
             self._woken.wait(_INTERVAL if self._polls else None)
             self._woken.clear()
             try:
-                for node_id in self._nodes_to_check() if self._polls else ():
-                    self._retry(node_id)
+                if self._polls:
+                    self._check()
             except Exception as error:
                 if self._warnings.take() is not None:
                     is_bug = not isinstance(error, WorkloadManagerError)
                     logger.warning("waiting polls do not hear of changes: %s", error, exc_info=is_bug)
             self._end_due()
+
+    def _check(self) -> None:
+        """Answer the polls whose node has work or a question."""
+        for node_id in self._nodes_to_check():
+            self._retry(node_id)
+        self._end_asked()
+
+    def _end_asked(self) -> None:
+        """End the polls of the nodes that have a question. One look at the mailbox serves all of them."""
+        newest = next(self._numbers)  # a later poll can come from a node that has answered meanwhile
+        with self._context.store.read() as reader:
+            asked = reader.mailbox.list_asked_nodes()
+        with self._lock:
+            numbers = [number for node_id in asked for number in self._by_node.get(node_id, ())]
+            ended = [number for number in numbers if number < newest and self._polls[number].tools]
+        for number in ended:
+            self._end(number)
 
     def _nodes_to_check(self) -> Collection[str]:
         """Return the nodes that wait, and have a reservation that changed since the last call."""
@@ -185,8 +219,23 @@ class WaitingPolls:
         with self._lock:
             poll = self._polls.pop(number, None)
             if poll is not None:
-                self._context.meters.polls.waiting = len(self._polls)
+                self._update_meter()
                 self._by_node[poll.node_id].remove(number)
                 if not self._by_node[poll.node_id]:
                     del self._by_node[poll.node_id]
         return poll
+
+
+class WaitingQuestions(WaitingPolls):
+    """The customers who wait for an answer in the mailbox. The id of a question, in hex, takes the place of a node."""
+
+    def _update_meter(self) -> None:
+        """Leave the meter alone, which counts nodes."""
+
+    def _check(self) -> None:
+        with self._lock:
+            ids = [bytes.fromhex(each) for each in self._by_node]
+        with self._context.store.read() as reader:
+            answered = reader.mailbox.get_answers(ids)
+        for question_id in answered:
+            self._retry(question_id.hex())

@@ -24,6 +24,7 @@ LAST_COMMIT = OWN + b"\xfe"  # counter: the number of the last commit that chang
 BACKUP_NAME = OWN + b"\xfd"  # counter: a random number that identifies the store in its backups
 LAST_DERIVED = OWN + b"\xfc"  # counter: the last reservation from which the host has derived its documents
 RING = OWN * 4  # the prefix of the rows with the ids that recent commits changed; it sorts after all counters
+MAILBOX = OWN * 5  # the prefix of the rows of the mailbox; it sorts after the ring
 
 BY_STATE, BY_NODE, BY_CUSTOMER, BY_EPOCH, BY_DEADLINE, BY_VALUE = (letter.encode() for letter in "sncedv")
 """The first byte of the rows of each index."""

@@ -8,6 +8,7 @@ from itertools import cycle, islice
 from ...errors import InputError, Internal
 from ...released import with_released
 from . import _keys as keys
+from ._mailbox import Mailbox
 from ._recent import Appended, Changed, appended_since, changed_since
 from ._records import EVERYTHING, MAXIMUM_NUMBER, Document, Filter, Key, Record, SignatureUse, T, decode
 from ._view import COUNTERS, DOCUMENTS, HISTORY, INDEX, PENDING, RESERVATIONS, SIGNATURES, View
@@ -24,6 +25,11 @@ class Reader:
     """
 
     _view: View
+
+    @property
+    def mailbox(self) -> Mailbox:
+        """The questions of customers to nodes, and their answers. They are not exported."""
+        return Mailbox(self._view)
 
     def get(self, reservation_id: int) -> Record | None:
         """Return the record of a reservation, or None if there is none."""

@@ -5,6 +5,7 @@ from collections.abc import Mapping
 from ...errors import Conflict, InputError, NotFound
 from ...released import with_released
 from . import _keys as keys
+from ._mailbox import WritableMailbox
 from ._reader import Reader, TablesReader
 from ._records import (
     MAXIMUM_NUMBER,
@@ -33,6 +34,11 @@ class Transaction(Reader):
     positions: list[tuple[int, int]]  # the keys of those entries: ``(reservation id, sequence number)``
     _raised: set[str]  # the collections whose version was increased
     _view: WritableView
+
+    @property
+    def mailbox(self) -> WritableMailbox:
+        """The mailbox, with the methods that change it."""
+        return WritableMailbox(self._view)
 
     def next_number(self, name: str) -> int:
         """Increase a counter by one and return it. The first value is 1."""

@@ -22,10 +22,10 @@ def usage_of(task: Task, volumes: Mapping[str, Path], wait: Callable[[float], ob
     if is_running := runs(task):
         groups = find_cgroups(Path(f"/proc/{task.pid}"))
         started = time.monotonic()
-        before = _processor_seconds(groups)
+        before = read_processor_seconds(groups)
         wait(_SAMPLE_TIME)
-        cores = (_processor_seconds(groups) - before) / (time.monotonic() - started)
-        memory = _memory(groups)
+        cores = (read_processor_seconds(groups) - before) / (time.monotonic() - started)
+        memory = read_memory(groups)
     disks = {"/": task.workload.folder / "disk", **volumes}
     fills = {mountpoint: measure_fill(path) for mountpoint, path in disks.items() if path.is_mount()}
     return protocol.UsageReport(
@@ -43,23 +43,24 @@ def find_cgroups(process: Path) -> dict[str, Path]:
     return {name: _CGROUPS / name / path.lstrip("/") for _, names, path in lines for name in names.split(",")}
 
 
-def _processor_seconds(groups: Mapping[str, Path]) -> float:
+def read_processor_seconds(groups: Mapping[str, Path]) -> float:
     if "cpuacct" in groups:
         return int((groups["cpuacct"] / "cpuacct.usage").read_bytes()) / 1e9
     return _stat_value(groups[""] / "cpu.stat", "usage_usec") / 1e6
 
 
-def _memory(groups: Mapping[str, Path]) -> int:
-    """Return the bytes in use, without the cache that the kernel can drop, as ``docker stats`` does."""
+def find_memory_file(groups: Mapping[str, Path]) -> Path:
+    """Return the file with the bytes in use, including all of the cache."""
     if "memory" in groups:
-        group = groups["memory"]
-        file = "memory.usage_in_bytes"
-        cache = "total_inactive_file"
-    else:
-        group = groups[""]
-        file = "memory.current"
-        cache = "inactive_file"
-    return max(int((group / file).read_bytes()) - _stat_value(group / "memory.stat", cache), 0)
+        return groups["memory"] / "memory.usage_in_bytes"
+    return groups[""] / "memory.current"
+
+
+def read_memory(groups: Mapping[str, Path]) -> int:
+    """Return the bytes in use, without the cache that the kernel can drop, as ``docker stats`` does."""
+    file = find_memory_file(groups)
+    cache = "total_inactive_file" if "memory" in groups else "inactive_file"
+    return max(int(file.read_bytes()) - _stat_value(file.with_name("memory.stat"), cache), 0)
 
 
 def _stat_value(file: Path, name: str) -> int:

@@ -50,7 +50,7 @@ def _list(path: str, call: str, entries: str, query: Mapping[str, str], **more: 
 _RESOURCES = ("cpu", "memory", "hdd", "ssd")
 _LOCATION = _same("city", "country")
 _SINCE = {"registered_after": "epoch"}
-_POLL = _SINCE | _same("ends", "wait")
+_POLL = _SINCE | _same("ends", "wait", "tools")
 _FILTERS = {"state": "state", "node": "node_id", "farm": "farm_id", "customer": "customer_tid"}
 _STATUS = {"status": True}
 _RESERVATION = "/reservations/{reservation_id}"
@@ -115,6 +115,9 @@ TABLE = (
     Endpoint("PUT", _RESULT, "set_workload_result", body="result"),
     Endpoint("DELETE", _RESULT, "workload_deleted", renamed={"global_workload_id": "workload_id"}),
     Endpoint("PUT", "/workloads/{gwid}/progress/{node_id}", "workload_progress"),
+    Endpoint("POST", "/questions", "tools_ask"),
+    Endpoint("GET", f"{_NODE}/questions", "tools_poll"),
+    Endpoint("PUT", f"{_NODE}/questions/{{question_id}}/answer", "tools_answer"),
     _list("/nodes", "nodes_list", "nodes", {"farm": "farm_id", **_LOCATION}),
     Endpoint(
         "GET", "/room", "nodes_find", query={"farm": "farm_id", **_LOCATION, **_same(*_RESOURCES), "limit": "limit"}

@@ -1,7 +1,6 @@
 """Chromium for tests, and what they find out with it: what a code says, and what keeps people out of a page."""
 
 import os
-import re
 import shutil
 import subprocess
 from contextlib import contextmanager
@@ -48,7 +47,7 @@ def open_page(browser):
     """Open a page in a browser of its own, as on another device: ``open_page(address, path)``.
 
     The page has a list ``sent`` of its requests. A failed script fails the test, and so does a request to another
-    host outside the networks of orders.
+    host.
     """
     contexts, complaints = [], []
 
@@ -59,8 +58,7 @@ def open_page(browser):
         page = context.new_page()
         page.sent = []
         page.on("request", lambda sent: page.sent.append(f"{sent.url} {sent.post_data}"))
-        allowed = re.compile(rf"{re.escape(address)}|^http://10\.")
-        page.on("request", lambda sent: None if allowed.search(sent.url) else complaints.append(sent.url))
+        page.on("request", lambda sent: None if address in sent.url else complaints.append(sent.url))
         page.on("pageerror", lambda error: complaints.append(str(error)))
         if path:
             page.goto(path)

@@ -125,21 +125,16 @@ def test_two_people_with_phones_get_a_container_to_run(grid, open_page):
     tap(customer, "Back to the app")
     logs = customer.get_by_role("region", name="Logs")
     address = customer.get_by_role("region", name="Devices").get_by_role("link", name="http://")
-    output = logs.get_by_title("Log of app")
+    output = logs.get_by_role("log", name="Log of app")
     assert grid.laptop.fetch(address.inner_text()) == ""
-    expect(logs.get_by_text("Its last lines appear here when this device is connected")).to_be_visible()
-    expect(output).to_be_hidden()
+    expect(output).to_contain_text("ready to sing")
     grid.laptop.run("wg-quick", "up", file)
     try:
-        expect(output.content_frame.get_by_text("ready to sing")).to_be_visible()
-        expect(logs.get_by_text("Its last lines appear here")).to_be_hidden()
         assert findings(customer) == []
         visitor = customer.context.new_page()
         visitor.goto(address.get_attribute("href"))
         expect(visitor.get_by_text("Welcome to the choir")).to_be_visible()
         visitor.close()
-        expect(output.content_frame.get_by_text("response:200")).to_be_visible()  # the line about this visit
-        read = "frame => fetch(frame.src).then(reply => reply.text(), () => frame.contentDocument)"
-        assert output.evaluate(read) is None, "a script of the server can read the output"
+        expect(output.get_by_text("response:200")).to_be_visible()  # the line about this visit
     finally:
         grid.laptop.run("wg-quick", "down", file)

@@ -238,8 +238,7 @@ def test_who_ordered_reads_how_to_reach_what_runs(new_world, get_new_page):
     assert f"http://10.1.1.1/{made.id}-2/log?lines=100" in page.links
 
 
-def test_only_the_page_of_its_customer_may_load_from_the_network_of_a_reservation(new_world, new_server):
-    """From the beginning, as the page stays open until the order runs."""
+def test_no_page_may_load_from_the_network_of_a_reservation(new_world, new_server):
     theirs, other = (
         new_world.register(new_world.every_kind(), customer_tid=each.tid)
         for each in (new_world.mallory, new_world.alice)
@@ -249,7 +248,7 @@ def test_only_the_page_of_its_customer_may_load_from_the_network_of_a_reservatio
         new_server("GET", f"/reservations/{each.id}", headers=login).headers["content-security-policy"]
         for each in (theirs, other)
     )
-    assert mine == f"{foreign}; connect-src 'self' http://10.1.1.1; frame-src http://10.1.1.1"
+    assert mine == foreign
     assert "http" not in foreign
 
 
@@ -260,10 +259,10 @@ def test_a_container_in_the_network_of_another_reservation_has_its_logs(new_worl
     container["network_connection"] = [container["network_connection"][0] | {"ipaddress": "10.1.1.11"}]
     made = new_world.bring("deploy", new_world.order(containers=[container], volumes=[]))
     new_world.report(f"{made.id}-1", new_world.north)
-    assert f'data-from="http://10.1.1.1/{made.id}-1/log?lines=10"' in new_server("GET", f"/reservations/{made.id}").text
+    assert f'href="http://10.1.1.1/{made.id}-1/log?lines=100"' in new_server("GET", f"/reservations/{made.id}").text
 
 
-def test_of_many_services_the_page_loads_the_log_of_the_chosen_one(new_world, new_server):
+def test_of_many_services_the_page_has_the_log_of_the_chosen_one(new_world, new_server):
     order = new_world.every_kind() | {"volumes": [], "zdbs": [], "kubernetes": []}
     (container,), ids = order["containers"], range(2, 8)
     order["networks"][0]["network_resources"][0]["peers"] = [DEVICE]
@@ -277,10 +276,10 @@ def test_of_many_services_the_page_loads_the_log_of_the_chosen_one(new_world, ne
     for each in ids:
         new_world.report(f"{made.id}-{each}", new_world.north)
     text = new_server("GET", f"/reservations/{made.id}?service={made.id}-7").text
-    assert (text.count("?service="), text.count("<iframe"), '-7/log?lines=10"' in text) == (7, 1, True)
+    assert (text.count("?service="), text.count("/log?"), '-7/log?lines=100"' in text) == (7, 1, True)
 
 
-def test_logs_in_a_network_of_ipv6_have_only_a_link(new_world, new_server):
+def test_logs_in_a_network_of_ipv6_have_a_link(new_world, new_server):
     order = new_world.every_kind()
     order |= {"kubernetes": []}
     (network,), (container,) = order["networks"], order["containers"]
@@ -291,7 +290,6 @@ def test_logs_in_a_network_of_ipv6_have_only_a_link(new_world, new_server):
     new_world.report(f"{made.id}-2", new_world.north)
     text = new_server("GET", f"/reservations/{made.id}").text
     assert f'href="http://[fd00:1:0:1::1]/{made.id}-2/log?lines=100"' in text
-    assert "<iframe" not in text
 
 
 @pytest.mark.parametrize(

@@ -1,4 +1,4 @@
-"""The card "Logs and shell" of an app. The browser fetches logs directly from the node, through WireGuard."""
+"""The card "Logs and shell" of an app. ``static/logs.js`` fills it with the log and the usage of a service."""
 
 from collections.abc import Iterator, Sequence
 from itertools import islice
@@ -8,36 +8,30 @@ from ...actors import Role
 from ...address import is_loopback
 from ...bcdb import Filter
 from ...rules import Case, Data, NextAction, WorkloadStatus
+from ...rules.hosting._grants import LIVE_FEATURE
+from ...words import DAY
 from ..page._parts import Item
 from ..page._site import PageData, PageRequest
 from ..page._state import FAILED, RUNNING
 
-_MAX_ORIGINS = 20  # with more nodes, the page has only links, to keep its header short
 _MAX_OTHERS = 50  # reservations that are searched for the network of a container
 
 
 def log_data(page: PageRequest, case: Case, items: Sequence[Item]) -> PageData:
-    """Return the services with logs, and the links and commands for the chosen one. Only the customer gets any.
-
-    ``frames`` has the origins for the content security policy. They are set before anything runs, because live updates
-    cannot change that header. Without a device, the page fetches nothing: Chrome would ask for access to the local
-    network in vain.
-    """
+    """Return the services with logs, and the links and commands for the chosen one. Only the customer gets any."""
     is_own = page.caller.role is Role.guest or 0 < page.caller.tid == case.reservation.customer_tid
     found = [each for each in items if each.kind == "container" and each.number not in case.removed]
     containers = found if is_own and case.state <= NextAction.deploy else []
     origins = {each.id: _origin(page, case, each) for each in containers}
-    frames = sorted({each for each in origins.values() if each and "[" not in each})  # a policy cannot name IPv6
-    frames = frames if len(frames) <= _MAX_ORIGINS else []
     begun = [each for each in containers if _has_begun(case, each.status)]
     offers = page.site.context.availability_of({each.node_id for each in begun}) if begun else {}
     tid = case.reservation.customer_tid
-    data = case.reservation.data_reservation
     has_commands = not page.command("", tid)["is_near"] or is_loopback(page.request.url.hostname or "")
     with_ssh = {node_id for node_id, offer in offers.items() if "ssh" in offer.features and has_commands}
-    logged = [each for each in begun if origins[each.id] or each.node_id in with_ssh]
+    live = {node_id for node_id, offer in offers.items() if LIVE_FEATURE in offer.features}
+    logged = [each for each in begun if origins[each.id] or each.node_id in with_ssh | live]
     if not logged:
-        return {"frames": frames, "logged": []}
+        return {"logged": []}
     chosen = _chosen(page, case, logged)
     has_ssh = chosen.node_id in with_ssh
     follow = page.command(f"logs {chosen.id} --follow", tid)
@@ -46,11 +40,10 @@ def log_data(page: PageRequest, case: Case, items: Sequence[Item]) -> PageData:
     number = chosen.ref.workload_id
     is_open = rules.is_shell_allowed(reservation.data_reservation, reservation.customer_tid, number)
     return {
-        "frames": frames,
         "logged": logged,
         "chosen": chosen,
         "origin": origins[chosen.id],
-        "is_framed": origins[chosen.id] in frames and bool(rules.client_peers(data) or not data.networks),
+        "live_keys": _read_keys(page, tid, chosen.node_id) if chosen.node_id in live else None,
         "has_ssh": has_ssh,
         "follow": follow if has_commands else None,
         "shell": page.command(f"exec {chosen.id}", tid) if has_shell and is_open else None,
@@ -58,14 +51,22 @@ def log_data(page: PageRequest, case: Case, items: Sequence[Item]) -> PageData:
     }
 
 
+def _read_keys(page: PageRequest, tid: int, node_id: str) -> dict[str, str]:
+    """Return the public keys that sign a grant and its answer."""
+    context = page.site.context
+    return {"customer": context.keys_of([tid]).get(tid, ""), "node": (context.node_key_of(node_id) or b"").hex()}
+
+
 def _chosen(page: PageRequest, case: Case, logged: Sequence[Item]) -> Item:
-    """Return the service in the URL; else one that failed, one with a web address, or the first."""
+    """Return the service in the URL; else one that failed or exited lately, one with a web address, or the first."""
     asked = page.request.query_params.get("service")
     public = {each.workload_id for each in case.terms.sites}
-    return max(
-        logged,
-        key=lambda each: (each.id == asked, each.state.word == FAILED, each.status.reverted, each.number in public),
-    )
+
+    def rank(item: Item) -> tuple[bool, ...]:
+        has_exited = any(page.now - each.time < DAY and each.code is not None for each in item.uptime.exits)
+        return item.id == asked, item.state.word == FAILED, item.status.reverted, has_exited, item.number in public
+
+    return max(logged, key=rank)
 
 
 def _origin(page: PageRequest, case: Case, container: Item) -> str:

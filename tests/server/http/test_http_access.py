@@ -5,6 +5,7 @@ import json
 import hiredis
 import httpx
 import pytest
+from support.grants import signed_grant
 from support.revisions import offer_change
 from support.world import GUEST, OPERATOR, STRANGER, World, key_of
 
@@ -52,6 +53,9 @@ workload_retry                  yes -   -   -   yes -   -   -
 set_workload_result             yes yes yes -   yes yes yes yes
 workload_deleted                yes yes yes -   -   -   -   -
 workload_progress               yes yes yes -   -   -   -   -
+tools_ask                       yes yes -   -   yes -   -   -
+tools_poll                      yes yes yes -   -   -   -   -
+tools_answer                    yes yes yes -   -   -   -   -
 nodes_list                      yes yes yes yes yes yes yes -
 nodes_find                      yes yes yes yes yes yes yes -
 nodes_add                       yes yes yes -   -   yes -   -
@@ -309,7 +313,16 @@ def to_accept(world):
     return {"invitation": invitation.public_key, "public_key": public_key, "signature": signature}
 
 
+def to_ask(world):
+    """A grant of a customer, for a node that answers grants."""
+    offer_change(world, world.north, ["live"])
+    return signed_grant(world, f"{world.bring('deploy').id}-1") | {"wait": 0}
+
+
 ABOUT_RUNNING = {
+    "tools_ask": to_ask,
+    "tools_poll": lambda world: {"node_id": world.north.node_id},
+    "tools_answer": lambda world: {"node_id": world.north.node_id, "question_id": "0" * 32},
     "users_invite": lambda _: {"name": "omar", "invitation": key_of("omar").public_key},
     "users_get_invitation": lambda world: {"invitation": to_accept(world)["invitation"]},
     "users_accept_invitation": to_accept,

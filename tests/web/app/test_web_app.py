@@ -189,11 +189,10 @@ def test_a_customer_far_away_gets_no_command_that_works_only_beside_the_server(n
     assert ("open the log of db" in page, "workloadmanager " in page) == (True, False)
 
 
-def test_the_page_asks_for_the_log_only_if_a_device_can_connect(app, read):
-    assert "<iframe" not in read().response.text
+def test_the_page_lists_a_new_device(app, read):
     add_device(app)
     page = read()
-    assert ("<iframe" in page.response.text, "Revision 2 runs Change the devices" in page) == (True, True)
+    assert "Revision 2 runs Change the devices" in page
     assert [each for each in page.links if "/device?key=J6Fr" in each]
 
 

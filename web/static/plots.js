@@ -1,0 +1,49 @@
+// Draws what a service has used against its limit, and says the same in words.
+"use strict";
+
+const PLOT_SIZE = 100;  // the width and height of the viewBox
+const MAX_GAP = 660;  // seconds without a sample, after which the line is broken
+
+const formatNumber = (number, digits) => number.toLocaleString("en-GB", {maximumFractionDigits: digits});
+const AMOUNT_FORMATS = {
+  memory: kib => kib < 2 ** 20 ? `${formatNumber(kib / 2 ** 10, 1)}\u00a0MiB` : `${formatNumber(kib / 2 ** 20, 2)}\u00a0GiB`,
+  millicores: number => `${formatNumber(number / 1000, 2)}\u00a0${number === 1000 ? "core" : "cores"}`,
+};
+
+function formatMoment(moment) {
+  const time = moment.toLocaleTimeString("en-GB");
+  if (moment.toDateString() === new Date().toDateString()) return time;
+  return `${moment.toLocaleDateString("en-GB", {day: "numeric", month: "short"})} ${time}`;
+}
+
+function drawPlot(figure, samples, answer, exits) {
+  figure.hidden = !samples.length;
+  if (figure.hidden) return;
+  const {resource} = figure.dataset;
+  const limit = answer[resource];
+  const peak = samples.reduce((highest, each) => each[resource] > highest[resource] ? each : highest);
+  const start = Math.min(samples[0].time, answer.now - 1);
+  const top = Math.max(limit, peak[resource], 1);  // an earlier revision can have had a higher limit
+  const x = time => (PLOT_SIZE * (time - start) / (answer.now - start)).toFixed(2);
+  const y = amount => (PLOT_SIZE * (1 - amount / top)).toFixed(2);
+
+  // Memory stays as it is until the next sample. The use of the processor is an average since the sample before.
+  const steps = samples.map((sample, index) => {
+    if (!index || sample.time - samples[index - 1].time > MAX_GAP) return `M${x(sample.time)} ${y(sample[resource])}`;
+    if (resource === "memory") return `H${x(sample.time)}V${y(sample.memory)}`;
+    return `V${y(sample.millicores)}H${x(sample.time)}`;
+  });
+  const last = samples.at(-1);
+  const isCurrent = answer.now - last.time <= MAX_GAP;
+  if (isCurrent) steps.push(`H${PLOT_SIZE}`);
+  $(".usage", figure).setAttribute("d", steps.join(""));
+  $(".limit", figure).setAttribute("d", `M0 ${y(limit)}H${PLOT_SIZE}`);
+  const marks = exits.filter(time => start <= time && time <= answer.now).map(time => `M${x(time)} 0V${PLOT_SIZE}`);
+  $(".exits", figure).setAttribute("d", marks.join(""));
+  $(".marks", figure).hidden = !marks.length;
+
+  const format = AMOUNT_FORMATS[resource];
+  $(".amount", figure).textContent = `${format(isCurrent ? last[resource] : 0)} of ${format(limit)}`;
+  $(".peak", figure).textContent = `Peak: ${format(peak[resource])} at ${formatMoment(new Date(peak.time * 1000))}`;
+  $(".start", figure).textContent = formatMoment(new Date(start * 1000));
+}
