@@ -119,6 +119,7 @@ class Machine:
             root_size=parse_size(options.root_size),
             admit=self.apps.admit,
             run_backups=partial(run_backups, self.apps),
+            published_ports=self.apps.list_published_ports,
         )
         self._volumes = VolumeLifecycle(self._tasks, self._lifecycle)
         self.inside = Inside(self._tasks, self._lifecycle, self.news, self.apps)

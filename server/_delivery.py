@@ -26,8 +26,21 @@ class News(NamedTuple):
     """An event in a reservation that its customer is notified of."""
 
     reservation_id: int
-    kind: str  # a key of `CATEGORIES`
-    who: str = ""  # who did it, as the history has it; for news of a revision, its number
+    kind: str  # a key of `CATEGORIES`, or one of `INCIDENT_NEWS`
+    who: str = ""  # who did it, as the history has it; for news of a revision or a service, its number
+
+
+class Incident(msgspec.Struct, frozen=True, array_like=True):
+    """A service that has failed. It is kept for a day after its recovery. Stored by field position."""
+
+    reservation_id: int
+    workload_id: int
+    is_open: bool = False  # whether it has yet to recover
+    is_down: bool = False
+    since: int = 0  # when it last went down, came up, or recovered
+    crashed: int = 0  # the time of its last known crash, by the clock of its node
+    relapsed_in: int = 0  # its revision, if it failed within a day of a recovery
+    is_reminded: bool = False  # whether its customer was told that it stays down
 
 
 class MessageRate(NamedTuple):
@@ -60,6 +73,7 @@ class DeliveryState(msgspec.Struct, frozen=True, array_like=True):
     retry_at: int = 0  # when to retry after a failure
     failed_address: int = 0  # its `address_checksum`; another address is tried without backoff
     news: tuple[News, ...] = ()  # not sent yet, oldest first
+    incidents: tuple[Incident, ...] = ()
 
     def allows_message(self, prefs: Preferences, now: int) -> bool:
         """Return whether backoff, lease and rate limit allow the next message."""

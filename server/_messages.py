@@ -15,6 +15,7 @@ from ..rules import (
     PaymentState,
     Proposal,
     Task,
+    WorkloadKind,
     build_backup_status,
     describe_long_pause,
     full_volumes,
@@ -26,10 +27,13 @@ from ..rules import (
     next_deadline,
     plan_of,
     refunds_of,
+    reverted,
     site_statuses,
     statuses_of,
 )
 from ..rules.money._due import is_private
+from ..rules.reservation._runs import read_runs
+from ..rules.status._exits import explain_exit
 from ..schema import brief
 from ..web import FREE_TASK_LABELS, TASK_LABELS, WENT_BACK, task_path
 from ..words import count, date
@@ -65,17 +69,16 @@ class Part(NamedTuple):
     command: str = ""  # follows the details; the address of the server is appended
 
 
-def task_part(context: Context, case: Case, task: Task) -> Part:
-    """Return what a person has to do about a reservation."""
+def task_part(context: Context, case: Case, task: Task) -> Part | None:
+    """Return what a person has to do about a reservation; None if other messages say it."""
+    if task.does == "look":
+        return _failure_part(case)
     number = case.reservation.id
     purpose = PURPOSE_OF.get(task.does)
     tid = int(task.who)
     label = (FREE_TASK_LABELS if task.is_free else TASK_LABELS)[task.does][1]
     facts = [f"Deadline: {date(task.until)}"] if task.until else []
     details = list[str]()
-    if task.does == "look" and not case.failed():
-        label = WENT_BACK
-        facts = ["Its new revision failed. Data is not rolled back."]
     if task.does == "free_space":
         details += [
             f"Volume {label_of(case, number)}: nine tenths of its {used_up} are used."
@@ -100,6 +103,30 @@ def task_part(context: Context, case: Case, task: Task) -> Part:
     if task.does == "end" and case.reservation.data_reservation.containers:
         return _add_export(context, part, case)
     return part
+
+
+def _failure_part(case: Case) -> Part | None:
+    """Return what has failed or was reverted; None if only containers have failed, which are incidents."""
+    number = case.reservation.id
+    path = f"/reservations/{number}"
+    app = f" in {case.terms.name}" if case.terms.name else ""
+    if failed := [placement for placement in case.failed() if placement.kind != WorkloadKind.container]:
+        labels = {f"{WorkloadKind(each.kind).name} {label_of(case, each.workload_id)}" for each in failed}
+        details = [f"Failed: {brief(', '.join(sorted(labels)), 1000)}"]
+        return Part(f"Order {number}: {TASK_LABELS['look'][1]}{app}", [], path, details)
+    results = dict(case.reports())
+    details = []
+    for placement in reverted(case)[:_MAX_STEPS]:
+        details.append(f"Went back: {label_of(case, placement.workload_id)}")
+        runs = read_runs(results[placement])
+        revision = case.stamp_of(*placement.row).number
+        if runs:
+            details += [f"Cause: {explain_exit(each).text}" for each in runs.exits if each.revision == revision]
+    if not details:
+        return None
+    return Part(
+        f"Order {number}: {WENT_BACK}{app}", ["Its new revision failed. Data is not rolled back."], path, details
+    )
 
 
 def _describe_backups(context: Context, case: Case) -> Iterator[str]:

@@ -53,15 +53,15 @@ class _Cursor(msgspec.Struct, frozen=True, array_like=True):
     commit: int | None = None  # for `Reader.changed_since`
 
 
-def collect_news(context: Context, preferences: Mapping[int, Preferences]) -> None:
-    """Queue the news for each user, from the commits since any server last called this."""
+def collect_news(context: Context, preferences: Mapping[int, Preferences]) -> frozenset[int]:
+    """Queue the news for each user, from the commits since any server last called this. Return the changed ids."""
     now = context.clock()
     with context.store.read() as reader:
         stored = reader.document(_COLLECTED, _CURSOR)
         cursor = _Cursor(now) if stored is None else msgspec.msgpack.decode(stored, type=_Cursor)
         commit, ids = reader.changed_since(cursor.commit)
         if commit == cursor.commit:
-            return
+            return frozenset()
         if ids is None:
             ids = frozenset(each for tid in preferences for each in reader.find_ids(Filter(customer_tid=tid)))
         found = []
@@ -79,6 +79,7 @@ def collect_news(context: Context, preferences: Mapping[int, Preferences]) -> No
         transaction.put_document(_COLLECTED, _CURSOR, msgspec.msgpack.encode(replace(cursor, commit=commit)))
 
     context.store.write(change)
+    return ids
 
 
 def _add(transaction: Transaction, tid: int, reservation_id: int, news: Mapping[int, News]) -> None:

@@ -43,6 +43,7 @@ from ._delivery import (
     return_allowance,
     use_allowance,
 )
+from ._incidents import INCIDENT_NEWS, follow_incidents, incident_part
 from ._messages import (
     OF_REVISION,
     Part,
@@ -60,6 +61,7 @@ from ._options import Http
 logger = logging.getLogger(__name__)
 
 _INTERVAL = 5  # seconds between checks
+_INCIDENT_INTERVAL = 60  # seconds between checks of failed services whose histories have not grown
 _CLAIM_TIMEOUT = 300  # seconds of the lease on a user's messages; longer than sending takes
 _FIRST_BACKOFF = 60  # seconds
 _MAX_DOUBLINGS = 6  # of the backoff
@@ -138,6 +140,7 @@ class Notifier(pykka.ThreadingActor):
         self._started_at = context.deadline_time()
         self._checked_at = float("-inf")
         self._pruned_at = 0
+        self._followed_at = 0
         self._warnings = RateLimit(60)
 
     def on_receive(self, _message: object) -> None:
@@ -179,7 +182,12 @@ class Notifier(pykka.ThreadingActor):
     def _find_due(self, preferences: Mapping[int, Preferences], now: int) -> dict[int, _Due]:
         """Return the people who can get a message now, and for whom something has changed."""
         topics = _topics_of(self._context, preferences)  # first, as it applies the deadlines that have passed
-        collect_news(self._context, preferences)
+        reported = collect_news(self._context, preferences)
+        is_due = abs(now - self._followed_at) >= _INCIDENT_INTERVAL
+        if is_due:
+            self._followed_at = now
+            reported |= {number for own in topics.values() for number, does in own if does == "look"}
+        follow_incidents(self._context, preferences, reported, with_known=is_due)
         with self._context.store.read() as reader:
             states = {
                 tid: each
@@ -249,10 +257,11 @@ class Notifier(pykka.ThreadingActor):
         rendered = {each: self._render(each) for each in delivery.news}
         stale = [each for each, part in rendered.items() if part is None]
         # These news include the refund, so its task needs no message of its own.
-        ended = [each for each in delivery.news if each.kind not in (RUNS, *REVISION_NEWS)]
+        ended = [each for each in delivery.news if each.kind not in (RUNS, *REVISION_NEWS, *INCIDENT_NEWS)]
         known |= current.keys() & {(each.reservation_id, "payment_returned") for each in ended}
+        known |= {topic for topic, part in current.items() if part is None}
         items: list[tuple[Topic | News, Part]] = [(each, part) for each, part in rendered.items() if part]
-        items += [(topic, current[topic]) for topic in sorted(current.keys() - known)]
+        items += [(topic, part) for topic in sorted(current.keys() - known) if (part := current[topic])]
         chosen = dict(items if len(items) > _MAX_SEPARATE else items[:1])
         if not (chosen or stale) and known == delivery.topics:
             return False
@@ -261,11 +270,13 @@ class Notifier(pykka.ThreadingActor):
         news = [*stale, *(rendered.keys() & chosen.keys())]
         return self._deliver(tid, prefs, delivery, message, topics, news) and len(items) > len(chosen)
 
-    def _current(self, tid: int, prefs: Preferences, due: _Due) -> dict[Topic, Part]:
-        """Return the current tasks that a user subscribed to."""
+    def _current(self, tid: int, prefs: Preferences, due: _Due) -> dict[Topic, Part | None]:
+        """Return the current tasks that a user subscribed to. Those without a part need no message."""
         context = self._context
         now = self._context.deadline_time()
-        current = {topic: node_part(context, task) for topic, task in due.nodes.items() if 0 in due.reservation_ids}
+        current: dict[Topic, Part | None] = {
+            topic: node_part(context, task) for topic, task in due.nodes.items() if 0 in due.reservation_ids
+        }
         with context.store.read() as reader:
             records = list(reader.get_each(sorted(due.reservation_ids)))
         for case in filter(None, map(context.documents.readable, records)):
@@ -282,6 +293,8 @@ class Notifier(pykka.ThreadingActor):
         case = record and self._context.documents.readable(record)
         if not case or (news.kind == RUNS and (case.state is not NextAction.deploy or reverted(case))):
             return None
+        if news.kind in INCIDENT_NEWS:
+            return incident_part(case, news, self._context.clock())
         if news.kind == SUSPENDED:
             return suspension_part(self._context, case)
         return (revision_part if news.kind in REVISION_NEWS else news_part)(self._context, case, news)
@@ -331,9 +344,8 @@ class Notifier(pykka.ThreadingActor):
                 )
             else:
                 rate_state = USER_RATE.after(delivery.rate_state, now) if message else delivery.rate_state
-                latest = DeliveryState(
-                    topics, rate_state=rate_state, news=tuple(each for each in latest.news if each not in news)
-                )
+                waiting = tuple(each for each in latest.news if each not in news)
+                latest = DeliveryState(topics, rate_state=rate_state, news=waiting, incidents=latest.incidents)
             put_delivery(transaction, tid, latest)
             if not prefs.confirmed:
                 self._record_request(transaction, tid, prefs, is_sent=not failure)

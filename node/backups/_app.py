@@ -45,6 +45,7 @@ class Revision:
     restore: Restore | None
     code_id: str  # the global id of its code volume, if there is one
     uploads: frozenset[str]  # the digests of its uploaded images
+    published: frozenset[tuple[str, int]]  # each published port, after the global id of its container
     arrived: float = field(default_factory=time.monotonic)
 
 
@@ -58,7 +59,8 @@ def read_revision(text: Text, case: Case) -> Revision:
     data = case.reservation.data_reservation
     code = find_code_volume(workloads_of(data, case.options))
     code_id = format_gwid(case.reservation.id, code.workload_id) if code else ""
-    return Revision(text, services, backup_id, backup.restore, code_id, list_uploaded_digests(data))
+    published = frozenset((format_gwid(case.reservation.id, site.workload_id), site.port) for site in case.terms.sites)
+    return Revision(text, services, backup_id, backup.restore, code_id, list_uploaded_digests(data), published)
 
 
 def origin_of(workload: LocalWorkload) -> Origin:

@@ -87,6 +87,12 @@ class Apps:
             return task.result_data
         return {**(task.result_data or {}), "backup": msgspec.to_builtins(app.build_report(backup.to))}
 
+    def list_published_ports(self, workload: LocalWorkload) -> set[int]:
+        """Return the ports of a container that the current revision publishes, at whichever gateway."""
+        app = self.find(workload)
+        published = app.revision.published if app else ()
+        return {port for gwid, port in published if gwid == workload.gwid}
+
     def is_stopped(self, workload: LocalWorkload) -> bool:
         """Return whether all services of a workload's reservation are stopped, on whichever node."""
         app = self.find(workload)

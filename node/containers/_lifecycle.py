@@ -63,6 +63,7 @@ class ContainerLifecycle:
     root_size: int  # bytes
     admit: Gate
     run_backups: "Callable[[ContainerLifecycle, Task], None]"  # the work of a container with the option ``backup``
+    published_ports: Callable[[LocalWorkload], set[int]]
     _starts: KeyedSemaphore = field(default_factory=partial(KeyedSemaphore, _STARTS_PER_CUSTOMER))
     _stops: KeyedSemaphore = field(default_factory=partial(KeyedSemaphore, _STOPS_PER_CUSTOMER))
     _checks: KeyedSemaphore = field(default_factory=partial(KeyedSemaphore, _CHECKS_PER_CUSTOMER))
@@ -104,7 +105,8 @@ class ContainerLifecycle:
             task.pid = state.pid
             task.stop_signal = state.stop_signal
             self.logs.watch(workload.gwid)
-            watcher = Watcher(task, record, self.podman_of(record), state.pid, addresses, self._checks)
+            ports = partial(self.published_ports, workload)
+            watcher = Watcher(task, record, self.podman_of(record), state.pid, addresses, self._checks, ports)
             try:
                 watcher.watch(pidfd, check, next(iter(self.dependencies.networks(task)), None))
             except Unhealthy as error:
@@ -180,7 +182,8 @@ class ContainerLifecycle:
         self.dependencies.wait_for_dependents(task)
         self.stop(task)
         self.networks.remove_public_address(task.workload.name)
-        self.logs.remove(task.workload.gwid)
+        if not task.workload.spec.get("retried"):
+            self.logs.remove(task.workload.gwid)
 
     def _look_up(self, task: Task) -> tuple[Record, ContainerState]:
         workload = task.workload
@@ -232,6 +235,8 @@ class ContainerLifecycle:
             self.dependencies.wait_for_containers(task, has_run=False)
             task.set("pending")
         record.log_offset = log_file.stat().st_size
+        if not record.is_prepared:
+            record.awaits_ports = bool(self.published_ports(workload))
         record.is_prepared = True
         record.boot_id = _BOOT_ID.read_text(encoding="ascii")
         workload.save_record(record)

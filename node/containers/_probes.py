@@ -82,6 +82,11 @@ def listening_ports(pid: int) -> list[int]:
     return sorted(set(_listening(pid)) - NOT_HTTP)[:_MAX_PORTS]
 
 
+def find_closed_ports(pid: int, ports: set[int]) -> set[int]:
+    """Return those of some TCP ports on which a container does not listen, or only on loopback."""
+    return ports - set(_listening(pid))
+
+
 def _listening(pid: int) -> Iterator[int]:
     for table in ("tcp", "tcp6"):
         with suppress(OSError), Path(f"/proc/{pid}/net/{table}").open(encoding="ascii") as lines:

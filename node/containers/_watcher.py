@@ -2,7 +2,7 @@
 
 import math
 import time
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field
 
 import msgspec
@@ -16,7 +16,7 @@ from ..system._podman import ContainerState, Podman
 from ..system._tasks import KeyedSemaphore, Task, Trial, seconds_until
 from ..system._workload import Image, LocalWorkload, Record
 from ._arguments import normal_path
-from ._probes import NOT_HTTP, answers_http, listening_ports, run_healthcheck
+from ._probes import NOT_HTTP, answers_http, find_closed_ports, listening_ports, run_healthcheck
 from ._volume_anonymous import unmounted_volumes
 
 _SETTLE_TIME = 3.0  # seconds that a program without a health check has to run, unless it answers HTTP
@@ -27,12 +27,14 @@ _MIN_INTERVAL = 0.5  # seconds between health checks: each costs the node a podm
 _MIN_HEALTHY_INTERVAL = 30.0  # seconds
 _PROBE_TIMEOUT = 600.0  # seconds of HTTP probing
 _UNEXPOSED_PROBE_TIMEOUT = 30.0  # the same without EXPOSE
+_PORT_TIMEOUT = 300.0  # seconds for a new version to open its published ports, unless its health check has longer
+_LATE_PORT_INTERVAL = 5.0  # seconds between looks at them after that
 _MAX_LISTED = 32  # ports and volumes of an image in a result
 _MAX_LISTED_LENGTH = 200  # characters of each
 
 
 class Unhealthy(RuntimeError):
-    """A new version has not passed its health check in time."""
+    """A new version has not passed its health check, or opened its published ports, in time."""
 
 
 def report_of(workload: LocalWorkload, record: Record, http_ports: tuple[int, ...] = ()) -> dict[str, object]:
@@ -94,6 +96,7 @@ class Watcher:
     _pid: int
     _addresses: Mapping[str, str]
     _check_slots: KeyedSemaphore  # for health checks
+    _published_ports: Callable[[], set[int]]
     _started: float = field(default_factory=time.monotonic)
     _speaks_http: dict[int, bool] = field(default_factory=dict)  # by port
     _trial: Trial | None = None  # until it has passed
@@ -123,6 +126,8 @@ class Watcher:
             if self._task.sleep(0, pidfd=pidfd):
                 return
             if not problem and not self._was_healthy:
+                if not self._wait_for_ports(pidfd, check):
+                    return
                 next_probe = self._probe_http(netns)
             next_check = time.monotonic() + self._record_check(check, problem)
 
@@ -144,6 +149,30 @@ class Watcher:
             if any(self._speaks_http.values()):
                 return time.monotonic()
         return until
+
+    def _wait_for_ports(self, pidfd: int, check: Healthcheck | None) -> bool:
+        """Wait until a version listens on its published ports for the first time. Return False if it ends before."""
+        if not self._record.awaits_ports:
+            return True
+        limit = max(_PORT_TIMEOUT, _time_to_pass(check) if check else 0)
+        while closed := find_closed_ports(self._pid, self._published_ports()):
+            port = min(closed)
+            problem = (
+                f"it does not listen on its published port {port} after {count_seconds(limit)}; "
+                f"let it listen on 0.0.0.0:{port}, or publish the port that it uses"
+            )
+            is_late = self._age > limit
+            if not is_late:
+                self._task.set("pending", f"waiting for it to listen on 0.0.0.0:{port}, which is published")
+            elif self._trial:
+                raise Unhealthy(problem)
+            else:
+                self._task.set("failed", problem)
+            if self._task.sleep(_LATE_PORT_INTERVAL if is_late else _MIN_INTERVAL, pidfd=pidfd):
+                return False
+        self._record.awaits_ports = False
+        self._task.workload.save_record(self._record)
+        return True
 
     def _run(self, check: Healthcheck) -> str:
         """Run the health check. If it fails while a backup has frozen the volumes, neither it nor its time counts."""

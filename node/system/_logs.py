@@ -9,12 +9,12 @@ from datetime import UTC, datetime
 from pathlib import Path
 from typing import IO
 
+from ._log_quote import SEARCHED_LINES, quote_log
 from ._log_rotation import RotationWatcher, keep_previous_part, previous_part, remove_log
 
 _Render = Callable[[Iterable[bytes]], bytes]
 
 FOLLOW_INTERVAL = 0.3  # seconds between polls for new lines
-_QUOTED_LINES = 5  # in the message about a container that ended
 
 
 class Logs:
@@ -47,16 +47,15 @@ class Logs:
         return max(self._folder.glob(f"*/{gwid}"), key=lambda path: path.stat().st_mtime, default=None)
 
     def last_lines(self, gwid: str, offset: int = 0) -> list[str]:
-        """Return a container's last log lines that are not empty. Lines before the byte ``offset`` are skipped."""
+        """Return the lines that explain a container's end. Lines before the byte ``offset`` are skipped."""
         for path in self._folder.glob(f"*/{gwid}"):
             content = path.read_bytes()
             if 0 < offset <= len(content):
                 file = io.BytesIO(content[offset:])
             else:  # podman has begun a new part since, or there was no earlier start
                 file = io.BytesIO(_read_previous_part(path) + content)
-            _seek_last_lines(file, _QUOTED_LINES)
-            lines = map(str.strip, _text_of(file).decode(errors="replace").splitlines())
-            return list(filter(None, lines))
+            _seek_last_lines(file, SEARCHED_LINES)
+            return quote_log(_text_of(file).decode(errors="replace"))
         return []
 
     def remove(self, gwid: str) -> None:

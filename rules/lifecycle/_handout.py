@@ -128,6 +128,9 @@ def _complete_container(content: dict[str, Any], case: Case, container: Containe
             mount["volume_id"] = format_gwid(case.reservation.id, local_id)
     if case.is_suspended(container.node_id):
         content["suspended"] = True
+    row = (container.node_id, container.workload_id)
+    if row in case.terms.retries and not case.with_terms(retries=()).is_ending(*row):
+        content["retried"] = True
     if case.options:
         content["hosts"] = _collect_hosts(case, container)
 

@@ -21,6 +21,9 @@ from ._runs import RUNS_FIELD
 FULL = "nearly_full"
 """The field in the result of a volume that says what is nine tenths used: ``bytes`` or ``files``."""
 
+SKIPPED_LINES = "…"
+"""Stands for the middle of a stack trace in quoted log lines. The first of those lines is then the error."""
+
 _NO_REPORT = ContainerReport()
 _MAX_LISTED = 32
 _PORT = re.compile(r"[0-9]{1,5}/(tcp|udp|sctp)")

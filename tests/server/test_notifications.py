@@ -106,7 +106,11 @@ def test_a_customer_is_told_what_fails_and_what_ends_soon(grid, mail):
     check(notifier)  # nothing is wrong so far
     grid.report(f"{running.id}-1", grid.north, "error", message="hunter2 is no password")
     check(notifier)
-    assert mail.next()[2] == f"Order {running.id}: Look at what failed\n{GRID}/reservations/{running.id}"
+    assert mail.next()[2].splitlines() == [
+        f"Order {running.id}: Look at what failed",
+        f"Failed: volume {running.id}-1",
+        f"{GRID}/reservations/{running.id}",
+    ]
     grid.clock.now += 600
     grid.report(f"{running.id}-1", grid.north)
     check(notifier)

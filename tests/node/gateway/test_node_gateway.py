@@ -177,7 +177,8 @@ def test_a_name_moves_when_the_new_port_answers_and_no_request_fails(lab):
     visitor.start()
     try:
         new = lab.order(lab.alice, "new", "shop.gw.example", port=82)
-        until(lambda: lab.grid.status(new) == {"1": "pending", "2": "ok"}, "the new container")
+        until(lambda: "to listen on 0.0.0.0:82" in lab.grid.messages(new)["2"], "the new container")
+        assert lab.grid.status(new) == {"1": "pending", "2": "pending"}
         lab.says(new, "until port 82")
         assert set(answers) == {"old"}
         lab.grid.podman(new, 2, "kill --signal USR1")

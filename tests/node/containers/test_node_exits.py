@@ -1,0 +1,124 @@
+"""What a node keeps of a program's exits, which lines it quotes, and how long it waits for a published port."""
+
+import os
+import socket
+import threading
+import time
+from contextlib import contextmanager
+
+import pytest
+from support.machines.real_node import Revisions, shell
+from support.waiting import until
+
+from workloadmanager.node.containers._commands import pidfd_of  # private: as below
+from workloadmanager.node.containers._watcher import Watcher  # private: a real node would wait for five minutes
+from workloadmanager.node.system._exits import load_runs, record_exit, record_start  # private: as above
+from workloadmanager.node.system._log_quote import quote_log  # private: these languages have no images here
+from workloadmanager.node.system._podman import ContainerState, Podman  # private: as above
+from workloadmanager.node.system._tasks import KeyedSemaphore, Tasks, Trial  # private: as above
+from workloadmanager.node.system._workload import LocalWorkload, Record  # private: as above
+from workloadmanager.rules import append_log_lines, split_log_lines
+
+SERVICE = "trap exit TERM; echo begins; until [ -e /end ]; do sleep 0.1; done; mv /end /last; . /last"
+
+
+@pytest.mark.node
+def test_exits_and_log_outlive_the_agent_and_a_revision(here, launch):
+    (node,) = here.nodes
+    order = here.wait(launch(SERVICE))
+
+    def read_runs():
+        return here.report(order)["runs"]
+
+    assert read_runs().keys() == {"started"}
+    node.kill_agent()
+    here.podman(order, 1, "exec --detach", "sh", "-c", "echo 'exit 3' > /next; mv /next /end")
+    here.podman(order, 1, "wait")
+    ended = time.time()
+    node.start_agent()
+    until(lambda: read_runs().get("restarts") == 1, "the restart")
+    greedy = shell("dd if=/dev/zero of=/dev/null bs=200M count=1")
+    assert Revisions(here, order).run({1: {"entrypoint": greedy}}) == "reverted"
+    unwatched, trial = read_runs()["exits"]
+    assert (unwatched["code"], unwatched["time"] <= ended, "on_trial" in unwatched) == (3, True, False)
+    assert (trial["code"], trial["memory"], trial["revision"], trial["on_trial"]) == (137, 64, 2, True)
+    assert here.output(order).count("begins") == 3
+
+
+@pytest.mark.node
+def test_a_retry_keeps_the_log(here, launch):
+    order = here.wait(launch("echo no database; exit 3", options={"restart": "no"}), "error")
+    here.world.call("workload_retry", gwid=f"{order.id}-1")
+    until(lambda: here.output(order).count("no database") == 2, "the lines of both attempts")
+
+
+@pytest.fixture
+def workload(tmp_path):
+    return LocalWorkload("1-2", "container", "1", {"capacity": {"memory": 64}, "volumes": []}, "wm-1-2", tmp_path)
+
+
+def test_a_node_counts_all_restarts_and_keeps_ten_exits(workload):
+    for code in range(12):
+        record_start(workload, ContainerState())
+        record_exit(workload, ContainerState(exit_code=code))
+        record_exit(workload, ContainerState(exit_code=code))  # the next task finds the same container
+    runs = load_runs(workload)
+    assert (runs.restarts, [each.code for each in runs.exits]) == (11, list(range(2, 12)))
+
+
+@contextmanager
+def watching(workload, record, age, trial=None):
+    """Yield the task that watches this process as a container of some age. It listens only on loopback."""
+    with socket.create_server(("127.0.0.1", 0)) as server, pidfd_of(os.getpid()) as pidfd:
+        ports = {server.getsockname()[1]}
+
+        def work(task):
+            started = time.monotonic() - age
+            watcher = Watcher(task, record, Podman(), os.getpid(), {}, KeyedSemaphore(1), ports.copy, started)
+            watcher.watch(pidfd, None, None)
+
+        task = Tasks(threading.Condition(), threading.Event()).start(workload, work, trial=trial)
+        until(lambda: task.status not in (("pending", ""), ("pending", "starting")), "the first look")
+        yield task
+        task.cancel()
+        until(lambda: task.is_finished, "the end of the task")
+
+
+@pytest.mark.parametrize(("age", "state"), [(200, "pending"), (301, "failed")])
+def test_a_new_container_has_five_minutes_to_open_its_published_port_and_is_watched_further(workload, age, state):
+    with watching(workload, Record(awaits_ports=True), age) as task:
+        assert (task.state, "listen on 0.0.0.0:" in task.status[1], task.is_finished) == (state, True, False)
+
+
+def test_a_revision_that_never_opens_its_published_port_fails_its_trial(workload):
+    with watching(workload, Record(awaits_ports=True), 301, Trial(10, has_to_end=False)) as task:
+        until(lambda: task.is_finished, "the end of the trial")
+        assert "it does not listen on its published port" in task.status[1]
+
+
+def test_a_container_that_an_earlier_node_started_runs_on_with_a_closed_port(workload):
+    with watching(workload, Record(is_prepared=True), 301) as task:
+        assert task.status == ("ok", "")
+
+
+@pytest.mark.parametrize(
+    ("error", "trace"),
+    [
+        (
+            "Error: Cannot find module 'pg'",
+            "Require stack:\n- /a.js\n" + "    at load (a.js:1)\n" * 9 + "}\n\nNode.js v20",
+        ),
+        ("Caused by: java.net.ConnectException: refused", f"\tat {'org.' * 60}ErrorHandler.run(A.java:1)\n" * 80),
+        ("panic: no database", "\ngoroutine 1 [running]:\n" + "log.Fatal(...)\n\t/app/main.go:9\n" * 6),
+        ("PHP Fatal error: Uncaught PDOException", "Stack trace:\n" + "#1 /app/index.php(3): connect()\n" * 9),
+    ],
+    ids=["node", "java", "go", "php"],
+)
+def test_a_message_quotes_the_error_above_a_stack_trace(error, trace):
+    _, lines = split_log_lines(append_log_lines("it ended", quote_log(f"starting\n{error}\n{trace}")))
+    assert (lines[0], lines[2], len(lines)) == (error, "…", 5)
+
+
+@pytest.mark.parametrize("end", ["Traceback:\n" + '  File "a.py"\n' * 9 + "KeyError: 'URL'", "GET /\n" * 9])
+def test_an_earlier_error_does_not_replace_the_last_lines(end):
+    assert quote_log(f"Error: slow\n  at a.js:1\n{end}") == [line.strip() for line in end.splitlines()[-5:]]

@@ -1,0 +1,124 @@
+"""A customer hears of a crash and of the recovery, and a crash loop fills neither her mailbox nor the store."""
+
+import json
+
+import pytest
+from support.money import DAY
+
+from workloadmanager.client import NodeAgent
+
+from .test_notifications_revisions import grid, mail, notify, running, titles
+
+__all__ = ["grid", "mail", "notify", "running"]
+
+WEB = "Order 1: web of app"
+CAUSE = "out of memory at 64 MiB (code 137)"
+
+
+def out_of_memory(time):
+    return {"time": time, "code": 137, "out_of_memory": True, "memory": 64}
+
+
+def report(grid, *exits):
+    runs = {"started": grid.clock.now, "restarts": len(exits), "exits": exits}
+    grid.report("1-4", grid.north, data_json=json.dumps({"runs": runs}))
+
+
+def test_a_crash_that_a_restart_has_cured_is_named_with_its_cause_and_then_the_recovery(grid, running, notify):
+    app = running()
+    report(grid)
+    assert notify() == []
+    report(grid, out_of_memory(grid.clock.now))
+    (text,) = notify()
+    assert text.splitlines()[:4] == [
+        f"{WEB} failed: {CAUSE}",
+        "It has been running since 2027-01-15 08:00 UTC.",
+        "It exited at 2027-01-15 08:00 UTC.",
+        "Give it more memory, as with up --memory web=128MiB.",
+    ]
+    for seconds, expected in ((540, []), (60, [f"{WEB} has recovered"]), (2 * DAY, [])):
+        grid.clock.now += seconds
+        app.work()  # its node stays online
+        assert titles(notify()) == expected
+
+
+def test_a_revision_that_crashes_is_one_message_with_its_cause(grid, running, notify):
+    app = running()
+    app.change(app.edited(4, entrypoint="serve"))
+    app.work(reverted=True, runs={"exits": [out_of_memory(grid.clock.now) | {"revision": 2, "on_trial": True}]})
+    (text,) = notify()
+    assert "Went back: 1-4 (web)\nCause: out of memory at 64 MiB" in text
+
+
+def test_a_reboot_is_no_message(grid, running, notify):
+    running()
+    report(grid, {"time": grid.clock.now})
+    assert notify() == []
+
+
+@pytest.mark.parametrize(
+    ("message", "cause"),
+    [
+        ("it ended with code 3; its last output: hunter2", "it ended with code 3"),
+        ("its health check fails: it ended with code 1: hunter2", "its health check fails"),
+        ("hunter2", "it cannot run"),
+    ],
+)
+def test_a_failure_without_exits_is_named_without_the_output_of_its_program(grid, running, notify, message, cause):
+    running()
+    grid.report("1-4", grid.north, "error", message=message)
+    (text,) = notify()
+    assert (titles([text]), "hunter2" in text) == ([f"{WEB} failed: {cause}"], False)
+
+
+class Program:
+    """The service web, which runs out of memory some seconds after each start. Its methods are an agent's callbacks."""
+
+    def __init__(self, clock, lifetime):
+        self.clock, self.lifetime, self.started, self.exits = clock, lifetime, 0, []
+
+    def deploy(self, workload):
+        if workload.workload_id == "1-4":
+            self.started = self.started or self.clock.now
+        return self.describe(workload)
+
+    def check(self, workload):
+        if workload.workload_id != "1-4":
+            return ""
+        if self.started and self.clock.now >= self.started + self.lifetime:
+            self.exits.append(out_of_memory(self.clock.now))
+            self.started = 0
+        return "" if self.started else "it ran out of memory"
+
+    def describe(self, workload):
+        runs = {"started": self.started, "exits": self.exits[-10:], "has_exited": not self.started}
+        return {"runs": runs} if workload.workload_id == "1-4" else None
+
+
+@pytest.mark.parametrize(
+    ("lifetime", "later"),
+    [(60, [f"is still down: {CAUSE}"]), (400, []), (1200, ["has recovered", f"failed again: {CAUSE}"])],
+)
+def test_a_crash_loop_keeps_its_exits_current_and_adds_no_mail_and_no_history(grid, running, notify, lifetime, later):
+    app, program = running(), Program(grid.clock, lifetime)
+    callbacks = {"deploy": program.deploy, "check": program.check, "describe": program.describe, "delete": print}
+
+    def live(agent, hours):
+        texts = []
+        for _ in range(36 * hours):
+            grid.clock.now += 100
+            agent.run_once()
+            texts += notify()
+        return titles(texts)
+
+    with NodeAgent(grid.manager, key=grid.north.key, clock=grid.clock, **callbacks) as agent:
+        assert live(agent, 3) == [f"{WEB} {title}" for title in (f"failed: {CAUSE}", *later)]
+        history = grid.get(app).history
+        assert live(agent, 2) == []
+        stored = grid.get(app)
+        assert stored.history == history
+        assert json.loads(stored.reservation.results[-1].data_json)["runs"]["exits"] == program.exits[-10:]
+        program.lifetime = 30 * DAY
+        texts = live(agent, 1)
+        grid.clock.now += DAY
+        assert texts + live(agent, 1) == [f"{WEB} has recovered"]
