@@ -73,6 +73,8 @@ class Client:
         self,
         file: Files = "",
         *,
+        services: Names = (),
+        env_file: Names = (),
         name: str = "",
         node: str = "",
         farm: str = "",
@@ -88,6 +90,7 @@ class Client:
         volume_size: Mapping[str, str] | None = None,
         build: bool = False,
         pull: bool = False,
+        force_recreate: bool = False,
         registry: str = "",
         registry_login: Logins | None = None,
         backup: str = "",
@@ -103,6 +106,7 @@ class Client:
         """Plan to order a file, or to change its app to match it. This builds its images; `Plan.apply` uploads them."""
         choices = drafts.Choices(
             name=name,
+            services=_as_list(services),
             profiles=_as_list(profile),
             publish=_as_list(publish),
             registry=registry,
@@ -111,20 +115,20 @@ class Client:
             memory=_as_texts(memory),
             volume_sizes=_as_texts(volume_size),
         )
-        backups = {"to": backup, "every": backup_every, "max_pause": max_pause}
-        backups |= {"keep": backup_keep, "memory": backup_memory, "image": backup_image}
+        schedule = {"every": backup_every, "max_pause": max_pause, "keep": backup_keep}
         options = _up.UpOptions(
             choices=choices,
             placement=Placement(node=node, farm=farm, gateway=gateway, duration=duration, no_access=no_access),
-            backups=backups,
+            backups={"to": backup, **schedule, "memory": backup_memory, "image": backup_image},
             consent=Consent(_as_list(hide_data), _as_list(delete_data)),
             unpublish=_as_list(unpublish),
             take_over=_as_list(take_over),
             logins=registry_login,
             build=build,
             pull=pull,
+            force_recreate=force_recreate,
         )
-        return _up.plan_up(self._begin(), open_files(file, self._context.variables), options)
+        return _up.plan_up(self._begin(), open_files(file, self._context.variables, _as_list(env_file)), options)
 
     def plan_down(self, app: AppRef) -> Plan[App]:
         """Plan to delete an app with its data. A co-signer names it by its id. `Plan.apply` waits for no node."""

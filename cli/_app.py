@@ -31,7 +31,8 @@ from ._command import (
     Misuse,
     shared_by,
 )
-from ._file_option import make_file_option
+from ._compose_habits import COMMAND_WAYS, LOOKING, find_option_way
+from ._file_option import make_app_options
 from ._lazy import bcdb
 from ._text import error_lines, json_text, shell_argument
 
@@ -45,6 +46,7 @@ MODULES = {
     "bcdb": "operator._bcdb",
     "clock": "operator._top",
     "completion": "operator._top",
+    "config": "inspecting._project",
     "demo": "operator._top",
     "doctor": "operator._top",
     "down": "customer._down",
@@ -55,10 +57,12 @@ MODULES = {
     "login": "_login",
     "logout": "_login",
     "logs": "customer._logs",
+    "ls": "inspecting._project",
     "metrics": "operator._top",
     "move": "backups._move",
     "node": "farmer._node",
     "package": "_package",
+    "port": "inspecting._project",
     "ps": "customer._ps",
     "recovery": "operator._recovery",
     "reservation": "customer._reservation",
@@ -69,9 +73,12 @@ MODULES = {
     "setup": "setup._setup",
     "shell": "operator._top",
     "start": "customer._stop",
+    "stats": "inspecting._containers",
     "stop": "customer._stop",
+    "top": "inspecting._containers",
     "up": "customer._up",
     "user": "_user",
+    "version": "inspecting._project",
     "whoami": "_login",
     "workload": "customer._workload",
 }
@@ -109,7 +116,7 @@ def application() -> Group:
         if option.opts[0] in OLD_OPTIONS:
             option.help = "An old form of the command completion."
             option.rich_help_panel = OLD_NAMES
-    program.params += [make_file_option(program.params), *shared_by("")]
+    program.params += [*make_app_options(program.params, with_name=True), *shared_by("")]
     program.commands |= {word: partial(_load, word) for words in ROLES.values() for word in words}
     return cast("Group", program)
 
@@ -194,10 +201,26 @@ def _is_about_home(error: RuntimeError) -> bool:
 def _misuse(error: Any, arguments: Sequence[str]) -> str:  # noqa: ANN401 - as above
     """Return what is wrong with a command line, and the line that was probably meant, or where the help is."""
     unknown = error.ctx and error.ctx.obj.get("unknown")
+    if error.ctx and (refusal := _refuse_habit(error, unknown or "", arguments)):
+        return refusal
     if unknown and (line := _meant(application(), arguments)):
         return f"No such command {_without_password(repr(unknown))}; type: {line}"
     message = _without_password(" ".join(error.format_message().split()).rstrip("."))
+    if unknown and unknown.lower() in LOOKING:  # typer suggests any similar command
+        message = f"No such command {unknown!r}"
     return f"{message}; see {error.ctx.command_path if error.ctx else PROGRAM} --help"
+
+
+def _refuse_habit(error: Any, unknown: str, arguments: Sequence[str]) -> str:  # noqa: ANN401 - as above
+    """Return the way that works, if an unknown command or option is one of Compose."""
+    command = error.ctx.command_path.partition(" ")[2]
+    if hasattr(error, "possibilities") and (way := find_option_way(command, getattr(error, "option_name", ""))):
+        return f"No such option: {error.option_name}; {way}"
+    if command or unknown.lower() not in COMMAND_WAYS:
+        return ""
+    if any(word.removesuffix("s") in NOUNS for word in arguments) and _meant(application(), arguments):
+        return ""  # as in "rm user alice"
+    return f"No such command {unknown!r}; {COMMAND_WAYS[unknown.lower()]}"
 
 
 def _without_password(message: str) -> str:
@@ -240,6 +263,8 @@ def _meant(program: Any, typed: Sequence[str]) -> str:  # noqa: ANN401 - typer's
     for first, *second in filter(None, (words, words[::-1])):
         noun = _nearest(first, program.commands)
         verbs: Mapping[str, object] = getattr(program.get_command(None, noun), "commands", {})
+        if noun == "ls" and second:  # as in "list users"
+            continue
         if not verbs:
             right = [noun if first == words[0] else ""]
         elif second:
@@ -258,6 +283,8 @@ def _meant(program: Any, typed: Sequence[str]) -> str:  # noqa: ANN401 - typer's
 def _nearest(word: str, names: Collection[str]) -> str:
     """Return the name that matches a word: exactly, in the singular, as a synonym, or with a typo."""
     word = word.lower()
+    if word in LOOKING:
+        names = [name for name in names if name in LOOKING]
     synonyms = next((group for group in SYNONYMS if word in group), ())
     fitting = [name for name in names if name in (word, word.removesuffix("s"), *synonyms)]
     return next(iter(fitting or get_close_matches(word, names, 1, cutoff=0.75)), "")

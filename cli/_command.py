@@ -16,7 +16,8 @@ from typer.core import TyperCommand, TyperGroup
 from typer.main import get_command
 
 from ..errors import WorkloadManagerError
-from ._file_option import READS_COMPOSE, find_file_conflict, make_file_option
+from ._compose_habits import respell
+from ._file_option import READS_COMPOSE, apply_app_options, make_app_options
 from ._session import LOCAL, REMOTE, Session
 from ._text import Column, Style, on_screen, paint, table
 
@@ -54,6 +55,12 @@ SUMMARIES = {
     "restart": "Restart an app, or some of its services.",
     "restore": "Bring a backup back: in place, as a copy, or elsewhere.",
     "move": "Move an app to another node, with all its data.",
+    "ls": "List your apps.",
+    "stats": "Show what services use of their cores, memory and disks.",
+    "top": "List the processes of an app, or of some of its services.",
+    "port": "Print the public address of a service's port.",
+    "config": "Print the merged Compose files, as up understands them.",
+    "version": "Show the version of this program.",
     "setup": "Make this machine a whole private grid, or the server of a grid.",
 }
 """The first line of the help of commands that are slow to load. Their docstrings have the rest."""
@@ -62,6 +69,7 @@ ROLES = {
         *("up", "down", "ps", "logs", "exec", "run", "stop", "start", "restart"),
         *("backup", "restore", "move", "reservation", "workload"),
     ),
+    "For inspection": ("ls", "stats", "top", "port", "config", "version"),
     "For farmers": ("node", "farm"),
     "For operators": ("setup", "serve", "doctor", "bcdb", "recovery", "metrics", "clock"),
     "For everybody": ("demo", "user", "login", "whoami", "logout", "attention", "key", "explain", "completion"),
@@ -142,7 +150,7 @@ TAKEN = {"key": ("keys", "as_json", "as_csv"), "package": ("as_json",), "bcdb": 
 NO_JSON = ("store", "config", "settings", "keys", *REMOTE)
 NO_SETTINGS = ("store", "config", "keys", "as_json", *REMOTE)
 
-LISTS = frozenset({"list", "find", "attention", "earnings", "ps"})
+LISTS = frozenset({"list", "find", "attention", "earnings", "ls", "ps"})
 """The verbs of commands that take ``--csv``."""
 ALIASES = {"show": "get", "get": "show", "remove": "delete", "delete": "remove"}
 """Both spellings work for a noun that has either verb."""
@@ -184,7 +192,7 @@ def command(words: str, *examples: str, shared: tuple[str, ...] | None = None) -
             made = _typer_command(function, name=name, cls=Command, epilog=epilog)
             made.help = f"{SUMMARIES[words]}\n\n{made.help}" if words in SUMMARIES else made.help
             if words in READS_COMPOSE:
-                made.params.append(make_file_option(made.params))
+                made.params += make_app_options(made.params)
             made.params += [each for each in options if each.name != "as_csv" or name in LISTS]
             return made
 
@@ -306,8 +314,7 @@ class Command(_Common, TyperCommand):
 
     def parse_args(self, ctx: Any, args: list[str]) -> list[str]:  # noqa: ANN401 - as above
         """Read the arguments and options. Two common usage errors get our own messages, in all versions of typer."""
-        if ctx.command_path == f"{PROGRAM} exec":  # its old name takes options after the command
-            args = _end_options(self.params, args)
+        args = respell(ctx, args)
         try:
             return super().parse_args(ctx, list(args))
         except typer.BadParameter as error:
@@ -323,8 +330,9 @@ class Command(_Common, TyperCommand):
     def invoke(self, ctx: Any) -> None:  # noqa: ANN401 - as above
         """Run the function, unless the shared options contradict each other."""
         try:
-            if problem := _format_conflict(ctx) or _target_conflict(ctx) or find_file_conflict(ctx):
+            if problem := _format_conflict(ctx) or _target_conflict(ctx):
                 ctx.fail(problem)
+            apply_app_options(ctx)
             super().invoke(ctx)
             ctx.update_login()
         except WorkloadManagerError as error:
@@ -333,23 +341,6 @@ class Command(_Common, TyperCommand):
             elif error.next_step:
                 error.add_note(f"Next: {ctx.command_line(error.next_step)}")
             raise
-
-
-def _end_options(parameters: Sequence[Any], words: list[str]) -> list[str]:
-    """Put ``--`` before the second argument. As in Compose, what follows is a command with options of its own."""
-    valued = {flag for option in parameters if not getattr(option, "is_flag", True) for flag in option.opts}
-    has_service = False
-    numbered = enumerate(words)
-    for index, word in numbered:
-        if word == "--":
-            break
-        if word in valued:
-            next(numbered, None)
-        elif not word.startswith("-"):
-            if has_service:
-                return [*words[:index], "--", *words[index:]]
-            has_service = True
-    return words
 
 
 def _format_conflict(session: Session) -> str:
@@ -387,6 +378,7 @@ Epoch = Annotated[str, Option(metavar="MOMENT", help=SINCE)]
 Cursor = Annotated[int, Option(metavar="ID", min=0, help="Start with this reservation id.")]
 Limit = Annotated[int, Option(metavar="N", min=0, help="List at most this many; 0 for all.")]
 Interval = Annotated[float, Option("--interval", "--every", metavar="SECONDS", min=0.05, help="The polling interval.")]
-ReservationId = Annotated[int, Argument(metavar="ID", min=1, help="The reservation id.")]
+ReservationId = Annotated[int, Argument(metavar="ID", min=1, help="The reservation id, from reservation list.")]
+AppOrId = Annotated[str, Argument(metavar="ID|APP", help="The reservation id, or the name of an app of yours.")]
 Timeout = Annotated[float, Option(metavar="SECONDS", min=0, help="Stop waiting after this time; 0 for no timeout.")]
 NewFile = Annotated[str, Argument(metavar="FILE", help="A new file; - is stdout.")]

@@ -126,6 +126,8 @@ def _values(parameter: Any, typed: str, given: Mapping[str, str]) -> Items | Non
         return [(str(choice), "") for choice in choices if str(choice) not in old]
     metavar = str(parameter.metavar).strip("[]")
     metavar = parameter.name.upper() if metavar == "ID" else metavar
+    if metavar == "ID|APP":
+        metavar = "RESERVATION"
     if parameter.name in ("service", "services") and parameter.param_type_name == "argument":
         metavar = "GWID"
     if metavar in FILES or (metavar == "KEY" and "/" in typed):
@@ -193,7 +195,7 @@ LIVE: Mapping[str, Callable[[Manager], Items]] = {
     "GWID": _workloads,
 }
 """The values that a store or a server has, by metavar."""
-FILES = frozenset({"FILE", "FILE|ID", "PATH", "DIR", "FOLDER", "FROM", "TO", "BACKUP"})
+FILES = frozenset({"FILE", "FILE|APP|SERVICE...", "FILE|SERVICE...", "PATH", "DIR", "FOLDER", "FROM", "TO", "BACKUP"})
 
 
 def _for_bash(line: Line, found: Mapping[str, str] | None) -> str:

@@ -284,13 +284,14 @@ class Session(typer.Context):
         return Keyring(Path(folder).expanduser())
 
     def key_file(self, name: str) -> KeyFile:
-        """Return a key file, by the name of the key, or by a path, which has a slash in it."""
+        """Return a key file, by the name of the key, or by a path. Without a slash, the name wins."""
         from ..key_files import key_of
 
         if name == KEY_VARIABLE:
             return key_of(os.fsencode(os.environ.get(name, "")), name)
         path = Path(name).expanduser()
-        return key_of(read_private(path), str(path)) if "/" in name else self.keyring().get(name)
+        is_path = "/" in name or (os.path.isfile(path) and name not in self.keyring().names())  # noqa: PTH113 - never raises
+        return key_of(read_private(path), str(path)) if is_path else self.keyring().get(name)
 
     def key(self, name: str) -> signing.Key:
         """Return a key, by name or path. If it is encrypted, ask for the passphrase, once for each command."""

@@ -15,6 +15,8 @@ FEATURE = "ssh"
 NETWORK_PORT = 2222
 """Where a node listens at its address in each network, whatever its public port is."""
 USER = r"\w[\w.-]{0,63}(:\w[\w.-]{0,63})?"  # with a group, by names or numbers
+VARIABLE = r"[A-Za-z_][A-Za-z0-9_.-]*"
+VALUE = r"[^\0\r\n\ud800-\udfff]*"  # podman reads variables from the lines of a file
 MAX_REQUEST = 100_000  # bytes
 ALGORITHMS: dict[str, Any] = {
     "kex_algs": "*25519-sha256",
@@ -24,6 +26,10 @@ ALGORITHMS: dict[str, Any] = {
 
 _ERRORS = {each.kind: each for each in (Conflict, InputError, NotFound, Overloaded, PermissionDenied, Unavailable)}
 _SSH_KEY = b"\0\0\0\x0bssh-ed25519\0\0\0\x20"
+
+Variables = dict[
+    Annotated[str, msgspec.Meta(pattern=rf"\A{VARIABLE}\Z")], Annotated[str, msgspec.Meta(pattern=rf"\A{VALUE}\Z")]
+]
 
 
 class _Request(msgspec.Struct, frozen=True, tag=str.lower, forbid_unknown_fields=True, omit_defaults=True):
@@ -35,6 +41,8 @@ class Exec(_Request, frozen=True):
 
     argv: tuple[bytes, ...] = ()
     user: Annotated[str, msgspec.Meta(pattern=rf"\A({USER})?\Z")] = ""
+    env: Variables = {}
+    workdir: bytes = b""
 
 
 class Run(_Request, frozen=True):
@@ -43,6 +51,8 @@ class Run(_Request, frozen=True):
     argv: tuple[bytes, ...] = ()
     user: Annotated[str, msgspec.Meta(pattern=rf"\A({USER})?\Z")] = ""
     entrypoint: bytes = b""
+    env: Variables = {}
+    workdir: bytes = b""
 
 
 class Logs(_Request, frozen=True):
@@ -50,6 +60,8 @@ class Logs(_Request, frozen=True):
 
     lines: Annotated[int, msgspec.Meta(ge=0)] = 0
     follow: bool = False
+    timestamps: bool = False
+    since: Annotated[int, msgspec.Meta(ge=0)] = 0  # nanoseconds of Unix time
 
 
 class Restart(_Request, frozen=True):
@@ -72,6 +84,10 @@ class Import(_Request, frozen=True):
 
 class Usage(_Request, frozen=True):
     """Writes a `UsageReport`, as JSON."""
+
+
+class Top(_Request, frozen=True):
+    """Writes a JSON list with each `Process` of the container."""
 
 
 class Written(_Request, frozen=True):
@@ -100,7 +116,7 @@ class Upload(_Request, frozen=True):
     blobs: tuple[str, ...]
 
 
-Request = Exec | Run | Logs | Restart | Export | Import | Usage | Written | Backup | Offer | Upload
+Request = Exec | Run | Logs | Restart | Export | Import | Usage | Top | Written | Backup | Offer | Upload
 
 
 class Amount(msgspec.Struct, frozen=True):
@@ -118,6 +134,15 @@ class UsageReport(msgspec.Struct, frozen=True):
     memory: Amount
     disks: dict[str, Amount]  # by mount point; / is its root file system
     files: dict[str, Amount] = {}  # likewise; older nodes do not count them
+
+
+class Process(msgspec.Struct, frozen=True):
+    """A process, with the ids that it has in its container."""
+
+    pid: int
+    uid: int
+    memory: int  # resident bytes
+    command: str
 
 
 class Hop(NamedTuple):

@@ -50,7 +50,7 @@ def keep_secrets(
     return list(dict.fromkeys(kept))
 
 
-def carry_over_options(made: Plan, present: RevisionBase, *, pull: bool) -> None:
+def carry_over_options(made: Plan, present: RevisionBase, project: Project, *, pull: bool, recreate: bool) -> None:
     """Copy the options that no file can set. Retry a failed container that is otherwise unchanged."""
     listed = {entry["workload_id"]: entry for entry in made.data["options"]}
     current = present.current.of("containers")
@@ -69,10 +69,14 @@ def carry_over_options(made: Plan, present: RevisionBase, *, pull: bool) -> None
         if "cpu" not in container.stated:
             options.pop("millicores", None)
             kept["millicores"] = latest.options.get("millicores")
-        if pull and number in current and image_form(fields["flist"]) == "docker":
+        service = options.get("name", "")
+        is_selected = project.is_selected(service)
+        if pull and is_selected and number in current and image_form(fields["flist"]) == "docker":
             kept["pull"] = old.options.get("pull", 0) + 1
         options |= {name: value for name, value in kept.items() if value}
-        if number in present.unsuccessful() and Entry(fields, options).orders() == old.orders():
+        is_forced = recreate and number in current and (not project.named or service.lower() in project.named)
+        has_failed = is_selected and number in present.unsuccessful()
+        if is_forced or (has_failed and Entry(fields, options).orders() == old.orders()):
             options["attempt"] = options.get("attempt", 0) + 1
 
 

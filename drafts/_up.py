@@ -311,6 +311,7 @@ class App:
         delete_data: Iterable[str] = (),
         unpublish: Sequence[str] = (),
         pull: bool = False,
+        recreate: bool = False,
         take_over: Sequence[str] = (),
         backups: Backups | None = _AS_BEFORE,
     ) -> Change:
@@ -318,7 +319,8 @@ class App:
 
         ``delete_data`` lists volumes to delete, and ``unpublish`` names to remove. ``pull`` resolves tags again.
         ``take_over`` is as for `plan_order`. None for ``backups`` turns them off. Without ``customer``, as on the
-        server, no sealed value is recognised: those that the file gives are sealed again.
+        server, no sealed value is recognised: those that the file gives are sealed again. ``recreate`` also replaces
+        unchanged containers.
         """
         manager = self._manager
         if not self._listing.has_names:
@@ -337,7 +339,7 @@ class App:
             has_backups = bool(backups and (backups.repository or present.current.backup))
             digest_key = self._sources.digest_key
             kept = keep_secrets(customer, made, present, pull=pull, copies_reused=has_backups, digest_key=digest_key)
-            carry_over_options(made, present, pull=pull)
+            carry_over_options(made, present, self._project or Project(), pull=pull, recreate=recreate)
             record_builds(made, present, self._project)
             data = made.as_revision()
             data["zdbs"] = present.current.data["zdbs"]

@@ -21,6 +21,7 @@ class File:
     is_default: bool = False  # whether nobody named it, so that compose.override.yaml counts
     overlays: Sequence["File"] = ()  # the Compose files to merge into it
     outer_env: Path | None = None  # another folder, whose .env has named it in COMPOSE_FILE
+    env_files: Sequence["File"] = ()  # they take the place of .env
 
     @property
     def folder(self) -> Path:
@@ -37,33 +38,37 @@ Files = str | os.PathLike[str] | File | Sequence[str | os.PathLike[str] | File]
 """A file, several Compose files to merge, or a folder. Empty means this folder, or the nearest above with a file."""
 
 
-def open_files(files: Files, variables: Mapping[str, str]) -> File:
-    """Read the files of an app."""
+def open_files(files: Files, variables: Mapping[str, str], env_files: Sequence[str | File] = ()) -> File:
+    """Read the files of an app. ``env_files`` take the place of its ``.env``."""
+    read = [_read_file(file) for file in env_files]
     if isinstance(files, File):
-        return files
-    if not files:
-        return _open_folder("", variables)
-    if not isinstance(files, str | os.PathLike):
+        opened = files
+    elif not files:
+        opened = _open_folder("", variables, read)
+    elif not isinstance(files, str | os.PathLike):
         first, *others = map(_read_file, files)
-        return replace(first, overlays=others)
-    if Path(files).is_dir():
-        return _open_folder(os.fspath(files), variables)
-    return _read_file(files)
+        opened = replace(first, overlays=others)
+    elif Path(files).is_dir():
+        opened = _open_folder(os.fspath(files), variables, read)
+    else:
+        opened = _read_file(files)
+    return replace(opened, env_files=[*opened.env_files, *read])
 
 
-def find_files(folder: str, variables: Mapping[str, str]) -> drafts.ComposeFiles | None:
+def find_files(folder: str, variables: Mapping[str, str], env_files: Sequence[File] = ()) -> drafts.ComposeFiles | None:
     """Return the Compose files of a folder, or else the nearest ones. A named folder wins over ``COMPOSE_FILE``."""
+    texts = [(file.source, file.text) for file in env_files]
     if folder:
         others = {name: text for name, text in variables.items() if name != "COMPOSE_FILE"}
-        return drafts.find_compose_files(Path(folder), others)
+        return drafts.find_compose_files(Path(folder), others, texts)
     for candidate in (Path(), *Path.cwd().parents):
-        if found := drafts.find_compose_files(candidate, variables):
+        if found := drafts.find_compose_files(candidate, variables, texts):
             return found
     return None
 
 
-def _open_folder(folder: str, variables: Mapping[str, str]) -> File:
-    found = find_files(folder, variables)
+def _open_folder(folder: str, variables: Mapping[str, str], env_files: Sequence[File]) -> File:
+    found = find_files(folder, variables, env_files)
     if found is None:
         where = f"in {printable(folder)}" if folder else "in this folder or above it"
         error = NotFound(f"there is no compose.yaml {where}; write one, or name a Compose file or an order file")
@@ -107,6 +112,7 @@ def read_project(
         find_deployed=find_deployed,
         overlays=[(overlay.source, overlay.text) for overlay in file.overlays],
         outer_env=file.outer_env,
+        env_files=[(env_file.source, env_file.text) for env_file in file.env_files],
     )
 
 
@@ -116,6 +122,10 @@ def _refuse_choices(file: File, choices: drafts.Choices) -> None:
         options = "--publish is"
     elif choices.profiles:
         options = "--profile is"
+    elif choices.services:
+        options = "naming services is"
+    elif file.env_files:
+        options = "--env-file is"
     elif choices.registry:
         options = "--registry is"
     elif choices.images or choices.cpus or choices.memory or choices.volume_sizes:

@@ -38,6 +38,7 @@ class UpOptions:
     logins: Logins | None
     build: bool
     pull: bool
+    force_recreate: bool
 
 
 def plan_up(context: Context, file: File, options: UpOptions) -> Plan[App]:
@@ -55,7 +56,7 @@ def plan_up(context: Context, file: File, options: UpOptions) -> Plan[App]:
     if project and project.list_built():
         builds = Builds(project, file.folder, sources, options.build, options.pull)
     backups = read_backup_choice(options.backups, context.variables, project.backup if project else None)
-    up = _Up(draft, replace(options, take_over=_read_names(options.take_over)), backups, builds)
+    up = _Up(draft, replace(options, take_over=_read_names(options.take_over)), backups, builds, project)
     seconds = placement.read_seconds()
 
     existing = draft.find(tid)
@@ -85,6 +86,7 @@ class _Up:
     options: UpOptions
     backups: drafts.BackupChoice
     builds: Builds | None
+    project: drafts.Project | None
 
     def plan_order(self, context: Context, seconds: int, ending: Reservation | None) -> Plan[App]:
         """Plan a new reservation. ``ending`` is an earlier one of that name, which is being deleted."""
@@ -140,8 +142,11 @@ class _Up:
             take_over=options.take_over,
             unpublish=options.unpublish,
             pull=options.pull,
+            recreate=options.force_recreate,
             backups=backups,
         )
+        if self.project:
+            _refuse_other_services(change, self.project)
         planner = replace(make_planner(context, change.present, options.consent), uploading=built.names or ())
         plan = planner.plan(drafts.add_review(manager, change))
         plan.built = built.names
@@ -172,6 +177,17 @@ class _Up:
         plan = make_planner(context, change.present).plan(replace(change, remarks=[]))
         context.on_event(FurtherPlan(plan.summary, plan))
         return context.wait(context.sign_change(plan.change))
+
+
+def _refuse_other_services(change: drafts.Change, project: drafts.Project) -> None:
+    """Refuse a revision that touches a service beyond those that were named, and those that they depend on."""
+    if change.dry_run is None:
+        return
+    services = change.present.current.services
+    touched = [step.name for step in change.dry_run.plan if step.workload_id in services]
+    if others := [name for name in touched if not project.is_selected(name)]:
+        reason = f"the file also changes {', '.join(others)}, and a revision applies all of it"
+        raise Conflict(f"{reason}; run up without services, or undo that change")
 
 
 def _only_deletes(change: drafts.Change) -> bool:

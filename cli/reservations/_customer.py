@@ -46,11 +46,12 @@ def find_customer(session: Session, key: str, tid: int = 0) -> drafts.Customer:
     return find_signer(session, key, tid)
 
 
-def find_reservation_id(session: Session, key: str, name: str) -> int:
+def find_reservation_id(session: Session, key: str, name: str, user: str = "") -> int:
     """Return the id of a reservation, given as that or by the signer's name for it. A live one wins over others."""
-    if name.isdecimal():
+    name = name.strip()
+    if name.removeprefix("+").isdecimal():
         return int(name)
-    tid = find_signer(session, key).tid
+    tid = find_signer(session, key, user).tid
     ids = list_reservation_ids(session, tid)
     if name.lower() not in ids:
         listed = f"; there is {', '.join(sorted(ids))}" if ids else ""

@@ -105,6 +105,8 @@ class BuildPlan:
 
     def _choose(self, service: Service, build: Build) -> str:
         running = self._host.images.get(service.name.lower(), "")
+        if running and self._host.is_signed and not self._project.is_selected(service.name):
+            return running
         repository = self._choose_repository(service, build, running)
         needs_build = self._builds_all or build.is_required or read_fingerprint(running) or is_uploaded(running)
         if not needs_build and self._can_pull(service.image, running):

@@ -24,7 +24,7 @@ from ._pitfalls import note_pitfalls
 from ._project import Choices, Deployed, Project, Service, Volume
 from ._publish_key import read_names
 from ._reader import MAX_PROBLEMS, PROJECT_NAME, LimitExceeded, Reader
-from ._selection import read_dotenv
+from ._selection import EnvFiles, read_dotenv
 from ._service_keys import read_settings, set_memory, set_millicores
 from ._tree import Part, merged, read_tree
 
@@ -63,6 +63,7 @@ def read_compose(
     find_deployed: Callable[[str], Deployed] | None = None,
     overlays: Sequence[tuple[str, str]] = (),
     outer_env: Path | None = None,
+    env_files: EnvFiles = (),
 ) -> Project:
     """Read a Compose file (``docs/reference/compose-keys.md``).
 
@@ -79,6 +80,7 @@ def read_compose(
         find_deployed: returns what the reservation with some name has already.
         overlays: further Compose files, each as its name and its content. They are merged into it in their order.
         outer_env: another folder, whose ``.env`` wins over that of the project.
+        env_files: the files that take the place of ``.env``.
 
     Raises:
         InputError: with all validation errors, each with its line.
@@ -86,7 +88,13 @@ def read_compose(
     reader = Reader(read_tree(text, source), folder or folder_of({}), environ or {}, may_keep=may_keep)
     for name, content in overlays:
         _merge_file(reader, name, content)
-    if outer_env:
+    if env_files:
+        reader.has_env_files = True
+        reader.dotenv = read_dotenv(Path(), environ or {}, env_files)
+        paths = [str(Path(name).absolute()) for name, _ in env_files]
+        reader.project.files += paths
+        reader.project.secret_files += [*paths, ".env"]
+    elif outer_env:
         reader.dotenv = read_dotenv(outer_env, environ or {})
         reader.project.files.append(str(outer_env.absolute() / ".env"))
     return read_with(
@@ -144,7 +152,8 @@ def _read_files(reader: Reader, *, merges_override: bool) -> None:
         advice = f"; is {brief(guess)} meant to be that?" if guess else ""
         raise whole.error(f"is not a Compose file, which has its containers under services{advice}")
     with reader.at(whole):
-        if folder.kind(".env") == "file":  # a folder of this name is a virtual environment of Python
+        # A folder of this name is a virtual environment of Python.
+        if not reader.has_env_files and folder.kind(".env") == "file":
             outer = dict(reader.dotenv)
             reader.read_variables(".env", reader.dotenv)
             reader.dotenv |= outer
@@ -172,7 +181,9 @@ def _read_project(reader: Reader, choices: Choices) -> None:
     with reader.at(top.get(_EXTENSION)):
         _read_extension(reader)
     _choose_registry(reader, choices.registry)
-    left_out = _choose_services(reader, choices.profiles)
+    left_out = _choose_services(reader, choices)
+    if choices.services:
+        left_out |= _narrow_services(reader, choices.services)
     if len(project.services) > _MAX_SERVICES:
         raise LimitExceeded(top.get("services").problem(f"a project has at most {_MAX_SERVICES} services"))
     for service in project.services.values():
@@ -247,17 +258,18 @@ def _choose_profiles(reader: Reader, given: Sequence[str]) -> set[str]:
     return {name.strip() for text in given for name in text.split(",")}
 
 
-def _choose_services(reader: Reader, given_profiles: Sequence[str]) -> set[str]:
+def _choose_services(reader: Reader, choices: Choices) -> set[str]:
     """Add the services that run to the project, and return the names of those that their profiles leave out."""
     listed = reader.top.get("services")
     left_out = set[str]()
-    chosen = _choose_profiles(reader, given_profiles)
+    chosen = _choose_profiles(reader, choices.profiles)
+    named = {name.lower() for name in choices.services}
     count = len(reader.problems)
     with reader.at(listed):
         for name, part in listed.fields().items():
             with reader.at(part):
                 profiles = {reader.text(each) for each in part.get("profiles").items()} - {""}
-                if profiles and not chosen & {"*", *profiles}:
+                if profiles and not chosen & {"*", *profiles} and name.lower() not in named:
                     left_out.add(name)
                     reader.note(part.get("profiles"), f"the service is left out{reader.advice.choose_profile}")
                 elif name.startswith("x-") and not part.get("image").content:
@@ -269,6 +281,35 @@ def _choose_services(reader: Reader, given_profiles: Sequence[str]) -> set[str]:
     if not reader.project.services and len(reader.problems) == count and not reader.top.get("include").content:
         reader.refuse(listed, "has no service that would run")
     return left_out
+
+
+def _narrow_services(reader: Reader, typed: Sequence[str]) -> set[str]:
+    """Keep the named services, what they depend on, and what is deployed. Return the names of the others."""
+    project = reader.project
+    services = {name.lower(): service for name, service in project.services.items()}
+    for name in typed:
+        if name.lower() not in services:
+            raise InputError(f"there is no service {brief(name)}; there are {', '.join(project.services)}")
+    project.named = {name.lower() for name in typed}
+    project.selected = _with_dependencies(reader, services, project.named)
+    kept = _with_dependencies(reader, services, project.named | {name.lower() for name in reader.deployed.memory})
+    left_out = {name for name in project.services if name.lower() not in kept}
+    for name in left_out:
+        del project.services[name]
+    return left_out
+
+
+def _with_dependencies(reader: Reader, services: Mapping[str, Service], names: set[str]) -> set[str]:
+    found = set[str]()
+    waiting = list(names)
+    while waiting:
+        name = waiting.pop().lower()
+        if name in services and name not in found:
+            found.add(name)
+            part = services[name].part
+            waiting += part.get("depends_on").named()
+            waiting += [reader.text(link).partition(":")[0] for link in part.get("links").items()]
+    return found
 
 
 def _apply_choices(reader: Reader, choices: Choices, left_out: set[str]) -> None:
@@ -291,7 +332,7 @@ def _apply_choices(reader: Reader, choices: Choices, left_out: set[str]) -> None
                 if name in known:
                     with_image |= {name} if key == "images" else set()
                     apply(name, reader.text(part))
-                elif not (name in left_out and part.source):
+                elif not (part.source and (name in left_out or (choices.services and noun == "volume"))):
                     advice = near_miss(name, known) or f"; there are {', '.join(known) or 'none'}"
                     raise part.error(f"there is no {noun} {brief(name)}{advice}")
     for service in services.values():

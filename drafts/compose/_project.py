@@ -39,6 +39,7 @@ class Choices:
     name: str = ""  # of the project
     profiles: Sequence[str] = ()
     registry: str = ""  # to which built images are pushed
+    services: Sequence[str] = ()  # the only ones to deploy, with what they depend on
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -185,6 +186,12 @@ class Project:
     registry: str = ""  # with its namespace; built images go there
     unset_passwords: list[str] = field(default_factory=list)  # the variables that its new services would lack
     secret_files: list[str] = field(default_factory=list)  # those of ``files`` with sealed variables or ``secrets``
+    named: set[str] = field(default_factory=set)  # `Choices.services`, in lower case
+    selected: set[str] = field(default_factory=set)  # those, and what they depend on
+
+    def is_selected(self, service: str) -> bool:
+        """Return whether a service may change. Unless some are named, all may."""
+        return not self.selected or service.lower() in self.selected
 
     def list_built(self) -> list[str]:
         """Return the names of the services that have a build."""

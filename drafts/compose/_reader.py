@@ -47,6 +47,7 @@ class Reader:
         name: the name of the project, once it is known; it can be that of the folder.
         deployed: what its reservation has already.
         has_overlays: whether further files are merged into ``top``.
+        has_env_files: whether other files take the place of ``.env``.
     """
 
     def __init__(self, top: Part, folder: Folder, shell: Mapping[str, str], *, may_keep: bool) -> None:
@@ -63,6 +64,7 @@ class Reader:
         self.name = ""
         self.deployed = Deployed()
         self.has_overlays = False
+        self.has_env_files = False
         self._total_length = 0
 
     @contextmanager
@@ -209,7 +211,10 @@ class Reader:
 
     def read_variables(self, name: str, into: dict[str, Value], *, is_raw: bool = False) -> list[str]:
         """Add the variables of a file to those before it, which it can use. Return the names without a value."""
-        text = self.text_file(name)
+        return self.parse_variables(name, self.text_file(name), into, is_raw=is_raw)
+
+    def parse_variables(self, name: str, text: str, into: dict[str, Value], *, is_raw: bool = False) -> list[str]:
+        """Do as `read_variables`, for a file that has been read."""
         whole = Part(None, source=name)
         alone = []
         self.spend(whole, len(text) + len(into))

@@ -14,6 +14,9 @@ from ._tree import Part
 COMPOSE_FILE = "COMPOSE_FILE"
 _SEPARATOR = "COMPOSE_PATH_SEPARATOR"
 
+EnvFiles = Sequence[tuple[str, str]]
+"""The files that take the place of ``.env``, each as its path and its content. A later one wins."""
+
 
 class ComposeFiles(NamedTuple):
     """The files of a project. The folder of the first is the project's, and the others are merged into it."""
@@ -23,15 +26,15 @@ class ComposeFiles(NamedTuple):
     outer_env: Path | None = None  # the folder whose ``.env`` was read for them, unless that is the project's
 
 
-def find_compose_files(folder: Path, environ: Mapping[str, str]) -> ComposeFiles | None:
+def find_compose_files(folder: Path, environ: Mapping[str, str], env_files: EnvFiles = ()) -> ComposeFiles | None:
     """Return the files that ``COMPOSE_FILE`` names in the shell or in the ``.env`` of a folder, or else its own file.
 
     Raises:
         InputError: a named file is missing, or ``.env`` names one outside its folder.
     """
     dotenv = {}
-    if _may_name_files(folder / ".env", environ):
-        dotenv = read_dotenv(folder, environ)
+    if env_files or _may_name_files(folder / ".env", environ):
+        dotenv = read_dotenv(folder, environ, env_files)
     variables = {name: value.text for name, value in dotenv.items()} | dict(environ)
     listed = variables.get(COMPOSE_FILE, "")
     separator = variables.get(_SEPARATOR) or os.pathsep
@@ -41,23 +44,24 @@ def find_compose_files(folder: Path, environ: Mapping[str, str]) -> ComposeFiles
         return ComposeFiles([path], is_default=True) if path else None
     variable = Part(None, COMPOSE_FILE)
     if COMPOSE_FILE not in environ:
-        variable = Part(None, COMPOSE_FILE, str(folder / ".env"))
+        variable = Part(None, COMPOSE_FILE, env_files[-1][0] if env_files else str(folder / ".env"))
     for path in paths:
         name = printable(str(path))
         if not path.is_file():
             raise variable.error(f'there is no file {name}; separate several files with "{printable(separator)}"')
         if variable.source and not path.resolve().is_relative_to(folder.resolve()):
             raise variable.error(f"{name} is outside the folder of this .env; name the files with -f")
-    if dotenv and paths[0].parent.resolve() != folder.resolve():
+    if dotenv and not env_files and paths[0].parent.resolve() != folder.resolve():
         return ComposeFiles(paths, is_default=False, outer_env=folder)
     return ComposeFiles(paths, is_default=False)
 
 
-def read_dotenv(folder: Path, environ: Mapping[str, str]) -> dict[str, Value]:
-    """Return the variables of the ``.env`` in a folder."""
+def read_dotenv(folder: Path, environ: Mapping[str, str], env_files: EnvFiles = ()) -> dict[str, Value]:
+    """Return the variables of the ``.env`` in a folder, or of the files that take its place."""
     reader = Reader(Part(None), folder_at(folder), environ, may_keep=False)
     try:
-        reader.read_variables(".env", reader.dotenv)
+        for name, text in env_files or [(".env", reader.text_file(".env"))]:
+            reader.parse_variables(name, text, reader.dotenv)
     except LimitExceeded as error:
         raise InputError.of(error.args) from None
     InputError.raise_if_any(reader.problems)

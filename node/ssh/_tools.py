@@ -24,6 +24,7 @@ from ._keeper import Job
 from ._keys import Keys
 from ._messages import Answer
 from ._ports import marked
+from ._processes import list_processes
 from ._uploading import serve_upload
 from ._usage import usage_of
 from ._work import Work
@@ -65,7 +66,7 @@ class Tools:
         """Run the tool that a request names, and return its exit status."""
         match request:
             case protocol.Exec():
-                return self._exec(work, task, [*map(_decode, request.argv)] or [*_SHELL], request.user)
+                return self._exec(work, task, [*map(_decode, request.argv)] or [*_SHELL], request)
             case protocol.Run():
                 return self._run(work, task, request)
             case protocol.Logs():
@@ -76,14 +77,22 @@ class Tools:
                 self._export(work, task, _folder_in(request.path), pauses=request.pause)
             case protocol.Import():
                 self._import(work, task, _folder_in(request.path), stops=request.stop)
+            case _:
+                self._write_report(work, task, request)
+        return 0
+
+    def _write_report(self, work: Work, task: Task, request: protocol.Request) -> None:
+        """Run a tool that answers with JSON."""
+        match request:
             case protocol.Usage():
                 work.write(msgspec.json.encode(usage_of(task, self._inside.volumes_of(task.workload), work.wait)))
+            case protocol.Top():
+                work.write(msgspec.json.encode(list_processes(task)))
             case protocol.Written():
                 files = list_written(task.workload, _folder_in(request.path), request.ignored, work.wait)
                 work.write(msgspec.json.encode(files))
             case protocol.Backup():
                 work.write(msgspec.json.encode(self._back_up(work, task)))
-        return 0
 
     def _upload(self, work: Work, task: Task, request: protocol.Offer | protocol.Upload) -> None:
         app = self._inside.apps.find(task.workload)
@@ -94,7 +103,7 @@ class Tools:
 
     def _protect_backups(self, task: Task, request: protocol.Request) -> None:
         """Refuse the tools that could write behind the back of a snapshot, or use half-restored data."""
-        if isinstance(request, protocol.Logs | protocol.Usage | protocol.Written | protocol.Backup):
+        if isinstance(request, protocol.Logs | protocol.Usage | protocol.Top | protocol.Written | protocol.Backup):
             return
         if task.workload.options.backup and not isinstance(request, protocol.Restart):
             raise Conflict(f"{self.gwid} only takes backups; name another container")
@@ -154,13 +163,21 @@ class Tools:
             reason = f"others sign the changes of {self.gwid}, so exec, run and import need their consent"
             raise PermissionDenied(f"{reason}: sign a revision that changes this container, with `interactive: yes`")
 
-    def _exec(self, work: Work, task: Task, argv: list[str], user: str) -> int:
+    def _exec(self, work: Work, task: Task, argv: list[str], request: protocol.Exec | protocol.Run) -> int:
         self._require_consent()
         require_running(task)
-        command = ["podman", "exec", "--interactive", "--detach-keys=", *([f"--user={user}"] if user else [])]
-        command += ["--tty", f"--env=TERM={work.terminal}"] if work.terminal else []
-        job = Job(0, [*command, "--", task.workload.name, *argv])
-        return work.run(job, self._inside.podman_of(task.workload).env, reads=True)
+        command = ["podman", "exec", "--interactive", "--detach-keys="]
+        if request.user:
+            command.append(f"--user={request.user}")
+        if request.workdir:
+            command.append(f"--workdir={_folder_in(request.workdir)}")
+        if work.terminal:
+            command.append("--tty")
+            if "TERM" not in request.env:
+                command.append(f"--env=TERM={work.terminal}")
+        with _passing_variables(request.env) as options:
+            job = Job(0, [*command, *options, "--", task.workload.name, *argv])
+            return work.run(job, self._inside.podman_of(task.workload).env, reads=True)
 
     def _run(self, work: Work, task: Task, request: protocol.Run) -> int:
         """Run a command behind the container's entry point: beside its program, or in its idle container."""
@@ -173,7 +190,7 @@ class Tools:
                 argv = [_decode(request.entrypoint), *command]
             else:
                 argv = self._inside.build_command(task.workload, command)
-            return self._exec(work, entered, argv, request.user)
+            return self._exec(work, entered, argv, request)
 
     @contextmanager
     def _entered(self, work: Work, *, stops: bool) -> Iterator[Task]:
@@ -193,7 +210,7 @@ class Tools:
     def _logs(self, work: Work, request: protocol.Logs) -> None:
         if (path := self._inside.logs.file_of(self.gwid)) is None:
             raise NotFound(f"the node has no logs of {self.gwid}, as its program has not started")
-        with closing(follow(path, request.lines)) as pieces:
+        with closing(follow(path, request.lines, since=request.since, timestamps=request.timestamps)) as pieces:
             for piece in pieces:
                 if not (piece or request.follow):
                     return
@@ -252,6 +269,18 @@ class Tools:
             return _connected(netns.path, host, port, netns.gateway)
         except OSError as error:
             raise Unavailable(f"the node does not answer in the network: {error.strerror or error}") from error
+
+
+@contextmanager
+def _passing_variables(variables: protocol.Variables) -> Iterator[list[str]]:
+    """Yield podman's options for some variables. Their values are on no disk, and in no command line."""
+    if not variables:
+        yield []
+        return
+    with os.fdopen(os.memfd_create("variables"), "w", encoding="utf-8") as file:
+        file.writelines(f"{name}={value}\n" for name, value in variables.items())
+        file.flush()
+        yield [f"--env-file=/proc/{os.getpid()}/fd/{file.fileno()}"]
 
 
 def _connect_to_container(task: Task, host: str, port: int) -> socket.socket:

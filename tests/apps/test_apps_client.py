@@ -29,6 +29,8 @@ FOR_THE_TERMINAL = {
     "check",
     "access",
     "file",
+    "env_file",  # like the file, it tells move and restore only which app is meant
+    *("detach", "wait", "remove_orphans"),  # Compose's names for the default
     "json",
     "store",
     "config",

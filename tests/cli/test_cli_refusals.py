@@ -22,7 +22,7 @@ WRONG_CALLS = {
     "user show": "missing argument",
     "user show 1 2": "unexpected extra argument",
     "user add alice --tid 0 --key alice": "--tid",
-    "reservation get first": "a whole number",
+    "reservation decline first": "a whole number",
     "reservation list --state undeployed": "--state",
     "reservation sign provision": "missing argument",
     "reservation list --limit -1": "--limit",

@@ -2,19 +2,22 @@
 
 from __future__ import annotations
 
+import re
 import sys
 from collections.abc import Callable, Generator, Iterator, Mapping
-from contextlib import ExitStack, closing, contextmanager
+from contextlib import ExitStack, closing, contextmanager, suppress
+from datetime import datetime
 from functools import partial
 from queue import Queue
 from threading import Thread
+from time import time
 from typing import Annotated
 
 from typer import Exit, Option
 
-from ....errors import NotFound, Unavailable, WorkloadManagerError, printable
+from ....errors import InputError, NotFound, Unavailable, WorkloadManagerError, printable
 from ..._command import NO_JSON, REFUSED, command
-from ..._lazy import client, rules
+from ..._lazy import apps, client, rules
 from ..._session import Session
 from ...reservations._access import connect_hint
 from ...reservations._customer import OwnKey
@@ -24,8 +27,10 @@ from ._workload_streams import Write, complain, escaping_writer_of
 from ._workload_target import Target
 
 Follow = Annotated[bool, Option("--follow", "-f", help="Go on with new lines, until Ctrl-C.")]
-TAIL = "Only the last lines of each service; 0 for all."
+TAIL = "Only the last lines of each service; all, or 0, for all."
 Lines = Annotated[int, Option("--tail", "--lines", "-n", metavar="N", min=0, max=999_999, help=TAIL)]
+Timestamps = Annotated[bool, Option("--timestamps", "-t", help="Begin each line with its time, in UTC.")]
+SINCE = "Only the lines of the last 10m or 2d, or since a time, as 2026-11-24T18:00Z; without a zone, it is local."
 MAX_LINE = 2**16  # bytes; an unfinished line of this length is printed without waiting for its end
 
 Reader = Callable[[Write], object]
@@ -34,13 +39,15 @@ Errors = Generator[WorkloadManagerError, None, None]
 """Writes the logs of several containers while it is iterated, and yields why a log could not be read."""
 
 
-@command("logs", "", "web db -f", "choir/db --tail 100", shared=NO_JSON)
+@command("logs", "", "web db -f", "choir/db --tail 100", "-t --since 10m", shared=NO_JSON)
 def print_logs(
     session: Session,
     services: Services = None,
     *,
     follow: Follow = False,
     lines: Lines = 0,
+    timestamps: Timestamps = False,
+    since: Annotated[str, Option(metavar="TIME", help=SINCE)] = "",
     key: OwnKey = "",
     name: Name = "",
 ) -> None:
@@ -50,7 +57,7 @@ def print_logs(
     container's network.
     """
     selection = select_services(Owner(session, key), services or (), name)
-    request = client.ssh_protocol.Logs(lines, follow)
+    request = client.ssh_protocol.Logs(lines, follow, timestamps, _read_since(since))
     write = escaping_writer_of(sys.stdout)
     if len(selection.workloads) == 1:
         with ExitStack() as stack:
@@ -73,6 +80,31 @@ def print_logs(
             has_failed = True
     if has_failed:
         raise Exit(REFUSED)
+
+
+def _read_since(text: str) -> int:
+    """Return the value of ``--since`` in nanoseconds of Unix time; 0 if it is empty."""
+    if not text:
+        return 0
+    with suppress(InputError, ValueError, OverflowError):
+        nanoseconds = round(_read_moment(text.strip()) * 10**6) * 1000
+        if nanoseconds < 2**63:
+            return max(nanoseconds, 0)
+    raise InputError(f'"{printable(text)}" is not a time; examples: 10m, 2d, 2026-11-24T18:00Z', path="--since")
+
+
+def _read_moment(text: str) -> float:
+    """Return the Unix time for a number, a date in ISO's form, or a duration before now."""
+    from ....amounts import duration_in, seconds_in
+
+    if re.fullmatch("[0-9.]+", text):
+        return float(text)
+    with suppress(ValueError):
+        return datetime.fromisoformat(text.upper()).timestamp()
+    with suppress(InputError):  # it refuses 10m, which are minutes here
+        if seconds := duration_in(text):
+            return time() - seconds
+    return time() - seconds_in(text)
 
 
 def _read_in_turn(targets: Mapping[str, Target], request: client.ssh_protocol.Logs, write: Write) -> Errors:
@@ -152,9 +184,17 @@ def _open_logs(target: Target, request: client.ssh_protocol.Logs) -> Iterator[Re
         refusal = error
     else:
         with connection:
-            yield lambda write: connection.run(request, write, escaping_writer_of(sys.stderr))
+            yield partial(_read_over_ssh, connection, request)
         return
+    if request.timestamps or request.since:
+        refusal.add_note("Without -t and --since, logs can also be read through the tunnel.")
+        raise refusal
     yield partial(_read_in_tunnel, _address_in_tunnel(target, refusal), target.gwid, request)
+
+
+def _read_over_ssh(connection: client.SshConnection, request: client.ssh_protocol.Logs, write: Write) -> None:
+    with apps.advising_of_older_node("leave out -t and --since, or ask its farmer to upgrade it"):
+        connection.run(request, write, escaping_writer_of(sys.stderr))
 
 
 def _read_in_tunnel(address: str, gwid: str, request: client.ssh_protocol.Logs, write: Write) -> None:

@@ -12,7 +12,7 @@ from typer import Argument, Option
 
 from ....errors import InputError, PermissionDenied, WorkloadManagerError
 from ....words import is_in
-from ..._command import Cursor, Epoch, Limit, ReservationId, Signer, Timeout, command
+from ..._command import AppOrId, Cursor, Epoch, Limit, ReservationId, Signer, Timeout, command
 from ..._entries import StatusReply, counted_signatures, epoch_of
 from ..._lazy import apps, drafts, rules, schema, signing
 from ..._session import Session
@@ -20,7 +20,7 @@ from ..._text import HISTORY_COLUMNS, Style, paint, table
 from ...reservations._access import Access, NoAccess, check_access_file, say_how_to_reach, write_access_file
 from ...reservations._confirming import Amount, Expected, Extension, check_reservation, next_signature
 from ...reservations._containers import current_text, say_containers, say_options
-from ...reservations._customer import OwnKey, find_signer
+from ...reservations._customer import OwnKey, find_reservation_id, find_signer
 from ...reservations._ended_access import marked, remove_ended_access
 from ...reservations._expiry import say_end, say_grace
 from ...reservations._money import (
@@ -160,8 +160,9 @@ def _with_remarks(reservation: Reservation, remarks: list[str]) -> object:
 
 
 @command("reservation get", "12 --history")
-def get(session: Session, reservation: ReservationId, *, history: History = False) -> None:
+def get(session: Session, app: AppOrId, *, history: History = False, key: OwnKey = "") -> None:
     """Show how a reservation is doing and where it answers, then its parts. Only --json shows its secrets."""
+    reservation = find_reservation_id(session, key, app)
     calls = session.current_calls
     with_history = calls.reservation_get(reservation_id=reservation, history=True, status=True) if history else None
     reply = with_history or calls.reservation_get(reservation_id=reservation, history=False, status=True)
@@ -251,7 +252,7 @@ def list_reservations(
 def sign(
     session: Session,
     purpose: Signs,
-    reservation: ReservationId,
+    app: AppOrId,
     *,
     key: OwnKey = "",
     tid: Signer = "",
@@ -265,6 +266,7 @@ def sign(
     It first shows what the signature confirms. If you give --until or --amount, they have to match. For a revision
     that replaced another, give --revision.
     """
+    reservation = find_reservation_id(session, key, app, tid)
     expected = Expected(until, amount, extension)
     manager = session.manager
     if any(expected) and purpose in (Purpose.delete, Purpose.decline):
@@ -320,7 +322,7 @@ def delete(session: Session, reservation: ReservationId, *, key: SignersKey = ""
     rest of its time.
     """
     if key:
-        sign(session, Purpose.delete, reservation, key=key)
+        sign(session, Purpose.delete, str(reservation), key=key)
         return
     is_operator = session.role == "operator"
     try:

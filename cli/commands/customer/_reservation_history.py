@@ -5,9 +5,9 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import TYPE_CHECKING, Annotated
 
-from typer import Argument, Option
+from typer import Option
 
-from ..._command import ReservationId, Timeout, command
+from ..._command import AppOrId, Timeout, command
 from ..._session import Session
 from ..._text import Column, minute
 from ...reservations._changing import DeleteData, DryRun, HideData, Run, Yes
@@ -23,8 +23,9 @@ TO = "The revision whose containers come back; by default the last earlier one t
 
 
 @command("reservation history", "7")
-def history(session: Session, reservation: ReservationId) -> None:
+def history(session: Session, app: AppOrId, *, key: OwnKey = "") -> None:
     """List the revisions of a reservation: what each changed, and what became of it. A * marks the current one."""
+    reservation = find_reservation_id(session, key, app)
     reply = revisions_of(session, reservation)
 
     def plan(revision: Revision) -> str:
@@ -54,7 +55,7 @@ def history(session: Session, reservation: ReservationId) -> None:
 @command("reservation rollback", "shop", "7 --to 3 --yes")
 def rollback(
     session: Session,
-    reservation: Annotated[str, Argument(metavar="ID|NAME", help="The reservation, by its id or its name.")],
+    reservation: AppOrId,
     *,
     to: Annotated[int, Option(metavar="N", min=0, help=TO)] = 0,
     yes: Yes = False,

@@ -13,14 +13,14 @@ from typer import Option
 from ....amounts import money_in
 from ....errors import Conflict, InputError, printable
 from ....words import is_in
-from ..._command import Interval, ReservationId, Signer, Timeout, command
+from ..._command import AppOrId, Interval, ReservationId, Signer, Timeout, command
 from ..._entries import counted_signatures
 from ..._lazy import apps, drafts, rules, signing
 from ..._session import Session
 from ..._text import Style, paint, time_text
 from ...reservations._changing import Run, confirm
 from ...reservations._confirming import Amount, Expected, Extension, checked_request
-from ...reservations._customer import OwnKey, find_signer
+from ...reservations._customer import OwnKey, find_reservation_id, find_signer
 from ...reservations._ended_access import remove_ended_access
 from ...reservations._money import say_how_to_pay
 from ...reservations._revision_signing import RevisionNumber, decline_revision, waiting_revision
@@ -70,7 +70,7 @@ Received = Annotated[str, Option("--amount", metavar="AMOUNT", help="Confirm onl
 @command("reservation extend", "7 --for 30d", "7 --until 2027-03-01", "7 --amount 12.50", "7 --extension 1")
 def extend(
     session: Session,
-    reservation: ReservationId,
+    app: AppOrId,
     *,
     key: OwnKey = "",
     until: Annotated[str, Option(metavar="DATE", help=LATER)] = "",
@@ -85,6 +85,7 @@ def extend(
     Co-signers agree to the extension that the customer asks for, and farmers confirm that it is paid. If the customer
     has replaced the request, they are asked, or give --until or --amount, which have to match.
     """
+    reservation = find_reservation_id(session, key, app, tid)
     signer, pair = find_signer(session, key, tid)
     reply = session.manager.reservation_get(reservation_id=reservation, history=True, status=True)
     order = reply.reservation
@@ -172,11 +173,12 @@ def decline(
 
 
 @command("reservation returned", "7 --from fred --amount 12.50")
-def returned(session: Session, reservation: ReservationId, *, farmer: Farmer, amount: Received = "") -> None:
+def returned(session: Session, app: AppOrId, *, farmer: Farmer, amount: Received = "", key: OwnKey = "") -> None:
     """Say that a farmer has returned the money for time that did not run, as the customer.
 
     This confirms all that the farmer owes for the reservation, and deletes its workloads on her lost nodes.
     """
+    reservation = find_reservation_id(session, key, app)
     manager = session.manager
     tid = drafts.user_of(manager, farmer)
     status = manager.reservation_get(reservation_id=reservation, status=True).status
@@ -209,13 +211,15 @@ def _check_received(status: Status, farmer: int, owed: str, typed: str) -> None:
 @command("reservation watch", "12 --until running", "12 --until deploy --timeout 600")
 def watch(
     session: Session,
-    reservation: ReservationId,
+    app: AppOrId,
     *,
     until: Annotated[list[Goal] | None, Option(metavar="STATE", help=UNTIL)] = None,
     timeout: Timeout = 0,
     interval: Interval = 1,
+    key: OwnKey = "",
 ) -> None:
     """Print a line for each change of a reservation and for what its nodes do, until it reaches a final state."""
+    reservation = find_reservation_id(session, key, app)
     wanted = frozenset(map(str, until or (State.invalid, State.deleted)))
     seen = 0
     polls = poll_history(session, reservation, needs_status=Goal.running in wanted)

@@ -17,11 +17,16 @@ from ..._session import Session
 from ...reservations._customer import OwnKey
 from ._services import OneService, select_service
 from ._up_files import Name, Owner
-from ._workload_streams import chunks_of, raw_terminal, writer_of
+from ._workload_streams import chunks_of, complain, raw_terminal, writer_of
 from ._workload_tools import open_connection
 
 User = Annotated[str, Option("--user", "-u", metavar="USER[:GROUP]", help="By default the container's.")]
 NoTty = Annotated[bool, Option("--no-tty", "-T", help="Give it no terminal, also if this is one.")]
+ENV = "Set a variable; without a value, to that in your shell. Can be repeated."
+Variables = Annotated[list[str] | None, Option("--env", "-e", metavar="NAME[=VALUE]", help=ENV)]
+Workdir = Annotated[str, Option("--workdir", "-w", metavar="FOLDER", help="By default the container's.")]
+Interactive = Annotated[bool, Option("--interactive", "-i", help="Pass stdin on, which is the default.")]
+Tty = Annotated[bool, Option("--tty", "-t", help="Give it a terminal if this is one, which is the default.")]
 
 
 @command("exec", "web", "web sh", "choir/db --user postgres pg_dump shop > shop.sql", shared=NO_JSON)
@@ -30,6 +35,10 @@ def execute(
     service: OneService,
     argv: Annotated[list[str] | None, Argument(metavar="COMMAND...", help="The command; by default a shell.")] = None,
     *,
+    variables: Variables = None,
+    workdir: Workdir = "",
+    interactive: Interactive = False,  # noqa: ARG001 - it names the default
+    tty: Tty = False,  # noqa: ARG001 - likewise
     user: User = "",
     no_tty: NoTty = False,
     name: Name = "",
@@ -39,8 +48,12 @@ def execute(
 
     It gets a terminal if stdin and stdout are one; otherwise all bytes pass as they are. It ends with this command.
     """
-    request = client.ssh_protocol.Exec(tuple(map(os.fsencode, argv or ())), _check_user(user))
-    _run_command(session, select_service(Owner(session, key), service, name), key, request, no_tty=no_tty)
+    request = client.ssh_protocol.Exec(
+        tuple(map(os.fsencode, argv or ())), _check_user(user), _read_variables(variables), _check_workdir(workdir)
+    )
+    workload = select_service(Owner(session, key), service, name)
+    with apps.advising_of_older_node("instead of -e and -w, run sh -c 'cd FOLDER && NAME=VALUE COMMAND'"):
+        _run_command(session, workload, key, request, no_tty=no_tty)
 
 
 @command("run", "synapse -- generate", "choir/web --entrypoint sh", shared=NO_JSON)
@@ -50,6 +63,11 @@ def run(
     argv: Annotated[list[str] | None, Argument(metavar="-- COMMAND", help="It follows the entry point.")] = None,
     *,
     entrypoint: Annotated[str, Option(metavar="PROGRAM", help="Use it instead of the service's entry point.")] = "",
+    rm: Annotated[bool, Option("--rm", help="Leave no further container behind, which is the default.")] = False,
+    variables: Variables = None,
+    workdir: Workdir = "",
+    interactive: Interactive = False,  # noqa: ARG001 - it names the default
+    tty: Tty = False,  # noqa: ARG001 - likewise
     user: User = "",
     no_tty: NoTty = False,
     name: Name = "",
@@ -61,9 +79,20 @@ def run(
     """
     if not (argv or entrypoint):
         raise InputError("name the command; example: run web -- migrate", path="COMMAND")
-    request = client.ssh_protocol.Run(tuple(map(os.fsencode, argv or ())), _check_user(user), os.fsencode(entrypoint))
+    request = client.ssh_protocol.Run(
+        tuple(map(os.fsencode, argv or ())),
+        _check_user(user),
+        os.fsencode(entrypoint),
+        _read_variables(variables),
+        _check_workdir(workdir),
+    )
     workload = select_service(Owner(session, key), service, name)
-    with apps.advising_of_older_node("use `workloadmanager exec` while the service runs"):
+    if rm:
+        complain("the command runs in the service's own container, so the files that it writes there stay")
+    advice = "use `workloadmanager exec` while the service runs"
+    if variables or workdir:
+        advice = "leave out -e and -w, or ask its farmer to upgrade it"
+    with apps.advising_of_older_node(advice):
         _run_command(session, workload, key, request, no_tty=no_tty)
 
 
@@ -72,6 +101,28 @@ def _check_user(user: str) -> str:
     if user and not re.fullmatch(client.ssh_protocol.USER, user):
         raise InputError(f'"{printable(user)}" is not a user; examples: postgres, 1000:1000', path="--user")
     return user
+
+
+def _check_workdir(folder: str) -> bytes:
+    if folder and not folder.startswith("/"):
+        raise InputError(f'"{printable(folder)}" is not a whole path in the container; example: /app', path="--workdir")
+    return os.fsencode(folder)
+
+
+def _read_variables(texts: list[str] | None) -> dict[str, str]:
+    """Return the variables of ``--env``. As in Compose, a name alone that the shell lacks sets nothing."""
+    variables = {}
+    for text in texts or ():
+        name, has_value, value = text.partition("=")
+        if not re.fullmatch(client.ssh_protocol.VARIABLE, name):
+            raise InputError("needs the name of a variable; examples: DEBUG=1, TOKEN", path="--env")
+        if has_value:
+            variables[name] = value
+        elif name in os.environ:
+            variables[name] = os.environ[name]
+        if not re.fullmatch(client.ssh_protocol.VALUE, variables.get(name, "")):
+            raise InputError(f"{name} must be one line of text; pipe other values into the command", path="--env")
+    return variables
 
 
 def _run_command(session: Session, gwid: str, key: str, request: client.ssh_protocol.Request, *, no_tty: bool) -> None:

@@ -6,7 +6,7 @@ import os
 from dataclasses import dataclass
 from typing import Annotated
 
-from typer import Option
+from typer import Argument, Option
 
 from ..._command import Timeout, command, naming_option
 from ..._lazy import apps, drafts
@@ -17,11 +17,25 @@ from ...reservations._changing import DeleteData, DryRun, Duration, Farm, HideDa
 from ...reservations._customer import OwnKey
 from ...reservations._registries import RegistryLogins, given_logins
 from ...reservations._sites import Gateway
-from ._up_files import FileName, Name, Owner, ask_for_passwords, by_name, check_file, open_file
+from ._up_files import (
+    FILE,
+    Name,
+    Owner,
+    ask_for_passwords,
+    by_name,
+    check_file,
+    has_compose_file,
+    open_file,
+    split_arguments,
+)
 
 Several = list[str] | None
 BACKUP = "Back up its volumes to a store of yours, or to a URL that begins with s3: or rest:."
-PULL = "Pull all images again, also the bases of built ones, and recreate their containers."
+PULL = "Pull all images again, also the bases of built ones, and recreate their containers; also as --pull always."
+RECREATE = "Also replace the containers that have not changed. Volumes stay."
+DETACH = "Leave the app running in the background, which is the default."
+ORPHANS = "Remove the services that the file no longer has, which is the default."
+FILE_OR_SERVICES = f"{FILE} Or the only services to deploy, with those that they depend on."
 BUILD = "Build each service that has build, even if its code is unchanged or its image can be pulled."
 REGISTRY = """Where to push the images that it builds, as ghcr.io/alice; by default where image says. Without one, or
 with none, they are uploaded to the node."""
@@ -57,6 +71,10 @@ class UpFlags:
     backup_memory: Annotated[str, Option(metavar="SIZE", help="The memory for backups; by default 512MiB.")] = ""
     backup_image: Annotated[str, Option(metavar="IMAGE", help="Another image than restic/restic:0.18.0.")] = ""
     pull: Annotated[bool, Option("--pull", help=PULL)] = False
+    force_recreate: Annotated[bool, Option("--force-recreate", help=RECREATE)] = False
+    detach: Annotated[bool, Option("--detach", "-d", help=DETACH)] = False
+    wait: Annotated[bool, Option("--wait", help="Wait until it runs and is healthy, which is the default.")] = False
+    remove_orphans: Annotated[bool, Option("--remove-orphans", help=ORPHANS)] = False
     delete_data: DeleteData = None
     hide_data: HideData = None
     access: Access = ""
@@ -77,7 +95,7 @@ class UpFlags:
 @with_option_group
 def up(
     session: Session,
-    file: FileName = "",
+    arguments: Annotated[Several, Argument(metavar="[FILE|SERVICE...]", help=FILE_OR_SERVICES)] = None,
     *,
     yes: Yes = False,
     dry_run: DryRun = False,
@@ -90,7 +108,10 @@ def up(
 
     The exit status is 0 if it runs, 1 if it is refused, fails or is reverted, and 3 if others have to sign first.
     """
-    choices = _read_choices(typed)
+    file, services = split_arguments(session, arguments or ())
+    if services and not file and not has_compose_file(session):  # then it can only be a file, which is missing
+        file = services.pop(0)
+    choices = _read_choices(typed, services)
     opened = open_file(session, file)
     if check:
         check_file(session, opened, choices, build=typed.build)
@@ -107,9 +128,10 @@ def up(
         run.carry_out(_make_plan(client, opened, typed, choices))
 
 
-def _read_choices(typed: UpFlags) -> drafts.Choices:
+def _read_choices(typed: UpFlags, services: list[str]) -> drafts.Choices:
     return drafts.Choices(
         name=typed.name,
+        services=services,
         profiles=typed.profile or (),
         publish=typed.publish or (),
         registry=typed.registry,
@@ -124,6 +146,7 @@ def _make_plan(client: apps.Client, file: apps.File, typed: UpFlags, choices: dr
     return client.plan_up(
         file,
         name=typed.name,
+        services=choices.services,
         node=typed.node,
         farm=typed.farm,
         gateway=typed.gateway,
@@ -138,6 +161,7 @@ def _make_plan(client: apps.Client, file: apps.File, typed: UpFlags, choices: dr
         volume_size=choices.volume_sizes,
         build=typed.build,
         pull=typed.pull,
+        force_recreate=typed.force_recreate,
         registry=typed.registry,
         registry_login=given_logins(typed.registry_login or ()),
         backup=typed.backup,

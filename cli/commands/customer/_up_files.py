@@ -3,11 +3,12 @@
 from __future__ import annotations
 
 import os
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable, Mapping, Sequence
+from pathlib import Path
 from time import time
 from typing import TYPE_CHECKING, Annotated, NamedTuple
 
-from typer import Argument, Option
+from typer import Option
 
 from ....errors import InputError, NotFound, printable
 from ....words import count
@@ -22,7 +23,6 @@ if TYPE_CHECKING:
     from ....models.documents import Reservation
 
 FILE = "A Compose file or an order file; - is stdin. By default compose.yaml, here or in a folder above."
-FileName = Annotated[str, Argument(metavar="[FILE]", help=FILE)]
 NAME = "The name of the reservation; by default COMPOSE_PROJECT_NAME, or that in the file, or that of the folder."
 Name = Annotated[str, Option("--name", metavar="NAME", help=NAME)]
 
@@ -56,10 +56,40 @@ def open_file(session: Session, typed: str) -> apps.File:
     """Read a file, or those of ``-f``, or the Compose files of a folder: by default this one, or the nearest above."""
     names = get_files(session)
     if not names:
-        return apps.open_files(_read_stdin(typed), os.environ)
+        return apps.open_files(_read_stdin(typed), os.environ, _read_env_files(session))
     if typed:
         raise InputError(f"takes one file; to merge {printable(typed)} too, put -f before it", path="--file")
-    return apps.open_files([_read_stdin(name) for name in names], os.environ)
+    return apps.open_files([_read_stdin(name) for name in names], os.environ, _read_env_files(session))
+
+
+def _read_env_files(session: Session) -> list[apps.File]:
+    """Return the files of ``--env-file``. They are read once, as they can be pipes."""
+    if "read_env_files" not in session.obj:
+        session.obj["read_env_files"] = [apps.File(name, read_text(name)) for name in session.obj.get("env_files", ())]
+    return list(session.obj["read_env_files"])
+
+
+def split_arguments(session: Session, typed: Sequence[str]) -> tuple[str, list[str]]:
+    """Return the file that the first argument of ``up`` or ``down`` names, if it does, and the other arguments."""
+    if not all(word and not _means_file(word) for word in typed[1:]):
+        session.fail("Only the first argument can be a file; to merge several, put -f before each")
+    if typed and _means_file(typed[0]):
+        return typed[0], list(typed[1:])
+    return "", list(typed)
+
+
+def _means_file(word: str) -> bool:
+    """Return whether a word is a path. A folder without a Compose file often has the name of its service."""
+    if word in ("", STANDARD, ".", "..") or "/" in word or word.lower().endswith((".yaml", ".yml", ".json", ".toml")):
+        return True
+    if Path(word).is_dir():
+        return apps.find_files(word, os.environ) is not None
+    return Path(word).exists()
+
+
+def has_compose_file(session: Session) -> bool:
+    """Return whether the options name a Compose file, or there is one in this folder or above it."""
+    return bool(get_files(session) or apps.find_files("", os.environ, _read_env_files(session)))
 
 
 def _read_stdin(name: str) -> apps.File | str:
@@ -79,11 +109,11 @@ def ask_for_passwords(file: apps.File, choices: drafts.Choices, owner: Owner) ->
     return {name: text for name, text in typed.items() if text}
 
 
-def list_services_here(owner: Owner) -> list[str]:
+def list_services_here(owner: Owner, profiles: Sequence[str] = ()) -> list[str]:
     """Return the services of the nearest Compose file, in lower case; none if there is no such file."""
-    if not (get_files(owner.session) or apps.find_files("", os.environ)):
+    if not has_compose_file(owner.session):
         return []
-    project = owner.read_project(open_file(owner.session, ""), drafts.Choices())
+    project = owner.read_project(open_file(owner.session, ""), drafts.Choices(profiles=profiles))
     return [service.lower() for service in project.services] if project else []
 
 

@@ -111,7 +111,9 @@ def usage(session: Session, gwid: Gwid, *, key: OwnKey = "") -> None:
         report = apps.ask_node(connection, client.ssh_protocol.Usage(), client.ssh_protocol.UsageReport)
     sizes = {"memory": report.memory} | {f"disk {mountpoint}": amount for mountpoint, amount in report.disks.items()}
     rows = [("cores", f"{report.cores.used:.2f}", f"{report.cores.limit:g}", report.cores)]
-    rows += [(name, _size(amount.used), _size(amount.limit), amount) for name, amount in sizes.items()]
+    rows += [
+        (name, describe_bytes(amount.used), describe_bytes(amount.limit), amount) for name, amount in sizes.items()
+    ]
     for mountpoint, files in report.files.items():
         rows.append((f"files {mountpoint}", f"{files.used:,}", f"{files.limit:,}", files))
     columns: list[Column[tuple[str, str, str, client.ssh_protocol.Amount]]] = [
@@ -125,7 +127,8 @@ def usage(session: Session, gwid: Gwid, *, key: OwnKey = "") -> None:
         session.note(f"{connection.gwid} does not run.")
 
 
-def _size(amount: float) -> str:
+def describe_bytes(amount: float) -> str:
+    """Return a number of bytes for people, to the nearest MiB."""
     return size(round(amount / 2**20), "MiB")
 
 

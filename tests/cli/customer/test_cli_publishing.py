@@ -206,3 +206,9 @@ def test_a_name_of_another_customer_is_refused_with_what_to_type(shop):
     error = shop.run("up --yes --key bob --publish web --json", 1).error
     assert (error["path"], "another customer" in error["message"]) == ("--publish", True)
     assert "web=NAME" in error["message"]
+
+
+def test_port_prints_the_public_address_or_the_ways_to_a_private_port(shop):
+    shop.up("--publish web")
+    assert shop.run("port web 80 --key alice").out == "https://shop.gw.example\n"
+    assert "up --publish web:81" in shop.run("port web 81 --key alice", 1).err

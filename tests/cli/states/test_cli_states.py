@@ -16,6 +16,10 @@ SIGN = "--yes --timeout 10"
 ARGUMENTS = {
     "ps": ["", "{id}", "{id} --json"],
     "logs": ["{id}"],
+    "ls": ["--all"],
+    "top": ["{id}"],
+    "stats": ["{id} --no-stream"],
+    "port": ["{gwid} 80"],
     "exec": ["{gwid} true"],
     "run": ["{gwid} true"],
     "restart": ["{id}"],

@@ -198,3 +198,18 @@ def test_large_mounts_of_code_are_guarded_and_stay_left_out_on_a_computer_withou
     assert "give --delete-data web:/srv/src\n" in shop.up("--image web=shop:2", 1).err
     shop.up("--image web=shop:2 --delete-data web:/srv/src")
     assert not shop.text().get("volumes")
+
+
+def test_an_env_file_stays_out_of_the_image_and_so_does_the_dotenv_that_it_replaces(shop):
+    shop.write("TOKEN=1", ".env")
+    shop.write("TOKEN=2", "live.txt")
+    assert "stay out of the image: .env, live.txt" in shop.run(f"up --check --env-file live.txt {REGISTRY}").out
+
+
+def test_up_with_a_service_builds_no_other(shop):
+    run_as_built(shop)
+    shop.edit("services: {", "services: {cache: {image: redis}, ")
+    shop.write("half done", "index.html")
+    shop.up("--build cache")
+    assert shop.did == ["runs cache"]
+    assert plan(shop, "web").keys() == {"web"}
