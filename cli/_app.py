@@ -50,6 +50,7 @@ MODULES = {
     "demo": "operator._top",
     "doctor": "operator._top",
     "down": "customer._down",
+    "events": "customer._ps",
     "exec": "customer._run",
     "explain": "customer._explain",
     "farm": "farmer._farm",

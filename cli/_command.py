@@ -46,7 +46,8 @@ NOUNS = {
 SUMMARIES = {
     "up": "Run a Compose file or an order file, or apply its changes.",
     "down": "Delete an app, with its volumes and their data.",
-    "ps": "List the services of an app: state, image and addresses.",
+    "ps": "List the services of an app: state, image and uptime.",
+    "events": "List when and why the services of an app exited.",
     "logs": "Print the logs of an app, or of some of its services.",
     "exec": "Run a command or a shell in the container of a service.",
     "run": "Run a one-off command with a service's image and volumes.",
@@ -69,7 +70,7 @@ ROLES = {
         *("up", "down", "ps", "logs", "exec", "run", "stop", "start", "restart"),
         *("backup", "restore", "move", "reservation", "workload"),
     ),
-    "For inspection": ("ls", "stats", "top", "port", "config", "version"),
+    "For inspection": ("ls", "events", "stats", "top", "port", "config", "version"),
     "For farmers": ("node", "farm"),
     "For operators": ("setup", "serve", "doctor", "bcdb", "recovery", "metrics", "clock"),
     "For everybody": ("demo", "user", "login", "whoami", "logout", "attention", "key", "explain", "completion"),
@@ -150,7 +151,7 @@ TAKEN = {"key": ("keys", "as_json", "as_csv"), "package": ("as_json",), "bcdb": 
 NO_JSON = ("store", "config", "settings", "keys", *REMOTE)
 NO_SETTINGS = ("store", "config", "keys", "as_json", *REMOTE)
 
-LISTS = frozenset({"list", "find", "attention", "earnings", "ls", "ps"})
+LISTS = frozenset({"list", "find", "attention", "earnings", "ls", "ps", "events"})
 """The verbs of commands that take ``--csv``."""
 ALIASES = {"show": "get", "get": "show", "remove": "delete", "delete": "remove"}
 """Both spellings work for a noun that has either verb."""

@@ -1,4 +1,4 @@
-"""``workloadmanager ps``: the services of an app, with their state, uptime and exits."""
+"""``workloadmanager ps`` and ``events``: the services of an app, with their state, uptime and exits."""
 
 from __future__ import annotations
 
@@ -47,6 +47,16 @@ class Row(TypedDict):
     advice: str
 
 
+class Event(TypedDict):
+    """What ``events`` tells of a start or an exit."""
+
+    time: int
+    service: str
+    action: str  # start or die, as under Docker
+    code: int | None
+    cause: str
+
+
 COLUMNS: Sequence[Column[Row]] = (
     Column("service", lambda row: row["name"]),
     Column("state", lambda row: row["state"]),
@@ -54,6 +64,13 @@ COLUMNS: Sequence[Column[Row]] = (
     Column("addresses", lambda row: ", ".join(row["addresses"]), folds=True),
     Column("uptime", lambda row: _format_uptime(row["started"])),
     Column("restarts", lambda row: _format_number(row["restarts"]), right=True),
+)
+EVENT_COLUMNS: Sequence[Column[Event]] = (
+    Column("time", lambda event: moment(event["time"])),
+    Column("service", lambda event: event["service"]),
+    Column("action", lambda event: event["action"]),
+    Column("code", lambda event: _format_number(event["code"]), right=True),
+    Column("cause", lambda event: event["cause"], folds=True),
 )
 
 
@@ -76,6 +93,25 @@ def list_services(
     say_last_backup(session, reply)
     say_expired(session, reply)
     say_warnings(session, reply)
+
+
+@command("events", "", "db", "choir --json")
+def list_events(session: Session, services: Services = None, *, key: OwnKey = "", name: Name = "") -> None:
+    """It prints the last ten exits of each service and its latest start, oldest first, and does not wait for more."""
+    reply, found = read_services(session, select_services(Owner(session, key), services or (), name))
+    events = []
+    for service in found:
+        uptime = _explain_uptime(reply, service)
+        events += [
+            Event(time=ended.time, service=service.name, action="die", code=ended.code, cause=ended.cause)
+            for ended in reversed(uptime.exits)
+        ]
+        if uptime.started:
+            events.append(Event(time=uptime.started, service=service.name, action="start", code=None, cause=""))
+    events.sort(key=lambda event: event["time"])
+    document = {"reservation_id": reply.reservation.id, "name": reply.status.name, "events": events}
+    empty = "No starts or exits are known. Nodes of earlier versions report none."
+    session.rows(document, events, columns=EVENT_COLUMNS, empty=empty)
 
 
 def _format_uptime(started: int | None) -> str:

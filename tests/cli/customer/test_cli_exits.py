@@ -1,4 +1,4 @@
-"""``ps`` says when and why a service exited, and what runs after a rollback."""
+"""``ps`` and ``events`` say when and why a service exited, and what runs after a rollback."""
 
 import json
 import time
@@ -23,7 +23,8 @@ def report(shop, **runs):
     shop.manager.set_workload_result(global_workload_id=find_gwid(shop, "web"), result=result)
 
 
-def test_ps_explains_the_crashes_of_a_service_that_runs_again(shop):
+def test_ps_and_events_explain_the_crashes_of_a_service_that_runs_again(shop):
+    assert "No starts or exits are known" in shop.run("events").out
     exits = [{"time": NIGHT, "code": code} for code in (127, None, 139)]
     report(shop, started=int(time.time()) - 7200, restarts=4, exits=[*exits, OUT_OF_MEMORY])
     lines = shop.run("ps web").out.splitlines()
@@ -39,6 +40,8 @@ def test_ps_explains_the_crashes_of_a_service_that_runs_again(shop):
     web, db = shop.run("ps --json").document["services"]
     assert web["exits"][0] == {"time": NIGHT + 60, "code": 137, "cause": "out of memory at 64 MiB"}
     assert (web["restarts"], db["restarts"]) == (4, None)
+    events = [(each["action"], each["code"]) for each in shop.run("events --json").document["events"]]
+    assert events == [("die", 127), ("die", None), ("die", 139), ("die", 137), ("start", None)]
 
 
 @pytest.mark.parametrize("exits", ["many", [{"time": 10**30}]])

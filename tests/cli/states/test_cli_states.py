@@ -14,6 +14,7 @@ from .situations import CASES, open_situation
 INTERNAL = re.compile("internal error|a fault in the package")
 SIGN = "--yes --timeout 10"
 ARGUMENTS = {
+    "events": ["{id}"],
     "ps": ["", "{id}", "{id} --json"],
     "logs": ["{id}"],
     "ls": ["--all"],
