@@ -47,7 +47,7 @@ READING = frozenset({"list", "get", "show", "find", "watch", "history", "attenti
 """The verbs that only read, and need no app. They find the user's own store empty until a first command creates it."""
 
 LOOKING = READING | {"check", "stats", "export", "copy", "explain", "metrics", "usage", "forward", "whoami"}
-LOOKING |= {"logs", "ps", "events"}
+LOOKING |= {"logs", "ps", "events", "ls", "top", "port"}
 """The verbs that never create a store or upgrade its layout, after which an earlier version could not open it."""
 
 LOCAL = ("store", "config")

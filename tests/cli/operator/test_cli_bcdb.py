@@ -195,6 +195,9 @@ def test_commands_that_only_look_leave_an_earlier_layout_as_it_is(cli, folder, r
         assert (finished.status, f"earlier layout {layout}" in finished.err) == (0, True), finished.err
     assert cli("bcdb", "stats", "--json").document["layout"] == layout
     assert "bcdb upgrade" in cli("reservation", "watch", "1").err
+    assert cli("key", "new", "looker", "--no-passphrase").status == 0
+    for command in ("ls", "top 1", "stats 1", "events 1", "port 1-1 80"):
+        assert f"earlier layout {layout}" in cli(*command.split(), "--key", "looker").err
     assert (folder / "store" / "data.mdb").read_bytes() == old
 
 
