@@ -282,7 +282,7 @@ def _templates() -> Environment:
     """Return the Jinja environment. All servers of a process share it, so each template is compiled once."""
     loader = PackageLoader("workloadmanager.web")
     found = Environment(loader=loader, autoescape=True, undefined=StrictUndefined, trim_blocks=True, lstrip_blocks=True)
-    found.filters.update(number="{:,}".format, time=_time, span=span, date=date)
+    found.filters.update(number="{:,}".format, time=_time, moment=_moment, span=span, date=date)
     found.filters["urlencode"] = lambda text: quote(str(text), safe="")  # a node id can have a slash
     found.globals.update(static=f"/static/{_digest()}", ENDED=ENDED, OFFLINE=OFFLINE, RUNNING=RUNNING, DONE=DONE)
     return found
@@ -301,6 +301,12 @@ def _digest() -> str:
     for path in sorted((_HERE / "static").iterdir()):
         digest.update(path.read_bytes())
     return digest.hexdigest()
+
+
+def _moment(seconds: int) -> Markup:
+    """Return a ``<time>`` element as `_time` does, which always has both the date and the hour."""
+    element = Markup('<time class="exact" datetime="{0:%Y-%m-%dT%H:%M:%SZ}">{1}</time>')
+    return element.format(datetime.fromtimestamp(seconds, UTC), date(seconds))
 
 
 def _time(seconds: int, now: int = 0) -> Markup:

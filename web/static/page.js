@@ -15,6 +15,7 @@ function localize() {
   for (const element of $$("time")) {
     const moment = new Date(element.dateTime);
     const form = moment.toDateString() === today.toDateString() ? {hour: "2-digit", minute: "2-digit"} : {day: "numeric", month: "short"};
+    if (element.matches(".exact")) Object.assign(form, {day: "numeric", month: "short", hour: "2-digit", minute: "2-digit", second: "2-digit"});
     if (moment.getFullYear() !== today.getFullYear()) form.year = "numeric";
     element.textContent = moment.toLocaleString("en-GB", form);
   }

@@ -18,7 +18,7 @@ def test_only_the_parties_see_the_exits_of_a_service_that_runs_again(new_world, 
     new_world.report("1-4", new_world.north, data_json=json.dumps({"http_ports": [80], "runs": runs}))
     page = read()
     assert "Up for 2 h, 1 restart" in page
-    assert "Last exits of web 2027-01-15 06:00 UTC: out of memory at 64 MiB (code 137) Give it more memory" in page
+    assert "Last exits of web 2027-01-15 06:00 UTC out of memory at 64 MiB (code 137) Give it more memory" in page
     assert ("exits" in read("mallory"), "1 restart" in read("mallory")) == (False, False)
     seen = new_world.call("reservation_get", caller=user(new_world.mallory), reservation_id=1)
     assert json.loads(seen.results[-1].data_json) == {"http_ports": [80]}

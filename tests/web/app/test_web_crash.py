@@ -103,7 +103,7 @@ def test_the_customer_sees_when_and_why_the_rise_and_the_last_lines(grid, open_a
     grid.nodes[0].restart_agent("--every", "600")  # so only its long poll can tell it of a question
     page = open_app("alice")
     expect(page.get_by_role("region", name="Services")).to_contain_text(
-        re.compile(r"\d\d:\d\d.*out of memory at 64 MiB \(code 137\)")
+        re.compile(r"\d\d:\d\d:\d\d.*out of memory at 64 MiB \(code 137\)")
     )
     log = page.get_by_role("log", name="Log of web")
     expect(log).to_contain_text(re.compile(r"\d\d:\d\d:\d\d loading song 12.*back again"))
