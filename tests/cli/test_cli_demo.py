@@ -89,7 +89,7 @@ def grid():
 def test_the_grid_of_the_dashboard_opens_on_prices_and_runs_what_a_visitor_orders(grid):
     manager, key = grid.manager, Key.generate()
     front = httpx.get(manager.addresses[0], trust_env=False).text
-    assert ("Places and prices" in front, "through <bdi>fjord racks" in front) == (True, True)
+    assert ("Farms and prices" in front, "through <bdi>fjord racks" in front) == (True, True)
     tid = manager.phonebook.add(name="visitor", public_key=key.public_key).id
     disk = {"workload_id": 1, "node_id": manager.nodes_find(ssd=1).nodes[0].node_id, "size": 1, "type": "ssd"}
     ends = dict.fromkeys(("expiration_provisioning", "expiration_reservation"), int(time.time()) + 86400)
