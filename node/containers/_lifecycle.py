@@ -101,6 +101,9 @@ class ContainerLifecycle:
         with pidfd_of(state.pid) as pidfd:
             if addresses is None:
                 addresses = self._attach_running(task, state.pid, pidfd)
+                has_ended = pidfd is None or wait_for_exit(pidfd, 0)
+                if has_ended and not self._state_after_end(workload, record).is_running:
+                    return self.run_container(task)  # as if it had ended before this agent found it
             task.has_started = True
             task.pid = state.pid
             task.stop_signal = state.stop_signal
@@ -111,8 +114,13 @@ class ContainerLifecycle:
                 watcher.watch(pidfd, check, next(iter(self.dependencies.networks(task)), None))
             except Unhealthy as error:
                 raise RuntimeError(self._with_last_logs(str(error), workload, record)) from error
+        return self._handle_exit(task, record, on_trial=watcher.is_on_trial)
+
+    def _handle_exit(self, task: Task, record: Record, *, on_trial: bool) -> None:
+        """Record how a watched program has ended, and raise why, unless it is a job that succeeded."""
+        workload = task.workload
         state = self._state_after_end(workload, record)
-        record_exit(workload, state, on_trial=watcher.is_on_trial)
+        record_exit(workload, state, on_trial=on_trial)
         _report_runs(task)
         if self._is_finished_job(workload, record, state):
             return self._finish_job(task, record)

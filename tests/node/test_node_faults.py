@@ -16,6 +16,7 @@ pytestmark = pytest.mark.node
 HUNG = '[ "${0##*/}" = podman ] && exec sleep 600'
 PROGRAM_ENDS = """
 if grep -q '^ *v' /proc/self/net/dev && pgrep -xf 'sleep 600' > /dev/null && mkdir {once} 2> /dev/null; then
+    {delay}
     pkill -KILL -xf 'sleep 600'
     while grep -q '^ *v' /proc/self/net/dev; do sleep 0.05; done
 fi"""
@@ -125,16 +126,17 @@ def test_an_image_is_pulled_again_after_a_power_cut_has_emptied_the_files_of_its
     assert here.inside(reservation, 1, "cat /greeting") == "hello"
 
 
-@pytest.mark.parametrize("has_bridge", [True, False])
+@pytest.mark.parametrize(("has_bridge", "is_seen_running"), [(True, False), (False, False), (True, True)])
 def test_a_container_that_ends_while_a_new_agent_sets_up_its_network_starts_again_and_nothing_fails(
-    here, node, programs, shop, has_bridge
+    here, node, programs, shop, has_bridge, is_seen_running
 ):
     reservation = here.wait(shop())
     node.kill_agent()
     if not has_bridge:
         node.run("ip", "-n", *node.namespaces(), "link", "delete", "bridge")
     before = len(node.log.read_text())
-    programs.plant(PROGRAM_ENDS.format(once=node.home / f"ended-{has_bridge}"))
+    delay = "until ls -l /proc/$PPID/fd | grep -q pidfd; do sleep 0.05; done" if is_seen_running else ""
+    programs.plant(PROGRAM_ENDS.format(once=node.home / f"ended-{reservation.id}", delay=delay))
     node.start_agent()
     until(lambda: starts(node) == 2, "the second start")
     here.wait(reservation)
