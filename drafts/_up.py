@@ -319,8 +319,8 @@ class App:
 
         ``delete_data`` lists volumes to delete, and ``unpublish`` names to remove. ``pull`` resolves tags again.
         ``take_over`` is as for `plan_order`. None for ``backups`` turns them off. Without ``customer``, as on the
-        server, no sealed value is recognised: those that the file gives are sealed again. ``recreate`` also replaces
-        unchanged containers.
+        server, only the values that were sealed with the same `Sources.digest_key` are recognised. ``recreate`` also
+        replaces unchanged containers.
         """
         manager = self._manager
         if not self._listing.has_names:
