@@ -28,7 +28,8 @@ COMMAND_WAYS = {
     "export": "use workload export APP/SERVICE / FILE",
     "images": "ps shows the image of each service",
     "inspect": "use ps --json, or reservation get APP",
-    "kill": "stop SERVICE ends it, by force after its stop_grace_period; for a signal, use exec SERVICE kill -HUP 1",
+    "kill": "stop SERVICE ends it, by force after its stop_grace_period; "
+    "for a signal, use exec SERVICE sh -c 'kill -HUP 1'",
     "pause": "use stop, and later start",
     "publish": "up --publish SERVICE gives a service a public name, and up --registry pushes built images",
     "pull": "the node pulls images when it deploys them; up --pull deploys the newest ones",

@@ -172,7 +172,7 @@ def _explain(service: _Service, now: int) -> tuple[str, list[str]]:
     else:
         is_cause = now - crash.time <= DAY
     if crash and is_cause:
-        return explain_exit(crash).text, [f"It exited at {date(crash.time)}.", advise_on_exit(crash, status.name)]
+        return explain_exit(crash).text, [f"It exited at {date(crash.time)}.", advise_on_exit(crash)]
     if status.status != "error":
         return "it was down for a while", []
     found = _OWN_WORDS.match(status.message)

@@ -50,7 +50,7 @@ def explain_uptime(status: WorkloadStatus | StatusWorkload, result: Result | Non
     is_up = runs.started and status.status == "ok" and not (status.offline or status.stopped)
     advice = ""
     if runs.exits and not status.done and (status.reverted or runs.exits[-1].revision == status.revision):
-        advice = advise_on_exit(runs.exits[-1], status.name)
+        advice = advise_on_exit(runs.exits[-1])
     exits = tuple(map(explain_exit, reversed(runs.exits)))
     return Uptime(runs.started if is_up else None, runs.restarts, exits, advice)
 
@@ -71,13 +71,12 @@ def explain_exit(ended: Exit) -> ExplainedExit:
     return ExplainedExit(ended.time, ended.code, cause)
 
 
-def advise_on_exit(ended: Exit, name: str) -> str:
-    """Return what the customer can do about an exit of the service with this name."""
+def advise_on_exit(ended: Exit) -> str:
+    """Return what the customer can do about an exit."""
     if ended.code is None:
         return "If that happens often, ask the farmer."
     if ended.out_of_memory or ended.code == KILLED:
-        example = f", as with up --memory {name}={2 * ended.memory}MiB" if name else ""
-        return f"Give it more memory{example}."
+        return f"Give it more memory, as with mem_limit: {2 * ended.memory}m in a Compose file."
     if ended.code == 0:
         return "Keep its program in the foreground. If it is a job, give it restart: no."
     if ended.code in _NO_COMMAND:

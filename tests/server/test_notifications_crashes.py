@@ -34,7 +34,7 @@ def test_a_crash_that_a_restart_has_cured_is_named_with_its_cause_and_then_the_r
         f"{WEB} failed: {CAUSE}",
         "It has been running since 2027-01-15 08:00 UTC.",
         "It exited at 2027-01-15 08:00 UTC.",
-        "Give it more memory, as with up --memory web=128MiB.",
+        "Give it more memory, as with mem_limit: 128m in a Compose file.",
     ]
     for seconds, expected in ((540, []), (60, [f"{WEB} has recovered"]), (2 * DAY, [])):
         grid.clock.now += seconds

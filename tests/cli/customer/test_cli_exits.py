@@ -34,7 +34,7 @@ def test_ps_and_events_explain_the_crashes_of_a_service_that_runs_again(shop):
         "web exited at 2023-11-14 22:13:20 UTC: ended by SIGSEGV (code 139)",
         "web exited at 2023-11-14 22:13:20 UTC: interrupted, as by a reboot of its node",
         "web: --all shows 1 more.",
-        "web: Give it more memory, as with up --memory web=128MiB.",
+        "web: Give it more memory, as with mem_limit: 128m in a Compose file.",
     ]
     assert "a command was not found (code 127)" in shop.run("ps -a").out
     web, db = shop.run("ps --json").document["services"]
