@@ -10,6 +10,7 @@ from importlib.metadata import version
 import pytest
 
 from workloadmanager.bcdb import open_store
+from workloadmanager.cli import main
 
 from .conftest import COMMAND
 
@@ -346,3 +347,14 @@ def test_an_address_in_the_place_of_a_command_is_shown_without_its_password(cli)
 
 def test_several_values_in_one_option_are_refused_with_the_way_out(cli):
     assert "repeat the option for each" in cli("reservation", "list", "--state", "deploy,pay").err
+
+
+@pytest.mark.parametrize(("ending", "status"), [(KeyboardInterrupt(), 130), (SystemExit(143), 143)])
+def test_a_signal_that_arrives_while_a_class_is_defined_is_no_internal_error(folder, monkeypatch, ending, status):
+    class Interrupted:
+        def __set_name__(self, owner, name):
+            raise ending
+
+    monkeypatch.delenv("WORKLOADMANAGER_STORE")
+    monkeypatch.setattr("platformdirs.user_data_path", lambda *_: type("Lazy", (), {"field": Interrupted()}))
+    assert main(["bcdb", "check"]) == status
