@@ -12,14 +12,15 @@ from contextlib import contextmanager, suppress
 from functools import partial
 from pathlib import Path
 from tempfile import TemporaryDirectory, TemporaryFile
-from typing import NamedTuple
+from typing import IO, NamedTuple
 
 from ...errors import Conflict, InputError, Unavailable, printable
 from ...rules import registry_of
 from ..compose import Service
 from ._context import Context
+from ._exported import ExportedLayers
 from ._names import SCHEME, find_repository, name_image, read_fingerprint
-from ._saved import SavedImage
+from ._saved import SavedImage, explaining_damage, read_archive
 from ._short_names import write_search_settings
 
 BUILDER = "WORKLOADMANAGER_BUILDER"
@@ -172,25 +173,38 @@ class Builder:
         return job.choose_address(built.name, self._push(job, built.name, report))
 
     def save(self, name: str) -> SavedImage:
-        """Copy an image to a temporary file."""
+        """Copy an image to temporary files. Only podman can leave out layers."""
+        if self._is_podman:
+            (inspected,) = json.loads(self._ask(self.program, "image", "inspect", name))
+            with explaining_damage():
+                layers = ExportedLayers(inspected, partial(self._export, name))
+            return SavedImage(layers)
         file = TemporaryFile()  # noqa: SIM115 - the saved image closes it
-        options = ["--output=/dev/stdout"] if self._is_podman else []  # otherwise, it copies all through a pipe
+        try:
+            self._save(name, output=file)
+        except Unavailable:
+            file.close()
+            raise
+        return read_archive(file)
+
+    def _export(self, name: str, folder: Path) -> None:
+        self._save("--format=oci-dir", "--uncompressed", f"--output={folder}", name, output=subprocess.DEVNULL)
+
+    def _save(self, *arguments: str, output: IO[bytes] | int) -> None:
         done = subprocess.run(  # noqa: S603 - no shell
-            [self.program, "save", *options, name],
+            [self.program, "save", *arguments],
             stdin=subprocess.DEVNULL,
-            stdout=file,
+            stdout=output,
             stderr=subprocess.PIPE,
             env=self._environment,
             errors="replace",
             check=False,
         )
         if done.returncode:
-            file.close()
             reason = done.stderr.strip().rpartition("\n")[2]
             error = Unavailable(f"{self.program} cannot save the image for its upload: {printable(reason)}")
             error.add_note("If space is short, set TMPDIR to a folder with room for the whole image.")
             raise error
-        return SavedImage(file)
 
     def _push(self, job: Job, name: str, report: Report) -> str:
         """Push an image, and return the digest that it has at the registry."""

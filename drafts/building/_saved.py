@@ -7,22 +7,38 @@ import tarfile
 import weakref
 import zlib
 from collections.abc import Collection, Iterable, Iterator
+from contextlib import contextmanager
 from pathlib import PurePosixPath
-from typing import IO, Final
+from typing import IO, Final, Protocol
 
 from ...errors import Conflict, Unavailable, in_words
 from ...rules.hosting._uploads import MAX_LAYERS, Blob, ImageManifest
 from ..inputs._site_syntax import tcp_ports_in
 
-_CHUNK = 2**18  # bytes
+CHUNK = 2**18  # bytes
+
+_CONFIG_TYPE: Final = "application/vnd.oci.image.config.v1+json"
 _LAYER_TYPE: Final = "application/vnd.oci.image.layer.v1.tar"
 _GZIP = b"\x1f\x8b"
 _COMPRESSION_LEVEL = 3  # higher ones are slower than many lines, and save little
 _DAMAGE = (OSError, EOFError, ValueError, LookupError, TypeError, tarfile.TarError, zlib.error)
 
 
+class Layers(Protocol):
+    """The configuration and the uncompressed layers of an image on this computer."""
+
+    config: bytes
+    sizes: dict[str, int]  # the bytes of each layer, by its digest
+
+    def prepare(self, digests: Collection[str]) -> None:
+        """Make some layers ready to be read."""
+
+    def read(self, digest: str) -> Iterator[bytes]:
+        """Yield the content of a layer."""
+
+
 class SavedImage:
-    """An image in an archive. The file is closed when nothing refers to the image any more.
+    """An image that is ready for its upload.
 
     Attributes:
         manifest: lists its blobs, uncompressed.
@@ -30,38 +46,70 @@ class SavedImage:
         folders: its ``VOLUME`` folders.
     """
 
-    def __init__(self, file: IO[bytes]) -> None:
-        weakref.finalize(self, file.close)
-        self._members = dict[str, str]()  # the name of each blob in the archive, by its digest
-        try:
-            file.seek(0)
-            self._archive = tarfile.TarFile(fileobj=file)
-            (listed,) = json.loads(b"".join(self._read("manifest.json")))
-            config = json.loads(b"".join(self._read(listed["Config"])))
-            layers = config["rootfs"]["diff_ids"]
-            self.manifest = self._make_manifest(listed["Config"], listed["Layers"], layers)
-        except _DAMAGE as error:
-            raise Unavailable(f"the saved image cannot be read: {in_words(error)}") from error
-        if layers != [layer.digest for layer in self.manifest.layers]:
+    def __init__(self, layers: Layers) -> None:
+        self._layers = layers
+        config = json.loads(layers.config)
+        digests = config["rootfs"]["diff_ids"]
+        if set(digests) != layers.sizes.keys():
             raise Conflict("the saved image has a layer that is damaged, or compressed with zstd; give --registry")
-        if len(layers) > MAX_LAYERS:
-            raise Conflict(f"the image has {len(layers)} layers, and a node takes {MAX_LAYERS}; join some of its steps")
+        if len(digests) > MAX_LAYERS:
+            reason = f"the image has {len(digests)} layers, and a node takes {MAX_LAYERS}"
+            raise Conflict(f"{reason}; join some of its steps")
+        self.manifest = ImageManifest(
+            Blob(_CONFIG_TYPE, f"sha256:{hashlib.sha256(layers.config).hexdigest()}", len(layers.config)),
+            tuple(Blob(_LAYER_TYPE, digest, layers.sizes[digest]) for digest in digests),
+        )
         settings = config.get("config") or {}
         self.ports = tcp_ports_in(settings.get("ExposedPorts") or ())
         self.folders = tuple(settings.get("Volumes") or ())
 
-    def compress(self, digests: Iterable[str]) -> Iterator[bytes]:
-        """Yield some blobs, one after the other, as one zlib stream."""
+    def compress(self, digests: Collection[str]) -> Iterator[bytes]:
+        """Return some blobs, one after the other, as one zlib stream. The builder has done its part by then."""
+        self._layers.prepare(digests)
+        return self._compress(digests)
+
+    def _compress(self, digests: Iterable[str]) -> Iterator[bytes]:
         compressor = zlib.compressobj(_COMPRESSION_LEVEL)
         for digest in digests:
-            yield from map(compressor.compress, self._read(self._members[digest]))
+            if digest == self.manifest.config.digest:
+                yield compressor.compress(self._layers.config)
+            else:
+                yield from map(compressor.compress, self._layers.read(digest))
         yield compressor.flush()
 
-    def _make_manifest(self, config: str, members: Iterable[str], layers: Collection[str]) -> ImageManifest:
-        return ImageManifest(
-            Blob("application/vnd.oci.image.config.v1+json", *self._index(config)),
-            tuple(Blob(_LAYER_TYPE, *self._index_layer(member, layers)) for member in members),
-        )
+
+@contextmanager
+def explaining_damage() -> Iterator[None]:
+    """Turn each failure to read what a builder has written into `Unavailable`."""
+    try:
+        yield
+    except _DAMAGE as error:
+        raise Unavailable(f"the saved image cannot be read: {in_words(error)}") from error
+
+
+def read_archive(file: IO[bytes]) -> SavedImage:
+    """Return the image in an archive. The file is closed when nothing refers to the image any more."""
+    with explaining_damage():
+        layers = _ArchivedLayers(file)
+    return SavedImage(layers)
+
+
+class _ArchivedLayers:
+    def __init__(self, file: IO[bytes]) -> None:
+        weakref.finalize(self, file.close)
+        self._members = dict[str, str]()  # the name of each layer in the archive, by its digest
+        file.seek(0)
+        self._archive = tarfile.TarFile(fileobj=file)
+        (listed,) = json.loads(b"".join(self._read("manifest.json")))
+        self.config = b"".join(self._read(listed["Config"]))
+        digests = json.loads(self.config)["rootfs"]["diff_ids"]
+        self.sizes = dict(self._index_layer(member, digests) for member in listed["Layers"])
+
+    def prepare(self, digests: Collection[str]) -> None:
+        """Do nothing, as an archive has all layers."""
+
+    def read(self, digest: str) -> Iterator[bytes]:
+        return self._read(self._members[digest])
 
     def _index_layer(self, member: str, layers: Collection[str]) -> tuple[str, int]:
         """Do as `_index`, but read no file that the builder has named after its digest. The node verifies it."""
@@ -91,5 +139,5 @@ class SavedImage:
         is_compressed = file.read(len(_GZIP)) == _GZIP
         file.seek(0)
         read = gzip.GzipFile(fileobj=file, mode="rb").read if is_compressed else file.read
-        while chunk := read(_CHUNK):
+        while chunk := read(CHUNK):
             yield chunk

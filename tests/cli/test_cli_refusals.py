@@ -350,7 +350,8 @@ def test_several_values_in_one_option_are_refused_with_the_way_out(cli):
 
 
 @pytest.mark.parametrize(("ending", "status"), [(KeyboardInterrupt(), 130), (SystemExit(143), 143)])
-def test_a_signal_that_arrives_while_a_class_is_defined_is_no_internal_error(folder, monkeypatch, ending, status):
+@pytest.mark.usefixtures("folder")
+def test_a_signal_that_arrives_while_a_class_is_defined_is_no_internal_error(monkeypatch, ending, status):
     class Interrupted:
         def __set_name__(self, owner, name):
             raise ending

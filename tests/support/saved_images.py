@@ -5,7 +5,7 @@ import io
 import json
 import tarfile
 
-from workloadmanager.drafts.building._saved import SavedImage
+from workloadmanager.drafts.building._saved import read_archive
 
 
 def digest_of(content):
@@ -31,4 +31,4 @@ def write_archive(*layers, compress=bytes, path="{number}/layer.tar", **settings
 
 def save_image(*layers, **options):
     """The same, as `up` reads it."""
-    return SavedImage(io.BytesIO(write_archive(*layers, **options)))
+    return read_archive(io.BytesIO(write_archive(*layers, **options)))

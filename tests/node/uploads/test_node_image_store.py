@@ -12,7 +12,7 @@ import msgspec
 import pytest
 from support.saved_images import digest_of, save_image, write_archive
 
-from workloadmanager.drafts.building._saved import SavedImage
+from workloadmanager.drafts.building._saved import read_archive
 from workloadmanager.errors import Conflict, Unavailable
 from workloadmanager.node.uploads._store import ImageStore
 from workloadmanager.node.uploads._volume import CodeVolume
@@ -71,13 +71,13 @@ def test_her_computer_does_not_read_a_layer_that_the_builder_has_named_after_its
     archive = tmp_path / "image.tar"
     archive.write_bytes(write_archive(bytes(4 * MIB), path="{hash}.tar"))
     before = count_read_bytes()
-    assert SavedImage(archive.open("rb")).manifest.layers[0].size == 4 * MIB
+    assert read_archive(archive.open("rb")).manifest.layers[0].size == 4 * MIB
     assert count_read_bytes() - before < MIB
 
 
 def test_an_archive_that_is_cut_short_or_has_other_layers_is_refused_on_her_computer():
     with pytest.raises(Unavailable, match="cannot be read"):
-        SavedImage(io.BytesIO(write_archive(b"base")[:700]))
+        read_archive(io.BytesIO(write_archive(b"base")[:700]))
     with pytest.raises(Conflict, match="damaged"):
         save_image(b"base", compress=bytes.upper)
 

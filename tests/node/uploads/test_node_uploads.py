@@ -16,6 +16,7 @@ from support.saved_images import save_image
 from support.waiting import until
 
 from workloadmanager.client import SshConnection, ssh_protocol
+from workloadmanager.drafts.building._exported import ExportedLayers
 from workloadmanager.drafts.building._saved import SavedImage
 from workloadmanager.errors import Conflict, InputError, PermissionDenied
 
@@ -68,9 +69,14 @@ print(plan.built["web"].partition("@")[0], flush=True)
 plan.apply(on_event=stop)
 """
     name = choir.computer.run("python", "-c", program, timeout=PATIENCE)
-    archive = choir.computer.home / "image.tar"
-    choir.computer.run("podman", "save", "--output", archive, name)
-    return SavedImage(archive.open("rb"))
+    (inspected,) = json.loads(choir.computer.run("podman", "image", "inspect", name))
+
+    def export(folder):
+        shared = choir.computer.home / "image"
+        choir.computer.run("podman", "save", "--format=oci-dir", "--uncompressed", "--output", shared, name)
+        shutil.copytree(shared, folder, dirs_exist_ok=True)
+
+    return SavedImage(ExportedLayers(inspected, export))
 
 
 def kill_during_upload(choir, node):
@@ -110,7 +116,8 @@ def check_bad_uploads(grid, image):
                 connection.run(request, len, len, stdin=[content])
 
 
-def test_her_code_goes_live_on_one_server_and_comes_back_on_a_new_grid(grid, shared_grid):
+def test_her_code_goes_live_on_one_server_and_comes_back_on_a_new_grid(grid, shared_grid, monkeypatch, tmp_path):
+    monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path))
     with set_up_server(grid(0)) as old:
         choir = Clone(old, old.laptop, "choir", FILES)
         url = old.store.url("choir")
@@ -140,6 +147,17 @@ def test_her_code_goes_live_on_one_server_and_comes_back_on_a_new_grid(grid, sha
     empty.type(f"restore choir --from {url} {SIGN}")
     assert visit(new) == "second"
     assert empty.type("exec choir/web -- cat /notes/note") == "kept\n"
+
+
+def test_a_second_app_gets_the_layers_whose_size_her_computer_remembers_and_keeps_its_healthcheck(grid):
+    farm = set_up_server(grid(0))
+    Clone(farm, farm.laptop, "choir", FILES).up()
+    assert list(farm.laptop.home.rglob("layer-sizes/*"))
+
+    check = "HEALTHCHECK --interval=1s CMD touch /notes/checked\n"
+    band = Clone(farm, farm.laptop, "band", FILES | {"Dockerfile": DOCKERFILE + check})
+    assert "uploading 2 of 2 layers" in band.up()
+    until(lambda: "checked" in band.type("exec web -- ls /notes"), "the healthcheck")
 
 
 @pytest.mark.long
