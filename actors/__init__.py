@@ -24,6 +24,18 @@ from . import (
     reservations_attention,
     signing_calls,
 )
+from .balances._audit import check_books as check_books
+from .balances._book import DEPOSIT_MONTHS as DEPOSIT_MONTHS
+from .balances._book import Balance as Balance
+from .balances._book import Receipt as Receipt
+from .balances._book import book_receipt as book_receipt
+from .balances._book import find_receipt as find_receipt
+from .balances._book import iter_balances as iter_balances
+from .balances._book import list_receipts as list_receipts
+from .balances._book import read_balance as read_balance
+from .balances._forecast import forecast_balance as forecast_balance
+from .balances._references import reference_of_customer as reference_of_customer
+from .balances._references import seed_references as seed_references
 from .claims._capacity import drop_derived_documents
 from .claims._names import check_names as check_names
 from .clock_confirm import clock_warning
@@ -67,6 +79,8 @@ from .runtime._waiting import seconds_to_wait as seconds_to_wait  # for all that
 from .transactions._accepting import accept_waiting as accept_waiting  # for the directory alone
 from .transactions._accepting import with_accepted
 from .transactions._changes import HOLD_RELEASED, SUSPENDED, expire_due
+from .transactions._changes import Cause as Cause
+from .transactions._changes import retry_waiting as retry_waiting
 from .transactions._idempotency import MAX_KEY_LENGTH as MAX_KEY_LENGTH  # for the server alone
 from .transactions._lost_nodes import mark_node_lost as mark_node_lost  # for the directory alone
 from .transactions._lost_nodes import offline_nodes

@@ -8,11 +8,11 @@ from typing import Any, cast
 from .. import rules
 from ..bcdb import Record, Transaction
 from ..errors import Conflict, NotFound, PermissionDenied
+from .claims._acceptances import rules_for
 from .reporting_calls import StateCall, stored_line
 from .runtime._access import Access, Role
 from .runtime._context import Context
-from .transactions._accepting import accept_by_rule, rules_for
-from .transactions._changes import Cause, ChangingCall, SingleUse, case_of, change_one
+from .transactions._changes import Cause, ChangingCall, SingleUse, accept_by_rule, case_of, change_one
 from .transactions._revisions import Revision, revisions_of
 
 _BEFORE_FARMERS = (rules.Purpose.customer, rules.Purpose.provision, rules.Purpose.extend, rules.Purpose.change)

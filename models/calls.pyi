@@ -363,6 +363,8 @@ class CallMethods(Protocol):
         contact: str | None = ...,
         location: documents.Location | Mapping[str, object] | None = ...,
         grace: int | None = ...,
+        iban: str | None = ...,
+        holder: str | None = ...,
     ) -> documents.FarmEntry: ...
     def farms_remove(self, *, farm_id: int) -> documents.FarmEntry: ...
     def farms_accept(
@@ -376,6 +378,7 @@ class CallMethods(Protocol):
         memory: int | None = ...,
         disk: int | None = ...,
         seconds: int | None = ...,
+        prepaid: bool | None = ...,
     ) -> replies.FarmAcceptance: ...
     def farms_terms(self, *, farm_id: int) -> replies.FarmTerms: ...
     def farms_earnings(
@@ -387,6 +390,16 @@ class CallMethods(Protocol):
         cursor: int | None = ...,
         limit: int | None = ...,
     ) -> replies.FarmEarnings: ...
+    def sign_deposit(self, *, json: str, signature: str) -> replies.CountedDeposit: ...
+    def balances_list(
+        self,
+        *,
+        farmer_tid: int | None = ...,
+        customer_tid: int | None = ...,
+        entries: bool | None = ...,
+        cursor: str | None = ...,
+        limit: int | None = ...,
+    ) -> replies.BalanceList: ...
     def nodes_get(self, *, node_id: str) -> documents.NodeEntry: ...
     def nodes_list(
         self,

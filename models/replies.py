@@ -73,6 +73,11 @@ SCHEMAS = {
     "RegisteredFarm": f"{_CALL}.farms_register.out",
     "JoinToken": f"{_CALL}.farms_token.out",
     "JoinTokenUse": f"{_CALL}.farms_joined.out",
+    # Balances
+    "BalanceList": f"{_CALL}.balances_list.out",
+    "Balance": "tfgrid.workloads.balance.1",
+    "BalanceEntry": "tfgrid.workloads.balance.entry.1",
+    "CountedDeposit": f"{_CALL}.sign_deposit.out",
     # Users
     "UserList": f"{_CALL}.users_list.out",
     "InvitedUser": f"{_CALL}.users_invite.out",

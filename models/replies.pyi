@@ -382,6 +382,7 @@ class FarmTerms(Protocol):
     memory: int
     disk: int
     seconds: int
+    prepaid: bool
     currency: str
     digits: int
     cru: float
@@ -393,6 +394,8 @@ class FarmTerms(Protocol):
     grace: int
     private: bool
     maximum_duration: int
+    iban: str
+    holder: str
 
 class FarmAcceptance(Protocol):
     farm_id: int
@@ -402,11 +405,14 @@ class FarmAcceptance(Protocol):
     memory: int
     disk: int
     seconds: int
+    prepaid: bool
     started: list[int]
 
 class FarmEarnings(Protocol):
     months: list[EarningsMonth]
     payments: list[EarningsPayment]
+    deposits: list[EarningsPayment]
+    held: list[str]
 
 class EarningsMonth(Protocol):
     month: str
@@ -448,6 +454,38 @@ class JoinToken(Protocol):
 class JoinTokenUse(Protocol):
     node_id: str
     until: int
+
+class BalanceList(Protocol):
+    reference: str
+    balances: list[Balance]
+
+class Balance(Protocol):
+    balance_id: str
+    farmer_tid: int
+    farmer: str
+    farm_id: int
+    customer_tid: int
+    customer: str
+    currency: str
+    amount: str
+    monthly: str
+    lasts_until: int
+    low: bool
+    entries: list[BalanceEntry]
+
+class BalanceEntry(Protocol):
+    epoch: int
+    kind: str
+    amount: str
+    text: str
+    reservation_id: int
+    json: str
+    signature: str
+
+class CountedDeposit(Protocol):
+    counted: bool
+    balance: str
+    started: list[int]
 
 class UserList(Protocol):
     users: list[documents.UserEntry]

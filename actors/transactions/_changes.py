@@ -17,8 +17,11 @@ import msgspec
 from ... import rules
 from ...bcdb import Expected, Reader, Record, SignatureUse, Transaction, read_unconfirmed_id
 from ...errors import Conflict, InputError, Internal, NotFound
-from ...rules import Case, DeadlinePassed, Event, Gwid, Purpose, Step
+from ...rules import Case, DeadlinePassed, Event, Gwid, KnownEntries, Purpose, Step
 from ...rules.lifecycle._crashing import is_repeated_run
+from ...rules.money._draws import BalanceKey
+from ..balances._book import book_draws
+from ..claims._acceptances import find_acceptance, find_waiting_ids, rules_for
 from ..claims._capacity import update_reserved
 from ..claims._checks import claim
 from ..claims._free_sums import update_free_sums
@@ -122,6 +125,36 @@ def change_one(context: Context, reservation_id: int, event: Event, cause: Cause
     return write_step(context, transaction, step, cause, before=before)
 
 
+def accept_by_rule(context: Context, transaction: Transaction, case: Case, known: KnownEntries, cause: Cause) -> Case:
+    """Apply the rules of the farmers that a stored reservation waits for, and return the updated reservation."""
+    if not known.accept_rules:
+        return case
+    for farmer, _ in rules.awaited_farmers(case):
+        acceptance = find_acceptance(context, transaction, case, known, farmer, cause.deadline_time)
+        if acceptance is not None:
+            by_rule = Cause(acceptance.rule, str(farmer), cause.now, cause.deadline_time)
+            event = rules.Accepted(rules.with_fields(acceptance, epoch=cause.now))
+            with suppress(Conflict, InputError):  # something that it needs was taken while it waited
+                case = change_one(context, case.reservation.id, event, by_rule, transaction)
+    return case
+
+
+def accept_stored(context: Context, transaction: Transaction, case: Case, cause: Cause) -> Case:
+    """Do as `accept_by_rule`, and look the rules up first."""
+    known = rules_for(context, {placement.node_id for placement in case.placements})
+    return accept_by_rule(context, transaction, case, known, cause)
+
+
+def retry_waiting(context: Context, transaction: Transaction, key: BalanceKey, cause: Cause) -> list[int]:
+    """Apply the rules to what waits for a balance that has risen, and return the ids that they accept."""
+    accepted = []
+    for reservation_id in find_waiting_ids(context, transaction, key, cause.deadline_time):
+        case = current_case(context, transaction, record_of(transaction, reservation_id), cause.deadline_time)
+        if accept_stored(context, transaction, case, cause) is not case:
+            accepted.append(reservation_id)
+    return accepted
+
+
 def change_each(context: Context, reservation_ids: list[int], event: Event, cause: Cause) -> None:
     """Apply an event to many reservations, in batches. Skip those that refuse it, or are damaged."""
 
@@ -176,7 +209,10 @@ def replayed(used: SignatureUse, *, path: str = "signature") -> Conflict:
 
 
 def write_step(context: Context, transaction: Transaction, step: Step, cause: Cause, *, before: Case | None) -> Case:
-    """Write the result of an event: the document, the queues, the history. Return the new reservation."""
+    """Write the result of an event: the document, the queues, the history. Return the new reservation.
+
+    If money goes back to a balance, this can change the customer's other reservations, too.
+    """
     case = step.case
     reservation_id = step.case.reservation.id
     if not step.changed:
@@ -209,7 +245,17 @@ def write_step(context: Context, transaction: Transaction, step: Step, cause: Ca
         to_state=case.state.name,
     )
     transaction.append_history(reservation_id, entry)
-    return case
+    return _update_balances(context, transaction, before, case, cause) if before else case
+
+
+def _update_balances(context: Context, transaction: Transaction, before: Case, after: Case, cause: Cause) -> Case:
+    """Book the draws of a stored change, and spend what goes back on what waits. Return the reservation after that."""
+    raised = book_draws(transaction, before, after)
+    if not raised:
+        return after
+    for key in raised:
+        retry_waiting(context, transaction, key, rules.with_fields(cause, deadline_time=context.deadline_time()))
+    return context.documents.case(record_of(transaction, after.reservation.id))
 
 
 def write_new(context: Context, transaction: Transaction, opened: Step, cause: Cause, metadata: str) -> Case:

@@ -1,12 +1,16 @@
 """Accept rules: what starts at a farm without its farmer's signature (``docs/reference/money.md``)."""
 
 from collections.abc import Callable, Mapping
+from decimal import Decimal
 from functools import reduce
 
 import msgspec
 
+from ...words import DAY
+from ..money._bills import ACCEPTED_AS_PREPAID
+from ..money._draws import BalanceKey, compare_draws, iter_acceptances
 from ..money._due import get_asked_number
-from ..money._prices import Tariff, has_price
+from ..money._prices import Tariff, has_price, split_price_by_node
 from ..money._shares import list_farm_prices
 from ..reservation._case import Case, with_fields
 from ..reservation._enums import NextAction
@@ -20,9 +24,13 @@ ACCEPTED_AT_RECOVERY = "accepted_at_recovery"
 ACCEPTED = {
     _TRUSTED: "the farmer trusts this customer",
     ACCEPTED_AS_FREE: "the farmer accepts whatever costs nothing",
+    ACCEPTED_AS_PREPAID: "it is paid from the customer's balance",
     ACCEPTED_AT_RECOVERY: "it ran before the server was restored from a backup",
 }
 """The reason for each kind of acceptance. The keys appear in the history as its ``call``."""
+
+MAX_PREPAID = 397 * DAY
+"""How far ahead a balance can buy time: 13 months. An app keeps its price, so more needs the farmer."""
 
 
 class AcceptRule(msgspec.Struct, frozen=True, omit_defaults=True):
@@ -34,6 +42,7 @@ class AcceptRule(msgspec.Struct, frozen=True, omit_defaults=True):
     memory: int = 0  # MiB, likewise
     disk: int = 0  # GiB, likewise
     seconds: int = 0  # from now to the end of the reservation
+    prepaid: bool = False  # whether a customer's balance starts what it covers
 
     def is_private(self, farmer: int, tariff: Tariff | None) -> bool:
         """Return whether its farm is private: it charges nothing, and accepts only its farmer and her friends."""
@@ -58,6 +67,7 @@ def decide_acceptance(
     rules: Mapping[str, AcceptRule],
     others: Callable[[], Resources],
     fits: Callable[[Mapping[str, Resources]], bool],
+    balance_of: Callable[[BalanceKey], Decimal | None] = lambda _: None,
 ) -> Acceptance | None:
     """Return the acceptance of what a farmer is asked for; None unless the rules of all her farms accept it.
 
@@ -68,34 +78,108 @@ def decide_acceptance(
         rules: the rules of her farms, by node id.
         others: returns the sum of `sum_free_resources` over the customer's other reservations that are not over.
         fits: returns whether the given resources fit on their nodes without overbooking.
+        balance_of: returns a balance; None if it has had no deposit.
     """
-    number = get_asked_number(case)
     nodes = case.nodes_of(farmer) - case.lost_nodes()
-    farm_rules = {rules.get(node_id, AcceptRule()) for node_id in nodes}
-    distrusting = [rule for rule in farm_rules if case.reservation.customer_tid not in rule.customers]
-    if not distrusting:
-        return Acceptance(farmer, number, _TRUSTED, now)
-    if _is_charged(case, farmer) or not all(rule.everybody for rule in distrusting):
-        return None
-
-    reserved = reserved_by(case.with_terms(is_released=False))
-    shares = case.growth.shares if case.growth else {}
-    added = {node_id: Resources.of(share.resources) for node_id, share in shares.items()}
-    counted = [resources for node_id, resources in (*reserved.items(), *added.items()) if node_id in nodes]
-    if any(rule.millicores or rule.memory or rule.disk for rule in distrusting):
-        counted.append(others())
-    total = reduce(Resources.plus, counted, NOTHING)
-
-    if number:
-        end = case.terms.requests[-1].until
-        needed = {}  # an extension has its capacity already
-    else:
-        end = case.end_of(farmer)
-        requested = added or reserved
-        needed = {node_id: resources for node_id, resources in requested.items() if node_id in nodes}
-    if all(rule.allows(total, end - now) for rule in distrusting) and fits(needed):
-        return Acceptance(farmer, number, ACCEPTED_AS_FREE, now)
+    own_rules = {node_id: rules.get(node_id, AcceptRule()) for node_id in nodes}
+    asked = _Asked(case, farmer, now, own_rules, others, fits)
+    if asked.is_prepaid(balance_of):
+        return asked.accept(ACCEPTED_AS_PREPAID)
+    if not asked.list_distrusting(nodes):
+        return asked.accept(_TRUSTED)
+    if not _is_charged(case, farmer) and asked.is_within_free_limits(nodes) and asked.has_room():
+        return asked.accept(ACCEPTED_AS_FREE)
     return None
+
+
+class _Asked(msgspec.Struct, frozen=True):
+    """What a reservation asks one farmer for. The fields are as in `decide_acceptance`, with a rule for each node."""
+
+    case: Case
+    farmer: int
+    now: int
+    rules: Mapping[str, AcceptRule]
+    others: Callable[[], Resources]
+    fits: Callable[[Mapping[str, Resources]], bool]
+
+    @property
+    def seconds(self) -> int:
+        """The time from now to the end that it asks for."""
+        if get_asked_number(self.case):
+            return self.case.terms.requests[-1].until - self.now
+        return self.case.end_of(self.farmer) - self.now
+
+    @property
+    def reserved(self) -> dict[str, Resources]:
+        """What the current revision has on the farmer's nodes."""
+        reserved = reserved_by(self.case.with_terms(is_released=False))
+        return {node_id: resources for node_id, resources in reserved.items() if node_id in self.rules}
+
+    @property
+    def added(self) -> dict[str, Resources]:
+        """What the waiting revision adds there."""
+        shares = self.case.growth.shares if self.case.growth else {}
+        return {node_id: Resources.of(share.resources) for node_id, share in shares.items() if node_id in self.rules}
+
+    def accept(self, rule: str) -> Acceptance:
+        return Acceptance(self.farmer, get_asked_number(self.case), rule, self.now)
+
+    def list_distrusting(self, nodes: set[str]) -> list[AcceptRule]:
+        """Return those rules of some nodes that do not name the customer."""
+        farm_rules = {self.rules[node_id] for node_id in nodes}
+        return [rule for rule in farm_rules if self.case.reservation.customer_tid not in rule.customers]
+
+    def has_room(self) -> bool:
+        """Return whether it overbooks no node. An extension has its capacity already."""
+        if get_asked_number(self.case):
+            return True
+        return self.fits(self.added if self.case.growth else self.reserved)
+
+    def is_within_free_limits(self, nodes: set[str]) -> bool:
+        """Return whether the customer can have her part on some nodes for free."""
+        distrusting = self.list_distrusting(nodes)
+        if not all(rule.everybody for rule in distrusting):
+            return False
+        parts = [*self.reserved.items(), *self.added.items()]
+        counted = [resources for node_id, resources in parts if node_id in nodes]
+        if any(rule.millicores or rule.memory or rule.disk for rule in distrusting):
+            counted.append(self.others())
+        total = reduce(Resources.plus, counted, NOTHING)
+        return all(rule.allows(total, self.seconds) for rule in distrusting)
+
+    def is_prepaid(self, balance_of: Callable[[BalanceKey], Decimal | None]) -> bool:
+        """Return whether the farms take it from balances, and these cover all of it."""
+        offering = {node_id for node_id, rule in self.rules.items() if rule.prepaid}
+        if not offering or self.seconds > MAX_PREPAID:
+            return False
+        priced = _list_priced_nodes(self.case) & self.rules.keys()
+        if not priced or priced - offering or not self._is_covered(balance_of):
+            return False
+        hosts = {node_id for node_id, used in (*self.reserved.items(), *self.added.items()) if used != NOTHING}
+        free = (hosts - priced) | (self.rules.keys() - offering)
+        return self.is_within_free_limits(free) and self.has_room()
+
+    def _is_covered(self, balance_of: Callable[[BalanceKey], Decimal | None]) -> bool:
+        case = self.case
+        draws = compare_draws(case, add_acceptance(case, self.accept(ACCEPTED_AS_PREPAID)))
+        if case.growth and self.farmer in case.growth.free:  # it adds only what the farm includes in its prices
+            currencies = [price.currency for price in list_farm_prices(case) if price.farmer_tid == self.farmer]
+            keys = [BalanceKey(self.farmer, case.reservation.customer_tid, currency) for currency in currencies]
+            draws = dict.fromkeys(keys, Decimal(0))
+        for key, amount in draws.items():
+            balance = balance_of(key)
+            if balance is None or balance < amount:
+                return False
+        return bool(draws)
+
+
+def _list_priced_nodes(case: Case) -> set[str]:
+    """Return the nodes on which a reservation or its waiting revision has a price."""
+    nodes = {node_id for price in case.terms.prices for node_id in split_price_by_node(case, price)}
+    for growth in case.growths:
+        if growth.since or growth is case.growth:
+            nodes.update(node_id for node_id, share in growth.shares.items() if any(map(Decimal, share.monthly)))
+    return nodes
 
 
 def _is_charged(case: Case, farmer: int) -> bool:
@@ -108,14 +192,18 @@ def _is_charged(case: Case, farmer: int) -> bool:
 
 
 def sum_free_resources(case: Case, farmer: int) -> Resources:
-    """Return what a reservation reserves at a farmer's nodes, if her rule has accepted any part of it as free."""
-    acceptances = list(case.terms.accepted)
-    for growth in case.growths:
-        acceptances += growth.accepted
-    if not any(acceptance.tid == farmer and acceptance.rule == ACCEPTED_AS_FREE for acceptance in acceptances):
+    """Return what a reservation reserves at a farmer's nodes, if her rule has accepted any part of it as free.
+
+    Of a prepaid reservation, the nodes without a price count.
+    """
+    kinds = {acceptance.rule for acceptance in iter_acceptances(case) if acceptance.tid == farmer}
+    if kinds.isdisjoint((ACCEPTED_AS_FREE, ACCEPTED_AS_PREPAID)):
         return NOTHING
+    nodes = case.nodes_of(farmer)
+    if ACCEPTED_AS_FREE not in kinds:
+        nodes -= _list_priced_nodes(case)
     reserved = reserved_by(case.with_terms(is_released=False))
-    own = [resources for node_id, resources in reserved.items() if case.owner_of(node_id) == farmer]
+    own = [resources for node_id, resources in reserved.items() if node_id in nodes]
     return reduce(Resources.plus, own, NOTHING)
 
 

@@ -52,6 +52,7 @@ _LOCATION = _same("city", "country")
 _SINCE = {"registered_after": "epoch"}
 _POLL = _SINCE | _same("ends", "wait", "tools")
 _FILTERS = {"state": "state", "node": "node_id", "farm": "farm_id", "customer": "customer_tid"}
+_PARTIES = {"farmer": "farmer_tid", "customer": "customer_tid"}
 _STATUS = {"status": True}
 _RESERVATION = "/reservations/{reservation_id}"
 _SIGNATURES = f"{_RESERVATION}/signatures"
@@ -150,6 +151,8 @@ TABLE = (
     Endpoint("GET", f"{_FARM}/earnings", "farms_earnings", query=_same("since", "until", "cursor", "limit")),
     Endpoint("POST", f"{_FARM}/tokens", "farms_token"),
     Endpoint("GET", f"{_FARM}/tokens/{{number}}", "farms_joined"),
+    Endpoint("POST", "/deposits", "sign_deposit"),
+    Endpoint("GET", "/balances", "balances_list", query=_PARTIES | _same("entries", "cursor", "limit")),
     _list("/users", "users_list", "users", _same("name", "email")),
     Endpoint("POST", "/users", "users_register"),
     Endpoint("GET", _USER, "users_get"),

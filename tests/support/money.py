@@ -1,7 +1,11 @@
 """Farms with round prices, and orders whose amounts can be worked out in the head."""
 
+import json
 import re
 from decimal import Decimal
+from uuid import uuid4
+
+from workloadmanager.signing import sign_deposit
 
 DAY = 86400
 PARTS = ("ran", "remaining", "forfeited", "owed", "returned")
@@ -28,6 +32,25 @@ def disks(world, sizes, *, days=30, wait=7, **changes):
     ]
     ends = {"expiration_provisioning": min(wait, days), "expiration_reservation": days}
     return world.order(volumes=volumes, **{name: world.clock.now + each * DAY for name, each in ends.items()} | changes)
+
+
+def receipt(world, amount, *, farmer=None, customer=None, **fields):
+    """The arguments of `sign_deposit`, by default for money of Alice at farm 1 of Frank."""
+    farmer = farmer or world.frank
+    customer = customer or world.alice
+    reference = world.call("balances_list", customer_tid=customer.tid).reference
+    parties = {"farmer_tid": farmer.tid, "farm_id": 1, "customer_tid": customer.tid, "reference": reference}
+    text = json.dumps({**parties, "currency": "EUR", "amount": amount, "source": uuid4().hex, **fields})
+    return {"json": text, "signature": sign_deposit(farmer.key, text)}
+
+
+def deposit(world, amount, **fields):
+    return world.call("sign_deposit", **receipt(world, amount, **fields))
+
+
+def balances(world):
+    """The amounts of all balances, by farmer and customer."""
+    return [each.amount for each in world.call("balances_list").balances]
 
 
 def owed(world, reservation):

@@ -6,6 +6,7 @@ import hiredis
 import httpx
 import pytest
 from support.grants import signed_grant
+from support.money import receipt, set_prices
 from support.revisions import offer_change
 from support.world import GUEST, OPERATOR, STRANGER, World, key_of
 
@@ -86,6 +87,8 @@ farms_accept                    yes -   -   -   -   yes -   -
 farms_earnings                  yes yes -   -   -   yes -   -
 farms_token                     yes -   -   -   -   yes -   -
 farms_joined                    yes -   -   -   -   yes -   -
+sign_deposit                    yes yes yes yes yes yes yes yes
+balances_list                   yes yes -   -   yes yes yes -
 users_list                      yes yes yes yes yes yes yes -
 users_register                  yes yes yes yes yes yes yes yes
 users_get                       yes yes yes yes yes yes yes -
@@ -319,7 +322,16 @@ def to_ask(world):
     return signed_grant(world, f"{world.bring('deploy').id}-1") | {"wait": 0}
 
 
+def to_deposit(world):
+    """A receipt for a farm with prices, which no other call uses."""
+    farm = world.manager.directory.add_farm(name="priced", farmer_tid=world.frank.tid)
+    set_prices(world, farm.id)
+    return receipt(world, "5", farm_id=farm.id)
+
+
 ABOUT_RUNNING = {
+    "sign_deposit": to_deposit,
+    "balances_list": lambda _: {},
     "tools_ask": to_ask,
     "tools_poll": lambda world: {"node_id": world.north.node_id},
     "tools_answer": lambda world: {"node_id": world.north.node_id, "question_id": "0" * 32},
