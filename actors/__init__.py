@@ -23,6 +23,7 @@ from . import (
     reservation_register,
     reservations_attention,
     signing_calls,
+    suspending_calls,
 )
 from .balances._audit import check_books as check_books
 from .balances._book import DEPOSIT_MONTHS as DEPOSIT_MONTHS
@@ -176,6 +177,7 @@ CALLS = calls_in(
     reading_calls,
     polling_calls,
     signing_calls,
+    suspending_calls,
     changing_calls,
     reservation_keys,
     reporting_calls,

@@ -25,6 +25,7 @@ from ._errors import Failure, NotServed, SignaturesNeeded, WorkloadsFailed
 from ._errors import NodeUnreachable as NodeUnreachable
 from ._events import Event, Notice, Progress, Question, Signed, Step
 from ._guards import describe_expiry as describe_expiry
+from ._guards import find_suspension as find_suspension
 from ._guards import warn_of_deleted_backups as warn_of_deleted_backups
 from ._planner import Action as Action
 from ._planner import Planner as Planner
@@ -35,8 +36,10 @@ from ._progress import Line as Line
 from ._progress import Tracker as Tracker
 from ._progress import report_progress as report_progress
 from ._routes import RemoteWorkload as RemoteWorkload
+from ._signing import resume_reservation as resume_reservation
 from ._signing import sign_reservation as sign_reservation
 from ._signing import sign_revision as sign_revision
+from ._signing import suspend_reservation as suspend_reservation
 from ._tools import advising_of_older_node as advising_of_older_node
 from ._tools import ask_node as ask_node
 from ._waiting import await_running as await_running

@@ -110,6 +110,7 @@ class CallMethods(Protocol):
         status: Literal[False] | None = ...,
         name: str | None = ...,
         current: bool | None = ...,
+        site: str | None = ...,
     ) -> replies.ReservationList: ...
     @overload
     def reservation_list(
@@ -126,6 +127,7 @@ class CallMethods(Protocol):
         status: Literal[True],
         name: str | None = ...,
         current: bool | None = ...,
+        site: str | None = ...,
     ) -> replies.ReservationListWithStatuses: ...
     @overload
     def reservation_list(
@@ -142,6 +144,7 @@ class CallMethods(Protocol):
         status: bool | None = ...,
         name: str | None = ...,
         current: bool | None = ...,
+        site: str | None = ...,
     ) -> replies.ReservationList | replies.ReservationListWithStatuses: ...
     @overload
     def reservations_list(
@@ -158,6 +161,7 @@ class CallMethods(Protocol):
         status: Literal[False] | None = ...,
         name: str | None = ...,
         current: bool | None = ...,
+        site: str | None = ...,
     ) -> replies.ReservationList: ...
     @overload
     def reservations_list(
@@ -174,6 +178,7 @@ class CallMethods(Protocol):
         status: Literal[True],
         name: str | None = ...,
         current: bool | None = ...,
+        site: str | None = ...,
     ) -> replies.ReservationListWithStatuses: ...
     @overload
     def reservations_list(
@@ -190,6 +195,7 @@ class CallMethods(Protocol):
         status: bool | None = ...,
         name: str | None = ...,
         current: bool | None = ...,
+        site: str | None = ...,
     ) -> replies.ReservationList | replies.ReservationListWithStatuses: ...
     @overload
     def workloads_list(
@@ -248,6 +254,12 @@ class CallMethods(Protocol):
     def workload_retry(self, *, gwid: str, delete_data: bool | None = ...) -> replies.ReservationState: ...
     def payment_returned(
         self, *, reservation_id: int, tid: int, amount: str | None = ...
+    ) -> replies.ReservationState: ...
+    def sign_suspend(
+        self, *, reservation_id: int, reason: str, tid: int | None = ..., signature: str | None = ...
+    ) -> replies.ReservationState: ...
+    def sign_resume(
+        self, *, reservation_id: int, tid: int | None = ..., signature: str | None = ...
     ) -> replies.ReservationState: ...
     def reservation_change(
         self, *, reservation_id: int, json: str, signature: str | None = ..., dry_run: bool | None = ...

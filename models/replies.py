@@ -31,6 +31,7 @@ SCHEMAS = {
     "StatusPrice": "tfgrid.workloads.status.price.1",
     "StatusPayment": "tfgrid.workloads.status.payment.1",
     "StatusRefund": "tfgrid.workloads.status.refund.1",
+    "StatusSuspension": "tfgrid.workloads.status.suspension.1",
     # Who has to act
     "Attention": f"{_CALL}.reservations_attention.out",
     "AttentionCounts": "tfgrid.workloads.attention.counts.1",

@@ -106,6 +106,7 @@ class Status(Protocol):
     backup: StatusBackup
     replaced_by: int
     private: bool
+    suspensions: list[StatusSuspension]
 
 class StatusWorkload(Protocol):
     workload_id: str
@@ -201,6 +202,14 @@ class StatusRefund(Protocol):
     reason: str
     amount: str
     revision: int
+
+class StatusSuspension(Protocol):
+    farmer_tid: int
+    reason: str
+    by_operator: bool
+    since: int
+    resumed: int
+    kept_until: int
 
 class Attention(Protocol):
     counts: AttentionCounts

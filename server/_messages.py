@@ -33,6 +33,7 @@ from ..rules import (
 )
 from ..rules.money._due import is_private
 from ..rules.reservation._runs import read_runs
+from ..rules.reservation._suspensions import is_wholly_suspended, list_expired_farmers
 from ..rules.status._exits import explain_exit
 from ..schema import brief
 from ..web import FREE_TASK_LABELS, TASK_LABELS, WENT_BACK, task_path
@@ -100,9 +101,9 @@ def task_part(context: Context, case: Case, task: Task) -> Part | None:
         details.append(f"New end: {date(case.terms.requests[-1].until)}")
     title = f"Order {number}: {label.format(customer='the customer', farmers='the farmers')}"
     part = Part(title, facts, task_path(case, purpose, tid) if purpose else f"/reservations/{number}", details)
-    if task.does == "end" and case.reservation.data_reservation.containers:
-        return _add_export(context, part, case)
-    return part
+    if task.does != "end":
+        return part
+    return None if is_wholly_suspended(case) else add_export(context, part, case)
 
 
 def _failure_part(case: Case) -> Part | None:
@@ -139,10 +140,12 @@ def _describe_backups(context: Context, case: Case) -> Iterator[str]:
         yield f"Its node says that {long_pause}."
 
 
-def _add_export(context: Context, part: Part, case: Case) -> Part:
+def add_export(context: Context, part: Part, case: Case) -> Part:
     """Add to a part when the data of a reservation goes, and how its customer copies it."""
     reservation = case.reservation
-    when = date(next_deadline(case)) if case.terms.grace else "its end"
+    if not reservation.data_reservation.containers:
+        return part
+    when = date(next_deadline(case)) if case.terms.grace or case.terms.suspended else "its end"
     how = f"Its data is deleted at {when}. To copy a folder of a service to your computer, with your key file:"
     login = f"--role user:{reservation.customer_tid} --login ./KEY-FILE"
     details = [
@@ -156,7 +159,7 @@ def _add_export(context: Context, part: Part, case: Case) -> Part:
 
 def suspension_part(context: Context, case: Case) -> Part | None:
     """Return that a reservation has expired, and how to save it; None if it runs again, or is gone."""
-    if not case.terms.suspended or has_only_gateways_left(case):
+    if not list_expired_farmers(case) or is_wholly_suspended(case) or has_only_gateways_left(case):
         return None
     number = case.reservation.id
     facts = [f"Extend it before {date(next_deadline(case))}, and it starts again with its data."]
@@ -164,7 +167,7 @@ def suspension_part(context: Context, case: Case) -> Part | None:
         facts = [f"Order {successor_id} has replaced it, so it needs no extension."]
     what = "It has expired, and is stopped" if case.has_expired else "A part of it has expired"
     part = Part(f"Order {number}: {what}", facts, f"/reservations/{number}")
-    return _add_export(context, part, case) if case.reservation.data_reservation.containers else part
+    return add_export(context, part, case)
 
 
 def _plan(case: Case, proposal: Proposal) -> Iterator[str]:
@@ -239,10 +242,10 @@ def news_part(context: Context, case: Case, news: News) -> Part:
     who = "Its signers" if news.who.isdigit() else "The operator"
     paid = "paid" if costs else "accepted"
     facts = list[str]()
-    if news.kind in (RUNS, NOT_EXTENDED) and case.terms.suspended:
+    if news.kind in (RUNS, NOT_EXTENDED) and list_expired_farmers(case):
         expired = "It" if case.has_expired else "A part"
         facts.append(f"{expired} has expired. Its data is deleted at {date(next_deadline(case))}.")
-    elif news.kind in (RUNS, NOT_EXTENDED) and case.ends:
+    elif news.kind in (RUNS, NOT_EXTENDED) and case.ends and not is_wholly_suspended(case):
         facts.append(f"It runs until {date(case.ends)}.")
     details = list[str]()
     if news.kind in (DECLINED, NOT_EXTENDED):

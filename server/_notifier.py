@@ -43,6 +43,7 @@ from ._delivery import (
     return_allowance,
     use_allowance,
 )
+from ._farmer_news import farmer_part
 from ._incidents import INCIDENT_NEWS, follow_incidents, incident_part
 from ._messages import (
     OF_REVISION,
@@ -55,7 +56,7 @@ from ._messages import (
     suspension_part,
     task_part,
 )
-from ._news import ENDED_BY_OTHERS, REVISION_NEWS, RUNS, collect_news
+from ._news import ENDED_BY_OTHERS, FARMER_NEWS, REVISION_NEWS, RUNS, collect_news
 from ._options import Http
 
 logger = logging.getLogger(__name__)
@@ -295,6 +296,8 @@ class Notifier(pykka.ThreadingActor):
             return None
         if news.kind in INCIDENT_NEWS:
             return incident_part(case, news, self._context.clock())
+        if news.kind in FARMER_NEWS:
+            return farmer_part(self._context, case, news)
         if news.kind == SUSPENDED:
             return suspension_part(self._context, case)
         return (revision_part if news.kind in REVISION_NEWS else news_part)(self._context, case, news)

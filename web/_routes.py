@@ -31,6 +31,7 @@ from .app._actions import delete_page, retry_page, returned_page
 from .app._list import apps_page
 from .app._page import app_page
 from .app._sign import extend_page, remind_page, sign_page
+from .app._suspend import resume_page, suspend_page
 from .backups._page import backups_page
 from .backups._setup import setup_page
 from .change._compose import compose_page
@@ -107,6 +108,8 @@ def dashboard_routes(site: Site) -> list[BaseRoute]:
         pages.route("/reservations/{id}/backups", "backups", backups_page, post=True),
         pages.route("/reservations/{id}/backups/setup", "backups_setup", setup_page, post=True),
         pages.route("/reservations/{id}/delete", "action", delete_page, post=True),
+        pages.route("/reservations/{id}/suspend", "suspension", suspend_page, post=True),
+        pages.route("/reservations/{id}/resume", "suspension", resume_page, post=True),
         pages.route("/reservations/{id}/retry", "action", retry_page, post=True),
         pages.route("/reservations/{id}/returned", "action", returned_page, post=True),
         pages.route("/remind", "remind", remind_page),

@@ -40,6 +40,8 @@ HOLD_RELEASED = "hold_released"
 """The call in the history when an unpaid reservation stops holding its capacity, names and ports."""
 SUSPENDED = "suspended"
 """The call in the history when a reservation expires, and its grace period begins."""
+RETIRED = "node_retired"
+"""The call in the history when a reservation is suspended, as its node has retired."""
 POSTPONED = "deletion_postponed"
 """The call in the history when expired data is kept, because a restore of the store is not confirmed yet."""
 TERMS_COUNTER = "reservation_terms"  # the store's counter that says which `Terms` all reservations have; see `_upgrade`
@@ -180,6 +182,8 @@ def current_case(context: Context, transaction: Transaction, record: Record, now
     call = "deadline"
     if step.case.terms.is_released != case.terms.is_released:
         call = HOLD_RELEASED
+    elif step.case.terms.suspensions != case.terms.suspensions:
+        call = RETIRED
     elif set(step.case.terms.suspended) - set(case.terms.suspended):
         call = SUSPENDED
     return write_step(context, transaction, step, Cause(call, "", context.clock()), before=case)

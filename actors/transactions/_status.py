@@ -8,6 +8,7 @@ import msgspec
 from ... import rules
 from ...bcdb import Filter, Reader, stored_clock
 from ...rules.money._due import is_private
+from ...rules.reservation._suspensions import find_running_end, list_open_suspensions
 from ..derived._borrowers import is_borrower
 from ..derived._updates import needs_backfill
 from ..runtime._context import Context
@@ -172,7 +173,7 @@ class Statuses:
             workloads=workloads,
             sites=self._sites(case, statuses) if case.terms.sites else [],
             tasks=tasks,
-            ends=case.ends,
+            ends=find_running_end(case),
             grace=min(map(case.grace_of, case.running_farmers()), default=0),
             expired=case.has_expired,
             kept_until=rules.next_deadline(case) if case.terms.suspended else 0,
@@ -190,10 +191,26 @@ class Statuses:
             replaces=case.terms.replaces,
             replaced_by=successor_id,
             private=is_private(case),
+            suspensions=self._list_suspensions(case) if case.terms.suspensions else [],
         )
         if case.terms.backups or case.backup_options:
             return rules.with_fields(status, backup=self._build_backup(case))
         return status
+
+    def _list_suspensions(self, case: rules.Case) -> list[object]:
+        new = self._context.registry.get("tfgrid.workloads.status.suspension.1").type
+        lasting = list_open_suspensions(case)
+        return [
+            new(
+                farmer_tid=suspension.farmer,
+                reason=suspension.reason,
+                by_operator=suspension.by_operator,
+                since=suspension.since,
+                resumed=suspension.resumed,
+                kept_until=case.terms.kept[suspension.farmer] if suspension in lasting else 0,
+            )
+            for suspension in case.terms.suspensions
+        ]
 
     def _build_backup(self, case: rules.Case) -> object:
         backup = rules.build_backup_status(case, self._now)

@@ -11,7 +11,7 @@ from ...models.documents import Reservation
 from .._app import App
 from .._context import Context
 from .._events import Progress
-from .._guards import refuse_expired
+from .._guards import find_suspension, refuse_expired
 from .._planner import Consent, make_planner
 from .._plans import FurtherPlan, Plan, attach_steps
 from .._routes import require_route
@@ -133,7 +133,8 @@ class _Up:
         built = BuiltImages()
         if self.builds:
             base = context.read_base(reservation_id)
-            refuse_expired(base.reply)
+            if not find_suspension(base.reply):  # it can still get backups
+                refuse_expired(base.reply)
             built = self.builds.provide(context, self.draft, drafts.find_host(manager, base))
         change = self.draft.revise(
             context.customer,

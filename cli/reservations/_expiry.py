@@ -33,9 +33,23 @@ def say_end(session: Session, reply: ReservationWithStatus | None) -> None:
 
 
 def say_expired(session: Session, reply: ReservationWithStatus) -> None:
-    """Say how long an expired reservation keeps its data, and how to save it. Say nothing of any other."""
+    """Say how long an expired or suspended reservation keeps its data, and how to save it."""
     if reply.status.kept_until:
         session.note(f"It {apps.describe_expiry(reply)}.", Style.WARNING)
-    if reply.status.kept_until and not reply.status.replaced_by:
+    if apps.find_suspension(reply):
+        _say_how_to_leave(session, reply)
+    elif reply.status.kept_until and not reply.status.replaced_by:
         command = session.command_line(f"reservation extend {reply.reservation.id} --for 30d")
         session.note(f"To extend it: {command}", "")
+
+
+def _say_how_to_leave(session: Session, reply: ReservationWithStatus) -> None:
+    reservation = reply.reservation
+    if reply.status.replaced_by or not reply.status.expired or not reservation.data_reservation.containers:
+        return
+    steps = [f"move {reservation.id} --node NODE"]
+    if not reply.status.backup.workload_id:
+        steps.insert(0, "up --backup STORE")
+    session.note(f"To move it: {', and then '.join(map(session.command_line, steps))}", "")
+    export = session.command_line(f"workload export {reservation.id}/SERVICE FOLDER data.tar")
+    session.note(f"To copy a folder: {export}", "")

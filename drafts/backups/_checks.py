@@ -146,8 +146,9 @@ def describe_replaced(old: ReservationWithStatus) -> list[str]:
     status = old.status
     label = f"Reservation {old.reservation.id}"
     if status.expired:
+        verb = "is suspended" if any(suspension.kept_until for suspension in status.suspensions) else "has expired"
         return [
-            f"{label} has expired, and its data is deleted at {date(status.kept_until)}, also if the new one still "
+            f"{label} {verb}, and its data is deleted at {date(status.kept_until)}, also if the new one still "
             "waits for a payment then. Its snapshots stay, and restore --node can finish with the last one."
         ]
     deleted_at = status.ends + status.grace

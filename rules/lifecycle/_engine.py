@@ -21,7 +21,20 @@ from ._refusals import make_conflict
 from ._retrying import is_being_retried
 from ._revising import is_repeated_revision
 from ._states import TABLE, Row, next_deadline, record_result
+from ._suspending import is_repeated_decision
 from ._tasks import explain_invalid_state, waits_for
+
+_RECORDED = (
+    events.Answered,
+    events.Retried,
+    events.PaymentReturned,
+    events.NodeLost,
+    events.NodeFound,
+    events.NodePaused,
+    events.Suspended,
+    events.Resumed,
+)
+"""The events whose repetition `_is_recorded` recognises."""
 
 
 def open_case(
@@ -118,7 +131,7 @@ def _is_repeat(case: Case, event: events.Event) -> bool:
     """Return whether an event is a repetition, which changes nothing. Invalid reservations refuse them."""
     state = case.state
     match event:
-        case events.Answered() | events.Retried() | events.PaymentReturned() | events.NodeLost() | events.NodeFound():
+        case _ if isinstance(event, _RECORDED):
             return _is_recorded(case, event)
         case events.Proposed() | events.RevisionAnswered():
             return is_repeated_revision(case, event)
@@ -157,6 +170,8 @@ def _is_recorded(case: Case, event: events.Event) -> bool:
         case events.PaymentReturned(farmer):
             repaid = [repayment.tid for repayment in terms.repaid] + [tid for tid, _ in terms.returned]
             return farmer in repaid and not list_repayments(case, farmer, 0)
+        case events.Suspended() | events.Resumed() | events.NodePaused():
+            return is_repeated_decision(case, event)
         case events.NodeLost():
             return event.node_id in terms.lost
         case events.NodeFound():
@@ -216,6 +231,8 @@ def with_signature(case: Case, purpose: Purpose, tid: int, now: int, *, until: i
     signature = "?"  # a placeholder: `apply` verifies nothing
     if purpose is Purpose.customer and tid == case.reservation.customer_tid:
         return apply(case, events.CustomerSigned(signature), now).case
+    if purpose in (Purpose.suspend, Purpose.resume):
+        raise make_conflict(case, f"waits for no signature to {purpose} it")
     declines_growth = purpose is Purpose.decline and case.growth is not None
     if case.proposal and (purpose in _REVISION or declines_growth):
         answered = events.RevisionAnswered(purpose, Answer(tid, case.proposal.number, signature, now))

@@ -6,10 +6,11 @@ from typing import ClassVar
 import msgspec
 
 from ...models.documents import Result, Signature
+from ..hosting._offers import Availability
 from ..money._prices import Tariff
 from ..reservation._case import Proposal, is_deletion
 from ..reservation._enums import Purpose
-from ..reservation._terms import Acceptance, Answer
+from ..reservation._terms import Acceptance, Answer, Pause
 
 
 class Event(msgspec.Struct, frozen=True):
@@ -137,6 +138,33 @@ class NodeFound(Event, frozen=True):
 
     name = "node_found"
     node_id: str
+
+
+class NodePaused(Event, frozen=True):
+    """A farmer told the customers of a node why it is paused, or resumed it."""
+
+    name = "nodes_pause"
+    node_id: str
+    pause: Pause | None  # None if it was resumed
+
+
+class Suspended(Event, frozen=True):
+    """A farmer suspends her part, or the operator all parts."""
+
+    name = "sign_suspend"
+    tid: int  # 0 for the operator
+    number: int  # that the farmer has signed
+    reason: str
+    epoch: int  # Unix time by the clock; the time of deadlines can be behind it
+    offers: Mapping[str, Availability]  # by node id
+
+
+class Resumed(Event, frozen=True):
+    """A farmer resumes her part, or the operator all parts."""
+
+    name = "sign_resume"
+    tid: int  # 0 for the operator
+    number: int  # that the farmer has signed
 
 
 class OperatorDeleted(Event, frozen=True):

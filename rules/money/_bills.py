@@ -13,6 +13,7 @@ import msgspec
 from ..reservation._case import Case
 from ..reservation._enums import Purpose
 from ..reservation._quorum import quorum
+from ..reservation._suspensions import sum_added_time
 from ..reservation._terms import Answer, Growth, Price
 from ._due import price_extension
 from ._prices import has_price, split_price_by_node
@@ -100,6 +101,8 @@ def _iter_periods(case: Case) -> Iterator[Period]:
     for farmer in case.farmers:
         begins = (terms.priced or case.reservation.epoch) + terms.delay
         for number, until in enumerate(ends):
+            if terms.suspensions:
+                begins += sum_added_time(case, farmer, number)
             if number == 0:
                 confirmed = signed_at.get(farmer)
                 is_due = not case.is_over

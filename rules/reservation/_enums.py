@@ -52,6 +52,8 @@ class Purpose(StrEnum):
     decline = "decline"
     change = "change"
     change_paid = "change-paid"
+    suspend = "suspend"
+    resume = "resume"
 
 
 PURPOSE_OF = {f"sign_{purpose.name}": purpose for purpose in Purpose}

@@ -8,7 +8,9 @@ from ...models.documents import Data, SigningRequest
 from ._case import Case, find_growth
 from ._enums import Purpose
 from ._partial_ends import has_only_gateways_left, list_lapsed_gateways
+from ._suspensions import explain_barred_extension
 
+_SUSPENDING = (Purpose.suspend, Purpose.resume)
 _REQUESTS = {
     Purpose.provision: "signing_request_provision",
     Purpose.extend: "signing_request_provision",
@@ -46,7 +48,7 @@ class Quorum(msgspec.Struct, frozen=True):
 
 def signers_of(case: Case, purpose: Purpose) -> tuple[int, ...]:
     """Return the threebot ids of those who can sign for a purpose, each once."""
-    if purpose in (Purpose.farmer, Purpose.extend_paid, Purpose.change_paid, Purpose.decline):
+    if purpose in (Purpose.farmer, Purpose.extend_paid, Purpose.change_paid, Purpose.decline, *_SUSPENDING):
         return case.farmers
     if purpose is Purpose.change:
         return tuple(dict.fromkeys((*signers_of(case, Purpose.provision), *signers_of(case, Purpose.delete))))
@@ -80,6 +82,8 @@ def quorum(case: Case, purpose: Purpose) -> Quorum:
             return _count_growth_payments(case)
         case Purpose.decline:
             return Quorum(1, tuple([answer.tid for answer in case.terms.declined]), ())
+        case Purpose.suspend | Purpose.resume:
+            return Quorum(0, (), ())  # nothing ever waits for these
     return _count_signatures(case, purpose)
 
 
@@ -163,7 +167,7 @@ def _count_growth_payments(case: Case) -> Quorum:
 
 def can_extend(case: Case, farmer: int, until: int) -> bool:
     """Return whether an extension to ``until`` would make anything on a farmer's nodes run longer."""
-    if has_only_gateways_left(case):
+    if has_only_gateways_left(case) or explain_barred_extension(case, farmer, until):
         return False
     return case.end_of(farmer) < until and not case.nodes_of(farmer) <= case.lost_nodes()
 

@@ -108,6 +108,27 @@ class Growth(msgspec.Struct, frozen=True, array_like=True):
     since: int = 0  # when the revision took effect; 0 if it has not
 
 
+class Suspension(msgspec.Struct, frozen=True, array_like=True):
+    """A stop of the part at one farmer, which no extension undoes."""
+
+    farmer: int
+    since: int  # by the time of deadlines
+    reason: str
+    epoch: int = 0  # of its entry in the history; 0 if a node has retired
+    by_operator: bool = False
+    resumed: int = 0  # when it ended; until then, this and the following are 0
+    added: int = 0  # the seconds by which the end moved
+    next_extension: int = 0  # the first one that counts from the moved end
+    revision: int = 0  # the last one whose capacity was bought before the end moved
+
+
+class Pause(msgspec.Struct, frozen=True, array_like=True):
+    """What a farmer tells the customers of a node that she has paused."""
+
+    reason: str
+    retires: int = 0  # from when nothing runs on the node, in Unix time; 0 for never
+
+
 class Stamp(NamedTuple):
     """The revision that last changed a workload on a node."""
 
@@ -168,3 +189,13 @@ class Terms(msgspec.Struct, frozen=True, array_like=True):
     backups: BackupRecord | None = None  # None if it never had any
     grace_delays: Mapping[int, int] = {}  # the seconds by which outages have postponed a deletion, by farmer
     is_private: bool = False  # whether all its farms were private, and accepted its customer, at its registration
+    suspensions: tuple[Suspension, ...] = ()  # while one lasts, its farmer is in ``suspended`` and ``kept``, too
+    closed: tuple[str, ...] = ()  # the gateways that have to delete its networks during a suspension
+    pauses: Mapping[str, Pause] = {}  # by node
+
+    def find_suspension(self, farmer: int) -> Suspension | None:
+        """Return the suspension of a farmer's part that was not resumed, also if it has led to the deletion."""
+        for suspension in self.suspensions:
+            if suspension.farmer == farmer and not suspension.resumed:
+                return suspension
+        return None

@@ -10,6 +10,7 @@ from ..reservation._enums import NextAction, Purpose
 from ..reservation._partial_ends import has_ended_on, has_only_gateways_left, list_lapsed_gateways
 from ..reservation._quorum import quorum
 from ..reservation._relatives import Relatives
+from ..reservation._suspensions import list_open_suspensions
 from ._warnings import Wording
 
 _TOLERANCE = DAY  # a store is ordered just before its first app, so it ends just before it
@@ -60,6 +61,8 @@ def _warn_of_store(store: Case, app_end: int, wording: Wording, now: int) -> Ite
         yield f"{subject} cannot be reached, as its gateway has ended; extend the store, and pay for its gateway"
     elif has_ended_on(store, store.terms.sites[0].node_id):
         yield f"{subject} cannot be reached, as its gateway is lost; choose another one"
+    elif list_open_suspensions(store):
+        yield f"{subject} is suspended; choose another one"
     elif store.has_expired:
         yield f"{subject} has expired; extend it before {wording.time(next_deadline(store))}, or all backups are lost"
     elif ends_too_early(store.ends, app_end, now, is_private=store.terms.is_private):

@@ -15,6 +15,7 @@ from ...schema import NOT_SET, brief
 from ...words import moment
 from ..hosting._backup_checks import check_backups, check_other_nodes, check_recovery_support
 from ..hosting._grace import GRACE_FEATURE
+from ..hosting._leaving import only_switches_backups
 from ..hosting._networks import check_networks
 from ..hosting._offers import AVAILABLE, Availability, check_option_support
 from ..hosting._option_checks import check_options
@@ -117,13 +118,20 @@ def check_revision_nodes(case: Case, proposal: Proposal, known: KnownEntries) ->
         elif case.terms.grace and node_id in hosts and GRACE_FEATURE not in node.features:
             message = f"node {node_id!r} cannot suspend containers for a grace period; its farmer has to upgrade it"
             yield Problem(message, "data_reservation")
-        elif node_id in added:
+        elif node_id in added and not _is_leaving(case, proposal, node_id):
             reason = _explain_closed_node(node, is_sold=known.farmers.get(node_id) != case.owner_of(node_id))
             if reason:
                 yield Problem(f"node {node_id!r} gives no more capacity, as {reason}", "data_reservation")
     if added and known.hardware:
         on_growing_nodes = [ref for ref in known.needs.workloads if not added.keys().isdisjoint(ref.node_ids)]
         yield from _check_hardware(known, on_growing_nodes)
+
+
+def _is_leaving(case: Case, proposal: Proposal, node_id: str) -> bool:
+    """Return whether a revision only prepares the move of an app that is suspended, or whose node retires."""
+    pause = case.terms.pauses.get(node_id)
+    has_to_leave = case.terms.find_suspension(case.owner_of(node_id)) or (pause and pause.retires)
+    return bool(has_to_leave) and only_switches_backups(case, proposal)
 
 
 def _explain_closed_node(node: Availability, *, is_sold: bool) -> str:

@@ -256,7 +256,7 @@ FAULTS = {
         ),
         "an extension does not tell the node to resume": Fault(
             "rules/lifecycle/_expiring.py",
-            "_queue_containers(case.with_terms(suspended=others, grace_delays=delays), extended)",
+            "queue_containers(case.with_terms(suspended=others, grace_delays=delays), extended)",
             "Step(case.with_terms(suspended=others, grace_delays=delays))",
             A_YEAR,
             "is paid for, and stays stopped",

@@ -159,8 +159,9 @@ def _purpose(page: PageRequest, case: Case) -> Purpose:
     word = page.request.query_params.get("purpose") or next((purpose for _, purpose in wanted), "")
     if not word:  # a stale reminder; do not offer the deletion instead
         raise Redirect(f"/reservations/{case.reservation.id}")
-    if word not in list(Purpose):
-        raise InputError(f"must be one of {', '.join(Purpose)}", path="purpose")
+    purposes = [*QUESTIONS, *REVISING]
+    if word not in purposes:
+        raise InputError(f"must be one of {', '.join(purposes)}", path="purpose")
     return Purpose(word)
 
 

@@ -28,6 +28,9 @@ _DID = {
     "sign_extend_paid": "confirmed the payment of the extension",
     "workload_retry": "retried a failed part",
     "payment_returned": "has a payment back",
+    "sign_resume": "resumed it",
+    "nodes_pause": "paused or resumed one of its nodes",
+    "node_retired": "passed: its node has retired, so it is suspended",
     "nodes_remove": "marked a node as lost",
     "workloads_list": "came back after it was marked as lost",
     "clock_confirm": "confirmed the clock after an outage, so its data is kept longer",
@@ -150,6 +153,9 @@ def _describe(case: Case, entry: HistoryEntry, number: int, result: Result | Non
         return "asked for another end", False, ""
     if entry.call == "sign_decline":
         return _declined(case, entry), True, ""
+    if entry.call == "sign_suspend":
+        reasons = [suspension.reason for suspension in case.terms.suspensions if suspension.epoch == entry.epoch]
+        return ": ".join(["suspended it", *reasons[-1:]]), True, ""
     if text := _without_payment(case, entry) or _DID.get(entry.call):
         return text, False, ""
     if entry.call in _SIGNED:
@@ -158,7 +164,14 @@ def _describe(case: Case, entry: HistoryEntry, number: int, result: Result | Non
             return "deleted it", False, ""
         return f"{what}, {number} of {max(quorum(case, purpose).needed, number)}", False, ""
     if entry.call == "deadline":
+        if any(map(case.terms.find_suspension, case.terms.stopped)):
+            return "passed, and what was suspended or had expired is deleted", False, ""
         return _PASSED[entry.to_state], False, ""
+    return _describe_report(case, entry, result)
+
+
+def _describe_report(case: Case, entry: HistoryEntry, result: Result | None) -> tuple[str, bool, str]:
+    """Return the same for the report of a node."""
     if entry.call == "workload_deleted" or entry.from_state == "delete":
         return "removed a part", False, "deleted"
     if result is None:
@@ -199,7 +212,7 @@ def _workload(case: Case, result: Result) -> str:
 
 
 def _who(page: PageRequest, call: str, who: str) -> str:
-    if call in ("deadline", HOLD_RELEASED, SUSPENDED):
+    if call in ("deadline", "node_retired", HOLD_RELEASED, SUSPENDED):
         return "A deadline"
     if call in (_REPORT, "workload_deleted", "workloads_list", ASSUMED):
         return f"node {page.node(who)}"

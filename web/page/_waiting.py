@@ -6,6 +6,7 @@ from typing import NamedTuple
 from ... import rules
 from ...models.replies import AttentionActor
 from ...rules import PURPOSE_OF, SIGNING, Case, Payment, PaymentState, Purpose, WorkloadKind
+from ...rules.reservation._suspensions import is_wholly_suspended, list_expired_farmers
 from ...words import as_sentence, span
 from ._labels import line_of, part_label, present
 from ._menu import FARMERS_TASKS
@@ -173,7 +174,10 @@ def _end(page: PageRequest, case: Case) -> Task:
     head = f"{line_of(case)} ends in {page.left(rules.next_stop(case))}"
     data = present(case).reservation.data_reservation
     then = f"Then {describe_grace(case)}." if data.volumes or data.zdbs else "Then it stops."
-    if case.terms.suspended:
+    if is_wholly_suspended(case):
+        head = f"{line_of(case)} is suspended"
+        then = f"Its data is erased in {page.left(rules.next_deadline(case))}."
+    elif list_expired_farmers(case):
         head = f"{line_of(case)} has expired" if case.has_expired else f"A part of {line_of(case)} has expired"
         then = f"Its data is erased in {page.left(rules.next_deadline(case))}."
     if can_extend(case):

@@ -45,6 +45,7 @@ UNTIL = "Stop in this state, or when everything is running; can be repeated. By 
 LATER = "The new end, as 2027-03-01 (UTC). A co-signer or farmer signs only if the request has this end."
 _REASONS = {
     "hold_released": "unpaid, it holds no capacity, names or ports any more",
+    "node_retired": "it is suspended, and keeps its data for seven days",
     "suspended": "it has expired, and keeps its data for its grace period",
 }
 

@@ -50,6 +50,8 @@ ARGUMENTS = {
     "reservation rollback": [f"{{id}} {SIGN}", f"{{id}} --to 1 {SIGN}"],
     "reservation extend": ["{id} --for 30d"],
     "reservation decline": ["{id} --reason full"],
+    "reservation suspend": ["{id} --reason spam"],
+    "reservation resume": ["{id}"],
     "reservation returned": ["{id} --from farmer"],
     "reservation delete": ["{id} --yes"],
     "workload list": [""],

@@ -6,8 +6,9 @@ import hiredis
 import httpx
 import pytest
 from support.grants import signed_grant
-from support.money import receipt, set_prices
+from support.money import disks, receipt, set_prices
 from support.revisions import offer_change
+from support.suspensions import sign_suspension
 from support.world import GUEST, OPERATOR, STRANGER, World, key_of
 
 from workloadmanager.actors import Caller, Role
@@ -41,6 +42,10 @@ sign_delete                     yes yes yes yes yes yes yes yes
 sign_extend                     yes yes yes yes yes yes yes yes
 sign_extend_paid                yes yes yes yes yes yes yes yes
 sign_decline                    yes yes yes yes yes yes yes yes
+sign_suspend                    yes yes yes yes yes yes yes yes
+sign_resume                     yes yes yes yes yes yes yes yes
+reservation_suspend             yes -   -   -   -   -   -   -
+reservation_resume              yes -   -   -   -   -   -   -
 reservation_keys                yes yes yes -   yes -   -   -
 reservation_change              yes yes yes yes yes yes yes yes
 reservation_revisions           yes yes yes -   yes yes -   -
@@ -269,6 +274,18 @@ def to_decline(world):
     return {"reservation_id": one.id, "tid": world.frank.tid, "signature": signature}
 
 
+def to_suspend(world):
+    """A running disk that its farmer stops."""
+    return sign_suspension(world, world.bring("deploy", disks(world, {world.north: 1})), "suspend")
+
+
+def to_resume(world):
+    """A disk that its farmer has stopped."""
+    one = world.bring("deploy", disks(world, {world.north: 1}))
+    world.call("sign_suspend", **sign_suspension(world, one, "suspend"))
+    return sign_suspension(world, one, "resume")
+
+
 def to_return(world):
     """A payment for an order that was deleted before."""
     one = world.register()
@@ -345,6 +362,10 @@ ABOUT_RUNNING = {
     "sign_extend": lambda world: to_extend(world, "extend", world.alice),
     "sign_extend_paid": lambda world: to_extend(world, "extend-paid", world.frank),
     "sign_decline": to_decline,
+    "sign_suspend": to_suspend,
+    "sign_resume": to_resume,
+    "reservation_suspend": lambda world: {"reservation_id": to_suspend(world)["reservation_id"], "reason": "spam"},
+    "reservation_resume": lambda world: {"reservation_id": to_resume(world)["reservation_id"]},
     "reservation_change": to_change,
     "sign_change": lambda world: to_change(world, world.bob),
     "sign_change_paid": lambda world: to_change(world, world.bob, world.carol, world.frank),

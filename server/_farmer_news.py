@@ -1,0 +1,58 @@
+"""The notifications about what a farmer has decided: suspensions, and paused nodes."""
+
+from ..actors import Context
+from ..rules import Case, NextAction, is_free
+from ..rules.reservation._suspensions import find_retirement, is_wholly_suspended, list_open_suspensions
+from ..words import date
+from ._delivery import News
+from ._messages import Part, add_export
+from ._news import PAUSED, STOPPED
+
+
+def farmer_part(context: Context, case: Case, news: News) -> Part | None:
+    """Return the text of one of `FARMER_NEWS`; None if it is no longer true."""
+    if case.state > NextAction.deploy:
+        return None
+    if news.kind == STOPPED:
+        return _describe_suspension(context, case)
+    if news.kind == PAUSED:
+        return _describe_pauses(case)
+    if is_wholly_suspended(case):
+        return None
+    return _make_part(case, "It was resumed", [f"Its end is {date(case.ends)}."], [], waits=False)
+
+
+def _describe_suspension(context: Context, case: Case) -> Part | None:
+    suspensions = list_open_suspensions(case)
+    if not suspensions:
+        return None
+    latest = suspensions[-1]
+    who = "The operator" if latest.by_operator else "The farmer"
+    facts = [f"Unless it is resumed, what is suspended is deleted at {date(case.terms.kept[latest.farmer])}."]
+    if not is_free(case, latest.farmer):
+        facts.append(f"You then get back what you have paid for the time from {date(latest.since)}.")
+    details = [f"Reason: {latest.reason}"]
+    if not is_wholly_suspended(case):
+        return _make_part(case, f"{who} has suspended a part of it", facts, details, waits=True)
+    facts.append("Until then you can read its logs, turn backups on, and move it.")
+    part = _make_part(case, f"{who} has suspended it", facts, details, waits=True)
+    return add_export(context, part, case)
+
+
+def _describe_pauses(case: Case) -> Part:
+    pauses = case.terms.pauses.values()
+    if not pauses:
+        return _make_part(case, "Its node is no longer paused", [], [], waits=False)
+    details = [f"The farmer's reason: {pause.reason}" for pause in pauses]
+    times = [pause.retires for pause in pauses if pause.retires]
+    if not times:
+        return _make_part(case, "Its node is paused", ["It runs on, but cannot grow there."], details, waits=False)
+    facts = ["Move it before then."]
+    if any(find_retirement(case, farmer) and not is_free(case, farmer) for farmer in case.farmers):
+        facts.append("Once you delete it there, you get back the price of the time that is left.")
+    return _make_part(case, f"Its node retires at {date(min(times))}", facts, details, waits=True)
+
+
+def _make_part(case: Case, headline: str, facts: list[str], details: list[str], *, waits: bool) -> Part:
+    number = case.reservation.id
+    return Part(f"Order {number}: {headline}", facts, f"/reservations/{number}", details, waits)
