@@ -58,6 +58,8 @@ from .local._stored_logins import normalize_registry as normalize_registry
 from .local._stored_logins import stored_login as stored_login
 from .operations._ordering import review_draft as review_draft
 from .operations._ordering import warn_of_offline_nodes as warn_of_offline_nodes
+from .operations._renewing import check_renewal as check_renewal
+from .operations._renewing import read_last_end as read_last_end
 
 __all__ = [
     "App",

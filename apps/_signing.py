@@ -48,6 +48,16 @@ def sign_reservation(
     return manager.sign_decline(reservation_id=reservation.id, signature=signature, reason=reason, tid=tid)
 
 
+def sign_renewals(manager: Manager, reservation_id: int, tid: int, key: signing.Key, *, until: int) -> SigningProgress:
+    """Sign that a reservation is renewed ``until`` a time, or with 0 that it is not, and send the signature."""
+    app = manager.reservation_get(reservation_id=reservation_id, status=True)
+    number = 1 + max([consent.number for consent in app.status.renewal.consents if consent.tid == tid], default=0)
+    signature = signing.sign(
+        key, "renew", json=app.reservation.json, reservation_id=reservation_id, tid=tid, number=number, until=until
+    )
+    return manager.sign_renew(reservation_id=reservation_id, number=number, until=until, tid=tid, signature=signature)
+
+
 def sign_revision(
     manager: Manager,
     reservation_id: int,

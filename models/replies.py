@@ -27,6 +27,8 @@ SCHEMAS = {
     "StatusBackup": "tfgrid.workloads.status.backup.1",
     "StatusRepository": "tfgrid.workloads.status.repository.1",
     "StatusSnapshot": "tfgrid.workloads.status.snapshot.1",
+    "StatusRenewal": "tfgrid.workloads.status.renewal.1",
+    "StatusConsent": "tfgrid.workloads.status.consent.1",
     "StatusTask": "tfgrid.workloads.status.task.1",
     "StatusPrice": "tfgrid.workloads.status.price.1",
     "StatusPayment": "tfgrid.workloads.status.payment.1",

@@ -107,6 +107,7 @@ class Status(Protocol):
     replaced_by: int
     private: bool
     suspensions: list[StatusSuspension]
+    renewal: StatusRenewal
 
 class StatusWorkload(Protocol):
     workload_id: str
@@ -159,6 +160,20 @@ class StatusSnapshot(Protocol):
     size: float
     pause: float
     stopped: bool
+
+class StatusRenewal(Protocol):
+    period: int
+    until: int
+    next: int
+    waits: bool
+    obstacle: str
+    missing: list[int]
+    consents: list[StatusConsent]
+
+class StatusConsent(Protocol):
+    tid: int
+    number: int
+    until: int
 
 class StatusTask(Protocol):
     who: str

@@ -31,6 +31,7 @@ from ..rules import (
     site_statuses,
     statuses_of,
 )
+from ..rules.lifecycle._renewing import explain_obstacle, get_renewal, is_renewal_awaited
 from ..rules.money._due import is_private
 from ..rules.reservation._runs import read_runs
 from ..rules.reservation._suspensions import is_wholly_suspended, list_expired_farmers
@@ -78,7 +79,7 @@ def task_part(context: Context, case: Case, task: Task) -> Part | None:
     purpose = PURPOSE_OF.get(task.does)
     tid = int(task.who)
     label = (FREE_TASK_LABELS if task.is_free else TASK_LABELS)[task.does][1]
-    facts = [f"Deadline: {date(task.until)}"] if task.until else []
+    facts = _list_task_facts(case, task)
     details = list[str]()
     if task.does == "free_space":
         details += [
@@ -104,6 +105,13 @@ def task_part(context: Context, case: Case, task: Task) -> Part | None:
     if task.does != "end":
         return part
     return None if is_wholly_suspended(case) else add_export(context, part, case)
+
+
+def _list_task_facts(case: Case, task: Task) -> list[str]:
+    facts = [f"Deadline: {date(task.until)}"] if task.until else []
+    if task.does in ("pay", "sign_extend", "sign_extend_paid") and is_renewal_awaited(case):
+        facts.append("This is a renewal, which the server has requested for the customer.")
+    return facts
 
 
 def _failure_part(case: Case) -> Part | None:
@@ -168,6 +176,17 @@ def suspension_part(context: Context, case: Case) -> Part | None:
     what = "It has expired, and is stopped" if case.has_expired else "A part of it has expired"
     part = Part(f"Order {number}: {what}", facts, f"/reservations/{number}")
     return add_export(context, part, case)
+
+
+def refusal_part(context: Context, case: Case) -> Part | None:
+    """Return that a renewal was refused, and why; None if it has worked since, or the app was replaced."""
+    obstacle = explain_obstacle(case, context.name_of)
+    if not obstacle or read_successor_id(context, case):
+        return None
+    number = case.reservation.id
+    facts = [f"It runs until {date(case.ends)}. The renewal is tried again every hour."]
+    details = [f"Reason: {brief(obstacle, 1000)}"]
+    return Part(f"Order {number}: It could not be renewed", facts, f"/reservations/{number}", details)
 
 
 def _plan(case: Case, proposal: Proposal) -> Iterator[str]:
@@ -249,7 +268,8 @@ def news_part(context: Context, case: Case, news: News) -> Part:
         facts.append(f"It runs until {date(case.ends)}.")
     details = list[str]()
     if news.kind in (DECLINED, NOT_EXTENDED):
-        reasons = [each.reason for each in case.terms.declined if str(each.tid) == news.who]
+        declines = [*[answer for answer, _ in get_renewal(case).declines.values()], *case.terms.declined]
+        reasons = [each.reason for each in declines if str(each.tid) == news.who]
         details += [f"The farmer's reason: {brief(reason)}" for reason in reasons[-1:] if reason]
     if news.kind == RUNS:
         served = (each for each in site_statuses(case, statuses_of(case), {}) if each.status == "ok")

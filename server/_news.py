@@ -20,6 +20,7 @@ LOST = "lost"
 DECLINED = "declined"
 EXPIRED = "expired"
 NOT_EXTENDED = "not_extended"
+NOT_RENEWED = "renewal_refused"
 CHANGED = "changed"
 NOT_CHANGED = "not_changed"
 ON_CREDIT = "on_credit"
@@ -36,6 +37,7 @@ CATEGORIES = {
     EXPIRED: {"fails"},
     SUSPENDED: {"fails", "ends"},
     NOT_EXTENDED: {"fails"},
+    NOT_RENEWED: {"fails", "ends"},
     CHANGED: {"waits"},
     NOT_CHANGED: {"fails"},
     ON_CREDIT: {"waits"},
@@ -47,6 +49,7 @@ CATEGORIES = {
 ENDED_BY_OTHERS = (DELETED, LOST, DECLINED)
 
 _KIND_OF_CALL = {
+    "renewal_refused": NOT_RENEWED,
     "nodes_remove": LOST,
     "nodes_pause": PAUSED,
     "node_retired": STOPPED,

@@ -52,11 +52,12 @@ from ._messages import (
     message_of,
     news_part,
     node_part,
+    refusal_part,
     revision_part,
     suspension_part,
     task_part,
 )
-from ._news import ENDED_BY_OTHERS, FARMER_NEWS, REVISION_NEWS, RUNS, collect_news
+from ._news import ENDED_BY_OTHERS, FARMER_NEWS, NOT_RENEWED, REVISION_NEWS, RUNS, collect_news
 from ._options import Http
 
 logger = logging.getLogger(__name__)
@@ -258,7 +259,7 @@ class Notifier(pykka.ThreadingActor):
         rendered = {each: self._render(each) for each in delivery.news}
         stale = [each for each, part in rendered.items() if part is None]
         # These news include the refund, so its task needs no message of its own.
-        ended = [each for each in delivery.news if each.kind not in (RUNS, *REVISION_NEWS, *INCIDENT_NEWS)]
+        ended = [each for each in delivery.news if each.kind not in (RUNS, NOT_RENEWED, *REVISION_NEWS, *INCIDENT_NEWS)]
         known |= current.keys() & {(each.reservation_id, "payment_returned") for each in ended}
         known |= {topic for topic, part in current.items() if part is None}
         items: list[tuple[Topic | News, Part]] = [(each, part) for each, part in rendered.items() if part]
@@ -298,6 +299,8 @@ class Notifier(pykka.ThreadingActor):
             return incident_part(case, news, self._context.clock())
         if news.kind in FARMER_NEWS:
             return farmer_part(self._context, case, news)
+        if news.kind == NOT_RENEWED:
+            return refusal_part(self._context, case)
         if news.kind == SUSPENDED:
             return suspension_part(self._context, case)
         return (revision_part if news.kind in REVISION_NEWS else news_part)(self._context, case, news)

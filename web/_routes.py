@@ -30,6 +30,7 @@ from ..words import date, span
 from .app._actions import delete_page, retry_page, returned_page
 from .app._list import apps_page
 from .app._page import app_page
+from .app._renew import renew_page
 from .app._sign import extend_page, remind_page, sign_page
 from .app._suspend import resume_page, suspend_page
 from .backups._page import backups_page
@@ -100,6 +101,7 @@ def dashboard_routes(site: Site) -> list[BaseRoute]:
         pages.route("/reservations/{id}", "app", app_page),
         pages.route("/reservations/{id}/sign", "sign", sign_page),
         pages.route("/reservations/{id}/extend", "extend", extend_page),
+        pages.route("/reservations/{id}/renew", "renew", renew_page),
         pages.route("/reservations/{id}/change", "change", change_page, post=True),
         pages.route("/reservations/{id}/compose", "change_compose", compose_page, post=True),
         pages.route("/reservations/{id}/services", "change_review", services_page, post=True),

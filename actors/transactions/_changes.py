@@ -16,9 +16,10 @@ import msgspec
 
 from ... import rules
 from ...bcdb import Expected, Reader, Record, SignatureUse, Transaction, read_unconfirmed_id
-from ...errors import Conflict, InputError, Internal, NotFound
+from ...errors import Conflict, InputError, Internal, NotFound, PermissionDenied
 from ...rules import Case, DeadlinePassed, Event, Gwid, KnownEntries, Purpose, Step
 from ...rules.lifecycle._crashing import is_repeated_run
+from ...rules.lifecycle._renewing import compute_renewal_time, get_renewal, make_renewal, note_refusal
 from ...rules.money._draws import BalanceKey
 from ..balances._book import book_draws
 from ..claims._acceptances import find_acceptance, find_waiting_ids, rules_for
@@ -29,6 +30,7 @@ from ..claims._names import update_names
 from ..derived._updates import end_backfill, update_derived
 from ..runtime._call import CallActor
 from ..runtime._context import Context, no_hook
+from ..runtime._successors import find_successor_id
 from ..runtime._tasks import REFUNDS
 from ._revisions import note_outcomes
 
@@ -174,6 +176,8 @@ def current_case(context: Context, transaction: Transaction, record: Record, now
     case = context.documents.case(record)
     if not 0 < record.deadline <= now:
         return case
+    if 0 < compute_renewal_time(case) <= now:
+        case = _renew(context, transaction, case, now)
     if record.id <= read_unconfirmed_id(transaction):
         postponed = rules.postpone_due_deletions(case, now)
         cause = Cause(POSTPONED, "", context.clock())
@@ -187,6 +191,30 @@ def current_case(context: Context, transaction: Transaction, record: Record, now
     elif set(step.case.terms.suspended) - set(case.terms.suspended):
         call = SUSPENDED
     return write_step(context, transaction, step, Cause(call, "", context.clock()), before=case)
+
+
+def _renew(context: Context, transaction: Transaction, case: Case, now: int) -> Case:
+    """Request the renewal that is due, and apply the farmers' rules. After an outage, it still precedes the expiry."""
+    event = make_renewal(case, now, context.clock())
+    in_time = min(now, rules.next_stop(case) - 1)
+    cause = Cause(event.name, "", context.clock(), in_time)
+    if successor_id := find_successor_id(context.documents, transaction, case):
+        return _refuse_renewal(context, transaction, case, f"reservation {successor_id} has replaced it", now)
+    try:
+        step = rules.apply(case, event, in_time, context.settings)
+        claim(context, transaction, event, case, step.case, in_time)
+    except (Conflict, InputError, PermissionDenied) as error:
+        return _refuse_renewal(context, transaction, case, error.message, now)
+    return accept_stored(context, transaction, write_step(context, transaction, step, cause, before=case), cause)
+
+
+def _refuse_renewal(context: Context, transaction: Transaction, case: Case, reason: str, now: int) -> Case:
+    """Store why a renewal is not possible. Only the first refusal in a row enters the history, and is notified."""
+    refused = note_refusal(case, reason, now)
+    if get_renewal(case).refusal:
+        transaction.replace(context.documents.record(refused))
+        return refused
+    return write_step(context, transaction, Step(refused), Cause("renewal_refused", "", context.clock()), before=case)
 
 
 def use_signature(

@@ -13,6 +13,7 @@ from .._plans import Plan, attach_steps
 from .._signing import sign_reservation
 from ..local._sources import make_sources, read_backup_choice
 from ._ordering import Placement, admit, make_order_plan, review_backups
+from ._renewing import get_agreed_end
 
 
 @dataclass(frozen=True)
@@ -55,6 +56,8 @@ class CopyOrder:
         order = self._draft(context, home, backups)
         plan = make_order_plan(context, self.name, order)
         plan.warnings += [*review_backups(context.manager, order), *self.warnings]
+        if self.replaced:
+            plan.renews_until = get_agreed_end(context, self.replaced)
         if self.replaced and is_live(self.replaced):
             plan.replaced = self.replaced
             plan.warnings += drafts.describe_replaced(self.replaced)

@@ -215,7 +215,7 @@ def _replaces_unanswered(reply: ReservationWithHistoryAndStatus, number: int, si
     closing = {"sign_decline"} if reply.status.payments else {"sign_decline", "sign_extend_paid"}
     agreeing = None if farmer else ("sign_extend", str(signer))
     for entry in reply.history:
-        if (entry.call, entry.who) == ("sign_extend", customer):
+        if (entry.call, entry.who) == ("sign_extend", customer) or entry.call == "renewal":
             latest += 1
         elif (entry.call, entry.who) == agreeing or (entry.call in closing and str(farmer) in ("0", entry.who)):
             answered.add(latest)

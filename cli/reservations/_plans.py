@@ -11,7 +11,7 @@ from .._lazy import apps
 from .._session import Session
 from .._text import Style, paint, time_text
 from ._containers import current_text
-from ._expiry import say_grace
+from ._expiry import say_consent, say_grace
 from ._money import after_deletion, cost_of, is_free, list_shown_payments, payments_in, say_costs
 from ._preview import workload_lines
 from ._revision_signing import say_plan
@@ -50,6 +50,9 @@ class PlanPrinter:
             case _:
                 self._session.note(f"{plan.summary}.", "")
                 self.warn(plan.warnings)
+        if plan.renews_until:
+            self.document["renews_until"] = plan.renews_until
+            say_consent(self._session, plan.renews_until)
 
     def warn(self, warnings: Iterable[str]) -> None:
         """Print the warnings that are new."""

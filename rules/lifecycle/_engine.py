@@ -18,6 +18,7 @@ from ..reservation._settings import Settings
 from ..reservation._terms import Answer, Terms
 from . import _events as events
 from ._refusals import make_conflict
+from ._renewing import get_renewal, is_repeated_answer
 from ._retrying import is_being_retried
 from ._revising import is_repeated_revision
 from ._states import TABLE, Row, next_deadline, record_result
@@ -162,7 +163,9 @@ def _is_recorded(case: Case, event: events.Event) -> bool:
             if not terms.requests or answer.number != len(terms.requests) or event.until != terms.requests[-1].until:
                 return False
             return answer.tid == case.reservation.customer_tid or answer.tid in quorum(case, Purpose.extend).signed
-        case events.Answered(purpose, answer):
+        case events.Answered() if is_repeated_answer(case, event):
+            return True
+        case events.Answered(Purpose.extend_paid | Purpose.decline as purpose, answer):
             answers = terms.paid if purpose is Purpose.extend_paid else terms.declined
             return any(earlier.tid == answer.tid and earlier.number == answer.number for earlier in answers)
         case events.Retried():
@@ -245,6 +248,9 @@ def with_signature(case: Case, purpose: Purpose, tid: int, now: int, *, until: i
         if until == requested_end:
             return case
         number += 1
+    elif purpose is Purpose.renew:
+        earlier = get_renewal(case).consents.get(tid)
+        number = earlier.number + 1 if earlier else 1
     elif purpose is Purpose.customer or (purpose in _EXTENSION and not requests):
         raise PermissionDenied(f"threebot {tid} cannot sign this for reservation {case.reservation.id}", path="as")
     answer = Answer(tid, number, signature, now)

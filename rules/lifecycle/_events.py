@@ -70,7 +70,7 @@ class DeleteSigned(Signed, frozen=True):
 class Answered(Event, frozen=True):
     """A user requested, approved, confirmed or declined an extension. Number 0 declines the reservation itself."""
 
-    purpose: Purpose  # ``extend``, ``extend-paid`` or ``decline``
+    purpose: Purpose  # ``extend``, ``extend-paid`` or ``decline``; ``renew`` for a standing signature
     answer: Answer
     until: int = 0  # the requested end, in Unix time
 
@@ -78,6 +78,12 @@ class Answered(Event, frozen=True):
     def name(self) -> str:  # type: ignore[override]
         """The call that takes this signature."""
         return f"sign_{self.purpose.name}"
+
+
+class RenewalRequested(Answered, frozen=True):
+    """The server requests an extension, with the customer's standing signature."""
+
+    name = "renewal"
 
 
 class Proposed(Event, frozen=True):

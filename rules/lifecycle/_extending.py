@@ -141,6 +141,8 @@ def record_request(case: Case, event: events.Answered, _now: int) -> Step:
     lost = tuple(sorted(case.lost_nodes()))
     request = Request(event.until, answer.signature, answer.epoch, lost, compute_current_shares(case))
     after = case.with_terms(requests=(*case.terms.requests, request), agreed=(), declined=())
+    if case.terms.renewal:
+        after = after.with_terms(renewal=with_fields(case.terms.renewal, deferred=0, refusal=""))
     if case.proposal and is_payment_awaited(after) and is_larger(case, case.proposal):
         return Step(with_fields(after, proposal=None))
     return Step(after)

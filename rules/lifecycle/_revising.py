@@ -20,13 +20,14 @@ from ..reservation._terms import Changes, Growth, Stamp
 from . import _events as events
 from ._extending import is_payment_awaited
 from ._refusals import check_signer, make_conflict, refuse_suspended
+from ._renewing import defer_renewal
 
 _MAX_UNPAID = 16  # growths that never took effect are kept, in case their payment arrives late
 
 # Conditions
 
 
-def is_next_revision(case: Case, event: events.Proposed, _now: int) -> bool:
+def is_next_revision(case: Case, event: events.Proposed, now: int) -> bool:
     """The customer signs the successor of the current revision; it cannot grow while an extension waits."""
     changes = get_changes(case)
     proposal = event.proposal
@@ -37,7 +38,8 @@ def is_next_revision(case: Case, event: events.Proposed, _now: int) -> bool:
             f"the text of revision {changes.current} as its base"
         )
         raise Conflict(message, path="json.revision", next_step=f"reservation history {number}")
-    if is_payment_awaited(case) and is_larger(case, proposal) and not is_wholly_suspended(case):
+    is_extending = is_payment_awaited(defer_renewal(case, proposal, now))
+    if is_extending and is_larger(case, proposal) and not is_wholly_suspended(case):
         raise make_conflict(
             case, "cannot grow while its extension waits for payment; pay that, or withdraw the request"
         )
@@ -134,7 +136,8 @@ def _check_waiting(case: Case, event: events.RevisionAnswered) -> None:
 
 
 def record_proposal(case: Case, event: events.Proposed, now: int) -> Step:
-    """Record the revision; it replaces a waiting one and its signatures."""
+    """Record the revision; it replaces a waiting one and its signatures, and if it grows, defers an unpaid renewal."""
+    case = defer_renewal(case, event.proposal, now)
     changes = get_changes(case)
     proposal = event.proposal
     growth = price_growth(case, proposal, event.tariffs, event.free_nodes, now)

@@ -23,6 +23,7 @@ from . import _events as events
 from . import _expiring as expiry
 from . import _extending as extend
 from . import _paying as money
+from . import _renewing as renew
 from . import _retrying as retry
 from . import _revising as change
 from . import _suspending as suspend
@@ -250,7 +251,10 @@ _LINES: tuple[tuple[tuple[NextAction | None, ...], str, Condition, NextAction | 
     ((deploy,),        "sign_extend",         extend.is_requested,       SAME,    extend.record_request),
     ((deploy,),        "sign_extend",         extend.is_approved,        SAME,    extend.count_approval),
     ((deploy,),        "sign_extend_paid",    extend.is_paid,            SAME,    extend.move_end),
+    ((*EARLY, deploy), "sign_renew",          renew.is_consent,          SAME,    renew.record_consent),
+    ((deploy,),        "renewal",             extend.is_requested,       SAME,    renew.record_renewal),
     ((deploy,),        "sign_decline",        change.is_declined,        SAME,    change.drop_proposal),
+    ((deploy,),        "sign_decline",        renew.is_declined,         SAME,    renew.record_decline),
     ((deploy,),        "sign_decline",        extend.is_declined,        SAME,    money.record_decline),
     ((deploy,),        "reservation_change",  change.is_next_revision,   SAME,    change.record_proposal),
     ((deploy,),        "sign_change",         change.is_approved,        SAME,    change.count_approval),
@@ -347,9 +351,11 @@ def next_stop(case: Case) -> int:
 
 
 def next_due(case: Case) -> int:
-    """Return the `next_stop` of a reservation, or the end of its unpaid hold if that comes first."""
+    """Return the `next_stop` of a reservation, or its renewal or the end of its unpaid hold if that comes first."""
     deadline = next_stop(case)
     holds_until = case.terms.holds_until
     if holds_until and case.state in EARLY and case.holds:
         return min(deadline, holds_until)
+    if renewal_time := renew.compute_renewal_time(case):
+        return min(deadline, renewal_time)
     return deadline

@@ -14,6 +14,7 @@ from ..reservation._quorum import quorum
 from ..reservation._reports import full_volumes, reverted
 from ..reservation._suspensions import is_wholly_suspended, list_expired_farmers
 from ._backing_up import compute_overdue_time, describe_long_pause
+from ._renewing import is_renewal_planned
 from ._states import next_deadline, next_stop
 
 SIGNING = {NextAction.create: Purpose.customer, NextAction.sign: Purpose.provision, NextAction.pay: Purpose.farmer}
@@ -95,6 +96,8 @@ def _list_end_tasks(case: Case, now: int) -> list[Task]:
     customer_tid = case.reservation.customer_tid
     if list_expired_farmers(case) or is_wholly_suspended(case):
         return [Task(str(customer_tid), "end", until=next_deadline(case), urgent_from=0)]
+    if is_renewal_planned(case):
+        return []
     end = case.ends if case.terms.suspended else next_stop(case)  # no extension helps a suspended part
     ending = ends_soon(customer_tid, case.reservation.epoch, end)
     return [ending] if ending.begins <= now else []

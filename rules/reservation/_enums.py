@@ -54,6 +54,7 @@ class Purpose(StrEnum):
     change_paid = "change-paid"
     suspend = "suspend"
     resume = "resume"
+    renew = "renew"
 
 
 PURPOSE_OF = {f"sign_{purpose.name}": purpose for purpose in Purpose}

@@ -153,6 +153,26 @@ class Changes(msgspec.Struct, frozen=True, array_like=True):
     signers: tuple[int, ...] = ()  # who signed the current one, without farmers
 
 
+class Consent(msgspec.Struct, frozen=True, array_like=True):
+    """A standing signature for renewals."""
+
+    number: int  # it rises with each signature of its signer
+    until: int  # the latest end that she agrees to; 0 if she has withdrawn
+    signature: str
+
+
+class Renewal(msgspec.Struct, frozen=True, array_like=True):
+    """Who has agreed to renewals, and what became of the latest one."""
+
+    consents: Mapping[int, Consent] = {}  # by signer
+    declines: Mapping[int, tuple[Answer, int]] = {}  # by farmer, each with her end at that time
+    request: int = 0  # the number of the latest request that was a renewal
+    renewed_end: int = 0  # the end that it was to move; no end is renewed twice
+    deferred: int = 0  # the end that it asked for, if a growth has withdrawn it
+    refusal: str = ""  # why the latest attempt was refused
+    not_before: int = 0  # the earliest time of the next attempt
+
+
 class Terms(msgspec.Struct, frozen=True, array_like=True):
     """What changed about a reservation after its registration. It is empty for most."""
 
@@ -192,6 +212,7 @@ class Terms(msgspec.Struct, frozen=True, array_like=True):
     suspensions: tuple[Suspension, ...] = ()  # while one lasts, its farmer is in ``suspended`` and ``kept``, too
     closed: tuple[str, ...] = ()  # the gateways that have to delete its networks during a suspension
     pauses: Mapping[str, Pause] = {}  # by node
+    renewal: Renewal | None = None  # None until somebody signs for renewals
 
     def find_suspension(self, farmer: int) -> Suspension | None:
         """Return the suspension of a farmer's part that was not resumed, also if it has led to the deletion."""

@@ -10,6 +10,7 @@ from ...models.documents import Data, Result
 from ...models.replies import StatusWorkload
 from ...words import count, time_left
 from ..lifecycle._backing_up import is_backup_overdue
+from ..lifecycle._renewing import is_renewal_planned
 from ..lifecycle._states import next_deadline, next_stop
 from ..lifecycle._tasks import SIGNING, describe_signers, ends_soon, who_signs, why_invalid
 from ..reservation._case import Case, Placement, Progress, is_deletion, with_fields
@@ -212,7 +213,7 @@ def _summarise_end(case: Case, now: int) -> list[str]:
         verb = "is suspended" if is_wholly_suspended(case) else "a part is suspended"
         return [f"{verb}, and deleted in {time_left(next_deadline(case) - now)}"]
     ending = ends_soon(case.reservation.customer_tid, case.reservation.epoch, next_stop(case))
-    if case.state is NextAction.deploy and ending.begins <= now:
+    if case.state is NextAction.deploy and ending.begins <= now and not is_renewal_planned(case):
         return [f"ends in {time_left(min(case.ends, ending.until) - now)}"]
     return []
 

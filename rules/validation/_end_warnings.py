@@ -3,6 +3,7 @@
 from collections.abc import Iterator
 
 from ...words import DAY
+from ..lifecycle._renewing import FOREVER, compute_last_end, explain_obstacle
 from ..lifecycle._states import next_deadline
 from ..money._shares import is_larger
 from ..reservation._case import Case
@@ -40,11 +41,13 @@ def warn_of_ends(case: Case, relatives: Relatives, wording: Wording, until: int 
         return
     for farmer in list_lapsed_gateways(case):
         yield f"its gateway has ended; it comes back when {wording.person(farmer)} confirms an extension"
+    if obstacle := explain_obstacle(case, wording.person):
+        yield f"it is not renewed: {obstacle}"
+    last_end = compute_last_end(case)
     if relatives.store:
-        yield from _warn_of_store(relatives.store, until or _get_planned_end(case), wording, now)
+        yield from _warn_of_store(relatives.store, max(until or _get_planned_end(case), last_end), wording, now)
     for app in relatives.apps:
-        if ends_too_early(max(case.ends, until), app.ends, now, is_private=case.terms.is_private):
-            yield f"it keeps the backups of {_name(app, wording)}, which runs longer, until {wording.time(app.ends)}"
+        yield from _warn_of_app(case, max(last_end, until), app, wording, now)
     if until > case.ends and case.proposal and is_larger(case, case.proposal):
         yield (
             f"this withdraws {wording.noun('revision')} {case.proposal.number}, which waits for more room; "
@@ -52,8 +55,18 @@ def warn_of_ends(case: Case, relatives: Relatives, wording: Wording, until: int 
         )
 
 
+def _warn_of_app(store: Case, store_end: int, app: Case, wording: Wording, now: int) -> Iterator[str]:
+    """Yield a warning if a store ends before an app whose backups it keeps."""
+    subject = f"it keeps the backups of {_name(app, wording)}"
+    if ends_too_early(store_end, app.ends, now, is_private=store.terms.is_private):
+        yield f"{subject}, which runs longer, until {wording.time(app.ends)}"
+    elif ends_too_early(store_end, compute_last_end(app), now, is_private=store.terms.is_private):
+        yield f"{subject}, which renews itself; let the store renew, too"
+
+
 def _warn_of_store(store: Case, app_end: int, wording: Wording, now: int) -> Iterator[str]:
     """Yield a warning if the store of an app cannot be reached, or ends before the app."""
+    store_end = compute_last_end(store)
     subject = f"its store {_name(store, wording)}"
     if has_only_gateways_left(store):
         yield f"{subject} is deleted, with all its backups; choose another one"
@@ -65,8 +78,9 @@ def _warn_of_store(store: Case, app_end: int, wording: Wording, now: int) -> Ite
         yield f"{subject} is suspended; choose another one"
     elif store.has_expired:
         yield f"{subject} has expired; extend it before {wording.time(next_deadline(store))}, or all backups are lost"
-    elif ends_too_early(store.ends, app_end, now, is_private=store.terms.is_private):
-        yield f"{subject} ends first, at {wording.time(store.ends)}, with all its backups; extend the store, too"
+    elif ends_too_early(store_end, app_end, now, is_private=store.terms.is_private):
+        advice = "let the store renew, too" if app_end >= FOREVER else "extend the store, too"
+        yield f"{subject} ends first, at {wording.time(store_end)}, with all its backups; {advice}"
 
 
 def _get_planned_end(case: Case) -> int:

@@ -102,6 +102,7 @@ TABLE = (
     Endpoint("PUT", f"{_SIGNATURES}/delete/{{tid}}", "sign_delete"),
     Endpoint("PUT", f"{_SIGNATURES}/extend/{{tid}}", "sign_extend"),
     Endpoint("PUT", f"{_SIGNATURES}/extend-paid/{{tid}}", "sign_extend_paid"),
+    Endpoint("PUT", f"{_SIGNATURES}/renew/{{tid}}", "sign_renew"),
     Endpoint("PUT", f"{_SIGNATURES}/decline/{{tid}}", "sign_decline"),
     Endpoint("PUT", f"{_SIGNATURES}/suspend/{{tid}}", "sign_suspend"),
     Endpoint("PUT", f"{_SIGNATURES}/resume/{{tid}}", "sign_resume"),

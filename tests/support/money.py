@@ -8,6 +8,7 @@ from uuid import uuid4
 from workloadmanager.signing import sign_deposit
 
 DAY = 86400
+FOREVER = 4102444800
 PARTS = ("ran", "remaining", "forfeited", "owed", "returned")
 
 
@@ -51,6 +52,18 @@ def deposit(world, amount, **fields):
 def balances(world):
     """The amounts of all balances, by farmer and customer."""
     return [each.amount for each in world.call("balances_list").balances]
+
+
+def sign_renewals(reservation, person, number=1, until=FOREVER):
+    """The arguments of `sign_renew`."""
+    signature = person.sign(reservation, "renew", number=number, until=until)
+    return {
+        "reservation_id": reservation.id,
+        "tid": person.tid,
+        "number": number,
+        "until": until,
+        "signature": signature,
+    }
 
 
 def owed(world, reservation):

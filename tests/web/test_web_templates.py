@@ -52,6 +52,7 @@ VISITS = {
     "refused.html": ("alice", "/reservations/99", None),
     "remind.html": ("operator", "/remind?person=5", None),
     "reservations.html": ("operator", "/reservations", None),
+    "renew.html": ("alice", "/reservations/1/renew", None),
     "review.html": ("alice", "/order", ORDER),
     "rollback.html": ("alice", "/reservations/1/rollback", None),
     "sign.html": ("frank", "/reservations/2/sign?purpose=farmer&as=5", None),

@@ -26,6 +26,7 @@ from ..page._twins import describe_twin, find_namesakes
 from ..page._warnings import warnings_in
 from ._logs import log_data
 from ._payments import payment_data
+from ._renew import renewal_data
 from ._suspend import find_suspension_buttons
 from ._versions import revision_data
 
@@ -72,6 +73,7 @@ def app_page(page: PageRequest) -> PageData:
         **_describe_backups(page, case),
         **part_data(page, case, items),
         **payment_data(page, case, ahead, most),
+        **renewal_data(page, case),
         **revision_data(page, case, ahead, items),
         **log_data(page, case, items),
         "signings": signings_of(page, case, ahead, history),

@@ -51,6 +51,8 @@ def sign_page(page: PageRequest) -> PageData:
     case = page.case
     reservation_id = page.case.reservation.id
     purpose = _purpose(page, case)
+    if purpose is Purpose.renew:
+        raise Redirect(f"/reservations/{reservation_id}/renew")
     if purpose in REVISING or (purpose is Purpose.decline and (case.growth or page.number("revision"))):
         return revision_page(page, purpose)
     tid, after = _asked(page, case, purpose)

@@ -28,6 +28,8 @@ from ...rules import (
     with_fields,
     with_signature,
 )
+from ...rules.lifecycle._renewing import FOREVER
+from ...rules.status._renewals import describe_consent
 from ..page._money import sum_of
 from ..page._sign_summary import afterwards, keep_in_mind, signing, summary_of, terms_of_order
 from ..page._site import PageData, PageRequest, sign_path
@@ -84,6 +86,7 @@ def review(page: PageRequest, calls: Manager, form: OrderForm, offer: Offer, sec
         ],
         "total": "" if offer.asked else sum_of(case.terms.prices),
         "seconds": seconds,
+        "renewal": None if offer.is_private else {"until": FOREVER, "text": describe_consent(FOREVER)},
         "passwords": form.passwords,
         "button": "Sign the order",
         **signing(page, Purpose.customer, tid, text),

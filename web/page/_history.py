@@ -26,6 +26,9 @@ _DID = {
     "sign_customer": "signed the order",
     "sign_extend": "agreed to the extension",
     "sign_extend_paid": "confirmed the payment of the extension",
+    "sign_renew": "decided about renewals",
+    "renewal": "passed, so a renewal was requested",
+    "renewal_refused": "passed, but the renewal was refused",
     "workload_retry": "retried a failed part",
     "payment_returned": "has a payment back",
     "sign_resume": "resumed it",
@@ -113,7 +116,7 @@ def revisions_in(case: Case, entries: Sequence[HistoryEntry]) -> Iterator[int]:
         if entry.call == "reservation_change":
             latest = latest + 1
             is_asked = True
-        elif entry.call == "sign_extend":
+        elif entry.call in ("sign_extend", "renewal"):
             is_asked = False
         if entry.call == "sign_change_paid" and (
             found := next((payment for payment in paid if payment[0] == answer), None)
@@ -212,7 +215,7 @@ def _workload(case: Case, result: Result) -> str:
 
 
 def _who(page: PageRequest, call: str, who: str) -> str:
-    if call in ("deadline", "node_retired", HOLD_RELEASED, SUSPENDED):
+    if call in ("deadline", "renewal", "renewal_refused", "node_retired", HOLD_RELEASED, SUSPENDED):
         return "A deadline"
     if call in (_REPORT, "workload_deleted", "workloads_list", ASSUMED):
         return f"node {page.node(who)}"

@@ -182,7 +182,7 @@ def _end(page: PageRequest, case: Case) -> Task:
         then = f"Its data is erased in {page.left(rules.next_deadline(case))}."
     if can_extend(case):
         price = "" if costs_nothing(case) else monthly_price(case)
-        more = f"30 more days cost {price}." if price else "Nothing renews by itself."
+        more = f"30 more days cost {price}." if price else "It is not renewed."
         return Task("clock", head, f"{then} {more}", "Extend…", f"{path}/extend")
     return Task("clock", head, f"{then} It cannot be extended, so copy what you need.", "View…", path)
 

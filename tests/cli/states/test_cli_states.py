@@ -49,6 +49,7 @@ ARGUMENTS = {
     "reservation sign": ["customer {id}", "provision {id}", "change {id}", "change-paid {id}"],
     "reservation rollback": [f"{{id}} {SIGN}", f"{{id}} --to 1 {SIGN}"],
     "reservation extend": ["{id} --for 30d"],
+    "reservation renew": ["{id}"],
     "reservation decline": ["{id} --reason full"],
     "reservation suspend": ["{id} --reason spam"],
     "reservation resume": ["{id}"],

@@ -41,6 +41,7 @@ sign_farmer                     yes yes yes yes yes yes yes yes
 sign_delete                     yes yes yes yes yes yes yes yes
 sign_extend                     yes yes yes yes yes yes yes yes
 sign_extend_paid                yes yes yes yes yes yes yes yes
+sign_renew                      yes yes yes yes yes yes yes yes
 sign_decline                    yes yes yes yes yes yes yes yes
 sign_suspend                    yes yes yes yes yes yes yes yes
 sign_resume                     yes yes yes yes yes yes yes yes
@@ -267,6 +268,14 @@ def to_change(world, *signers):
     return arguments
 
 
+def to_renew(world):
+    """An order whose customer agrees to renewals."""
+    one = world.register()
+    signed = {"number": 1, "until": 4102444800}
+    signature = world.alice.sign(one, "renew", **signed)
+    return {"reservation_id": one.id, "tid": world.alice.tid, "signature": signature, **signed}
+
+
 def to_decline(world):
     """An order that its farmer does not take."""
     one = world.register()
@@ -361,6 +370,7 @@ ABOUT_RUNNING = {
     "recovery_confirm": to_end_recovery,
     "sign_extend": lambda world: to_extend(world, "extend", world.alice),
     "sign_extend_paid": lambda world: to_extend(world, "extend-paid", world.frank),
+    "sign_renew": to_renew,
     "sign_decline": to_decline,
     "sign_suspend": to_suspend,
     "sign_resume": to_resume,
