@@ -48,6 +48,8 @@ _TRUTHS = {"true": True, "yes": True, "y": True, "on": True, "false": False, "no
 _CORES = re.compile(r"(?P<cores>[0-9]{0,6}[.,][0-9]{1,9}|[0-9]{1,6})|(?P<millicores>[0-9]{1,9})m")
 _INTERVAL = re.compile(r"([0-9]{1,10}(?:\.[0-9]{1,9})?)\s*([a-zµ]+)\s*")
 _SHORT_UNITS: dict[str, float] = {"us": 1e-6, "µs": 1e-6, "ms": 1e-3, **_UNITS}
+_RATE = re.compile(r"([0-9]{1,9}(?:[.,][0-9]{1,2})?)\s*([kmgKMG])(?:(?i:bits?(?:/s)?)|bps|b/s)")
+_KBITS = {"k": 1, "m": 1000, "g": 1_000_000}
 _CURRENCY = r"([A-Za-z]{3,5}|€)?"
 _MONEY = re.compile(rf"{_CURRENCY}\s*([0-9]{{1,15}}(?:[.,][0-9]{{3}})*?)(?:([.,])([0-9]{{1,9}}|-))?\s*{_CURRENCY}")
 
@@ -151,6 +153,20 @@ def size_in(text: str, unit: str, *, path: str = "") -> int:
 def _bytes(unit: str) -> int:
     size: int = 1024 ** _LETTERS.index(unit[0].lower().replace("o", "b"))
     return size
+
+
+def parse_bandwidth(text: str, *, path: str = "") -> int:
+    """Parse a bandwidth, as ``20Mbit`` or ``1.5 Gbps``, into kbit/s. No limit, as ``0`` or ``none``, gives 0."""
+    if text.strip().lower() in ("", "0", "none"):
+        return 0
+    found = _RATE.fullmatch(text.strip())
+    if found is None:
+        message = f'"{printable(text)}" is not a bandwidth in bits per second; examples: 20Mbit, 1Gbit, none'
+        raise InputError(message, path=path)
+    kbits = int(Fraction(found[1].replace(",", ".")) * _KBITS[found[2].lower()])
+    if not 100 <= kbits <= 100 * _KBITS["g"]:
+        raise InputError("must be 100kbit to 100Gbit, or none", path=path)
+    return kbits
 
 
 def duration_in(text: str) -> int | None:

@@ -18,6 +18,7 @@ from ..errors import NotFound
 from ..models.documents import Amount, Location
 from ..models.replies import FoundNode, NodeResources
 from ..rules import AVAILABLE, NOTHING, Availability, Resources, cores_of, is_online, root_resources, total_of
+from ..rules.status._node_warnings import list_warnings
 from ..schema import NOT_SET
 from ._checks import same_name
 from ._directory import Directory
@@ -198,6 +199,8 @@ class NodeSnapshot:
             gateway=offer.gateway,
             name_price=offer.name_price,
             ssh_port=offer.ssh_port,
+            bandwidth=offer.bandwidth,
+            warnings=list_warnings(offer),
         )
         return found
 

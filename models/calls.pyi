@@ -350,6 +350,9 @@ class CallMethods(Protocol):
         gateway: str | None = ...,
         name_price: str | None = ...,
         ssh_port: int | None = ...,
+        bandwidth: int | None = ...,
+        boot_id: str | None = ...,
+        warnings: Sequence[str] | None = ...,
     ) -> replies.NodeUpdate: ...
     def nodes_set_public_iface(
         self, *, node_id: str, public: documents.PublicInterface | Mapping[str, object]

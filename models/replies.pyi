@@ -379,6 +379,8 @@ class FoundNode(Protocol):
     gateway: str
     name_price: str
     ssh_port: int
+    bandwidth: int
+    warnings: list[str]
 
 class JoinedNode(Protocol):
     node_id: str

@@ -36,6 +36,7 @@ from ..rules.money._due import is_private
 from ..rules.reservation._runs import read_runs
 from ..rules.reservation._suspensions import is_wholly_suspended, list_expired_farmers
 from ..rules.status._exits import explain_exit
+from ..rules.status._node_warnings import NODE_WARNINGS
 from ..schema import brief
 from ..web import FREE_TASK_LABELS, TASK_LABELS, WENT_BACK, task_path
 from ..words import count, date
@@ -242,6 +243,8 @@ def node_part(context: Context, task: NodeTask) -> Part:
     if task.does == COMPARE:
         facts = ["It has forgotten the latest payments and extensions.", "Confirm again what your account shows."]
         return Part("The server was restored from a backup: Compare your payments", facts, "/farm")
+    if warning := NODE_WARNINGS.get(task.does):
+        return Part(f"Node {name}: {warning.problem}", [warning.advice], path)
     last_poll = f"Last poll: {date(task.seen)}"
     if task.does == OUTAGE:
         first, *others = task.reservations

@@ -27,6 +27,7 @@ from ..bcdb import Reader, Transaction
 from ..directory import PREFERENCES, Preferences, preferences_in
 from ..errors import WorkloadManagerError
 from ..rules import Case, NextAction, reverted, tasks_of
+from ..rules.status._node_warnings import NODE_WARNINGS
 from ..web import TASK_LABELS
 from ..words import DAY, HOUR
 from ._apprise import send
@@ -74,7 +75,7 @@ _START_DELAY = 600  # seconds after a start of the server in which nodes can pol
 _ANSWERS = ("sign_extend", "sign_extend_paid")
 
 _CATEGORY_OF = {"end": "ends"} | dict.fromkeys(
-    ("look", "upload", "free_space", "check_backups", "allow_pause", OFFLINE, OUTAGE), "fails"
+    ("look", "upload", "free_space", "check_backups", "allow_pause", OFFLINE, OUTAGE, *NODE_WARNINGS), "fails"
 )
 """The category of each task in a user's preferences; the default is ``waits``."""
 

@@ -219,6 +219,8 @@ class NodesPause(EntryCall):
         def change(transaction: Transaction) -> NodeEntry:
             node = self._directory.nodes.existing(transaction, node_id)
             change_availability(transaction, node_id, paused=paused)
+            if not paused:  # either of two clones can be the one that is left
+                change_availability(transaction, node_id, is_cloned=False, boot_ids=())
             return node
 
         return self._write(change)

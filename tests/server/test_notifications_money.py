@@ -210,6 +210,13 @@ def test_a_farmer_hears_once_of_a_node_that_waits_for_approval(grid, notify):
     assert notify() == []
 
 
+def test_a_farmer_hears_once_of_a_warning_of_her_node(grid, notify):
+    grid.subscribe(grid.frank, about=["fails"])
+    grid.call("nodes_offer", node_id="node-1", kinds=["volume"], warnings=["disk"])
+    assert [text.splitlines()[0] for text in notify()] == ["Node node-1: Its disk is nearly full"]
+    assert notify() == []
+
+
 def test_a_farmer_hears_of_each_time_that_a_node_goes_offline_but_not_right_after_a_start(grid, notify, mail):
     grid.subscribe(grid.frank, about=["fails"])
     grid.bring("deploy", disks(grid, {grid.named: 1}))

@@ -141,6 +141,9 @@ _WITHOUT_MONEY = (
 _FOR_NODES = {
     "nodes_approve": ("has to approve a node", "has to approve {} nodes"),
     "node_offline": ("has an offline node with running apps", "has {} offline nodes with running apps"),
+    "node_clone": ("has a node that runs on two machines", "has {} nodes that run on two machines"),
+    "node_disk": ("has a node whose disk is nearly full", "has {} nodes whose disks are nearly full"),
+    "node_firewall": ("has to fix the firewall of a node", "has to fix the firewalls of {} nodes"),
 }
 
 

@@ -7,6 +7,7 @@ from ... import rules
 from ...models.replies import AttentionActor
 from ...rules import PURPOSE_OF, SIGNING, Case, Payment, PaymentState, Purpose, WorkloadKind
 from ...rules.reservation._suspensions import is_wholly_suspended, list_expired_farmers
+from ...rules.status._node_warnings import NODE_WARNINGS
 from ...words import as_sentence, span
 from ._labels import line_of, part_label, present
 from ._menu import FARMERS_TASKS
@@ -92,6 +93,8 @@ def _machines(page: PageRequest, actor: AttentionActor, _tid: int) -> Iterator[T
         if actor.does == "nodes_approve":
             note = f"It gets no orders at {farm} until it is approved."
             yield Task("node", f"Is the node {name} yours?", note, "Approve…", f"{path}/approve", path)
+        elif warning := NODE_WARNINGS.get(actor.does):
+            yield Task("node", f"Node {name}: {warning.problem}", warning.advice, "View…", path, path)
         elif actor.does == "compare_payments":
             note = "The server was restored from a backup. Confirm again what only your account shows."
             yield Task("pay", "Compare your payments", note, "View…", "/farm#earnings", "/farm#earnings")
