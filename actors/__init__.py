@@ -27,6 +27,7 @@ from . import (
     suspending_calls,
 )
 from .balances._audit import check_books as check_books
+from .balances._book import BALANCES as BALANCES
 from .balances._book import DEPOSIT_MONTHS as DEPOSIT_MONTHS
 from .balances._book import Balance as Balance
 from .balances._book import Receipt as Receipt

@@ -11,6 +11,7 @@ Every guard runs when the plan is made. Nothing here prints, asks or exits. Begi
     _context, _signing       how steps sign
     _waiting, _progress      how they wait
     _routes, _tools          what they ask a node itself
+    _balances                deposits, transfers and statements
     local/                   what they read on this computer
 
 The names that are imported with ``as`` are for the command line and the dashboard alone.
@@ -19,6 +20,15 @@ The names that are imported with ``as`` are for the command line and the dashboa
 from ..key_files import read_key
 from ._app import App
 from ._app import label_workload as label_workload
+from ._balances import STATEMENT as STATEMENT
+from ._balances import StatementLine as StatementLine
+from ._balances import Transfer
+from ._balances import describe_reach as describe_reach
+from ._balances import draft_deposit as draft_deposit
+from ._balances import draft_transfer as draft_transfer
+from ._balances import list_balances as list_balances
+from ._balances import read_statement as read_statement
+from ._balances import submit_deposit as submit_deposit
 from ._client import Client
 from ._earlier_images import find_earlier_images as find_earlier_images
 from ._errors import Failure, NotServed, SignaturesNeeded, WorkloadsFailed
@@ -51,6 +61,10 @@ from .local._files import draft_file as draft_file
 from .local._files import find_files as find_files
 from .local._files import open_files as open_files
 from .local._files import read_project as read_project
+from .local._receipts import ReceiptFolder as ReceiptFolder
+from .local._receipts import Resent as Resent
+from .local._receipts import parse_receipts as parse_receipts
+from .local._receipts import resend_receipts as resend_receipts
 from .local._sources import asks_registries as asks_registries
 from .local._sources import make_sources as make_sources
 from .local._sources import open_repository as open_repository
@@ -81,6 +95,7 @@ __all__ = [
     "SignaturesNeeded",
     "Signed",
     "Step",
+    "Transfer",
     "WorkloadsFailed",
     "read_key",
 ]

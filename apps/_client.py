@@ -7,8 +7,10 @@ from dataclasses import replace
 from .. import drafts, rules
 from ..errors import Conflict, InputError, NotFound
 from ..models.manager import Manager
+from ..models.replies import CountedDeposit
 from ..signing import Key
 from ._app import App
+from ._balances import Transfer, draft_deposit, draft_transfer, submit_deposit
 from ._context import Context
 from ._events import OnEvent
 from ._planner import Consent
@@ -69,6 +71,21 @@ class Client:
     def get(self, app: AppRef) -> App:
         """Return one of her apps as it is now, also if it is over."""
         return self._context.find_app(_as_text(app))
+
+    def draft_transfer(self, farm: str | int, amount: str = "") -> Transfer:
+        """Return how she pays into her balance at a farm, as ``balance add`` shows it."""
+        return draft_transfer(self._context.manager, self._context.customer.tid, str(farm), amount)
+
+    def sign_deposit(
+        self, farm: str | int, customer: str | int, amount: str, *, source: str, back: bool = False
+    ) -> CountedDeposit:
+        """Sign as a farmer that a customer's money has arrived, or with ``back`` that it was returned."""
+        context = self._context
+        tid, key = context.customer
+        deposit = draft_deposit(context.manager, tid, str(farm), str(customer), amount, source=source, back=back)
+        if context.dry_run:
+            raise Conflict("a client with dry_run signs nothing")
+        return submit_deposit(context.manager, deposit, key)
 
     def plan_up(
         self,

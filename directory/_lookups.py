@@ -94,6 +94,12 @@ class NodeLookups:
                     return True
         return False
 
+    def list_prepaid_farms(self) -> list[FarmEntry]:
+        """Return the farms that offer balances."""
+        with self._store.read() as reader:
+            all_terms = TERMS.among(reader.documents(TERMS.collection))
+            return [self.farms.existing(reader, farm_id) for farm_id, terms in all_terms.items() if terms.rule.prepaid]
+
     def accept_rules_of(self, node_ids: Collection[str], /) -> Mapping[str, AcceptRule]:
         """Return the accept rules of the present farms of some nodes, by node id. Nodes without one are absent."""
         nodes, found = self._with_farms(node_ids, (TERMS.collection,), {})

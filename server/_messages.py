@@ -5,7 +5,19 @@ from decimal import Decimal
 from typing import NamedTuple
 from urllib.parse import quote
 
-from ..actors import APPROVE, COMPARE, OUTAGE, Context, NodeTask, payments_for, read_relatives, read_successor_id
+from ..actors import (
+    APPROVE,
+    COMPARE,
+    OUTAGE,
+    Balance,
+    Context,
+    NodeTask,
+    payments_for,
+    read_balance,
+    read_relatives,
+    read_successor_id,
+    reference_of_customer,
+)
 from ..directory import Preferences
 from ..rules import (
     PURPOSE_OF,
@@ -32,6 +44,8 @@ from ..rules import (
     statuses_of,
 )
 from ..rules.lifecycle._renewing import explain_obstacle, get_renewal, is_renewal_awaited
+from ..rules.money._bank import group_in_fours
+from ..rules.money._draws import BalanceKey
 from ..rules.money._due import is_private
 from ..rules.reservation._runs import read_runs
 from ..rules.reservation._suspensions import is_wholly_suspended, list_expired_farmers
@@ -97,6 +111,7 @@ def task_part(context: Context, case: Case, task: Task) -> Part | None:
             details += _payments(context, (each for each in due if each.revision))
         else:
             details += _payments(context, (each for each in due if task.does == "pay" or each.farmer_tid == tid))
+        details += _offer_top_ups(context, tid, due if task.does == "pay" else ())
     elif task.does in ("refund", "payment_returned"):
         details += _refunds(context, case, tid if task.does == "refund" else 0)
     if task.does in ("sign_extend", "sign_extend_paid"):
@@ -211,6 +226,27 @@ def _payments(context: Context, payments: Iterable[Payment]) -> Iterator[str]:
         yield f"Reference: {each.reference}"
 
 
+def describe_top_up(context: Context, balance: Balance) -> list[str]:
+    """Return how a customer pays into a balance."""
+    farmer, customer, currency = balance.key
+    account = context.account_of(balance.farm_ids[-1], farmer)
+    return [
+        f"Your balance at {brief(context.name_of(farmer))} is {balance.amount:f} {currency}. To pay into it:",
+        f"Account: {brief(account or '', 1000) or 'ask the farmer'}",
+        f"Reference: {group_in_fours(reference_of_customer(context, customer))}",
+    ]
+
+
+def _offer_top_ups(context: Context, customer: int, due: Iterable[Payment]) -> Iterator[str]:
+    """Yield how to pay into each of a customer's balances that is too low for some payments."""
+    for payment in due:
+        with context.store.read() as reader:
+            balance = read_balance(reader, BalanceKey(payment.farmer_tid, customer, payment.currency))
+        if balance and balance.amount < Decimal(payment.amount):
+            yield f"Or add at least {Decimal(payment.amount) - balance.amount:f} {payment.currency} to your balance."
+            yield from describe_top_up(context, balance)
+
+
 def _refunds(context: Context, case: Case, farmer_tid: int) -> Iterator[str]:
     """Yield the lines about the refunds that a farmer owes; for 0, those of all farmers."""
     reasons = {(each.farmer_tid, each.number, each.revision): each.reason for each in refunds_of(case)}
@@ -242,6 +278,7 @@ def node_part(context: Context, task: NodeTask) -> Part:
         return Part(f"Node {name}: Approve it, if it is yours", ["It gets no orders until then."], f"{path}/approve")
     if task.does == COMPARE:
         facts = ["It has forgotten the latest payments and extensions.", "Confirm again what your account shows."]
+        facts.append("If you offer balances, send your receipts again: workloadmanager balance resend")
         return Part("The server was restored from a backup: Compare your payments", facts, "/farm")
     if warning := NODE_WARNINGS.get(task.does):
         return Part(f"Node {name}: {warning.problem}", [warning.advice], path)
@@ -332,6 +369,8 @@ def _money_after(case: Case, payments: Sequence[Payment], kind: str) -> Iterator
             yield f"{_amount(each, each.forfeited)} of {each.reference} are not paid back, as your signers deleted it."
     if kind == NOT_EXTENDED or not any(each.state is not PaymentState.due for each in payments):
         yield _IF_PAID
+    elif any(each.state is PaymentState.prepaid for each in payments):
+        yield "Prepaid time that does not run is back in your balance."
     elif not owed and not any(Decimal(each.forfeited or 0) for each in paid):
         yield "Nothing has to be paid back."
 

@@ -31,6 +31,7 @@ from ..rules.status._node_warnings import NODE_WARNINGS
 from ..web import TASK_LABELS
 from ..words import DAY, HOUR
 from ._apprise import send
+from ._balance_news import BalanceTopics, iter_balance_parts
 from ._delivery import (
     USER_RATE,
     DeliveryState,
@@ -83,7 +84,7 @@ _CATEGORY_OF = {"end": "ends"} | dict.fromkeys(
 class _Due(NamedTuple):
     """What has changed for a user, and may need a message."""
 
-    reservation_ids: Collection[int]  # those whose tasks changed; 0 stands for the nodes
+    reservation_ids: Collection[int]  # those whose tasks changed; 0 stands for nodes and balances
     nodes: Mapping[Topic, NodeTask]  # what the person has to do about nodes
 
 
@@ -140,6 +141,7 @@ class Notifier(pykka.ThreadingActor):
         self._context = context
         self._http = http
         self._node_tasks = NodeTasks(context)
+        self._balance_topics = BalanceTopics(context)
         self._started_at = context.deadline_time()
         self._checked_at = float("-inf")
         self._pruned_at = 0
@@ -202,9 +204,11 @@ class Notifier(pykka.ThreadingActor):
             ]
             found = {tid: _Due((), {}) for tid in sorted(asked) if has_allowance(reader, preferences[tid].address, now)}
         node_tasks = self._node_tasks.by_person()
+        balances = self._balance_topics.by_customer(preferences)
         for tid in sorted(states.keys() & topics.keys()):
             nodes = self._node_topics(node_tasks.get(tid, ()), preferences[tid], states[tid], now)
-            changed = {number for number, _ in (topics[tid] | nodes.keys()) ^ states[tid].topics}
+            current = topics[tid] | nodes.keys() | balances.get(tid, set())
+            changed = {number for number, _ in current ^ states[tid].topics}
             if changed or states[tid].news:
                 found[tid] = _Due(changed, nodes)
         return found
@@ -280,6 +284,8 @@ class Notifier(pykka.ThreadingActor):
         current: dict[Topic, Part | None] = {
             topic: node_part(context, task) for topic, task in due.nodes.items() if 0 in due.reservation_ids
         }
+        if 0 in due.reservation_ids:
+            current.update(iter_balance_parts(context, tid, prefs))
         with context.store.read() as reader:
             records = list(reader.get_each(sorted(due.reservation_ids)))
         for case in filter(None, map(context.documents.readable, records)):

@@ -35,6 +35,9 @@ from .app._sign import extend_page, remind_page, sign_page
 from .app._suspend import resume_page, suspend_page
 from .backups._page import backups_page
 from .backups._setup import setup_page
+from .balances._customer import transfer_page
+from .balances._farmer import deposit_page, prepaid_page
+from .balances._statement import balances_page, statement_page
 from .change._compose import compose_page
 from .change._devices import device_page
 from .change._page import change_page, rollback_page
@@ -117,6 +120,9 @@ def dashboard_routes(site: Site) -> list[BaseRoute]:
         pages.route("/remind", "remind", remind_page),
         pages.route("/nodes", "nodes", nodes_page),
         pages.route("/nodes/{id}", "node", node_page),
+        pages.route("/balances", "balances", balances_page),
+        pages.route("/balances/entries", "balance", statement_page),
+        pages.route("/farms/{id}/pay", "transfer", transfer_page),
         *_farmers_routes(pages),
         pages.route("/people", "people", people_page),
         pages.route("/people/{id}", "person", person_page),
@@ -139,6 +145,8 @@ def _farmers_routes(pages: "_Pages") -> list[Route]:
         pages.route("/farm", "farm", first_farm_page),
         pages.route("/farms/{id}", "farm", farm_page),
         pages.route("/farms/{id}/earnings.csv", "farm", earnings_file),
+        pages.route("/farms/{id}/prepaid", "prepaid", prepaid_page, post=True),
+        pages.route("/farms/{id}/deposit", "deposit", deposit_page, post=True),
         pages.route("/farms/{id}/edit", "farm_edit", edit_page, post=True),
         pages.route("/farms/{id}/accept", "farm_accept", accept_page, post=True),
         pages.route("/farms/{id}/unaccept", "farm", unaccept_page, post=True),

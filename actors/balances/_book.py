@@ -12,11 +12,11 @@ from ...rules.money._deposits import Deposit
 from ...rules.money._draws import BalanceKey, compare_draws
 from ..derived._ledger import add_to_month
 
-BALANCES = "balance"
+BALANCES = "prepaid_balance"
 """The collection with the balances, by the text of their `BalanceKey`."""
-RECEIPTS = "deposit"
+RECEIPTS = "prepaid_receipt"
 """The collection with the receipts, numbered in the order in which they counted."""
-DEPOSIT_MONTHS = "deposit_months"
+DEPOSIT_MONTHS = "prepaid_months"
 """The collection with the sums of the deposits, by farm and month."""
 
 

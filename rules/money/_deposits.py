@@ -39,6 +39,11 @@ class Deposit(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
         return BalanceKey(self.farmer_tid, self.customer_tid, self.currency)
 
     @property
+    def is_return(self) -> bool:
+        """Whether it takes money out of the balance."""
+        return self.amount.startswith("-")
+
+    @property
     def source_id(self) -> str:
         """Its source, without the differences of case and spaces that arise when it is typed again."""
         return "".join(unicodedata.normalize("NFC", self.source).casefold().split())

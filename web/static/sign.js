@@ -1,4 +1,4 @@
-// Signs reservations with a key of this browser.
+// Signs reservations and deposits with a key of this browser.
 "use strict";
 const form = $("#sign");
 
@@ -78,6 +78,14 @@ async function sign() {
   return new Promise(() => {});  // meanwhile, the button stays off
 }
 
+async function signDeposit() {
+  const {key, bytes: text, statement} = form.dataset;
+  const signature = hex(await crypto.subtle.sign("Ed25519", await keyOf(key), bytes(text)));
+  await send("POST", "deposits", {json: jsonIn(text), signature}, "Nothing was counted: ");
+  location.replace(root + statement);
+  return new Promise(() => {});
+}
+
 // Store the signer's key.
 async function save() {
   await store($("#seed").value.trim(), form.dataset.name, form.dataset.key);
@@ -87,7 +95,7 @@ async function save() {
 }
 
 if (form) {
-  on(form, sign);
+  on(form, form.dataset.statement ? signDeposit : sign);
   on($("#add-key"), save);
   prepare();
 } else if (canSign) {

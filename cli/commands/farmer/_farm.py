@@ -20,6 +20,7 @@ from ..._entries import KEPT, refuse_nothing
 from ..._lazy import address, drafts, schema
 from ..._session import Session
 from ..._text import FARM_COLUMNS, INDENT, Style, describe, describe_mapping
+from .. import _balance  # noqa: F401 - it declares farm deposit
 from ._farm_accept import (
     Accept,
     MaxCpu,
@@ -34,7 +35,7 @@ from ._farm_accept import (
     rule_notes,
 )
 from ._farm_earnings import columns_of, describe_sum, parse_period
-from ._farm_prices import FarmChanges, costs_something, describe_price, left_out, price_arguments
+from ._farm_prices import FarmChanges, bank_arguments, costs_something, describe_price, left_out, price_arguments
 
 if TYPE_CHECKING:
     from ....models.documents import FarmEntry
@@ -49,6 +50,10 @@ CONTACT = "How customers reach you, such as a mail address or a phone number."
 Contact: TypeAlias = Annotated[str | None, Option(metavar="TEXT", help=CONTACT)]
 GRACE = "How long an expired reservation keeps its data, as 7d (the default); 0 deletes it at once."
 Grace: TypeAlias = Annotated[str, Option(metavar="TIME", help=GRACE)]
+PREPAID = "Offer balances: what a customer's deposits cover starts without your confirmation."
+Prepaid: TypeAlias = Annotated[bool | None, Option("--prepaid/--no-prepaid", help=PREPAID, show_default=False)]
+Iban = Annotated[str, Option("--iban", metavar="IBAN", help="Where to pay, in place of --wallet; it gives QR codes.")]
+Holder = Annotated[str, Option(metavar="NAME", help="The holder of that account, as your bank has the name.")]
 Farm = Annotated[str, Argument(metavar="ID|NAME", help="The farm's id or name.")]
 Name = Annotated[str, Argument(metavar="NAME", help="The farm's name.")]
 Farmer = Annotated[str, Option(metavar="TID|NAME", help="The user who owns the farm; by default, you as logged in.")]
@@ -69,6 +74,9 @@ def add_farm(
     farmer: Farmer = "",
     price: Prices = None,
     wallet: Wallets = None,
+    iban: Iban = "",
+    holder: Holder = "",
+    prepaid: Prepaid = None,
     contact: Contact = None,
     grace: Grace = "",
     accept: Accept = None,
@@ -78,8 +86,10 @@ def add_farm(
     max_time: MaxTime = "",
 ) -> None:
     """Add a farm. Adding the same one again changes nothing but what the options set."""
-    fields = _fields(price, wallet, contact, grace)
+    fields = _fields(price, wallet, contact, grace) | bank_arguments(iban, holder, wallet)
     limits = limit_arguments(max_cpu, max_memory, max_disk, max_time)
+    if prepaid is not None:
+        limits["prepaid"] = prepaid
     farmer_tid = drafts.user_of(session.manager, farmer) if farmer else _logged_in_user(session)
     known = 0
     if accept:
@@ -120,6 +130,7 @@ def show_farm(session: Session, farm: Farm) -> None:
     "green-valley --name green-hill",
     "1 --farmer alice",
     "1 --price CHF:cru=3,mru=2,hru=0.05,sru=0.1",
+    '1 --prepaid --iban "BE68 5390 0754 7034" --holder "Bob Baker"',
     "1 --accept alice --no-accept bob",
     "1 --accept everybody --max-cpu 2 --max-memory 4GiB --max-disk 50GiB --max-time 30d",
 )
@@ -131,6 +142,9 @@ def edit_farm(
     farmer: Annotated[str, Option(metavar="TID|NAME", help="The new farmer; only the operator can change it.")] = "",
     price: Prices = None,
     wallet: Wallets = None,
+    iban: Iban = "",
+    holder: Holder = "",
+    prepaid: Prepaid = None,
     contact: Contact = None,
     grace: Grace = "",
     accept: Accept = None,
@@ -145,8 +159,10 @@ def edit_farm(
     Prices, accounts and contact replace the old ones; an empty string ("") removes them. Existing reservations
     keep their prices and grace. --accept adds to the accepted customers, and also starts their waiting reservations.
     """
-    fields = _fields(price, wallet, contact, grace)
+    fields = _fields(price, wallet, contact, grace) | bank_arguments(iban, holder, wallet)
     limits = limit_arguments(max_cpu, max_memory, max_disk, max_time)
+    if prepaid is not None:
+        limits["prepaid"] = prepaid
     refuse_nothing(name, farmer, fields, accept, no_accept, limits)
     farm_id = drafts.farm_of(session.manager, farm)
     if name:
@@ -182,13 +198,20 @@ def show_earnings(
     texts, rows = earnings.table(by_payment=by is By.payment)
     sums = earnings.sums()
     session.rows(
-        {"months": earnings.months, "payments": earnings.payments, "sums": sums},
+        {
+            "months": earnings.months,
+            "payments": earnings.payments,
+            "sums": sums,
+            **({"held": earnings.held} if earnings.held else {}),
+        },
         rows,
         columns=columns_of(texts, as_csv="as_csv" in session.obj),
         empty="There are no payments in this period." if period or first or last else "There are no payments yet.",
     )
     for total in sums:
         session.note(describe_sum(total), Style.HEADING)
+    if earnings.held:
+        session.note(f"Customers' balances hold {' and '.join(earnings.held)} of all that was received.")
 
 
 @command("farm token", "green-valley")

@@ -40,6 +40,7 @@ class RuleChanges(TypedDict, total=False):
     add: list[int]
     remove: list[int]
     everybody: bool
+    prepaid: bool
     millicores: int
     memory: int
     disk: int
@@ -122,6 +123,8 @@ def describe_rule(session: Session, terms: FarmTerms) -> dict[str, str] | str:
     if terms.customers:
         label = "privately" if terms.private else "on credit"
         parts[label] = ", ".join(_name_of(session, tid) for tid in terms.customers)
+    if terms.prepaid:
+        parts["if a balance covers them"] = "everybody"
     if terms.everybody:
         limits = ", ".join(filter(None, _limits(terms).values()))
         parts["if they cost nothing"] = f"everybody, up to {limits}" if limits else "everybody, without limits"
@@ -137,6 +140,7 @@ def rule_notes(terms: FarmTerms, given: RuleChanges) -> Iterator[str]:
         yield "Reservations of trusted customers start whatever they cost; you confirm their payments when they arrive."
     if given.get("remove") or given.get("everybody") is False:
         yield "What has started goes on until its end."
+    yield from _note_balances(terms, given)
     if not terms.everybody:
         if any(given.get(name) for name in ("millicores", "memory", "disk", "seconds")):
             yield "The limits count only with --accept everybody; trusted customers have none."
@@ -150,6 +154,13 @@ def rule_notes(terms: FarmTerms, given: RuleChanges) -> Iterator[str]:
         yield f"Without limits, one customer can take the whole farm; set them with {', '.join(missing)}."
     elif missing:
         yield f"Without {', '.join(missing)}, one customer can take as much of that as she likes."
+
+
+def _note_balances(terms: FarmTerms, given: RuleChanges) -> Iterator[str]:
+    if given.get("prepaid") and not (terms.currency and costs_something(terms)):
+        yield "A balance pays only for what has a price; set yours with --price."
+    if given.get("prepaid") is False:
+        yield "Renewals wait for your confirmation again. Return what is left of the balances with farm deposit --back."
 
 
 def _limits(terms: FarmTerms) -> dict[str, str]:
