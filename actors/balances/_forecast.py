@@ -1,13 +1,12 @@
 """How long a balance pays for the renewals of its customer's apps."""
 
-from collections.abc import Iterable, Iterator
 from decimal import Decimal
 from typing import NamedTuple
 
 from ... import rules
 from ...bcdb import Filter, Reader
+from ...rules.lifecycle._renewing import PERIOD, compute_last_end
 from ...rules.money._draws import BalanceKey
-from ...rules.money._prices import MONTH
 from ...words import DAY
 from ..runtime._context import Context
 from ..runtime._successors import find_successor_id
@@ -28,29 +27,33 @@ class Forecast(NamedTuple):
         return 0 < self.lasts_until <= now + _LOW_WITHIN
 
 
-class _Cost(NamedTuple):
-    ends: range  # the ends at which an app is renewed
-    price: Decimal
-
-
 def forecast_balance(context: Context, reader: Reader, balance: Balance) -> Forecast:
     """Play through the renewals that will draw on a balance, the earliest first."""
     running = Filter(customer_tid=balance.key.customer_tid, states=(int(rules.NextAction.deploy),))
     cases = filter(None, map(context.documents.readable, list(reader.find(running))))
-    current = [case for case in cases if not find_successor_id(context.documents, reader, case)]
-    costs = list(_iter_costs(current, balance.key))
-    monthly = sum((cost.price for cost in costs), abs(0 * balance.amount))
+    key = balance.key
+    monthly = abs(0 * balance.amount)  # with the digits of the currency
+    renewals = list[tuple[int, Decimal]]()
+    for case in cases:
+        end = case.end_of(key.farmer_tid)
+        last_end = compute_last_end(case)
+        if last_end <= end or find_successor_id(context.documents, reader, case):
+            continue
+        price = _price_time(case, key, PERIOD)
+        monthly += price
+        for begins in range(end, last_end, PERIOD)[:_HORIZON]:
+            is_whole = begins + PERIOD <= last_end
+            renewals.append((begins, price if is_whole else _price_time(case, key, last_end - begins)))
     left = balance.amount
-    for end, price in sorted((end, cost.price) for cost in costs for end in cost.ends):
+    for begins, price in sorted(renewals):
         left -= price
-        if left < 0:
-            return Forecast(monthly, end)
+        if price and left < 0:
+            return Forecast(monthly, begins)
     return Forecast(monthly, 0)
 
 
-def _iter_costs(cases: Iterable[rules.Case], key: BalanceKey) -> Iterator[_Cost]:
-    for case in cases:
-        end = case.end_of(key.farmer_tid)
-        for price in rules.added_prices(case, end + MONTH):
-            if (price.farmer_tid, price.currency) == (key.farmer_tid, key.currency):
-                yield _Cost(range(end, end + _HORIZON * MONTH, MONTH), Decimal(price.amount))
+def _price_time(case: rules.Case, key: BalanceKey, seconds: int) -> Decimal:
+    """Return what an extension takes from a balance."""
+    prices = rules.added_prices(case, case.end_of(key.farmer_tid) + seconds)
+    own = [price for price in prices if (price.farmer_tid, price.currency) == (key.farmer_tid, key.currency)]
+    return sum((Decimal(price.amount) for price in own), Decimal(0))

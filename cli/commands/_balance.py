@@ -114,7 +114,7 @@ def add_money(
     session.result(asdict(transfer), describe_mapping(facts))
     if not session.as_json and is_terminal() and (code := transfer.make_qr_code()):
         session.show(draw_qr_code(code))
-    session.note(f"It counts when {farmer} has signed that it arrived. He holds the money, and the grid does not.")
+    session.note(f"It counts when {farmer} has signed that it arrived. The farmer holds the money, not the grid.")
 
 
 @command("balance resend", "", "alice.csv")

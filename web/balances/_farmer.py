@@ -63,11 +63,11 @@ def _signing_data(page: PageRequest, farm: FarmEntry, deposit: Deposit) -> PageD
     amount = f"{deposit.amount.removeprefix('-')} {deposit.currency}"
     command = f"farm deposit {farm.id} {deposit.reference} {quote(amount)} --source={quote(deposit.source)}"
     question = "Have you received this money?"
-    afterwards = "Her apps are paid from it, without your confirmation. You owe her what they do not use."
+    afterwards = "The customer's apps are paid from it, without your confirmation. You owe what they do not use."
     if deposit.is_return:
         command += " --back"
         question = "Have you returned this money?"
-        afterwards = "It is taken out of her balance, and she is told."
+        afterwards = "It is taken out of the balance, and the customer is told."
     text = deposit_bytes(deposit.encode())
     farmer = deposit.farmer_tid
     return {
