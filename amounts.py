@@ -201,6 +201,20 @@ def parse_grace(text: str, *, path: str = "") -> int:
     return seconds
 
 
+def deadline_in(text: str, now: int, *, path: str = "") -> int:
+    """Parse a date in UTC, or a duration from ``now``, into Unix time."""
+    try:
+        moment = moment_in(text)
+        seconds = None if moment else duration_in(text)
+    except InputError as error:
+        raise InputError(error.message, path=path) from error
+    if seconds is not None:
+        return now + seconds
+    if not moment:
+        raise InputError(f'"{printable(text)}" is not a date; examples: 2027-06-01, 60d', path=path)
+    return moment
+
+
 def moment_in(text: str) -> int | None:
     """Parse a date in UTC into Unix time; None for other strings. Ambiguous dates are refused."""
     lowered = " ".join(text.lower().split())

@@ -46,6 +46,7 @@ from .derived._ledger import ALL_TIME as ALL_TIME  # for the directory alone
 from .derived._ledger import FarmLedger as FarmLedger
 from .recovery_calls import describe_recovery as describe_recovery  # for the host alone
 from .reporting_calls import ASSUMED as ASSUMED  # for the server and the dashboard
+from .reporting_calls import stored_line as stored_line  # for the directory alone
 from .runtime._access import (
     HOST,
     Access,
@@ -84,6 +85,8 @@ from .transactions._accepting import with_accepted
 from .transactions._changes import HOLD_RELEASED, SUSPENDED, expire_due
 from .transactions._changes import Cause as Cause
 from .transactions._changes import retry_waiting as retry_waiting
+from .transactions._farmer_decisions import announce_pause as announce_pause  # for the directory alone
+from .transactions._farmer_decisions import announce_refusal as announce_refusal
 from .transactions._idempotency import MAX_KEY_LENGTH as MAX_KEY_LENGTH  # for the server alone
 from .transactions._lost_nodes import mark_node_lost as mark_node_lost  # for the directory alone
 from .transactions._lost_nodes import offline_nodes

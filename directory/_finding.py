@@ -192,6 +192,8 @@ class NodeSnapshot:
             public_ip6=offer.public_ip6,
             approved=not offer.waits,
             paused=offer.paused,
+            reason=offer.reason,
+            retires=offer.retires,
             features=list(offer.features),
             root_size=offer.root_size,
             architecture=offer.architecture,

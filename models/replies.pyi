@@ -372,6 +372,9 @@ class FoundNode(Protocol):
     public_ip6: bool
     approved: bool
     paused: bool
+    reason: str
+    retires: int
+    refuses: bool
     features: list[str]
     root_size: int
     architecture: str
@@ -409,6 +412,8 @@ class FarmTerms(Protocol):
     disk: int
     seconds: int
     prepaid: bool
+    refused: list[int]
+    credit: str
     currency: str
     digits: int
     cru: float
@@ -432,6 +437,8 @@ class FarmAcceptance(Protocol):
     disk: int
     seconds: int
     prepaid: bool
+    refused: list[int]
+    credit: str
     started: list[int]
 
 class FarmEarnings(Protocol):

@@ -1,4 +1,4 @@
-"""The notifications about what a farmer has decided: suspensions, and paused nodes."""
+"""The notifications about what a farmer has decided: suspensions, refusals, and paused nodes."""
 
 from ..actors import Context
 from ..rules import Case, NextAction, is_free
@@ -6,7 +6,7 @@ from ..rules.reservation._suspensions import find_retirement, is_wholly_suspende
 from ..words import date
 from ._delivery import News
 from ._messages import Part, add_export
-from ._news import PAUSED, STOPPED
+from ._news import PAUSED, REFUSED, STOPPED
 
 
 def farmer_part(context: Context, case: Case, news: News) -> Part | None:
@@ -15,6 +15,8 @@ def farmer_part(context: Context, case: Case, news: News) -> Part | None:
         return None
     if news.kind == STOPPED:
         return _describe_suspension(context, case)
+    if news.kind == REFUSED:
+        return _describe_refusal(case)
     if news.kind == PAUSED:
         return _describe_pauses(case)
     if is_wholly_suspended(case):
@@ -37,6 +39,16 @@ def _describe_suspension(context: Context, case: Case) -> Part | None:
     facts.append("Until then you can read its logs, turn backups on, and move it.")
     part = _make_part(case, f"{who} has suspended it", facts, details, waits=True)
     return add_export(context, part, case)
+
+
+def _describe_refusal(case: Case) -> Part:
+    if not case.terms.refusing:
+        return _make_part(case, "The farmer no longer refuses you", [], [], waits=False)
+    end = min(case.end_of(case.owner_of(node_id)) for node_id in case.terms.refusing)
+    facts = ["It cannot be extended or enlarged at that farm."]
+    if not is_wholly_suspended(case):
+        facts.append(f"Move it before {date(end)}.")
+    return _make_part(case, "The farmer refuses you as a customer", facts, [], waits=True)
 
 
 def _describe_pauses(case: Case) -> Part:

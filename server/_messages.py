@@ -177,7 +177,8 @@ def add_export(context: Context, part: Part, case: Case) -> Part:
         for app in read_relatives(context, case).apps
     ]
     return part._replace(
-        details=[*details, how], command=f"workload export {reservation.id}/SERVICE FOLDER data.tar {login}"
+        details=[*part.details, *details, how],
+        command=f"workload export {reservation.id}/SERVICE FOLDER data.tar {login}",
     )
 
 

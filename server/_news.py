@@ -27,7 +27,8 @@ ON_CREDIT = "on_credit"
 STOPPED = "stopped_by_farmer"
 RESUMED = "resumed"
 PAUSED = "node_paused"
-FARMER_NEWS = (STOPPED, RESUMED, PAUSED)
+REFUSED = "customer_refused"
+FARMER_NEWS = (STOPPED, RESUMED, PAUSED, REFUSED)
 REVISION_NEWS = (CHANGED, NOT_CHANGED, ON_CREDIT)
 CATEGORIES = {
     RUNS: {"waits"},
@@ -44,6 +45,7 @@ CATEGORIES = {
     STOPPED: {"fails", "ends"},
     RESUMED: {"fails", "ends"},
     PAUSED: {"fails", "ends"},
+    REFUSED: {"fails", "ends"},
 }
 """The kinds of news, and the categories in a user's preferences (``about``) that include each."""
 ENDED_BY_OTHERS = (DELETED, LOST, DECLINED)
@@ -52,6 +54,9 @@ _KIND_OF_CALL = {
     "renewal_refused": NOT_RENEWED,
     "nodes_remove": LOST,
     "nodes_pause": PAUSED,
+    "node_resumed": PAUSED,
+    "customer_refused": REFUSED,
+    "refusal_ended": REFUSED,
     "node_retired": STOPPED,
     "sign_suspend": STOPPED,
     "sign_resume": RESUMED,
@@ -138,6 +143,8 @@ def _kind_of(entry: Any, customer_tid: int) -> str:  # noqa: ANN401 - an object 
         return ""
     ends = entry.to_state not in _BEFORE_END
     match entry.call:
+        case "customer_refused" if ends:
+            return DECLINED
         case call if call in _KIND_OF_CALL:
             return _KIND_OF_CALL[call]
         case "sign_decline":

@@ -42,9 +42,9 @@ from .change._compose import compose_page
 from .change._devices import device_page
 from .change._page import change_page, rollback_page
 from .change._services import services_page
-from .farm._accept import accept_page, unaccept_page
+from .farm._accept import accept_page, refuse_page, unaccept_page
 from .farm._form import edit_page
-from .farm._machines import approve_page, pause_page, remove_page
+from .farm._machines import approve_page, pause_page, remove_page, retire_page
 from .farm._offer import offer_page
 from .farm._page import earnings_file, farm_page, first_farm_page
 from .grid._front import FrontPage, entrance_of
@@ -150,6 +150,8 @@ def _farmers_routes(pages: "_Pages") -> list[Route]:
         pages.route("/farms/{id}/edit", "farm_edit", edit_page, post=True),
         pages.route("/farms/{id}/accept", "farm_accept", accept_page, post=True),
         pages.route("/farms/{id}/unaccept", "farm", unaccept_page, post=True),
+        pages.route("/farms/{id}/refuse", "farm_refuse", refuse_page, post=True),
+        pages.route("/nodes/{id}/retire", "machine_retire", retire_page, post=True),
         pages.route("/nodes/{id}/pause", "node", partial(pause_page, paused=True), post=True),
         pages.route("/nodes/{id}/resume", "node", partial(pause_page, paused=False), post=True),
         pages.route("/nodes/{id}/approve", "machine_approve", approve_page, post=True),

@@ -7,6 +7,7 @@ from functools import partial
 from ... import rules
 from ...bcdb import Filter, Reader
 from ...rules import Case, KnownEntries, NextAction
+from ...rules.lifecycle._accept_rules import sum_credit
 from ...rules.money._draws import BalanceKey, compare_draws
 from ..balances._book import read_balance
 from ..runtime._context import Context
@@ -48,7 +49,28 @@ def find_acceptance(
     others = partial(sum_other_free_resources, context, reader, case, farmer)
     fits = partial(_fits, context, reader, case, known)
     balance_of = partial(_read_amount, reader)
-    return rules.decide_acceptance(case, farmer, now, rules=own, others=others, fits=fits, balance_of=balance_of)
+    return rules.decide_acceptance(
+        case,
+        farmer,
+        now,
+        rules=own,
+        others=others,
+        fits=fits,
+        balance_of=balance_of,
+        other_credit=partial(_sum_other_credit, context, reader, case, farmer),
+        paused=[node_id for node_id, offer in known.availability.items() if offer.paused],
+        tariffs=known.tariffs,
+    )
+
+
+def _sum_other_credit(context: Context, reader: Reader, case: Case, farmer: int, currency: str) -> Decimal:
+    """Return what a customer owes a farmer for her other reservations, also for those that have ended."""
+    total = Decimal(0)
+    for record in reader.find(Filter(customer_tid=case.reservation.customer_tid)):
+        other = context.documents.readable(record) if record.id != case.reservation.id else None
+        if other and farmer in other.farmers:
+            total += sum_credit(other, farmer, currency)
+    return total
 
 
 def _read_amount(reader: Reader, key: BalanceKey) -> Decimal | None:

@@ -9,6 +9,7 @@ import msgspec
 from ... import rules
 from ...bcdb import Filter, Reader, stored_clock
 from ...rules.lifecycle import _renewing as renewing
+from ...rules.lifecycle._accept_rules import MAX_WHILE_PAUSED
 from ...rules.money._due import is_private
 from ...rules.reservation._suspensions import find_running_end, list_open_suspensions
 from ..derived._borrowers import is_borrower
@@ -56,6 +57,9 @@ def _list_warnings(
     warnings = rules.warnings_of(
         case, others, ran_before=ran_before, nodes=nodes, offline=offline, wording=wording, now=now
     )
+    is_long = until and until > context.deadline_time() + MAX_WHILE_PAUSED
+    if is_long and any(offer.paused for offer in context.availability_of(_running_nodes(case)).values()):
+        warnings = [*warnings, f"its {wording.noun('node')} is paused, so this extension needs its farmer"]
     return [*warnings, *rules.warn_of_ends(case, read_relatives(context, case), wording, until, now)]
 
 

@@ -112,7 +112,7 @@ class PlanPrinter:
         session = self._session
         status = plan.app.status
         is_later = plan.until > status.ends
-        if is_later and status.kept_until:
+        if is_later and status.kept_until and not apps.find_suspension(plan.app):
             session.note(f"The added time counts from its old end, {time_text(status.ends)}.")
         if price := cost_of(plan.prices):
             session.note(f"The added time costs {price}.")

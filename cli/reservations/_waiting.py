@@ -63,7 +63,8 @@ def say_that_it_runs(session: Session, reply: ReservationWithStatus) -> None:
     say_end(session, reply)
     say_last_backup(session, reply)
     say_warnings(session, reply)
-    say_how_to_reach(session, reply)
+    if not reply.status.expired:
+        say_how_to_reach(session, reply)
 
 
 def poll_history(session: Session, reservation_id: int, *, needs_status: bool) -> Iterator[ReservationWithHistory]:

@@ -39,6 +39,8 @@ class Availability(msgspec.Struct, frozen=True, omit_defaults=True):
     warnings: tuple[str, ...] = ()  # what it has found wrong with its machine: disk, firewall
     boot_ids: tuple[str, ...] = ()  # those of its last starts, the latest last
     is_cloned: bool = False  # whether two machines have reported with its key since it was last resumed
+    reason: str = ""  # why it is paused, for its customers
+    retires: int = 0  # from when nothing runs on it, in Unix time; 0 for never
 
     @property
     def offer(self) -> str:

@@ -1,16 +1,18 @@
 """Accept rules: what starts at a farm without its farmer's signature (``docs/reference/money.md``)."""
 
-from collections.abc import Callable, Mapping
+from collections import Counter
+from collections.abc import Callable, Collection, Mapping
 from decimal import Decimal
 from functools import reduce
 
 import msgspec
 
 from ...words import DAY
-from ..money._bills import ACCEPTED_AS_PREPAID
+from ..money._bills import ACCEPTED_AS_PREPAID, PaymentState
 from ..money._draws import BalanceKey, compare_draws, iter_acceptances
 from ..money._due import get_asked_number
-from ..money._prices import Tariff, has_price, split_price_by_node
+from ..money._payments import payments_of
+from ..money._prices import Tariff, has_price, prices_of, split_price_by_node
 from ..money._shares import list_farm_prices
 from ..reservation._case import Case, with_fields
 from ..reservation._enums import NextAction
@@ -31,6 +33,8 @@ ACCEPTED = {
 
 MAX_PREPAID = 397 * DAY
 """How far ahead a balance can buy time: 13 months. An app keeps its price, so more needs the farmer."""
+MAX_WHILE_PAUSED = 40 * DAY
+"""How far ahead a rule extends what runs on a paused node. That is enough for a monthly renewal."""
 
 
 class AcceptRule(msgspec.Struct, frozen=True, omit_defaults=True):
@@ -43,6 +47,8 @@ class AcceptRule(msgspec.Struct, frozen=True, omit_defaults=True):
     disk: int = 0  # GiB, likewise
     seconds: int = 0  # from now to the end of the reservation
     prepaid: bool = False  # whether a customer's balance starts what it covers
+    refused: tuple[int, ...] = ()  # the threebot ids of customers who can order, extend and enlarge nothing
+    credit: str = ""  # the amount that one trusted customer can owe; empty for no limit
 
     def is_private(self, farmer: int, tariff: Tariff | None) -> bool:
         """Return whether its farm is private: it charges nothing, and accepts only its farmer and her friends."""
@@ -68,6 +74,9 @@ def decide_acceptance(
     others: Callable[[], Resources],
     fits: Callable[[Mapping[str, Resources]], bool],
     balance_of: Callable[[BalanceKey], Decimal | None] = lambda _: None,
+    other_credit: Callable[[str], Decimal] = lambda _: Decimal(0),
+    paused: Collection[str] = (),
+    tariffs: Mapping[str, Tariff] | None = None,
 ) -> Acceptance | None:
     """Return the acceptance of what a farmer is asked for; None unless the rules of all her farms accept it.
 
@@ -79,14 +88,22 @@ def decide_acceptance(
         others: returns the sum of `sum_free_resources` over the customer's other reservations that are not over.
         fits: returns whether the given resources fit on their nodes without overbooking.
         balance_of: returns a balance; None if it has had no deposit.
+        other_credit: returns the sum of `sum_credit` in a currency over the customer's other reservations.
+        paused: the nodes that are paused.
+        tariffs: today's prices, by node id.
     """
     nodes = case.nodes_of(farmer) - case.lost_nodes()
     own_rules = {node_id: rules.get(node_id, AcceptRule()) for node_id in nodes}
-    asked = _Asked(case, farmer, now, own_rules, others, fits)
+    asked = _Asked(case, farmer, now, own_rules, others, fits, tariffs or {})
+    is_refused = any(case.reservation.customer_tid in rule.refused for rule in own_rules.values())
+    if is_refused and not case.growth:  # all that she can add are the backups for her move
+        return None
+    if get_asked_number(case) and asked.seconds > MAX_WHILE_PAUSED and not nodes.isdisjoint(paused):
+        return None
     if asked.is_prepaid(balance_of):
         return asked.accept(ACCEPTED_AS_PREPAID)
     if not asked.list_distrusting(nodes):
-        return asked.accept(_TRUSTED)
+        return asked.accept(_TRUSTED) if asked.is_within_credit(other_credit) else None
     if not _is_charged(case, farmer) and asked.is_within_free_limits(nodes) and asked.has_room():
         return asked.accept(ACCEPTED_AS_FREE)
     return None
@@ -101,6 +118,7 @@ class _Asked(msgspec.Struct, frozen=True):
     rules: Mapping[str, AcceptRule]
     others: Callable[[], Resources]
     fits: Callable[[Mapping[str, Resources]], bool]
+    tariffs: Mapping[str, Tariff]
 
     @property
     def seconds(self) -> int:
@@ -140,12 +158,38 @@ class _Asked(msgspec.Struct, frozen=True):
         distrusting = self.list_distrusting(nodes)
         if not all(rule.everybody for rule in distrusting):
             return False
+        if get_asked_number(self.case) and self._has_price_today(nodes):
+            return False
         parts = [*self.reserved.items(), *self.added.items()]
         counted = [resources for node_id, resources in parts if node_id in nodes]
         if any(rule.millicores or rule.memory or rule.disk for rule in distrusting):
             counted.append(self.others())
         total = reduce(Resources.plus, counted, NOTHING)
         return all(rule.allows(total, self.seconds) for rule in distrusting)
+
+    def _has_price_today(self, nodes: set[str]) -> bool:
+        """Return whether a new order of the same would cost something on those nodes that do not trust her."""
+        tariffs = {
+            node_id: self.tariffs[node_id]
+            for node_id in nodes & self.tariffs.keys()
+            if self.list_distrusting({node_id})
+        }
+        names = Counter(site.node_id for site in self.case.terms.sites)
+        return bool(prices_of(self.reserved.items(), tariffs, self.seconds, names))
+
+    def is_within_credit(self, other_credit: Callable[[str], Decimal]) -> bool:
+        """Return whether it adds nothing to the customer's debt, or keeps that within the limits of the farms."""
+        limits = [Decimal(rule.credit) for rule in self.rules.values() if rule.credit]
+        if not limits:
+            return True
+        case = self.case
+        after = add_acceptance(case, self.accept(_TRUSTED))
+        added_prices = case.growth.prices if case.growth else ()
+        for currency in {price.currency for price in (*list_farm_prices(case), *added_prices)}:
+            credit = sum_credit(after, self.farmer, currency)
+            if credit > sum_credit(case, self.farmer, currency) and credit + other_credit(currency) > min(limits):
+                return False
+        return True
 
     def is_prepaid(self, balance_of: Callable[[BalanceKey], Decimal | None]) -> bool:
         """Return whether the farms take it from balances, and these cover all of it."""
@@ -189,6 +233,13 @@ def _is_charged(case: Case, farmer: int) -> bool:
     if case.growth and has_price(case.growth.prices, farmer):
         return True
     return has_price(list_farm_prices(case), farmer)
+
+
+def sum_credit(case: Case, farmer: int, currency: str) -> Decimal:
+    """Return what a reservation has got on credit from a farmer, and has not paid yet."""
+    unpaid = [payment for payment in payments_of(case, now=0) if payment.state is PaymentState.credit]
+    amounts = [payment.amount for payment in unpaid if (payment.farmer_tid, payment.currency) == (farmer, currency)]
+    return sum(map(Decimal, amounts), Decimal(0))
 
 
 def sum_free_resources(case: Case, farmer: int) -> Resources:

@@ -32,6 +32,7 @@ _RECORDED = (
     events.NodeLost,
     events.NodeFound,
     events.NodePaused,
+    events.CustomerRefused,
     events.Suspended,
     events.Resumed,
 )
@@ -173,7 +174,7 @@ def _is_recorded(case: Case, event: events.Event) -> bool:
         case events.PaymentReturned(farmer):
             repaid = [repayment.tid for repayment in terms.repaid] + [tid for tid, _ in terms.returned]
             return farmer in repaid and not list_repayments(case, farmer, 0)
-        case events.Suspended() | events.Resumed() | events.NodePaused():
+        case events.Suspended() | events.Resumed() | events.NodePaused() | events.CustomerRefused():
             return is_repeated_decision(case, event)
         case events.NodeLost():
             return event.node_id in terms.lost

@@ -154,6 +154,14 @@ class NodePaused(Event, frozen=True):
     pause: Pause | None  # None if it was resumed
 
 
+class CustomerRefused(Event, frozen=True):
+    """A farm refuses the customer, or no longer does."""
+
+    name = "farms_accept"
+    node_ids: frozenset[str]  # all of that farm
+    is_refused: bool
+
+
 class Suspended(Event, frozen=True):
     """A farmer suspends her part, or the operator all parts."""
 

@@ -47,8 +47,8 @@ def is_requested(case: Case, event: events.Answered, now: int) -> bool:
 
 
 def _refuse_barred_request(case: Case, until: int) -> None:
-    """Refuse an extension that no container or volume could get. A suspended or retiring gateway holds up nothing."""
-    if not (case.terms.suspensions or case.terms.pauses):
+    """Refuse an extension that no container or volume could get. The farmer of a gateway holds up nothing."""
+    if not (case.terms.suspensions or case.terms.pauses or case.terms.refusing):
         return
     running = set(case.running_farmers())
     farmers = running.intersection(map(case.owner_of, list_hosts(case))) or running
@@ -83,12 +83,12 @@ def is_paid(case: Case, event: events.Answered, _now: int) -> bool:
 
 
 def _refuse_barred_payment(case: Case, event: events.Answered) -> None:
-    """Refuse to confirm an extension that cannot count now, but would once its farmer resumes the app or the node."""
+    """Refuse to confirm an extension that cannot count now, but would if its farmer changed her mind."""
     farmer = event.answer.tid
     is_open = event.answer.number == len(case.terms.requests) and case.end_of(farmer) < event.until
     reason = explain_barred_extension(case, farmer, event.until)
-    if reason and is_open and farmer in case.running_farmers():
-        advice = "resume it first, or confirm the payment after the end, which makes it a refund"
+    if reason and is_open and farmer in (*case.running_farmers(), *list_lapsed_gateways(case)):
+        advice = "undo that first, or confirm the payment after the end, which makes it a refund"
         raise make_conflict(case, f"cannot be extended, as {reason}; {advice}")
 
 

@@ -10,7 +10,7 @@ from ..money._shares import is_larger
 from ..reservation._case import Case, Proposal, Step, with_fields
 from ..reservation._enums import NextAction, Purpose
 from ..reservation._quorum import quorum
-from ..reservation._suspensions import find_retirement, list_hosts
+from ..reservation._suspensions import explain_barred_extension, find_retirement, list_hosts
 from ..reservation._terms import Answer, Consent, Renewal
 from . import _events as events
 from ._extending import is_declined as is_extension_declined
@@ -93,6 +93,9 @@ def explain_obstacle(case: Case, name_of: Callable[[int], str]) -> str:
     end = _compute_data_end(case)
     if not end:
         return "it has only networks left, or its nodes are lost"
+    reasons = [explain_barred_extension(case, farmer, end + 1) for farmer in _list_hosting_farmers(case)]
+    if all(reasons):
+        return reasons[0]
     if _was_requested(case, end) and not is_payment_awaited(case) and not get_renewal(case).deferred:
         return "its latest extension was withdrawn, or its farmer does not take it"
     return get_renewal(case).refusal

@@ -280,6 +280,8 @@ _LINES: tuple[tuple[tuple[NextAction | None, ...], str, Condition, NextAction | 
     ((deploy,),        "sign_suspend",        suspend.can_suspend,       SAME,    suspend.suspend_parts),
     ((deploy,),        "sign_resume",         suspend.can_resume,        SAME,    suspend.resume_parts),
     ((*EARLY, deploy), "nodes_pause",         suspend.is_on_node,        SAME,    suspend.record_pause),
+    (EARLY,            "farms_accept",        suspend.changes_refusal,   invalid, suspend.decline_refused),
+    ((deploy,),        "farms_accept",        suspend.changes_refusal,   SAME,    suspend.record_refusal),
     ((deploy,),        "deadline",            suspend.has_node_retired,  SAME,    suspend.suspend_retired),
     ((deploy,),        "at once",             expiry.is_extended,        SAME,    expiry.resume_containers),
     ((deploy,),        "at once",             expiry.is_kept_longer,     SAME,    expiry.record_deletion_time),

@@ -1,4 +1,4 @@
-"""Conditions and effects of the table of states, for suspensions and paused nodes (``docs/reference/suspension.md``).
+"""Conditions and effects of the table of states, for what farmers decide alone (``docs/reference/suspension.md``).
 
 The first lines of the docstrings are printed on the page ``docs/reference/states.md``.
 """
@@ -19,7 +19,7 @@ from ..reservation._suspensions import (
     list_hosts,
     list_open_suspensions,
 )
-from ..reservation._terms import Suspension
+from ..reservation._terms import Answer, Suspension
 from . import _events as events
 from ._expiring import compute_deletion_time, queue_containers
 from ._extending import rerun_nodes
@@ -63,13 +63,22 @@ def is_on_node(case: Case, event: events.NodePaused, _now: int) -> bool:
     return any(event.node_id in case.nodes_of(farmer) for farmer in case.running_farmers())
 
 
+def changes_refusal(case: Case, event: events.CustomerRefused, _now: int) -> bool:
+    """One of its farms refuses its customer; in deploy, also if it no longer does."""
+    return _list_refusing(case, event) != case.terms.refusing
+
+
 def has_node_retired(case: Case, _event: object, now: int) -> bool:
     """A node has retired before the end of the reservation."""
     return any(time <= now for time in list_retirements(case).values())
 
 
-def is_repeated_decision(case: Case, event: events.Suspended | events.Resumed | events.NodePaused) -> bool:
-    """Return whether a reservation is suspended or resumed already, or knows of this pause."""
+def is_repeated_decision(
+    case: Case, event: events.Suspended | events.Resumed | events.NodePaused | events.CustomerRefused
+) -> bool:
+    """Return whether a reservation is suspended or resumed already, or knows of this pause or refusal."""
+    if isinstance(event, events.CustomerRefused):
+        return not changes_refusal(case, event, 0)
     if isinstance(event, events.NodePaused):
         return case.terms.pauses.get(event.node_id) == event.pause
     suspensions = _list_suspensions(case, event)
@@ -88,6 +97,14 @@ def list_retirements(case: Case) -> dict[int, int]:
     running = [farmer for farmer in case.running_farmers() if farmer not in case.terms.suspended]
     times = {farmer: find_retirement(case, farmer) for farmer in running}
     return {farmer: time for farmer, time in times.items() if 0 < time < case.end_of(farmer)}
+
+
+def _list_refusing(case: Case, event: events.CustomerRefused) -> tuple[str, ...]:
+    """Return the nodes of a reservation that refuse its customer after an event."""
+    nodes = set(case.terms.refusing) - event.node_ids
+    if event.is_refused:
+        nodes |= {placement.node_id for placement in case.placements} & event.node_ids
+    return tuple(sorted(nodes))
 
 
 def _list_farmers(case: Case, event: events.Suspended | events.Resumed) -> list[int]:
@@ -164,12 +181,32 @@ def resume_parts(case: Case, event: events.Resumed, now: int) -> Step:
     return Step(closing.case, enqueue=rows + closing.enqueue)
 
 
-def record_pause(case: Case, event: events.NodePaused, _now: int) -> Step:
+def record_pause(case: Case, event: events.NodePaused, now: int) -> Step:
     """Record why the node is paused and when it retires, or that it was resumed."""
     pauses = {node_id: pause for node_id, pause in case.terms.pauses.items() if node_id != event.node_id}
     if event.pause:
         pauses[event.node_id] = event.pause
-    return Step(case.with_terms(pauses=pauses))
+    return Step(_keep_answer_time(case, now).with_terms(pauses=pauses))
+
+
+def decline_refused(case: Case, event: events.CustomerRefused, now: int) -> Step:
+    """Record that its farmer has declined it."""
+    farmer = case.owner_of(_list_refusing(case, event)[0])
+    return Step(case.with_terms(declined=(Answer(farmer, 0, "", now, "the farm refuses this customer"),)))
+
+
+def record_refusal(case: Case, event: events.CustomerRefused, now: int) -> Step:
+    """Record that, and drop a waiting revision that adds capacity at a refusing farm."""
+    if event.is_refused and case.growth and not event.node_ids.isdisjoint(case.growth.shares):
+        case = with_fields(case, proposal=None)
+    return Step(_keep_answer_time(case, now).with_terms(refusing=_list_refusing(case, event)))
+
+
+def _keep_answer_time(case: Case, now: int) -> Case:
+    """Return a case that is not deleted at once if it only ran on for an extension which can no longer count."""
+    overdue = [farmer for farmer in case.running_farmers() if case.end_of(farmer) <= now]
+    promised = {farmer: compute_deletion_time(case, farmer) for farmer in overdue}
+    return case.with_terms(kept={**case.terms.kept, **promised})
 
 
 def _add_suspensions(case: Case, new: list[Suspension], now: int) -> Step:

@@ -1,4 +1,4 @@
-"""What suspensions and retiring nodes mean for a reservation (``docs/reference/suspension.md``)."""
+"""What suspensions, refusals and retiring nodes mean for a reservation (``docs/reference/suspension.md``)."""
 
 from collections.abc import Callable
 
@@ -70,6 +70,8 @@ def explain_barred_extension(case: Case, farmer: int, until: int) -> str:
     """Return why a farmer's part must not be extended to ``until``; empty if it can be."""
     if case.terms.find_suspension(farmer):
         return "it is suspended"
+    if farmer in map(case.owner_of, case.terms.refusing):
+        return "its farmer refuses this customer"
     retirement = find_retirement(case, farmer)
     if 0 < retirement < until:
         return f"its node retires at {date(retirement)}"

@@ -213,6 +213,7 @@ class Terms(msgspec.Struct, frozen=True, array_like=True):
     closed: tuple[str, ...] = ()  # the gateways that have to delete its networks during a suspension
     pauses: Mapping[str, Pause] = {}  # by node
     renewal: Renewal | None = None  # None until somebody signs for renewals
+    refusing: tuple[str, ...] = ()  # its nodes whose farms refuse its customer
 
     def find_suspension(self, farmer: int) -> Suspension | None:
         """Return the suspension of a farmer's part that was not resumed, also if it has led to the deletion."""

@@ -32,6 +32,7 @@ def warn_of_ends(case: Case, relatives: Relatives, wording: Wording, until: int 
     """Yield the warnings of a deployed reservation. ``until`` is an end that its customer is about to request."""
     if case.state is not NextAction.deploy:
         return
+    yield from _warn_of_farmers(case, wording)
     if relatives.successor_id:
         successor = f"{wording.noun('reservation')} {relatives.successor_id}"
         yield f"{successor} has replaced it: extend that one, as this one only keeps the old data"
@@ -81,6 +82,21 @@ def _warn_of_store(store: Case, app_end: int, wording: Wording, now: int) -> Ite
     elif ends_too_early(store_end, app_end, now, is_private=store.terms.is_private):
         advice = "let the store renew, too" if app_end >= FOREVER else "extend the store, too"
         yield f"{subject} ends first, at {wording.time(store_end)}, with all its backups; {advice}"
+
+
+def _warn_of_farmers(case: Case, wording: Wording) -> Iterator[str]:
+    """Yield which farmers refuse its customer, and why they have paused its nodes."""
+    for farmer in dict.fromkeys(map(case.owner_of, case.terms.refusing)):
+        if farmer not in case.terms.stopped:
+            yield f"{wording.person(farmer)} refuses this customer, so it cannot be extended or enlarged there"
+    for node_id, pause in case.terms.pauses.items():
+        if has_ended_on(case, node_id):
+            continue
+        subject = f"its {wording.noun('node')} at {wording.person(case.owner_of(node_id))}"
+        if pause.retires:
+            yield f"{subject} retires at {wording.time(pause.retires)} ({pause.reason}); move it to another one"
+        else:
+            yield f"{subject} is paused ({pause.reason})"
 
 
 def _get_planned_end(case: Case) -> int:

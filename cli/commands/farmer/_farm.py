@@ -24,14 +24,20 @@ from .. import _balance  # noqa: F401 - it declares farm deposit
 from ._farm_accept import (
     Accept,
     MaxCpu,
+    MaxCredit,
     MaxDisk,
     MaxMemory,
     MaxTime,
     NoAccept,
+    NoRefuse,
+    Refuse,
     RuleChanges,
     customer_arguments,
+    describe_refused,
     describe_rule,
     limit_arguments,
+    refusal_arguments,
+    refusal_notes,
     rule_notes,
 )
 from ._farm_earnings import columns_of, describe_sum, parse_period
@@ -84,10 +90,11 @@ def add_farm(
     max_memory: MaxMemory = "",
     max_disk: MaxDisk = "",
     max_time: MaxTime = "",
+    max_credit: MaxCredit = "",
 ) -> None:
     """Add a farm. Adding the same one again changes nothing but what the options set."""
     fields = _fields(price, wallet, contact, grace) | bank_arguments(iban, holder, wallet)
-    limits = limit_arguments(max_cpu, max_memory, max_disk, max_time)
+    limits = limit_arguments(max_cpu, max_memory, max_disk, max_time, max_credit)
     if prepaid is not None:
         limits["prepaid"] = prepaid
     farmer_tid = drafts.user_of(session.manager, farmer) if farmer else _logged_in_user(session)
@@ -132,6 +139,7 @@ def show_farm(session: Session, farm: Farm) -> None:
     "1 --price CHF:cru=3,mru=2,hru=0.05,sru=0.1",
     '1 --prepaid --iban "BE68 5390 0754 7034" --holder "Bob Baker"',
     "1 --accept alice --no-accept bob",
+    "1 --refuse mallory",
     "1 --accept everybody --max-cpu 2 --max-memory 4GiB --max-disk 50GiB --max-time 30d",
 )
 def edit_farm(
@@ -149,10 +157,13 @@ def edit_farm(
     grace: Grace = "",
     accept: Accept = None,
     no_accept: NoAccept = None,
+    refuse: Refuse = None,
+    no_refuse: NoRefuse = None,
     max_cpu: MaxCpu = "",
     max_memory: MaxMemory = "",
     max_disk: MaxDisk = "",
     max_time: MaxTime = "",
+    max_credit: MaxCredit = "",
 ) -> None:
     """Rename a farm, give it to another farmer, or set its prices, accounts and contact, and whom it accepts.
 
@@ -160,9 +171,10 @@ def edit_farm(
     keep their prices and grace. --accept adds to the accepted customers, and also starts their waiting reservations.
     """
     fields = _fields(price, wallet, contact, grace) | bank_arguments(iban, holder, wallet)
-    limits = limit_arguments(max_cpu, max_memory, max_disk, max_time)
+    limits = limit_arguments(max_cpu, max_memory, max_disk, max_time, max_credit)
     if prepaid is not None:
         limits["prepaid"] = prepaid
+    limits |= refusal_arguments(session, refuse or (), no_refuse or ())
     refuse_nothing(name, farmer, fields, accept, no_accept, limits)
     farm_id = drafts.farm_of(session.manager, farm)
     if name:
@@ -257,7 +269,7 @@ def _change(session: Session, farm_id: int, fields: FarmChanges, rule: RuleChang
     for warning in _money_warnings(farm, terms, fields) if is_about_money else ():
         session.note(warning, Style.WARNING)
     if terms is not None and (rule or (terms.everybody and "resource_prices" in fields)):
-        for sentence in rule_notes(terms, rule):
+        for sentence in (*rule_notes(terms, rule), *refusal_notes(session, terms, rule)):
             session.note(sentence, Style.WARNING)
     if started := more.get("started"):
         session.note(f"Reservations that waited, and are accepted now: {', '.join(map(str, started))}.")
@@ -287,6 +299,7 @@ def _show(session: Session, farm: FarmEntry, **more: object) -> FarmTerms | None
         if terms is not None and terms.grace != schema.NOT_SET:
             about["grace period"] = span(terms.grace) if terms.grace else "none"
         about["accepted without confirmation"] = "none" if terms is None else describe_rule(session, terms)
+        about["refused"] = "" if terms is None else describe_refused(session, terms)
         parts = (indent(describe_mapping({title: part}), INDENT) for title, part in about.items() if part)
         shown = copy(farm)
         shown.resource_prices = []

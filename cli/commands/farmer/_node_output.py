@@ -8,8 +8,9 @@ from copy import copy
 from shlex import quote
 from typing import TYPE_CHECKING
 
+from ....errors import printable
 from ....models.node_lookup import look_up_node
-from ....words import duration, size
+from ....words import date, duration, size
 from ..._lazy import rules, schema
 from ..._session import Session
 from ..._text import NOT_SET, Column, describe
@@ -41,6 +42,8 @@ def print_node(session: Session, node: NodeEntry) -> None:
         "root_size": root_size,
         "bandwidth": 0 if found.bandwidth == NOT_SET else found.bandwidth,
         "warnings": found.warnings,
+        "reason": found.reason,
+        "retires": found.retires,
     }
     session.result({"name": found.name, **schema.to_dict(node), **offer, "paused": found.paused}, text)
     if found.kinds:
@@ -60,7 +63,9 @@ def print_node(session: Session, node: NodeEntry) -> None:
     if not found.approved:
         session.note("It gets no reservations until its farmer or the operator approves it.")
     elif found.paused:
-        session.note("It gets no new reservations, as its farmer paused it.")
+        reason = f" ({printable(found.reason)})" if found.reason else ""
+        retirement = f" It retires at {date(found.retires)}." if found.retires else ""
+        session.note(f"It gets no new reservations, as its farmer paused it{reason}.{retirement}")
     else:
         return
     if session.may_act_as(f"user:{manager.directory.get_farm(node.farm_id).threebot_id}"):

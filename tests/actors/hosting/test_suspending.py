@@ -1,7 +1,7 @@
 """A farmer stops an app. Its customer keeps her data for a week, and pays only for the time that it ran."""
 
 import pytest
-from support.money import DAY, books, owed, set_prices
+from support.money import DAY, balances, books, deposit, owed, set_prices, sign_renewals
 from support.revisions import App, offer_change
 from support.sites import Website, offer_gateway, site
 from support.suspensions import resume, sign_suspension, suspend
@@ -100,12 +100,29 @@ def test_no_extension_payment_or_rule_undoes_it(new_world, app):
     wait(app, 2)
     with pytest.raises(Conflict, match="it is suspended; move it"):
         ask(app, 90)
-    with pytest.raises(Conflict, match="resume it first"):
+    with pytest.raises(Conflict, match="undo that first"):
         confirm(app)
     assert new_world.call("farms_accept", farm_id=1, add=[new_world.alice.tid]).started == []
     assert list_queue(app) == {}
     resume(app)
     assert (app.status().ends, app.status().payments[-1].amount) == (app.status().asked, "28.00")
+
+
+def test_no_deposit_or_renewal_undoes_it_and_the_rest_goes_back_to_the_balance(new_world):
+    set_prices(new_world, hru=3)
+    new_world.call("farms_accept", farm_id=1, prepaid=True)
+    deposit(new_world, "30.00")
+    app = App(new_world, grace=True)
+    new_world.call("sign_renew", **sign_renewals(app.reservation, new_world.alice))
+    interrupt(app, 2)
+    wait(app, 25)
+    assert app.status().payments[-1].state == "due"
+    suspend(app)
+    wait(app, 1)
+    deposit(new_world, "100.00")
+    assert (list_queue(app), balances(new_world)) == ({}, ["100.00"])
+    wait(app, 6)
+    assert (new_world.state(app.reservation), balances(new_world)) == ("delete", ["105.00"])
 
 
 def test_an_expired_app_gains_no_time_and_loses_no_data(app):

@@ -27,3 +27,24 @@ def test_the_operator_suspends_and_resumes_without_a_key(choir):
     until(lambda: not choir.north.list_running(2), "the stop")
     assert "runs until" in choir.run("reservation resume 2")
     until(lambda: choir.north.list_running(2) == ["db", "web"], "the start")
+
+
+def test_an_app_gets_backups_on_a_retiring_node_and_leaves_it(grid):
+    grid.sign("up --node north")
+    assert "--reason" in grid.run("node pause north --retire 10d", 1)
+    assert "not a date" in grid.run("node pause north --reason old --retire soon", 1)
+    assert "It retires at" in grid.run("node pause north --reason 'too old' --retire 10d")
+    assert "(too old). It retires at" in grid.run("node show north")
+    assert "(too old)" in grid.ask("ps")
+    refusal = grid.ask("reservation extend 2 --for 1y", 1)
+    grid.follow(grid.sign("move --node south", 1))
+    grid.follow(refusal)
+    assert grid.has_all_rows(3)
+
+
+def test_a_farmer_who_accepts_everybody_is_led_to_the_refusal(grid):
+    assert "under another name" in grid.run("farm edit north-farm --accept everybody")
+    advice = grid.run("farm edit north-farm --no-accept bob").partition("To change that: workloadmanager ")[2]
+    assert "The apps of bob run until" in grid.run(advice)
+    assert "bob" in grid.run("farm show north-farm")
+    assert "bob" not in grid.run("farm edit north-farm --no-refuse bob")
