@@ -6,11 +6,12 @@ from collections.abc import Mapping
 from concurrent.futures import Future
 from typing import Any
 
-from ...actors import Role, acting_node
+from ...actors import Role, acting_node, announce_pause
 from ...bcdb import Transaction
 from ...errors import InputError, NotFound, PermissionDenied
 from ...models.documents import Amount, Interface, NodeEntry, Proof
-from ...rules import with_fields
+from ...rules import Availability, with_fields
+from ...rules.reservation._terms import Pause
 from ...rules.status._node_warnings import note_boot_id
 from .._checks import (
     errors_by_argument,
@@ -264,7 +265,7 @@ class NodesOffer(_NodeCall):
         bandwidth: int = 0,
         boot_id: str = "",
         warnings: list[str] | None = None,
-    ) -> Future[object]:
+    ) -> object:
         node_id = acting_node(self._caller, node_id)
         images = images or []
         features = features or []
@@ -278,15 +279,18 @@ class NodesOffer(_NodeCall):
         offer |= {"public_ip6": public_ip6, "root_size": root_size, "architecture": architecture}
         offer |= {"gateway": gateway, "name_price": name_price, "ssh_port": ssh_port, "bandwidth": bandwidth}
 
-        def change(transaction: Transaction) -> NodeEntry:
+        def change(transaction: Transaction) -> tuple[NodeEntry, Availability, Availability]:
             node = self._directory.nodes.edit(transaction, node_id, updated=self._context.clock())
             before = AVAILABILITY.get(transaction, node_id)
             after = note_boot_id(with_fields(before, **offer), boot_id)
             if after != before:
                 AVAILABILITY.put(transaction, node_id, after)
-            return node
+            return node, before, after
 
-        return self._write(change, self._updated)
+        node, before, after = self._context.store.write(change)
+        if after.reason != before.reason:
+            announce_pause(self._context, node_id, Pause(after.reason, after.retires), "server")
+        return self._updated(node)
 
 
 def _hash(description: dict[str, Any]) -> str:

@@ -6,6 +6,7 @@ from ..hosting._offers import Availability
 from ..reservation._case import with_fields
 
 _MAX_BOOT_IDS = 4
+_CLONE_REASON = "The server has found two machines with the key of this node, so an app can run twice"
 
 
 class NodeWarning(NamedTuple):
@@ -45,5 +46,5 @@ def note_boot_id(node: Availability, boot_id: str) -> Availability:
     if not boot_id or boot_id in node.boot_ids[-1:]:
         return node
     if boot_id in node.boot_ids:
-        return with_fields(node, is_cloned=True, paused=True)
+        return with_fields(node, is_cloned=True, paused=True, reason=node.reason or _CLONE_REASON)
     return with_fields(node, boot_ids=(*node.boot_ids, boot_id)[-_MAX_BOOT_IDS:])

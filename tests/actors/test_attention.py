@@ -265,6 +265,7 @@ def test_a_farmer_is_named_while_her_node_warns(world):
 @pytest.mark.parametrize("survivor", ["b", "c"])
 def test_alternating_boot_ids_pause_a_node_until_its_farmer_resumes_it(world, survivor):
     node_id = world.north.node_id
+    app = world.bring("deploy", world.order(**in_days(1)))
 
     def is_paused_after(*boot_ids):
         for boot_id in boot_ids:
@@ -274,6 +275,7 @@ def test_alternating_boot_ids_pause_a_node_until_its_farmer_resumes_it(world, su
     assert not is_paused_after("a", "a", "", "a", "b", "c")
     assert is_paused_after("b", "c", "c")
     assert about_nodes(world) == [("frank.3bot", "node_clone", [node_id], [])]
+    assert "two machines" in str(world.status(app).warnings)
     world.call("nodes_pause", node_id=node_id, paused=False)
     assert not is_paused_after(survivor, survivor)
     assert about_nodes(world) == []

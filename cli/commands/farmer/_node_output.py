@@ -65,7 +65,8 @@ def print_node(session: Session, node: NodeEntry) -> None:
     elif found.paused:
         reason = f" ({printable(found.reason)})" if found.reason else ""
         retirement = f" It retires at {date(found.retires)}." if found.retires else ""
-        session.note(f"It gets no new reservations, as its farmer paused it{reason}.{retirement}")
+        who = "the server" if "node_clone" in found.warnings else "its farmer"
+        session.note(f"It gets no new reservations, as {who} paused it{reason}.{retirement}")
     else:
         return
     if session.may_act_as(f"user:{manager.directory.get_farm(node.farm_id).threebot_id}"):
