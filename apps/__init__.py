@@ -36,6 +36,7 @@ from ._errors import NodeUnreachable as NodeUnreachable
 from ._events import Event, Notice, Progress, Question, Signed, Step
 from ._guards import describe_expiry as describe_expiry
 from ._guards import find_suspension as find_suspension
+from ._guards import refuse_expired as refuse_expired
 from ._guards import warn_of_deleted_backups as warn_of_deleted_backups
 from ._planner import Action as Action
 from ._planner import Planner as Planner

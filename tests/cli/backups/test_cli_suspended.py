@@ -15,9 +15,11 @@ def test_a_suspended_app_gets_backups_and_moves_with_all_rows(grid):
     assert all(words in listed for words in ("is suspended", "(spam)", "up --backup STORE", "move 2 --node NODE"))
     assert "extend" not in listed
     assert "suspended" in grid.ask("restart", 1)
+    assert "was suspended by its farmer" in grid.ask("workload exec 2/db true", 1)
     assert "suspended" in grid.run("reservation watch 2 --until running", 1)
     assert "is suspended" in grid.sign("up --backup vault")
     assert not grid.north.list_running(2)
+    assert "--backup none" in grid.sign("up --backup vault --max-pause 5min", 1)
     grid.sign("move --node south")
     assert grid.has_all_rows(3)
 
