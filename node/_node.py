@@ -24,7 +24,7 @@ from ._machine import Machine
 from ._options import Options
 from .backups._app import App
 from .containers._images import ARCHITECTURE
-from .doctor._machine import find_warnings
+from .doctor._machine import is_disk_full, is_firewall_closed
 from .live import Questions
 from .network._firewall import ChangeMonitor
 from .network._wireguard import used_udp_ports
@@ -86,6 +86,8 @@ class Node(NodeAgent):
         self._measured = -math.inf
         self._measure_interval = min(_MEASURE_INTERVAL, _MEASURE_ROUNDS * interval)
         self._facts: dict[str, object] = {}  # the address and the capacity, as last reported
+        self._is_firewall_closed = False
+        self._firewall_checked = -math.inf
         self._boot_id = secrets.token_hex(8)  # not the kernel's, which a copy on the same host would share
         self._ports: list[int] | None = None  # as last reported; the server can have others from an earlier agent
         self._closed = threading.Event()
@@ -162,6 +164,8 @@ class Node(NodeAgent):
             if is_due or facts != self._facts:
                 self._report_machine(facts)
             self._measured = now
+        if is_due:
+            self._reported = time.monotonic()
         self._report_ports()
 
     def close(self) -> None:
@@ -204,7 +208,6 @@ class Node(NodeAgent):
         with suppress(NotFound):  # an older server lacks this call
             self._report_offer()
         self._facts = facts
-        self._reported = time.monotonic()
 
     def _report_offer(self) -> None:
         """Report what this node can run. Older servers ignore unknown arguments."""
@@ -232,8 +235,16 @@ class Node(NodeAgent):
             name_price=options.gateway.name_price if options.gateway else "",
             bandwidth=options.bandwidth,
             boot_id=self._boot_id,
-            warnings=find_warnings(options.folder),
+            warnings=self._find_warnings(),
         )
+
+    def _find_warnings(self) -> list[str]:
+        """Return what is wrong with the machine. Reading the firewall takes a program, so early reports skip that."""
+        if time.monotonic() - self._firewall_checked >= _REPORT_INTERVAL:
+            self._firewall_checked = time.monotonic()
+            self._is_firewall_closed = is_firewall_closed()
+        found = {"disk": is_disk_full(self._options.folder), "firewall": self._is_firewall_closed}
+        return [name for name, is_wrong in found.items() if is_wrong]
 
     def _verify(self, workload: Workload) -> Workload:
         """Verify a workload, and pass the text of its reservation on. No app waits for a restore that is refused."""

@@ -91,10 +91,12 @@ def examine(folder: Path, *, as_root: str, system: Path = Path("/"), ssh_port: i
     yield _clock(system)
 
 
-def find_warnings(folder: Path) -> list[str]:
-    """Return the warnings that a running node reports to the server."""
-    checks = {"disk": _space(folder), "firewall": _firewall()}
-    return [name for name, check in checks.items() if check.state == WARNING]
+def is_disk_full(folder: Path) -> bool:
+    return _space(folder).state == WARNING
+
+
+def is_firewall_closed() -> bool:
+    return _firewall().state == WARNING
 
 
 def check_mail(folder: Path) -> Iterator[Check]:
