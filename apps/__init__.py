@@ -30,6 +30,7 @@ from ._balances import list_balances as list_balances
 from ._balances import read_statement as read_statement
 from ._balances import submit_deposit as submit_deposit
 from ._client import Client
+from ._cover import warn_of_slow_restore as warn_of_slow_restore
 from ._earlier_images import find_earlier_images as find_earlier_images
 from ._errors import Failure, NotServed, SignaturesNeeded, WorkloadsFailed
 from ._errors import NodeUnreachable as NodeUnreachable

@@ -250,5 +250,7 @@ def _iter_warnings(change: drafts.Change) -> Iterator[str]:
     for step in change.dry_run.plan:
         if step.action == "remove" and step.kind == "volume":
             yield f"The data of volume {step.name or step.workload_id} is deleted for good."
+    if change.dry_run.prices and change.present.reply.status.renewal.waits:
+        yield "Its unpaid renewal is asked for again at the new price. If you have paid it, have that confirmed first."
     if waiting := change.present.waiting:
         yield f"This takes back revision {waiting.number}, which waits, with its signatures."

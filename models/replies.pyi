@@ -108,6 +108,7 @@ class Status(Protocol):
     private: bool
     suspensions: list[StatusSuspension]
     renewal: StatusRenewal
+    accepting: list[int]
 
 class StatusWorkload(Protocol):
     workload_id: str

@@ -75,6 +75,8 @@ class PlanPrinter:
         say_grace(session, reply)
         say_costs(session, list_shown_payments(reply))
         farmers = [payment.farmer_tid for payment in payments_in(reply) if payment.state == "due"]
+        if reply:
+            farmers = [farmer for farmer in farmers if farmer not in reply.status.accepting]
         self._say_who_signs(farmers, data.signing_request_provision.signers)
 
     def _show_change(self, plan: apps.ChangePlan) -> None:

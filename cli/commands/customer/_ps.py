@@ -97,6 +97,8 @@ def list_services(
     if reply.status.renewal.waits:
         say_how_to_pay(session, reply)
     say_warnings(session, reply)
+    for warning in apps.warn_of_slow_restore(session.manager, reply):
+        session.note(warning, Style.WARNING)
 
 
 @command("events", "", "db", "choir --json")

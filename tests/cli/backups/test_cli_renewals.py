@@ -15,6 +15,7 @@ def test_an_order_that_waits_for_its_payment_has_its_renewals_signed(grid):
     printed = grid.ask("ps")
     assert "Its renewal waits for farmer." in printed
     assert "order 2 extension 1" in printed
+    assert "renewal is asked for again at the new price" in grid.ask("up --volume-size rows=9GiB --dry-run")
 
 
 def test_the_flag_turns_them_on_for_a_running_app_and_its_store_and_they_stay_on(choir):
