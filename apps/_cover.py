@@ -57,7 +57,7 @@ def _covers_restore(manager: Manager, app: ReservationWithStatus, balance: Balan
     size = reduce(rules.Resources.plus, [resources for _, resources in reserved], rules.NOTHING)
     for farm_id in farm_ids:
         terms = manager.farms_terms(farm_id=farm_id)
-        if not terms.prepaid or terms.currency != balance.currency:
+        if not terms.prepaid or balance.customer_tid in terms.refused or terms.currency != balance.currency:
             continue
         units = [Decimal(str(unit)) for unit in (terms.cru, terms.mru, terms.hru, terms.sru)]
         is_covered = sum(price_resources(size, units)) * MIN_DAYS <= Decimal(balance.amount) * MAX_DAYS

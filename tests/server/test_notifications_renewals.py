@@ -14,6 +14,7 @@ def start_renewing_app(grid):
     grid.call("sign_renew", **sign_renewals(app.reservation, grid.alice))
     grid.clock.now += 1
     grid.subscribe(grid.alice, about=["waits", "ends"])
+    return app
 
 
 def collect(grid, notify, days):
@@ -35,6 +36,16 @@ def test_she_is_told_the_sum_of_an_unpaid_renewal_once(grid, notify):
     (text,) = collect(grid, notify, 29)
     assert "This is a renewal" in text
     assert "Amount: 1.00 EUR" in text
+
+
+def test_a_decline_of_renewals_is_not_taken_for_that_of_an_earlier_revision(grid, notify):
+    app = start_renewing_app(grid)
+    app.change(app.edited(4, flist="docker://registry.example/web:2"))
+    grid.subscribe(grid.alice, about=["fails"])
+    grid.answer("decline", app.reservation, grid.frank, reason="I sell it")
+    (text,) = notify()
+    assert "The extension was declined" in text
+    assert "I sell it" in text
 
 
 def test_she_is_told_of_a_refusal_once_and_the_renewal_is_tried_again(mail):

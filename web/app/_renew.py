@@ -101,7 +101,8 @@ def renewal_data(page: PageRequest, case: Case) -> PageData:
         line = f"It renews itself until {date(until)}"
     else:
         line = "It renews itself"
-    may_decline = renewing.is_renewing(case) and page.caller.tid in case.farmers and not case.growth
+    waits_for_more = case.state is not NextAction.deploy or case.growth is not None  # a decline would be about that
+    may_decline = renewing.is_renewing(case) and page.caller.tid in case.farmers and not waits_for_more
     return {"renewal": line, "may_renew": is_signer, "may_decline_renewals": may_decline}
 
 

@@ -10,6 +10,7 @@ import msgspec
 from ...actors import ASSUMED, HOLD_RELEASED, SUSPENDED, reading
 from ...models.replies import HistoryEntry
 from ...rules import ACCEPTED, Case, Purpose, Result, ResultState, WorkloadKind, is_free, parse_gwid, quorum
+from ...rules.lifecycle._renewing import get_renewal
 from ...words import count
 from ._labels import noun_of, part_label
 from ._money import state_word, without_proposal
@@ -114,6 +115,7 @@ def revisions_in(case: Case, entries: Sequence[HistoryEntry]) -> Iterator[int]:
     grown = {growth.revision for growth in growths}  # old ones that never took effect are gone
     paid = [((str(answer.tid), answer.epoch), growth.revision) for growth in growths for answer in growth.paid]
     others = {(str(answer.tid), answer.epoch) for answers in (terms.declined, terms.accepted) for answer in answers}
+    of_renewals = {(str(answer.tid), answer.epoch) for answer, _ in get_renewal(case).declines.values()}
     for entry in entries:
         answer = entry.who, entry.epoch
         if entry.call == "reservation_change":
@@ -126,6 +128,8 @@ def revisions_in(case: Case, entries: Sequence[HistoryEntry]) -> Iterator[int]:
         ):
             paid.remove(found)
             yield found[1]
+        elif entry.call == "sign_decline" and answer in of_renewals:
+            yield 0
         elif entry.call == "sign_decline" or entry.call in ACCEPTED:
             yield latest if is_asked and (latest in grown or answer not in others) else 0
         else:

@@ -243,6 +243,19 @@ def test_a_suspended_app_is_renewed_only_once_it_is_resumed(app):
     assert (status.ends, status.renewal.obstacle, list_calls(app).count("renewal_refused")) == (day(63), "", 1)
 
 
+def test_the_last_renewal_on_a_retiring_node_ends_with_it(new_world, app):
+    new_world.call("nodes_pause", node_id=new_world.north.node_id, reason="too old", retires=day(50))
+    assert status_on(trust(app), 23).ends == day(50)
+    assert "its node retires" in status_on(app, 43).renewal.obstacle
+
+
+def test_the_app_of_a_refused_customer_is_not_renewed_and_says_why(new_world, app):
+    new_world.call("farms_accept", farm_id=1, refuse=[new_world.alice.tid])
+    for number in (23, 24, 25):
+        assert status_on(app, number).renewal.obstacle == "its farmer refuses this customer"
+    assert (app.status().requests, list_calls(app).count("renewal_refused")) == (0, 1)
+
+
 def test_an_app_that_renews_warns_until_its_store_does(new_world):
     app = renew(BackedUpApp(new_world))
     add_store(new_world, 90)

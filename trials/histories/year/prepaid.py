@@ -25,7 +25,7 @@ from support.world import NOW, World
 
 import workloadmanager
 
-WEIGHTS = {"order": 6, "deposit": 6, "resend": 3, "pay_out": 1, "decide": 4, "delete": 1.5, "be_off": 0.3}
+WEIGHTS = {"order": 6, "deposit": 6, "resend": 3, "pay_out": 1, "decide": 4, "delete": 1.5, "be_off": 0.5}
 """How often each thing happens."""
 RATES = {1: "0.013", 2: "0.027"}
 """The euros for 30 days of a GiB, by farm."""
@@ -131,7 +131,7 @@ class PrepaidYear:
 
     def deposit(self):
         """Let a farmer sign money that has arrived."""
-        reply = self._sign_deposit(*self._choose_balance(), self.random.randint(1, 1200))
+        reply = self._sign_deposit(*self._choose_balance(), self.random.randint(1, 800))
         self.met["a deposit starts what waits"] += bool(reply.started)
 
     def pay_out(self):
