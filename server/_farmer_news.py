@@ -1,8 +1,10 @@
-"""The notifications about what a farmer has decided: suspensions, refusals, and paused nodes."""
+"""The notifications about what a farmer has decided: suspensions, refused customers and renewals, and paused nodes."""
 
-from ..actors import Context
+from ..actors import Context, read_successor_id
 from ..rules import Case, NextAction, is_free
+from ..rules.lifecycle._renewing import explain_obstacle
 from ..rules.reservation._suspensions import find_retirement, is_wholly_suspended, list_open_suspensions
+from ..schema import brief
 from ..words import date
 from ._delivery import News
 from ._messages import Part, add_export
@@ -68,3 +70,14 @@ def _describe_pauses(case: Case) -> Part:
 def _make_part(case: Case, headline: str, facts: list[str], details: list[str], *, waits: bool) -> Part:
     number = case.reservation.id
     return Part(f"Order {number}: {headline}", facts, f"/reservations/{number}", details, waits)
+
+
+def refusal_part(context: Context, case: Case) -> Part | None:
+    """Return that a renewal was refused, and why; None if it has worked since, or the app was replaced."""
+    obstacle = explain_obstacle(case, context.name_of)
+    if not obstacle or read_successor_id(context, case):
+        return None
+    number = case.reservation.id
+    facts = [f"It runs until {date(case.ends)}. The renewal is tried again every hour."]
+    details = [f"Reason: {brief(obstacle, 1000)}"]
+    return Part(f"Order {number}: It could not be renewed", facts, f"/reservations/{number}", details)

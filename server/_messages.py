@@ -43,7 +43,7 @@ from ..rules import (
     site_statuses,
     statuses_of,
 )
-from ..rules.lifecycle._renewing import explain_obstacle, get_renewal, is_renewal_awaited
+from ..rules.lifecycle._renewing import get_renewal, is_renewal_awaited
 from ..rules.money._bank import group_in_fours
 from ..rules.money._draws import BalanceKey
 from ..rules.money._due import is_private
@@ -193,17 +193,6 @@ def suspension_part(context: Context, case: Case) -> Part | None:
     what = "It has expired, and is stopped" if case.has_expired else "A part of it has expired"
     part = Part(f"Order {number}: {what}", facts, f"/reservations/{number}")
     return add_export(context, part, case)
-
-
-def refusal_part(context: Context, case: Case) -> Part | None:
-    """Return that a renewal was refused, and why; None if it has worked since, or the app was replaced."""
-    obstacle = explain_obstacle(case, context.name_of)
-    if not obstacle or read_successor_id(context, case):
-        return None
-    number = case.reservation.id
-    facts = [f"It runs until {date(case.ends)}. The renewal is tried again every hour."]
-    details = [f"Reason: {brief(obstacle, 1000)}"]
-    return Part(f"Order {number}: It could not be renewed", facts, f"/reservations/{number}", details)
 
 
 def _plan(case: Case, proposal: Proposal) -> Iterator[str]:

@@ -45,7 +45,7 @@ from ._delivery import (
     return_allowance,
     use_allowance,
 )
-from ._farmer_news import farmer_part
+from ._farmer_news import farmer_part, refusal_part
 from ._incidents import INCIDENT_NEWS, follow_incidents, incident_part
 from ._messages import (
     OF_REVISION,
@@ -54,7 +54,6 @@ from ._messages import (
     message_of,
     news_part,
     node_part,
-    refusal_part,
     revision_part,
     suspension_part,
     task_part,
