@@ -136,6 +136,18 @@ def test_the_time_on_a_lost_node_goes_back(world):
     assert (balances(world), owed(world, one)) == (["6.00"], [])
 
 
+def test_a_lost_node_that_comes_back_is_paid_again_even_if_the_money_is_spent(world):
+    west = second_node(world)
+    deposit(world, "10")
+    one = order(world)
+    world.call("nodes_remove", node_id=world.north.node_id, lost=True)
+    assert order(world, {west: 100}).next_action == "deploy"
+    world.report(f"{one.id}-1", world.north)
+    assert balances(world) == ["-10.00"]
+    world.sign(one, "delete", world.alice)
+    assert balances(world) == ["0.00"]
+
+
 def test_a_farmer_who_confirms_a_prepaid_bill_releases_its_draw(world):
     deposit(world, "10")
     one = order(world)

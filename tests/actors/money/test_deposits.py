@@ -2,14 +2,16 @@
 
 import io
 import json
+import subprocess
+import sys
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 from support.money import balances, deposit, disks, receipt, set_prices
-from support.world import World, user
+from support.world import NOW, World, user
 
 import workloadmanager
-from workloadmanager.actors import Caller, Role
+from workloadmanager.actors import Caller, Role, check_books
 from workloadmanager.bcdb import open_store
 from workloadmanager.errors import Conflict
 from workloadmanager.signing import Key, sign, sign_deposit
@@ -143,6 +145,39 @@ def test_two_servers_count_each_deposit_once_and_overdraw_nothing(new_database):
         registered = [each.result() for each in orders]
         assert sorted(map(two.state, registered)) == ["deploy"] * 10 + ["pay"] * 30
         assert balances(two) == ["0.00"]
+
+
+DEPOSIT_UNTIL_KILLED = f"""
+import json, sys, workloadmanager
+manager = workloadmanager.start(sys.argv[1], clock=lambda: {NOW}, packages=None)
+for signed in json.loads(sys.argv[2]):
+    if manager.sign_deposit(**signed).counted:
+        print(flush=True)
+"""
+
+
+@pytest.mark.process
+def test_a_killed_server_has_counted_each_deposit_with_its_draw_or_not_at_all(tmp_path):
+    with World(path=str(tmp_path / "store")) as world:
+        set_prices(world)
+        world.call("farms_accept", farm_id=1, prepaid=True)
+        receipts = [receipt(world, "0.11") for _ in range(100)]
+        for _ in receipts:
+            world.register_signed(disks(world, {world.north: 1}, signing_request_provision={}))
+        command = [sys.executable, "-P", "-c", DEPOSIT_UNTIL_KILLED, world.path, json.dumps(receipts)]
+        acknowledged = 0
+        for _ in range(4):
+            with subprocess.Popen(command, stdout=subprocess.PIPE) as server:
+                acknowledged += len(server.stdout.read(3))
+                server.kill()
+            counted = len(world.call("farms_earnings", farm_id=1).deposits)
+            started = len(world.call("reservation_list", state="deploy").reservations)
+            assert counted >= acknowledged > 0
+            assert started == min(counted * 11 // 10, 100)
+        for signed in receipts:
+            world.call("sign_deposit", **signed)
+        with world.manager.store.read() as reader:
+            assert (balances(world), check_books(world.context().documents, reader)) == (["1.00"], [])
 
 
 def test_an_iban_is_checked_and_is_the_account_until_the_farmer_names_another(world):
