@@ -9,7 +9,7 @@ from ..models.documents import FarmEntry
 from ..rules import AcceptRule, Availability, Hardware, KnownEntries, Tariff
 from ..schema import NOT_SET
 from ._entries import AVAILABILITY, Entries, EntrySummary, summaries_of
-from ._terms import NO_RULE, NO_TERMS, TERMS, FarmTerms, tariff_of, with_name_price
+from ._terms import NO_TERMS, TERMS, FarmTerms, tariff_of, with_name_price
 
 _Documents = Mapping[str, Mapping[Key, bytes]]  # by collection and key
 
@@ -145,8 +145,8 @@ def _has_capacity(node: EntrySummary) -> bool:
 
 
 def _rules_by_node(nodes: Mapping[str, EntrySummary], terms: Mapping[int, FarmTerms]) -> dict[str, AcceptRule]:
-    """Return the accept rule of each node's farm, by node id. Farms without one are left out."""
-    rules = {farm_id: each.rule for farm_id, each in terms.items() if each.rule != NO_RULE}
+    """Return the accept rule of each node's farm, by node id. Rules without effect are left out."""
+    rules = {farm_id: each.rule for farm_id, each in terms.items() if each.rule.has_effect}
     return {node_id: rules[node.farm_id] for node_id, node in nodes.items() if node.farm_id in rules} if rules else {}
 
 

@@ -50,6 +50,11 @@ class AcceptRule(msgspec.Struct, frozen=True, omit_defaults=True):
     refused: tuple[int, ...] = ()  # the threebot ids of customers who can order, extend and enlarge nothing
     credit: str = ""  # the amount that one trusted customer can owe; empty for no limit
 
+    @property
+    def has_effect(self) -> bool:
+        """Whether it accepts or refuses anybody."""
+        return bool(self.customers or self.everybody or self.prepaid or self.refused)
+
     def is_private(self, farmer: int, tariff: Tariff | None) -> bool:
         """Return whether its farm is private: it charges nothing, and accepts only its farmer and her friends."""
         if tariff and any(tariff.units):

@@ -193,7 +193,7 @@ FAULTS = {
         ),
         "the limits for free reservations count each by itself": Fault(
             "rules/lifecycle/_accept_rules.py",
-            "counted.append(others())",
+            "counted.append(self.others())",
             "pass",
             "test_the_limits_count_all_free_reservations_of_one_customer",
             r"\[deploy, deploy\] == \['pay', 'deploy'\]",
