@@ -6,23 +6,13 @@ from collections.abc import Mapping
 from concurrent.futures import Future
 from typing import Any
 
-from ...actors import Role, acting_node, announce_pause
+from ...actors import Role, acting_node
 from ...bcdb import Transaction
 from ...errors import InputError, NotFound, PermissionDenied
 from ...models.documents import Amount, Interface, NodeEntry, Proof
-from ...rules import Availability, with_fields
-from ...rules.reservation._terms import Pause
-from ...rules.status._node_warnings import note_boot_id
-from .._checks import (
-    errors_by_argument,
-    feature_problems,
-    offer_problems,
-    refuse,
-    report_problems,
-    service_problems,
-    value_problems,
-)
-from .._entries import AVAILABILITY
+from ...rules import with_fields
+from .._checks import errors_by_argument, feature_problems, offer_problems, refuse, service_problems, value_problems
+from .._entries import change_availability
 from ._base import UPDATED, EntryCall
 
 _MAX_PROOFS = 16
@@ -242,9 +232,6 @@ class NodesOffer(_NodeCall):
     gateway = (S)        # the domain below which it publishes containers, in lowercase
     name_price = (S)     # of a name for 30 days, as 0.50; it counts if its farm has prices, in their currency
     ssh_port = (I)       # the TCP port of the SSH server that lets customers into their containers
-    bandwidth = (I)      # the limit of each network, in kbit/s; 0 for none
-    boot_id = (S)        # new at each start of the node; if an earlier one returns, the node is paused as a clone
-    warnings = (LS)      # what is wrong with its machine: disk, firewall
     ```
     """
 
@@ -262,35 +249,24 @@ class NodesOffer(_NodeCall):
         gateway: str = "",
         name_price: str = "",
         ssh_port: int = 0,
-        bandwidth: int = 0,
-        boot_id: str = "",
-        warnings: list[str] | None = None,
-    ) -> object:
+    ) -> Future[object]:
         node_id = acting_node(self._caller, node_id)
         images = images or []
         features = features or []
         registries = registries or []
-        warnings = warnings or []
         problems = [*offer_problems(kinds, images), *feature_problems(features, root_size, architecture, registries)]
-        problems += report_problems(bandwidth, boot_id, warnings)
         refuse([*problems, *service_problems(gateway, name_price, ssh_port)])
-        lists = {"kinds": kinds, "images": images, "features": features, "registries": registries, "warnings": warnings}
+        lists = {"kinds": kinds, "images": images, "features": features, "registries": registries}
         offer: dict[str, object] = {name: tuple(dict.fromkeys(listed)) for name, listed in lists.items()}
         offer |= {"public_ip6": public_ip6, "root_size": root_size, "architecture": architecture}
-        offer |= {"gateway": gateway, "name_price": name_price, "ssh_port": ssh_port, "bandwidth": bandwidth}
+        offer |= {"gateway": gateway, "name_price": name_price, "ssh_port": ssh_port}
 
-        def change(transaction: Transaction) -> tuple[NodeEntry, Availability, Availability]:
+        def change(transaction: Transaction) -> NodeEntry:
             node = self._directory.nodes.edit(transaction, node_id, updated=self._context.clock())
-            before = AVAILABILITY.get(transaction, node_id)
-            after = note_boot_id(with_fields(before, **offer), boot_id)
-            if after != before:
-                AVAILABILITY.put(transaction, node_id, after)
-            return node, before, after
+            change_availability(transaction, node_id, **offer)
+            return node
 
-        node, before, after = self._context.store.write(change)
-        if after.reason != before.reason:
-            announce_pause(self._context, node_id, Pause(after.reason, after.retires), "server")
-        return self._updated(node)
+        return self._write(change, self._updated)
 
 
 def _hash(description: dict[str, Any]) -> str:

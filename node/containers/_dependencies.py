@@ -6,8 +6,7 @@ from functools import partial
 from pathlib import Path
 from typing import TypeVar
 
-from ..network._namespace import Namespace
-from ..network._networks import NetworkManager
+from ..network._networks import Namespace, NetworkManager
 from ..system._tasks import Task, Tasks
 
 T = TypeVar("T")

@@ -70,8 +70,7 @@ def here(shared_grid):
     grid.connect_laptop()
     yield grid
     grid.delete(network)
-    traces = grid.traces()
-    assert traces == [], traces
+    assert grid.traces() == []
 
 
 @pytest.fixture
