@@ -143,6 +143,7 @@ def run(arguments: Sequence[str]) -> int:
         status = _run(list(arguments))
         sys.stdout.flush()
     except (typer.Abort, KeyboardInterrupt):
+        _mark_interrupt_handled()
         return INTERRUPTED
     except SystemExit as error:  # typer raises it after printing a completion script
         return error.code if isinstance(error.code, int) else 0
@@ -177,6 +178,15 @@ def _run(arguments: list[str]) -> int:
             raise error.__cause__ from None  # Python 3.11 wraps a signal that arrives while it defines a class
         raise
     return 0
+
+
+def _mark_interrupt_handled() -> None:
+    """Keep ``python -m`` from killing itself with SIGINT at its exit.
+
+    CPython takes a Ctrl-C that leaves an ``exec``, as in the definition of a dataclass, for unhandled even if it is
+    caught later. The next ``exec`` clears that mark.
+    """
+    exec("")  # noqa: S102 - it runs nothing
 
 
 def _refusal(error: Any, arguments: Sequence[str]) -> WorkloadManagerError:  # noqa: ANN401 - typer's have no public name

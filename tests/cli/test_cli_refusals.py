@@ -359,3 +359,24 @@ def test_a_signal_that_arrives_while_a_class_is_defined_is_no_internal_error(mon
     monkeypatch.delenv("WORKLOADMANAGER_STORE")
     monkeypatch.setattr("platformdirs.user_data_path", lambda *_: type("Lazy", (), {"field": Interrupted()}))
     assert main(["bcdb", "check"]) == status
+
+
+INTERRUPTED_MODULE = """
+import sys
+
+import platformdirs
+
+from workloadmanager.cli import main
+
+platformdirs.user_data_path = lambda *_: exec("raise KeyboardInterrupt")
+sys.exit(main(["bcdb", "check"]))
+"""
+
+
+@pytest.mark.process
+def test_ctrl_c_that_arrives_in_generated_code_ends_with_its_status_under_python_m(folder, monkeypatch):
+    """Dataclasses and named tuples run such code when they are defined."""
+    monkeypatch.delenv("WORKLOADMANAGER_STORE")
+    (folder / "interrupted.py").write_text(INTERRUPTED_MODULE)
+    ended = subprocess.run([sys.executable, "-m", "interrupted"], cwd=folder, capture_output=True, check=False)
+    assert (ended.returncode, ended.stderr) == (130, b"")
