@@ -48,6 +48,8 @@ _TRUTHS = {"true": True, "yes": True, "y": True, "on": True, "false": False, "no
 _CORES = re.compile(r"(?P<cores>[0-9]{0,6}[.,][0-9]{1,9}|[0-9]{1,6})|(?P<millicores>[0-9]{1,9})m")
 _INTERVAL = re.compile(r"([0-9]{1,10}(?:\.[0-9]{1,9})?)\s*([a-zµ]+)\s*")
 _SHORT_UNITS: dict[str, float] = {"us": 1e-6, "µs": 1e-6, "ms": 1e-3, **_UNITS}
+_RATE = re.compile(r"([0-9]{1,9}(?:[.,][0-9]{1,2})?)\s*([kmgKMG])(?:(?i:bits?(?:/s)?)|bps|b/s)")
+_KBITS = {"k": 1, "m": 1000, "g": 1_000_000}
 _CURRENCY = r"([A-Za-z]{3,5}|€)?"
 _MONEY = re.compile(rf"{_CURRENCY}\s*([0-9]{{1,15}}(?:[.,][0-9]{{3}})*?)(?:([.,])([0-9]{{1,9}}|-))?\s*{_CURRENCY}")
 
@@ -153,6 +155,20 @@ def _bytes(unit: str) -> int:
     return size
 
 
+def parse_bandwidth(text: str, *, path: str = "") -> int:
+    """Parse a bandwidth, as ``20Mbit`` or ``1.5 Gbps``, into kbit/s. No limit, as ``0`` or ``none``, gives 0."""
+    if text.strip().lower() in ("", "0", "none"):
+        return 0
+    found = _RATE.fullmatch(text.strip())
+    if found is None:
+        message = f'"{printable(text)}" is not a bandwidth in bits per second; examples: 20Mbit, 1Gbit, none'
+        raise InputError(message, path=path)
+    kbits = int(Fraction(found[1].replace(",", ".")) * _KBITS[found[2].lower()])
+    if not 100 <= kbits <= 100 * _KBITS["g"]:
+        raise InputError("must be 100kbit to 100Gbit, or none", path=path)
+    return kbits
+
+
 def duration_in(text: str) -> int | None:
     """Parse a duration, as ``30 days`` or ``1 week 12 hours``, into seconds; None for other strings.
 
@@ -183,6 +199,20 @@ def parse_grace(text: str, *, path: str = "") -> int:
     if seconds is None:
         raise InputError("is not a duration; write it as 7 days, or 0 for none", path=path)
     return seconds
+
+
+def deadline_in(text: str, now: int, *, path: str = "") -> int:
+    """Parse a date in UTC, or a duration from ``now``, into Unix time."""
+    try:
+        moment = moment_in(text)
+        seconds = None if moment else duration_in(text)
+    except InputError as error:
+        raise InputError(error.message, path=path) from error
+    if seconds is not None:
+        return now + seconds
+    if not moment:
+        raise InputError(f'"{printable(text)}" is not a date; examples: 2027-06-01, 60d', path=path)
+    return moment
 
 
 def moment_in(text: str) -> int | None:

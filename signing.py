@@ -13,6 +13,7 @@ from nacl.signing import SigningKey, VerifyKey
 from . import rules
 from .errors import InputError
 from .rules import FORMS, Form, Purpose, Verification
+from .rules.money._deposits import deposit_bytes
 
 __all__ = [
     "FORMS",
@@ -23,6 +24,7 @@ __all__ = [
     "Verification",
     "seal",
     "sign",
+    "sign_deposit",
     "sign_login",
     "sign_result",
     "sign_user",
@@ -150,6 +152,12 @@ def verify(
         number=number,
         until=until,
     )
+
+
+def sign_deposit(key: Key, json: str) -> str:
+    """Sign a deposit as its farmer, as JSON text exactly as it is sent (``docs/reference/balances.md``)."""
+    _utf8(json, "json")
+    return key.sign_bytes(deposit_bytes(json)).hex()
 
 
 def sign_result(

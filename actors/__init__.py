@@ -18,12 +18,27 @@ from . import (
     polling_calls,
     reading_calls,
     recovery_calls,
+    renewing_calls,
     reporting_calls,
     reservation_keys,
     reservation_register,
     reservations_attention,
     signing_calls,
+    suspending_calls,
 )
+from .balances._audit import check_books as check_books
+from .balances._book import BALANCES as BALANCES
+from .balances._book import DEPOSIT_MONTHS as DEPOSIT_MONTHS
+from .balances._book import Balance as Balance
+from .balances._book import Receipt as Receipt
+from .balances._book import book_receipt as book_receipt
+from .balances._book import find_receipt as find_receipt
+from .balances._book import iter_balances as iter_balances
+from .balances._book import list_receipts as list_receipts
+from .balances._book import read_balance as read_balance
+from .balances._forecast import forecast_balance as forecast_balance
+from .balances._references import reference_of_customer as reference_of_customer
+from .balances._references import seed_references as seed_references
 from .claims._capacity import drop_derived_documents
 from .claims._names import check_names as check_names
 from .clock_confirm import clock_warning
@@ -31,6 +46,7 @@ from .derived._ledger import ALL_TIME as ALL_TIME  # for the directory alone
 from .derived._ledger import FarmLedger as FarmLedger
 from .recovery_calls import describe_recovery as describe_recovery  # for the host alone
 from .reporting_calls import ASSUMED as ASSUMED  # for the server and the dashboard
+from .reporting_calls import stored_line as stored_line  # for the directory alone
 from .runtime._access import (
     HOST,
     Access,
@@ -67,6 +83,10 @@ from .runtime._waiting import seconds_to_wait as seconds_to_wait  # for all that
 from .transactions._accepting import accept_waiting as accept_waiting  # for the directory alone
 from .transactions._accepting import with_accepted
 from .transactions._changes import HOLD_RELEASED, SUSPENDED, expire_due
+from .transactions._changes import Cause as Cause
+from .transactions._changes import retry_waiting as retry_waiting
+from .transactions._farmer_decisions import announce_pause as announce_pause  # for the directory alone
+from .transactions._farmer_decisions import announce_refusal as announce_refusal
 from .transactions._idempotency import MAX_KEY_LENGTH as MAX_KEY_LENGTH  # for the server alone
 from .transactions._lost_nodes import mark_node_lost as mark_node_lost  # for the directory alone
 from .transactions._lost_nodes import offline_nodes
@@ -162,6 +182,8 @@ CALLS = calls_in(
     reading_calls,
     polling_calls,
     signing_calls,
+    suspending_calls,
+    renewing_calls,
     changing_calls,
     reservation_keys,
     reporting_calls,

@@ -15,8 +15,8 @@ from .runtime._access import Access, Role, sees_secrets
 from .runtime._call import CallActor
 from .runtime._context import Context
 from .signing_calls import SigningCall, verify_revision
-from .transactions._accepting import accept_by_rule, with_accepted
-from .transactions._changes import Cause, ChangingCall, change_one, current_case, record_of
+from .transactions._accepting import with_accepted
+from .transactions._changes import Cause, ChangingCall, accept_by_rule, change_one, current_case, record_of
 from .transactions._reading import reading
 from .transactions._revisions import KEPT, Revision, as_of, revisions_of, store_revision
 from .transactions._status import Statuses

@@ -4,12 +4,13 @@ import heapq
 from collections.abc import Iterator, Mapping
 from itertools import groupby
 from typing import Any
+from urllib.parse import urlsplit
 
 import msgspec
 
 from ..bcdb import Filter, Reader, Record
 from ..errors import InputError
-from ..rules import NextAction, waits_for
+from ..rules import Case, NextAction, waits_for
 from ..schema import NOT_SET, brief, closest
 from .runtime._access import (
     Access,
@@ -115,6 +116,7 @@ class ReservationList(CallActor):
     status = (B)         # true: include statuses, with the state of the workloads of each reservation
     name = (S)           # only with this name
     current = (B)        # true: data_reservation is that of the current revision, not that of json
+    site = (S)           # only with this public name; it can be a whole URL
     ```
 
     ```out
@@ -139,6 +141,7 @@ class ReservationList(CallActor):
         status: bool = False,
         name: str = "",
         current: bool = False,
+        site: str = "",
     ) -> object:
         check_numbers(epoch=epoch, cursor=cursor or 0, limit=limit, customer_tid=customer_tid or 0)
         if order not in ("oldest", "newest"):
@@ -159,15 +162,16 @@ class ReservationList(CallActor):
         )
         page = Page(limit, self._request.page_bytes)
         documents = self._context.documents
-        wanted_name = name.encode(errors="replace")  # decoding a record takes much longer than this search
+        host = _read_host(site) if site else ""
+        wanted_text = (name or host).encode(errors="replace")  # decoding a record takes much longer than this search
         reservations = []
         statuses = []
         status_maker = Statuses(self._context, with_snapshots=False) if status else None
         with reading(self._context) as reader:
             found = self._of_farm(reader, wanted, farm_id) if farm_id else reader.find(wanted)
             for record in page.filled_from(found):
-                case = documents.readable(record) if not name or wanted_name in record.body else None
-                if case is not None and name in ("", case.terms.name):
+                case = documents.readable(record) if wanted_text in record.body else None
+                if case is not None and name in ("", case.terms.name) and (not site or _publishes(case, host)):
                     reservations.append(
                         as_seen_by(self._caller, documents.for_reply(case, current=current)).reservation
                     )
@@ -197,6 +201,20 @@ class ReservationList(CallActor):
         if isinstance(state, str) or not all(map(_is_state_like, states)):
             return message  # nothing to convert, or the schema refuses it
         return {**message, "state": ",".join(str(one) for one in states)}
+
+
+def _read_host(site: str) -> str:
+    """Return the host name of a URL or a public name, as reservations spell it."""
+    site = site.strip()
+    try:
+        host = urlsplit(site if "://" in site else f"//{site}").hostname or ""
+        return host.removesuffix(".").encode("idna").decode()
+    except ValueError as error:
+        raise InputError("is no host name or URL, such as shop.example.org", path="site") from error
+
+
+def _publishes(case: Case, host: str) -> bool:
+    return any(site.name == host for site in case.terms.sites)
 
 
 def _is_state_like(value: object) -> bool:

@@ -10,6 +10,7 @@ from itertools import islice
 
 from ..errors import NotFound
 from ..rules import NextAction
+from ..rules.status._node_warnings import NODE_WARNINGS
 from .clock_confirm import clock_warning
 from .recovery_calls import describe_recovery
 from .runtime._access import Access, sees_queues
@@ -38,6 +39,7 @@ class ReservationsAttention(CallActor):
     Farmers are named for their ``nodes``, too: with ``nodes_approve`` if these wait for approval, and with
     ``node_offline`` if they have running reservations and are offline. ``number`` counts the nodes then. The
     customers of these reservations have an ``outage``; it is listed for ``who``, or else for the logged-in user.
+    Farmers also get the warnings of their nodes: ``node_clone``, ``node_disk`` and ``node_firewall``.
     Until a restore of the server is confirmed, farmers with prices ``compare_payments``.
 
     Errors: ``permission`` for clients that are not logged in, at a closed address.
@@ -123,7 +125,7 @@ class ReservationsAttention(CallActor):
         )
 
     def _farmers(self, who: str, limit: int) -> tuple[list[object], list[object]]:
-        """Return the entries of the farmers with nodes that are offline, and those of their other tasks."""
+        """Return the entries of the farmers with nodes that are offline or warn, and those of their other tasks."""
         if not who:
             found = self._node_tasks.by_person()
         else:
@@ -133,7 +135,8 @@ class ReservationsAttention(CallActor):
             chosen = ((tid, [each for each in found[tid] if each.does == does]) for tid in sorted(found))
             return list(islice((self._farmer(tid, tasks) for tid, tasks in chosen if tasks), limit))
 
-        return entries(OFFLINE), entries(COMPARE) + entries(APPROVE)
+        urgent = [entry for does in (OFFLINE, *NODE_WARNINGS) for entry in entries(does)]
+        return urgent, entries(COMPARE) + entries(APPROVE)
 
     def _outages(self, who: str) -> list[object]:
         """Return the entry of a customer whose reservations are on offline nodes, if she has any."""
@@ -165,7 +168,7 @@ class ReservationsAttention(CallActor):
             reservations=sorted({number for task in named for number in task.reservations})[:_MAX_LISTED],
             number=len(tasks),
             until=0,
-            urgent=does == OFFLINE,
+            urgent=does in (OFFLINE, *NODE_WARNINGS),
             silent=self._context.clock() - min(task.seen for task in tasks) if does == OFFLINE else 0,
             nodes=[task.node_id for task in named],
         )

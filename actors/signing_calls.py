@@ -8,14 +8,20 @@ from typing import Any, cast
 from .. import rules
 from ..bcdb import Record, Transaction
 from ..errors import Conflict, NotFound, PermissionDenied
+from .claims._acceptances import rules_for
 from .reporting_calls import StateCall, stored_line
 from .runtime._access import Access, Role
 from .runtime._context import Context
-from .transactions._accepting import accept_by_rule, rules_for
-from .transactions._changes import Cause, ChangingCall, SingleUse, case_of, change_one
+from .transactions._changes import Cause, ChangingCall, SingleUse, accept_by_rule, case_of, change_one
 from .transactions._revisions import Revision, revisions_of
 
-_BEFORE_FARMERS = (rules.Purpose.customer, rules.Purpose.provision, rules.Purpose.extend, rules.Purpose.change)
+_BEFORE_FARMERS = (
+    rules.Purpose.customer,
+    rules.Purpose.provision,
+    rules.Purpose.extend,
+    rules.Purpose.renew,
+    rules.Purpose.change,
+)
 
 
 class SigningCall(ChangingCall):
@@ -287,6 +293,7 @@ class SignDecline(_AnsweringCall):
 
     A reservation that is not deployed yet becomes ``invalid``. A running one keeps its end at this farmer's nodes,
     and its current revision. To decline a revision, give its number, and sign its text and that number.
+    If the reservation renews itself, this also ends its renewals at this farmer's nodes, even if nothing waits.
 
     Errors: ``not_found`` if there is no such reservation or signer; ``permission`` if the signature does not verify or
     the signer is not one of the farmers; ``conflict`` if there is nothing that the farmer can decline.

@@ -11,6 +11,7 @@ Every guard runs when the plan is made. Nothing here prints, asks or exits. Begi
     _context, _signing       how steps sign
     _waiting, _progress      how they wait
     _routes, _tools          what they ask a node itself
+    _balances                deposits, transfers and statements
     local/                   what they read on this computer
 
 The names that are imported with ``as`` are for the command line and the dashboard alone.
@@ -19,12 +20,24 @@ The names that are imported with ``as`` are for the command line and the dashboa
 from ..key_files import read_key
 from ._app import App
 from ._app import label_workload as label_workload
+from ._balances import STATEMENT as STATEMENT
+from ._balances import StatementLine as StatementLine
+from ._balances import Transfer
+from ._balances import describe_reach as describe_reach
+from ._balances import draft_deposit as draft_deposit
+from ._balances import draft_transfer as draft_transfer
+from ._balances import list_balances as list_balances
+from ._balances import read_statement as read_statement
+from ._balances import submit_deposit as submit_deposit
 from ._client import Client
+from ._cover import warn_of_slow_restore as warn_of_slow_restore
 from ._earlier_images import find_earlier_images as find_earlier_images
 from ._errors import Failure, NotServed, SignaturesNeeded, WorkloadsFailed
 from ._errors import NodeUnreachable as NodeUnreachable
 from ._events import Event, Notice, Progress, Question, Signed, Step
 from ._guards import describe_expiry as describe_expiry
+from ._guards import find_suspension as find_suspension
+from ._guards import refuse_expired as refuse_expired
 from ._guards import warn_of_deleted_backups as warn_of_deleted_backups
 from ._planner import Action as Action
 from ._planner import Planner as Planner
@@ -35,8 +48,10 @@ from ._progress import Line as Line
 from ._progress import Tracker as Tracker
 from ._progress import report_progress as report_progress
 from ._routes import RemoteWorkload as RemoteWorkload
+from ._signing import resume_reservation as resume_reservation
 from ._signing import sign_reservation as sign_reservation
 from ._signing import sign_revision as sign_revision
+from ._signing import suspend_reservation as suspend_reservation
 from ._tools import advising_of_older_node as advising_of_older_node
 from ._tools import ask_node as ask_node
 from ._waiting import await_running as await_running
@@ -48,6 +63,10 @@ from .local._files import draft_file as draft_file
 from .local._files import find_files as find_files
 from .local._files import open_files as open_files
 from .local._files import read_project as read_project
+from .local._receipts import ReceiptFolder as ReceiptFolder
+from .local._receipts import Resent as Resent
+from .local._receipts import parse_receipts as parse_receipts
+from .local._receipts import resend_receipts as resend_receipts
 from .local._sources import asks_registries as asks_registries
 from .local._sources import make_sources as make_sources
 from .local._sources import open_repository as open_repository
@@ -55,6 +74,8 @@ from .local._stored_logins import normalize_registry as normalize_registry
 from .local._stored_logins import stored_login as stored_login
 from .operations._ordering import review_draft as review_draft
 from .operations._ordering import warn_of_offline_nodes as warn_of_offline_nodes
+from .operations._renewing import check_renewal as check_renewal
+from .operations._renewing import read_last_end as read_last_end
 
 __all__ = [
     "App",
@@ -76,6 +97,7 @@ __all__ = [
     "SignaturesNeeded",
     "Signed",
     "Step",
+    "Transfer",
     "WorkloadsFailed",
     "read_key",
 ]

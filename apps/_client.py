@@ -7,8 +7,10 @@ from dataclasses import replace
 from .. import drafts, rules
 from ..errors import Conflict, InputError, NotFound
 from ..models.manager import Manager
+from ..models.replies import CountedDeposit
 from ..signing import Key
 from ._app import App
+from ._balances import Transfer, draft_deposit, draft_transfer, submit_deposit
 from ._context import Context
 from ._events import OnEvent
 from ._planner import Consent
@@ -16,7 +18,7 @@ from ._plans import Plan
 from ._progress import Display
 from .local._files import Files, open_files
 from .local._sources import Logins
-from .operations import _backups, _lifetime, _move, _restore, _services, _up
+from .operations import _backups, _lifetime, _move, _renewing, _restore, _services, _up
 from .operations._copying import NewHome
 from .operations._ordering import Placement
 
@@ -24,6 +26,7 @@ AppRef = App | str | int
 """An app, its name, or the id of its reservation."""
 Names = str | Sequence[str]
 """One value of a flag that can be repeated, or several."""
+_ByName = Mapping[str, object] | None
 
 
 class Client:
@@ -69,6 +72,21 @@ class Client:
         """Return one of her apps as it is now, also if it is over."""
         return self._context.find_app(_as_text(app))
 
+    def draft_transfer(self, farm: str | int, amount: str = "") -> Transfer:
+        """Return how she pays into her balance at a farm, as ``balance add`` shows it."""
+        return draft_transfer(self._context.manager, self._context.customer.tid, str(farm), amount)
+
+    def sign_deposit(
+        self, farm: str | int, customer: str | int, amount: str, *, source: str, back: bool = False
+    ) -> CountedDeposit:
+        """Sign as a farmer that a customer's money has arrived, or with ``back`` that it was returned."""
+        context = self._context
+        tid, key = context.customer
+        deposit = draft_deposit(context.manager, tid, str(farm), str(customer), amount, source=source, back=back)
+        if context.dry_run:
+            raise Conflict("a client with dry_run signs nothing")
+        return submit_deposit(context.manager, deposit, key)
+
     def plan_up(
         self,
         file: Files = "",
@@ -102,6 +120,7 @@ class Client:
         hide_data: Names = (),
         delete_data: Names = (),
         no_access: bool = False,
+        renew: bool = False,
     ) -> Plan[App]:
         """Plan to order a file, or to change its app to match it. This builds its images; `Plan.apply` uploads them."""
         choices = drafts.Choices(
@@ -110,11 +129,8 @@ class Client:
             profiles=_as_list(profile),
             publish=_as_list(publish),
             registry=registry,
-            images=_as_texts(image),
-            cpus=_as_texts(cpu),
-            memory=_as_texts(memory),
-            volume_sizes=_as_texts(volume_size),
         )
+        choices = _add_overrides(choices, image, cpu, memory, volume_size)
         schedule = {"every": backup_every, "max_pause": max_pause, "keep": backup_keep}
         options = _up.UpOptions(
             choices=choices,
@@ -127,6 +143,7 @@ class Client:
             build=build,
             pull=pull,
             force_recreate=force_recreate,
+            renew=renew,
         )
         return _up.plan_up(self._begin(), open_files(file, self._context.variables, _as_list(env_file)), options)
 
@@ -150,6 +167,10 @@ class Client:
     def plan_extend(self, app: AppRef, *, duration: str = "", until: str = "", yes: bool = False) -> Plan[App]:
         """Plan to run an app for a further ``duration``, or ``until`` a date. A replaced app needs ``yes``."""
         return _lifetime.plan_extend(self._begin(), self._find_id(app), duration, until, keep_replaced=yes)
+
+    def plan_renew(self, app: AppRef, *, until: str = "", off: bool = False) -> Plan[App]:
+        """Plan to let an app renew itself, or to turn that ``off``. A co-signer names it by its id."""
+        return _renewing.plan_renew(self._begin(), self._find_id(app), until, off=off)
 
     def plan_move(
         self,
@@ -207,10 +228,11 @@ class Client:
         gateway: str = "",
         duration: str = "",
         image: str = "",
+        renew: bool = False,
     ) -> Plan[App]:
         """Plan to order a place for backups, or to enlarge it."""
         placement = Placement(node=node, farm=farm, gateway=gateway, duration=duration, no_access=True)
-        return _backups.plan_store(self._begin(), name, size, image, placement)
+        return _backups.plan_store(self._begin(), name, size, image, placement, renew=renew)
 
     def plan_backup_delete(self, app: AppRef) -> Plan[str]:
         """Plan to delete the snapshots of an app that takes no more, or those at a URL. The result is their URL."""
@@ -277,5 +299,14 @@ def _as_list(names: Names) -> list[str]:
     return list(names)
 
 
-def _as_texts(values: Mapping[str, object] | None) -> dict[str, str]:
+def _add_overrides(
+    choices: drafts.Choices, image: _ByName, cpu: _ByName, memory: _ByName, size: _ByName
+) -> drafts.Choices:
+    """Return choices with the images and sizes that replace those of the file."""
+    return replace(
+        choices, images=_as_texts(image), cpus=_as_texts(cpu), memory=_as_texts(memory), volume_sizes=_as_texts(size)
+    )
+
+
+def _as_texts(values: _ByName) -> dict[str, str]:
     return {name: str(value) for name, value in (values or {}).items()}

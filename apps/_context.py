@@ -15,7 +15,7 @@ from ._errors import SignaturesNeeded
 from ._events import Notice, OnEvent, Question, Signed
 from ._progress import Display, report_progress
 from ._signing import sign_reservation, sign_revision
-from ._waiting import await_running
+from ._waiting import await_running, is_suspended
 
 _RESERVATION_CALLS = ("sign_provision", "sign_farmer")
 _SIGNING_CALLS = (*_RESERVATION_CALLS, "sign_change", "sign_change_paid")
@@ -120,5 +120,9 @@ class Context:
             raise SignaturesNeeded(app, signers)
         if any(workload.status == "pending" for workload in app.status.workloads):
             self.warn(map(as_sentence, app.status.warnings))  # such as that its node is offline
+        if is_suspended(app.status):  # it can only have turned its backups on or off
+            if not app.status.backup.workload_id:
+                return app
+            only = [app.status.backup.workload_id]
         display = self.display or report_progress(self.on_event)
         return await_running(self.manager, app.id, self.timeout, display, only=only)

@@ -4,9 +4,9 @@ from collections.abc import Collection, Iterable
 
 from .. import drafts
 from ..drafts.revisions._entries import ContainerEntry
-from ..errors import Conflict
+from ..errors import Conflict, printable
 from ..models.manager import Manager
-from ..models.replies import ReservationWithStatus
+from ..models.replies import ReservationWithStatus, StatusSuspension
 from ..rules.hosting._uploads import (
     KEPT_VERSIONS,
     find_code_report,
@@ -18,16 +18,32 @@ from ..words import date
 from ._app import describe_dead_node
 
 
+def find_suspension(app: ReservationWithStatus) -> StatusSuspension | None:
+    """Return the latest suspension of an app that still lasts, unless a part has expired as well."""
+    if any(workload.suspended for workload in app.status.workloads):
+        return None
+    return next((suspension for suspension in reversed(app.status.suspensions) if suspension.kept_until), None)
+
+
 def refuse_expired(app: ReservationWithStatus) -> None:
-    """Refuse an app if it, or any of its containers, is in its grace period."""
+    """Refuse an app if it is suspended, or if any of its containers is in its grace period."""
+    if app.status.expired and find_suspension(app):
+        message = f"reservation {app.reservation.id} {describe_expiry(app)}: export that, or move it"
+        raise Conflict(message, next_step=f"reservation get {app.reservation.id}")
     if app.status.expired or any(workload.suspended for workload in app.status.workloads):
         message = f"reservation {app.reservation.id} {describe_expiry(app)}: extend it first, or delete it"
         raise Conflict(message, next_step=f"reservation extend {app.reservation.id} --for 30d")
 
 
 def describe_expiry(app: ReservationWithStatus) -> str:
-    """Return the two dates of a grace period, as the predicate of a sentence."""
+    """Return the two dates of a grace period or a suspension, as the predicate of a sentence."""
     status = app.status
+    if suspension := find_suspension(app):
+        who = "the operator" if suspension.by_operator else "its farmer"
+        what = f"was suspended by {who} at {date(suspension.since)} ({printable(suspension.reason)})"
+        if status.expired:
+            return f"{what}, and keeps its data until {date(suspension.kept_until)}"
+        return f"has a part that {what}, and is deleted at {date(suspension.kept_until)}"
     verb = "expired" if status.expired else "has a part that expired"
     return f"{verb} at {date(status.ends)}, and keeps its data until {date(status.kept_until)}"
 

@@ -12,12 +12,12 @@ from ..models.manager import Manager
 from ..rules.hosting._uploads import AWAITS_UPLOAD
 from ._app import find_absent_nodes, is_live, select_own_workloads
 from ._context import Context, list_own_tasks
-from ._guards import refuse_expired, refuse_restore_on_dead_node, require_uploads, warn_of_takeovers
+from ._guards import find_suspension, refuse_expired, refuse_restore_on_dead_node, require_uploads, warn_of_takeovers
 from ._plans import ChangePlan
 from ._tools import list_written
 
 Action = Literal["update", "restart", "stop", "start"]
-RestoreObstacle = Literal["ended", "lost", "offline", "expired", "no password"]
+RestoreObstacle = Literal["ended", "lost", "offline", "expired", "suspended", "no password"]
 
 _ACTIONS = {
     "update": drafts.update_containers,
@@ -53,7 +53,8 @@ class Planner:
     def plan(self, change: drafts.Change, reason: str = "") -> ChangePlan:
         """Return the plan of a revision, after the guards that all revisions share. ``reason`` ends its summary."""
         base = change.present
-        refuse_expired(base.reply)
+        if not (change.dry_run and find_suspension(base.reply)):  # the server has allowed it, as it does for backups
+            refuse_expired(base.reply)
         self._require_uploads(change)
         if self.customer:
             change = drafts.inspect_code_folders(change, partial(list_written, self.manager, self.customer))
@@ -194,7 +195,7 @@ class Planner:
         if absences:
             return "offline"
         if app.status.expired:
-            return "expired"
+            return "suspended" if find_suspension(app) else "expired"
         settings = self.base.current.backup_options.backup
         if settings is None or settings.to != app.status.backup.repository:
             return "no password"
@@ -249,5 +250,7 @@ def _iter_warnings(change: drafts.Change) -> Iterator[str]:
     for step in change.dry_run.plan:
         if step.action == "remove" and step.kind == "volume":
             yield f"The data of volume {step.name or step.workload_id} is deleted for good."
+    if change.dry_run.prices and change.present.reply.status.renewal.waits:
+        yield "Its unpaid renewal is asked for again at the new price. If you have paid it, have that confirmed first."
     if waiting := change.present.waiting:
         yield f"This takes back revision {waiting.number}, which waits, with its signatures."

@@ -26,6 +26,7 @@ class Plan(Generic[Result]):
     needs_confirmation: bool = True  # whether to ask a person first; False, for example, if nothing differs
     built: Mapping[str, str] | None = None  # the new images by service; None if no service has ``build``
     objection: Conflict | None = None  # why she has to consent first; see `ConsentNeeded`
+    renews_until: int = 0  # if it also agrees to renewals, their latest end in Unix time
     _execution: tuple[Context, Callable[[Context], Result]] | None = field(default=None, init=False)
 
     def __repr__(self) -> str:

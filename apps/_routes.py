@@ -61,6 +61,12 @@ class RemoteWorkload:
                 return workload
         raise NotFound(f"reservation {self.app.id} has no workload {self.gwid}", next_step="workload list")
 
+    @property
+    def is_node_cloned(self) -> bool:
+        """Whether two machines answer as its node, so that a login can reach either."""
+        node = look_up_node(self._manager, self.status.node_id)
+        return node is not None and "node_clone" in node.warnings
+
     @cached_property
     def address(self) -> str:
         """Its own address in its first network; empty if it has none."""

@@ -1,9 +1,11 @@
 """Signs a reservation or a revision for one purpose, and sends the signature."""
 
-from .. import signing
+from .. import drafts, signing
+from ..errors import PermissionDenied
+from ..models.calls import CallMethods
 from ..models.documents import Reservation
 from ..models.manager import Manager
-from ..models.replies import SigningProgress
+from ..models.replies import ReservationState, SigningProgress
 
 
 def sign_reservation(
@@ -46,6 +48,16 @@ def sign_reservation(
     return manager.sign_decline(reservation_id=reservation.id, signature=signature, reason=reason, tid=tid)
 
 
+def sign_renewals(manager: Manager, reservation_id: int, tid: int, key: signing.Key, *, until: int) -> SigningProgress:
+    """Sign that a reservation is renewed ``until`` a time, or with 0 that it is not, and send the signature."""
+    app = manager.reservation_get(reservation_id=reservation_id, status=True)
+    number = 1 + max([consent.number for consent in app.status.renewal.consents if consent.tid == tid], default=0)
+    signature = signing.sign(
+        key, "renew", json=app.reservation.json, reservation_id=reservation_id, tid=tid, number=number, until=until
+    )
+    return manager.sign_renew(reservation_id=reservation_id, number=number, until=until, tid=tid, signature=signature)
+
+
 def sign_revision(
     manager: Manager,
     reservation_id: int,
@@ -66,3 +78,33 @@ def sign_revision(
     if purpose == "change-paid":
         return manager.sign_change_paid(reservation_id=reservation_id, tid=tid, signature=signature, number=number)
     return manager.sign_change(reservation_id=reservation_id, tid=tid, signature=signature, number=number)
+
+
+def suspend_reservation(
+    manager: CallMethods, reservation_id: int, farmer: drafts.Customer | None, reason: str
+) -> ReservationState:
+    """Suspend a reservation with the signature of a farmer, or without one as the operator."""
+    if farmer is None:
+        return manager.sign_suspend(reservation_id=reservation_id, reason=reason)
+    signature = _sign_suspension(manager, reservation_id, "suspend", farmer)
+    return manager.sign_suspend(reservation_id=reservation_id, reason=reason, tid=farmer.tid, signature=signature)
+
+
+def resume_reservation(manager: CallMethods, reservation_id: int, farmer: drafts.Customer | None) -> ReservationState:
+    """Resume a reservation with the signature of a farmer, or without one as the operator."""
+    if farmer is None:
+        return manager.sign_resume(reservation_id=reservation_id)
+    signature = _sign_suspension(manager, reservation_id, "resume", farmer)
+    return manager.sign_resume(reservation_id=reservation_id, tid=farmer.tid, signature=signature)
+
+
+def _sign_suspension(manager: CallMethods, reservation_id: int, purpose: str, farmer: drafts.Customer) -> str:
+    app = manager.reservation_get(reservation_id=reservation_id, status=True)
+    text = app.reservation.json
+    if not text:  # only its parties get it
+        raise PermissionDenied(f"only its farmers and the operator can {purpose} reservation {reservation_id}")
+    own = [suspension for suspension in app.status.suspensions if suspension.farmer_tid == farmer.tid]
+    number = len(own)
+    if purpose == "suspend" and all(suspension.resumed for suspension in own):
+        number += 1
+    return signing.sign(farmer.key, purpose, json=text, reservation_id=reservation_id, tid=farmer.tid, number=number)

@@ -112,11 +112,18 @@ def _has_reached(manager: Manager, reservation: Reservation, status: Status | No
         return False
     if _is_running(status):
         return True
+    if is_suspended(status):
+        raise Conflict(f"reservation {reservation.id} is suspended", next_step=f"reservation get {reservation.id}")
     _refuse_absent_nodes(manager, reservation.id, status)
     _refuse_ended_parts(manager, reservation.id, status)
     if is_upload_stalled(status) and any(workload.message == AWAITS_UPLOAD for workload in status.workloads):
         raise Conflict(f"reservation {reservation.id} waits for an image that nobody is uploading", next_step="up")
     return False
+
+
+def is_suspended(status: Status) -> bool:
+    """Return whether nothing of an app runs, and a suspension lasts."""
+    return status.expired and any(suspension.kept_until for suspension in status.suspensions)
 
 
 def is_upload_stalled(status: Status) -> bool:
@@ -131,6 +138,7 @@ def _narrow(status: Status, gwids: Collection[str]) -> Status:
     narrowed = copy(status)
     narrowed.workloads = [workload for workload in status.workloads if workload.workload_id in gwids]
     narrowed.sites = []
+    narrowed.expired = status.expired and not is_suspended(status)  # its backups work
     return narrowed
 
 

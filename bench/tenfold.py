@@ -12,7 +12,7 @@ from typing import Any
 from measuring import take_turns, timed
 from rows import Row, compared
 from support.http_app import Server
-from support.money import DAY, disks, set_prices
+from support.money import DAY, deposit, disks, set_prices, sign_renewals
 from support.revisions import App, container
 from support.world import World
 from world import offer_node
@@ -83,6 +83,27 @@ def prepare_page(world: World, size: int, *, is_paid: bool = False) -> Iterator[
 
 
 @contextmanager
+def prepare_status(world: World, size: int) -> Iterator[Measure]:
+    """Have an app that has grown once, and then renewed itself month after month. Measure its status."""
+    set_prices(world)
+    world.manager.farms_accept(farm_id=1, prepaid=True)
+    deposit(world, "1000")
+    app = App(world, grace=True)
+    app.change(app.edited(2, size=20))
+    world.manager.sign_renew(**sign_renewals(app.reservation, world.alice))
+    for _ in range(size):
+        world.clock.now = app.status().renewal.next
+        app.work()
+    assert app.status().requests == size
+
+    def read(_number: int) -> None:
+        world.clock.now += 1
+        app.status()
+
+    yield lambda: timed(1, range(25 * TIMES), read)[0]
+
+
+@contextmanager
 def prepare_registration(world: World, size: int, *, has_rule: bool = False) -> Iterator[Measure]:
     """Have running orders of one customer on one node. Measure further ones, which are deleted after each round."""
     if has_rule:
@@ -132,6 +153,7 @@ CASES = (
     ("the first such call of a server", "paid orders", 200, "≤ 2", partial(prepare_earnings, is_first=True)),
     ("page of an app", "revisions", 40, "≤ 2", prepare_page),
     ("page of an app", "paid revisions", 40, "≤ 2", partial(prepare_page, is_paid=True)),
+    ("status of an app", "renewals", 12, "≤ 2", prepare_status),
     ("register", "running orders of the customer", 40, "≤ 2", prepare_registration),
     ("register under a rule with a limit", "free orders", 40, "≤ 2", partial(prepare_registration, has_rule=True)),
     ("accepting everybody", "waiting orders", 50, "≤ 10", prepare_accepting),

@@ -43,6 +43,7 @@ CLOSED_PIPE = 141  # the exit status after the reader of a pipe has closed it: 1
 MODULES = {
     "attention": "operator._top",
     "backup": "backups._backup",
+    "balance": "_balance",
     "bcdb": "operator._bcdb",
     "clock": "operator._top",
     "completion": "operator._top",

@@ -37,6 +37,7 @@ NOUNS = {
     "reservation": "Reservations: list, get, sign, extend, roll back.",
     "workload": "Containers and volumes: copies of data, usage, ports.",
     "backup": "Backups: order a store, list, take, open, delete.",
+    "balance": "Money paid ahead: list, add, resend receipts.",
     "package": "Your own packages, with models and calls.",
     "clock": "The clock, which deadlines follow.",
     "recovery": "After a restore of the server: adopt what it has forgotten.",
@@ -72,6 +73,7 @@ ROLES = {
     ),
     "For inspection": ("ls", "events", "stats", "top", "port", "config", "version"),
     "For farmers": ("node", "farm"),
+    "For payments": ("balance",),
     "For operators": ("setup", "serve", "doctor", "bcdb", "recovery", "metrics", "clock"),
     "For everybody": ("demo", "user", "login", "whoami", "logout", "attention", "key", "explain", "completion"),
     "For developers": ("shell", "package"),
@@ -295,6 +297,12 @@ class Group(_Common, TyperGroup):
         """Return the shown commands with their help. This loads no module of a noun."""
         names = [name for name in self.commands if name not in OLD_VERBS.get(self.name or "", ())]
         return [(name, (NOUNS | SUMMARIES).get(name) or self.get_command(None, name).help) for name in names]
+
+    def parse_args(self, ctx: Any, args: list[str]) -> list[str]:  # noqa: ANN401 - as above
+        """Read the options of a noun. ``balance`` without a verb is ``balance list``."""
+        if self.name == "balance" and not ctx.resilient_parsing and {*self.commands, "-h", "--help"}.isdisjoint(args):
+            args = ["list", *args]
+        return super().parse_args(ctx, args)
 
     def resolve_command(self, ctx: Any, args: list[str]) -> Any:  # noqa: ANN401 - as above
         """Find the subcommand. An unknown name is kept in the session, so that the error can suggest another."""

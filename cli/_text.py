@@ -13,6 +13,7 @@ import shlex
 import sys
 import unicodedata
 from collections.abc import Callable, Iterator, Mapping, Sequence
+from io import StringIO
 from itertools import zip_longest
 from operator import itemgetter
 from textwrap import wrap
@@ -24,6 +25,8 @@ from ..words import count, duration, moment
 from ._lazy import schema
 
 if TYPE_CHECKING:
+    from segno import QRCode
+
     from ..models.documents import FarmEntry, NodeEntry, Reservation, UserEntry, Workload
     from ..models.replies import HistoryEntry, StatusWorkload
 
@@ -150,6 +153,13 @@ def csv_text(columns: Sequence[Column[Row]], rows: Sequence[Row]) -> str:
     """Return a table as CSV. A cell that a spreadsheet would run as a formula gets a leading apostrophe."""
     cells = ([column.text(row) for column in columns] for row in rows)
     return csv_of([[column.title for column in columns], *cells], is_unicode=is_unicode(sys.stdout)).removesuffix("\n")
+
+
+def draw_qr_code(code: QRCode) -> str:
+    """Return a QR code in fixed colours, so that no terminal theme inverts it."""
+    lines = StringIO()
+    code.terminal(lines, compact=True)
+    return paint("97;40", lines.getvalue().rstrip())
 
 
 def shell_argument(argument: str) -> str:

@@ -28,6 +28,8 @@ from ._preferences import normal_form as normal_form
 from ._preferences import preferences_in as preferences_in
 from ._preferences import sends_mail as sends_mail
 from ._preferences import url_for as url_for
+from .calls import _accepting as _accepting_calls
+from .calls import _balances as _balance_calls
 from .calls import _earnings as _earnings_calls
 from .calls import _farmers as _farmer_calls
 from .calls import _farms as _farm_calls
@@ -61,7 +63,16 @@ __all__ = [
     "total_capacity",
 ]
 
-DIRECTORY_CALLS = calls_in(_node_calls, _farmer_calls, _farm_calls, _earnings_calls, _find_calls, _token_calls)
+DIRECTORY_CALLS = calls_in(
+    _node_calls,
+    _farmer_calls,
+    _farm_calls,
+    _accepting_calls,
+    _earnings_calls,
+    _balance_calls,
+    _find_calls,
+    _token_calls,
+)
 """The actor of each call of the directory, by its name."""
 
 PHONEBOOK_CALLS = calls_in(_user_calls, _notification_calls, _invitation_calls)

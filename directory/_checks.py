@@ -16,6 +16,7 @@ import msgspec
 from ..errors import InputError, Problem, WorkloadManagerError
 from ..models.documents import FarmEntry, Interface, NodeEntry, Price, PublicInterface
 from ..rules import IMAGES, WorkloadKind, is_host_name, is_registry, node_key, proof_of
+from ..rules.hosting._traffic import MAX_BANDWIDTH
 from ..schema import NOT_SET, shown
 
 T = TypeVar("T")
@@ -166,6 +167,13 @@ def service_problems(gateway: str, name_price: str, ssh_port: int) -> Iterator[P
     if name_price and not (gateway and re.fullmatch(_AMOUNT, name_price)):
         yield Problem(f"must be an amount such as 0.50, for a gateway; not {shown(name_price)}", "name_price")
     yield from _limit_problems(0, 65535, "0 to 65535", ssh_port, "ssh_port")
+
+
+def report_problems(bandwidth: int, boot_id: str, warnings: list[str]) -> Iterator[Problem]:
+    """Yield the problems of a node's bandwidth, boot id and warnings."""
+    yield from _limit_problems(0, MAX_BANDWIDTH, f"0 to {MAX_BANDWIDTH} kbit/s", bandwidth, "bandwidth")
+    yield from value_problems("boot_id", boot_id, "boot_id")
+    yield from value_problems("warnings", warnings, "warnings")
 
 
 def farm_problems(farm: FarmEntry) -> Iterator[Problem]:

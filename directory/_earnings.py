@@ -38,7 +38,8 @@ class Earnings(NamedTuple):
     """What `farms_earnings` returns, from all its pages."""
 
     months: Sequence[EarningsMonth]
-    payments: Sequence[EarningsPayment]  # sorted by when they were confirmed, or began on credit
+    payments: Sequence[EarningsPayment]  # sorted by when they were confirmed, or began on credit; with deposits
+    held: Sequence[str] = ()  # for customers' balances
 
     @classmethod
     def read(
@@ -47,12 +48,13 @@ class Earnings(NamedTuple):
         """Read the months, and the payments if they are wanted. A time of 0 leaves the period open at that end."""
         page = calls.farms_earnings(farm_id=farm_id, since=since, until=until, limit=0 if with_payments else 1)
         months = page.months
-        payments = list[EarningsPayment]()
+        held = getattr(page, "held", ())  # an earlier server has no balances
+        payments = list[EarningsPayment](getattr(page, "deposits", ()))
         while with_payments and page.payments:
             payments += page.payments
             cursor = payments[-1].reservation_id + 1
             page = calls.farms_earnings(farm_id=farm_id, since=since, until=until, cursor=cursor)
-        return cls(months, sorted(payments, key=lambda payment: payment.confirmed or payment.begins))
+        return cls(months, sorted(payments, key=lambda payment: payment.confirmed or payment.begins), held)
 
     def table(self, *, by_payment: bool) -> tuple[Mapping[str, Callable[[Any], str]], Sequence[Any]]:
         """Return the columns, as a formatter for each title, and the rows."""

@@ -18,6 +18,7 @@ from ..errors import NotFound
 from ..models.documents import Amount, Location
 from ..models.replies import FoundNode, NodeResources
 from ..rules import AVAILABLE, NOTHING, Availability, Resources, cores_of, is_online, root_resources, total_of
+from ..rules.status._node_warnings import list_warnings
 from ..schema import NOT_SET
 from ._checks import same_name
 from ._directory import Directory
@@ -191,6 +192,8 @@ class NodeSnapshot:
             public_ip6=offer.public_ip6,
             approved=not offer.waits,
             paused=offer.paused,
+            reason=offer.reason,
+            retires=offer.retires,
             features=list(offer.features),
             root_size=offer.root_size,
             architecture=offer.architecture,
@@ -198,6 +201,8 @@ class NodeSnapshot:
             gateway=offer.gateway,
             name_price=offer.name_price,
             ssh_port=offer.ssh_port,
+            bandwidth=offer.bandwidth,
+            warnings=list_warnings(offer),
         )
         return found
 

@@ -94,6 +94,12 @@ class NodeLookups:
                     return True
         return False
 
+    def list_prepaid_farms(self) -> list[FarmEntry]:
+        """Return the farms that offer balances."""
+        with self._store.read() as reader:
+            all_terms = TERMS.among(reader.documents(TERMS.collection))
+            return [self.farms.existing(reader, farm_id) for farm_id, terms in all_terms.items() if terms.rule.prepaid]
+
     def accept_rules_of(self, node_ids: Collection[str], /) -> Mapping[str, AcceptRule]:
         """Return the accept rules of the present farms of some nodes, by node id. Nodes without one are absent."""
         nodes, found = self._with_farms(node_ids, (TERMS.collection,), {})
@@ -139,8 +145,8 @@ def _has_capacity(node: EntrySummary) -> bool:
 
 
 def _rules_by_node(nodes: Mapping[str, EntrySummary], terms: Mapping[int, FarmTerms]) -> dict[str, AcceptRule]:
-    """Return the accept rule of each node's farm, by node id. Rules that accept nobody are left out."""
-    rules = {farm_id: each.rule for farm_id, each in terms.items() if each.rule.customers or each.rule.everybody}
+    """Return the accept rule of each node's farm, by node id. Rules without effect are left out."""
+    rules = {farm_id: each.rule for farm_id, each in terms.items() if each.rule.has_effect}
     return {node_id: rules[node.farm_id] for node_id, node in nodes.items() if node.farm_id in rules} if rules else {}
 
 

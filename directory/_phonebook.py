@@ -10,7 +10,7 @@ from typing import TypeAlias
 
 import msgspec
 
-from ..actors import Page
+from ..actors import Page, seed_references
 from ..bcdb import Change, Key, Store, Transaction
 from ..errors import Conflict, InputError, PermissionDenied, Problem
 from ..models.documents import UserEntry
@@ -62,6 +62,10 @@ class KeyChange(msgspec.Struct, frozen=True, array_like=True):
 
 class _KeyChanges(msgspec.Struct, frozen=True, array_like=True):
     changes: tuple[KeyChange, ...] = ()
+    first_key: str = ""  # it stays when the oldest changes are dropped
+
+    def find_first_key(self) -> str:
+        return self.first_key or next((change.old_key for change in self.changes), "")
 
 
 _KEY_CHANGES = SideCollection("user_keys", _KeyChanges())
@@ -137,6 +141,11 @@ class Phonebook:
         with self._store.read() as reader:
             return _KEY_CHANGES.get(reader, tid).changes
 
+    def find_first_key(self, tid: int, /) -> str:
+        """Return the key that a user had first; empty if she has never changed it."""
+        with self._store.read() as reader:
+            return _KEY_CHANGES.get(reader, tid).find_first_key()
+
     def forget_keys(self, transaction: Transaction, tid: int) -> None:
         """Delete the changes of the key of a user who is removed."""
         transaction.delete_document(_KEY_CHANGES.collection, tid)
@@ -166,6 +175,7 @@ class Phonebook:
         elif _LAST_CHANGES.get(transaction, tid).counter:
             raise Conflict(f"threebot id {tid} belonged to a removed user, and cannot be reused", path="tid")
         transaction.raise_number("user", tid)
+        seed_references(transaction)
         if not (strict or fields.get("signature")):
             follow_email(transaction, tid, "", fields.get("email", ""), by_operator=True)
         return self.users.put(transaction, tid, self.users.new(id=tid, **fields))
@@ -195,8 +205,9 @@ class Phonebook:
             follow_email(transaction, tid, user.email, edited.email, by_operator=not (signature or strict))
             if edited.pubkey != user.pubkey:
                 signed = user_bytes(json, tid=tid, counter=counter or 0, purpose=purpose).decode() if signature else ""
-                changes = (*_KEY_CHANGES.get(transaction, tid).changes, KeyChange(user.pubkey, signed, signature))
-                _KEY_CHANGES.put(transaction, tid, _KeyChanges(changes[-_MAX_KEY_CHANGES:]))
+                earlier = _KEY_CHANGES.get(transaction, tid)
+                changes = (*earlier.changes, KeyChange(user.pubkey, signed, signature))
+                _KEY_CHANGES.put(transaction, tid, _KeyChanges(changes[-_MAX_KEY_CHANGES:], earlier.find_first_key()))
             return self.users.put(transaction, tid, edited)
 
         return self.signed(change, tid, json, counter=counter, signature=signature, purpose=purpose)

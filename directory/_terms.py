@@ -8,6 +8,7 @@ import msgspec
 from ..bcdb import Filter, Reader, Transaction
 from ..models.documents import FarmEntry
 from ..rules import DEFAULT_GRACE, OPEN, AcceptRule, Availability, Tariff, with_fields
+from ..rules.money._bank import group_in_fours
 from ._entries import SideCollection
 
 NO_RULE = AcceptRule()
@@ -32,6 +33,13 @@ class FarmTerms(msgspec.Struct, frozen=True, omit_defaults=True):
     price: OtherPrice | None = None
     contact: str = ""  # how customers reach the farmer, in her words
     grace: int = DEFAULT_GRACE  # the seconds for which it keeps the data of expired reservations
+    iban: str = ""  # for QR codes, without spaces
+    holder: str = ""  # of that account
+
+    @property
+    def bank_account(self) -> str:
+        """The IBAN and its holder, as the first account of the farm's entry has them."""
+        return f"{group_in_fours(self.iban)} ({self.holder})"
 
 
 NO_TERMS = FarmTerms()
@@ -59,6 +67,13 @@ def tariff_of(farm: FarmEntry, terms: FarmTerms) -> Tariff | None:
     account = next(iter(farm.wallet_addresses), "")
     tariff = Tariff(farm.id, farm.threebot_id, str(price.currency), account, cru, mru, hru, sru)
     return tariff._replace(digits=price.digits) if isinstance(price, OtherPrice) else tariff
+
+
+def bank_account_of(farm: FarmEntry, terms: FarmTerms) -> tuple[str, str]:
+    """Return the IBAN of a farm and its holder. They are empty once the farm is paid at another account."""
+    if terms.bank_account in farm.wallet_addresses[:1]:
+        return terms.iban, terms.holder
+    return "", ""
 
 
 def with_name_price(tariff: Tariff, offer: Availability | None) -> Tariff:

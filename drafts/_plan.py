@@ -12,7 +12,7 @@ from ..models.manager import Manager
 from ..rules import SITES_PATH, RegistryLogin
 from .backups._container import follow_app
 from .finishing._images import ImageSettings, check_images
-from .finishing._node_support import can_ask_for_grace, drop_unsupported_options
+from .finishing._node_support import can_ask_for_grace, drop_unsupported_options, list_traffic_terms
 from .finishing._sealing import Sealer
 from .finishing._sources import Sources
 from .inputs._defaults import DATA, complete, mount_by_name, names_in
@@ -130,6 +130,8 @@ def plan(
     checked = check_images(manager, data["containers"], options, sources.logins, asks=asks)
     entries = sealer.list_options(data, checked.logins)
     warnings = drop_unsupported_options(manager, data["containers"], list(entries.values()))
+    if running is None:
+        warnings += list_traffic_terms(manager, data["containers"])
     if entries or spec.listed_options:
         data["options"] = [*entries.values(), *deepcopy(spec.listed_options)]
     if any("backup" in entry for entry in entries.values()):

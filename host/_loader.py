@@ -35,7 +35,7 @@ _HOST_COLLECTIONS = (
     *("farm_terms", "farm_former_nodes", "farm_token", "node_unclaimed", "name_skeleton", "user_invitation"),
     *("notification_address", "notification_noted", "reservation_revision", "gateway_names"),
     *("customer_borrower", "customer_free", "reservation_name", "reservation_postings", "farm_months"),
-    *("node_reported", "node_forgotten"),
+    *("node_reported", "node_forgotten", "prepaid_balance", "prepaid_receipt", "prepaid_months"),
 )
 
 

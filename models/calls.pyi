@@ -110,6 +110,7 @@ class CallMethods(Protocol):
         status: Literal[False] | None = ...,
         name: str | None = ...,
         current: bool | None = ...,
+        site: str | None = ...,
     ) -> replies.ReservationList: ...
     @overload
     def reservation_list(
@@ -126,6 +127,7 @@ class CallMethods(Protocol):
         status: Literal[True],
         name: str | None = ...,
         current: bool | None = ...,
+        site: str | None = ...,
     ) -> replies.ReservationListWithStatuses: ...
     @overload
     def reservation_list(
@@ -142,6 +144,7 @@ class CallMethods(Protocol):
         status: bool | None = ...,
         name: str | None = ...,
         current: bool | None = ...,
+        site: str | None = ...,
     ) -> replies.ReservationList | replies.ReservationListWithStatuses: ...
     @overload
     def reservations_list(
@@ -158,6 +161,7 @@ class CallMethods(Protocol):
         status: Literal[False] | None = ...,
         name: str | None = ...,
         current: bool | None = ...,
+        site: str | None = ...,
     ) -> replies.ReservationList: ...
     @overload
     def reservations_list(
@@ -174,6 +178,7 @@ class CallMethods(Protocol):
         status: Literal[True],
         name: str | None = ...,
         current: bool | None = ...,
+        site: str | None = ...,
     ) -> replies.ReservationListWithStatuses: ...
     @overload
     def reservations_list(
@@ -190,6 +195,7 @@ class CallMethods(Protocol):
         status: bool | None = ...,
         name: str | None = ...,
         current: bool | None = ...,
+        site: str | None = ...,
     ) -> replies.ReservationList | replies.ReservationListWithStatuses: ...
     @overload
     def workloads_list(
@@ -249,6 +255,15 @@ class CallMethods(Protocol):
     def payment_returned(
         self, *, reservation_id: int, tid: int, amount: str | None = ...
     ) -> replies.ReservationState: ...
+    def sign_suspend(
+        self, *, reservation_id: int, reason: str, tid: int | None = ..., signature: str | None = ...
+    ) -> replies.ReservationState: ...
+    def sign_resume(
+        self, *, reservation_id: int, tid: int | None = ..., signature: str | None = ...
+    ) -> replies.ReservationState: ...
+    def sign_renew(
+        self, *, reservation_id: int, number: int, until: int | str | None = ..., tid: int, signature: str
+    ) -> replies.SigningProgress: ...
     def reservation_change(
         self, *, reservation_id: int, json: str, signature: str | None = ..., dry_run: bool | None = ...
     ) -> replies.Revision: ...
@@ -335,6 +350,9 @@ class CallMethods(Protocol):
         gateway: str | None = ...,
         name_price: str | None = ...,
         ssh_port: int | None = ...,
+        bandwidth: int | None = ...,
+        boot_id: str | None = ...,
+        warnings: Sequence[str] | None = ...,
     ) -> replies.NodeUpdate: ...
     def nodes_set_public_iface(
         self, *, node_id: str, public: documents.PublicInterface | Mapping[str, object]
@@ -345,7 +363,9 @@ class CallMethods(Protocol):
     ) -> documents.NodeEntry: ...
     def nodes_remove(self, *, node_id: str, lost: bool | None = ...) -> documents.NodeEntry: ...
     def nodes_approve(self, *, node_id: str, approved: bool | None = ...) -> documents.NodeEntry: ...
-    def nodes_pause(self, *, node_id: str, paused: bool | None = ...) -> documents.NodeEntry: ...
+    def nodes_pause(
+        self, *, node_id: str, paused: bool | None = ..., reason: str | None = ..., retires: int | str | None = ...
+    ) -> documents.NodeEntry: ...
     def farms_register(self, *, farm: documents.FarmEntry | Mapping[str, object]) -> replies.RegisteredFarm: ...
     def farms_get(self, *, farm_id: int | None = ..., name: str | None = ...) -> documents.FarmEntry: ...
     def farms_list(
@@ -363,6 +383,8 @@ class CallMethods(Protocol):
         contact: str | None = ...,
         location: documents.Location | Mapping[str, object] | None = ...,
         grace: int | None = ...,
+        iban: str | None = ...,
+        holder: str | None = ...,
     ) -> documents.FarmEntry: ...
     def farms_remove(self, *, farm_id: int) -> documents.FarmEntry: ...
     def farms_accept(
@@ -376,6 +398,10 @@ class CallMethods(Protocol):
         memory: int | None = ...,
         disk: int | None = ...,
         seconds: int | None = ...,
+        prepaid: bool | None = ...,
+        refuse: Sequence[int] | None = ...,
+        admit: Sequence[int] | None = ...,
+        credit: str | None = ...,
     ) -> replies.FarmAcceptance: ...
     def farms_terms(self, *, farm_id: int) -> replies.FarmTerms: ...
     def farms_earnings(
@@ -387,6 +413,16 @@ class CallMethods(Protocol):
         cursor: int | None = ...,
         limit: int | None = ...,
     ) -> replies.FarmEarnings: ...
+    def sign_deposit(self, *, json: str, signature: str) -> replies.CountedDeposit: ...
+    def balances_list(
+        self,
+        *,
+        farmer_tid: int | None = ...,
+        customer_tid: int | None = ...,
+        entries: bool | None = ...,
+        cursor: str | None = ...,
+        limit: int | None = ...,
+    ) -> replies.BalanceList: ...
     def nodes_get(self, *, node_id: str) -> documents.NodeEntry: ...
     def nodes_list(
         self,

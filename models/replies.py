@@ -27,10 +27,13 @@ SCHEMAS = {
     "StatusBackup": "tfgrid.workloads.status.backup.1",
     "StatusRepository": "tfgrid.workloads.status.repository.1",
     "StatusSnapshot": "tfgrid.workloads.status.snapshot.1",
+    "StatusRenewal": "tfgrid.workloads.status.renewal.1",
+    "StatusConsent": "tfgrid.workloads.status.consent.1",
     "StatusTask": "tfgrid.workloads.status.task.1",
     "StatusPrice": "tfgrid.workloads.status.price.1",
     "StatusPayment": "tfgrid.workloads.status.payment.1",
     "StatusRefund": "tfgrid.workloads.status.refund.1",
+    "StatusSuspension": "tfgrid.workloads.status.suspension.1",
     # Who has to act
     "Attention": f"{_CALL}.reservations_attention.out",
     "AttentionCounts": "tfgrid.workloads.attention.counts.1",
@@ -73,6 +76,11 @@ SCHEMAS = {
     "RegisteredFarm": f"{_CALL}.farms_register.out",
     "JoinToken": f"{_CALL}.farms_token.out",
     "JoinTokenUse": f"{_CALL}.farms_joined.out",
+    # Balances
+    "BalanceList": f"{_CALL}.balances_list.out",
+    "Balance": "tfgrid.workloads.balance.1",
+    "BalanceEntry": "tfgrid.workloads.balance.entry.1",
+    "CountedDeposit": f"{_CALL}.sign_deposit.out",
     # Users
     "UserList": f"{_CALL}.users_list.out",
     "InvitedUser": f"{_CALL}.users_invite.out",

@@ -106,6 +106,9 @@ class Status(Protocol):
     backup: StatusBackup
     replaced_by: int
     private: bool
+    suspensions: list[StatusSuspension]
+    renewal: StatusRenewal
+    accepting: list[int]
 
 class StatusWorkload(Protocol):
     workload_id: str
@@ -159,6 +162,20 @@ class StatusSnapshot(Protocol):
     pause: float
     stopped: bool
 
+class StatusRenewal(Protocol):
+    period: int
+    until: int
+    next: int
+    waits: bool
+    obstacle: str
+    missing: list[int]
+    consents: list[StatusConsent]
+
+class StatusConsent(Protocol):
+    tid: int
+    number: int
+    until: int
+
 class StatusTask(Protocol):
     who: str
     does: str
@@ -201,6 +218,14 @@ class StatusRefund(Protocol):
     reason: str
     amount: str
     revision: int
+
+class StatusSuspension(Protocol):
+    farmer_tid: int
+    reason: str
+    by_operator: bool
+    since: int
+    resumed: int
+    kept_until: int
 
 class Attention(Protocol):
     counts: AttentionCounts
@@ -348,6 +373,9 @@ class FoundNode(Protocol):
     public_ip6: bool
     approved: bool
     paused: bool
+    reason: str
+    retires: int
+    refuses: bool
     features: list[str]
     root_size: int
     architecture: str
@@ -355,6 +383,8 @@ class FoundNode(Protocol):
     gateway: str
     name_price: str
     ssh_port: int
+    bandwidth: int
+    warnings: list[str]
 
 class JoinedNode(Protocol):
     node_id: str
@@ -382,6 +412,9 @@ class FarmTerms(Protocol):
     memory: int
     disk: int
     seconds: int
+    prepaid: bool
+    refused: list[int]
+    credit: str
     currency: str
     digits: int
     cru: float
@@ -393,6 +426,8 @@ class FarmTerms(Protocol):
     grace: int
     private: bool
     maximum_duration: int
+    iban: str
+    holder: str
 
 class FarmAcceptance(Protocol):
     farm_id: int
@@ -402,11 +437,16 @@ class FarmAcceptance(Protocol):
     memory: int
     disk: int
     seconds: int
+    prepaid: bool
+    refused: list[int]
+    credit: str
     started: list[int]
 
 class FarmEarnings(Protocol):
     months: list[EarningsMonth]
     payments: list[EarningsPayment]
+    deposits: list[EarningsPayment]
+    held: list[str]
 
 class EarningsMonth(Protocol):
     month: str
@@ -448,6 +488,38 @@ class JoinToken(Protocol):
 class JoinTokenUse(Protocol):
     node_id: str
     until: int
+
+class BalanceList(Protocol):
+    reference: str
+    balances: list[Balance]
+
+class Balance(Protocol):
+    balance_id: str
+    farmer_tid: int
+    farmer: str
+    farm_id: int
+    customer_tid: int
+    customer: str
+    currency: str
+    amount: str
+    monthly: str
+    lasts_until: int
+    low: bool
+    entries: list[BalanceEntry]
+
+class BalanceEntry(Protocol):
+    epoch: int
+    kind: str
+    amount: str
+    text: str
+    reservation_id: int
+    json: str
+    signature: str
+
+class CountedDeposit(Protocol):
+    counted: bool
+    balance: str
+    started: list[int]
 
 class UserList(Protocol):
     users: list[documents.UserEntry]

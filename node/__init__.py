@@ -16,6 +16,7 @@ The rest, by topic::
     backups/                 snapshots and restores, with restic
     uploads/                 the images that customers upload in place of a registry
     network/                 customer networks
+    traffic/                 what they send and where to; port 25, and suspensions
     gateway/                 publishing containers over HTTPS with Caddy
     ssh/                     the customer's tools: logs, exec, export, import, forward
     doctor/, _capacity       the checks of ``node doctor``, and what the machine can offer
@@ -25,10 +26,13 @@ Names that are imported ``as`` themselves are only for the command line.
 """
 
 from ._capacity import capacity_of, default_root_size
-from ._machine import Machine, Options
+from ._capacity import measure_capacity as measure_capacity
+from ._machine import Machine
 from ._node import Node
+from ._options import Options
 from .doctor._gateway import examine_gateway as examine_gateway
 from .doctor._machine import check_containers_once, examine, problems
+from .doctor._machine import check_mail as check_mail
 from .doctor._machine import find_missing_packages as find_missing_packages
 from .doctor._single_host import check_free_ports as check_free_ports
 from .doctor._single_host import check_records as check_records
@@ -39,10 +43,13 @@ from .doctor._single_host import find_public_address as find_public_address
 from .gateway._caddyfile import GatewayOptions
 from .gateway._service import CaddyService as CaddyService
 from .system._podman_storage import run_podman
+from .traffic._reading import AppTraffic, Destination, read_traffic
 from .trust._verify import known_customer as known_customer
 from .trust._verify import trust_key as trust_key
 
 __all__ = [
+    "AppTraffic",
+    "Destination",
     "GatewayOptions",
     "Machine",
     "Node",
@@ -52,5 +59,6 @@ __all__ = [
     "default_root_size",
     "examine",
     "problems",
+    "read_traffic",
     "run_podman",
 ]

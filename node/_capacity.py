@@ -18,12 +18,19 @@ def capacity_of(folder: Path, image_space: str = "", overcommit: int = 1) -> dic
     ``image_space`` is as in `Options`. The disk is for volumes and for the roots of containers.
     ``overcommit`` multiplies cores and memory. It does not multiply the disk, which is allocated at once.
     """
+    usable = usable_disk(folder)
+    allocated = sum(file.stat().st_size for file in folder.glob("podman/images.img"))
+    if image_space and parse_size(image_space) > max(usable, allocated):
+        raise InputError(f"is more than the {usable // GIB} GiB that the disk has for the node", path="--image-space")
+    return measure_capacity(folder, image_space, overcommit)
+
+
+def measure_capacity(folder: Path, image_space: str, overcommit: int) -> dict[str, int]:
+    """Return the same as `capacity_of`, even if other files have left no room for the images."""
     cores = (os.cpu_count() or 1) * overcommit
     memory = container_memory() * overcommit // GIB
     images = parse_size(image_space) if image_space else default_image_space(folder)
-    if images > (usable := usable_disk(folder)) and image_space:
-        raise InputError(f"is more than the {usable // GIB} GiB that the disk has for the node", path="--image-space")
-    disk = (usable - images) // GIB
+    disk = (usable_disk(folder) - images) // GIB
     kind = "hru" if _is_hard_disk(folder) else "sru"
     return {"cru": cores, "mru": memory, "hru": 0, "sru": 0, kind: max(disk, 0)}
 

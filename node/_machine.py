@@ -5,13 +5,12 @@ import re
 import threading
 import time
 from collections.abc import Callable, Mapping
-from dataclasses import dataclass
 from functools import partial
-from ipaddress import IPv6Network
 from pathlib import Path
 
 from ..client import InProgress, Workload
 from ..rules.hosting._uploads import AWAITS_UPLOAD
+from ._options import Options
 from ._shutdown import stop_containers
 from ._volume_alarm import update_alarm
 from ._volume_lifecycle import VolumeLifecycle
@@ -25,7 +24,6 @@ from .containers._images import Images
 from .containers._legacy import LegacyContainers
 from .containers._lifecycle import ContainerLifecycle
 from .containers._versions import Versions
-from .gateway._caddyfile import GatewayOptions
 from .gateway._gateway import Gateway
 from .gateway._publisher import Publisher
 from .live import Sampler
@@ -43,26 +41,13 @@ from .system._podman_storage import Storage, default_image_space
 from .system._process import short_hash
 from .system._tasks import State, Task, Tasks, Trial, seconds_until
 from .system._workload import LocalWorkload
+from .traffic._mail import decide_mail
+from .traffic._recorder import Recorder
+from .traffic._suspensions import Suspensions
 from .uploads._loading import UploadedImages
 
 _RESTART_DELAY = 10.0  # seconds until a container that exited is restarted while its next image is pulled
 _SHORT_TRIAL = 1.0  # seconds, for a container that is only started after a restore, and that others wait for
-
-
-@dataclass(frozen=True, slots=True)
-class Options:
-    """The farmer's choices for the workloads of a node."""
-
-    folder: Path  # has the journal, the volumes, the images and the logs
-    root_size: str = "2G"  # the size of the root file system of each container
-    zdb_image: str = ""  # the image of 0-db; without it, the node does not offer 0-db
-    nameserver: str = ""  # the DNS resolver of containers; by default that of the machine
-    public_ip6: IPv6Network | None = None  # the range for public IPv6 addresses of containers, if there is one
-    image_space: str = ""  # the size of the file system for images; by default a fifth of the disk, up to 20 GiB
-    registries: tuple[str, ...] = ()  # on this machine or in its LAN, allowed for customers: HOST or HOST:PORT
-    trial_time: float = 10.0  # seconds that a new version has to run; at least six times as long to become healthy
-    gateway: GatewayOptions | None = None  # if the node publishes containers
-    ssh_port: int = 0  # for the customers' tools, such as exec; 0 turns SSH off
 
 
 class Machine:
@@ -81,6 +66,7 @@ class Machine:
         self._node_id = node_id
         self._options = options
         self._hosts_of = hosts_of
+        self.allows_mail = decide_mail(folder, choice=options.allow_mail)
         self._folder = make_traversable(folder / "workloads")
         self.news = threading.Event()
         changed = threading.Condition()
@@ -93,8 +79,11 @@ class Machine:
             options.nameserver,
             has_public_addresses=options.public_ip6 is not None,
             gateway_listen=options.gateway.listen if options.gateway else None,
+            allows_mail=self.allows_mail,
         )
-        self.networks = NetworkManager(node_id, unseal, self.firewall, options.public_ip6)
+        self.networks = NetworkManager(node_id, unseal, self.firewall, options.public_ip6, options.bandwidth)
+        self.traffic = Recorder(folder, self.networks, self.apps)
+        self.suspensions = Suspensions(self.networks, self.firewall)
         self.gateway = Gateway(node_id, folder / "gateway", options.gateway, self.networks, self._tasks.notify)
         self.logs = Logs(folder / "logs")
         self._log_server = LogServer(self.logs)
@@ -139,6 +128,7 @@ class Machine:
         if task is None or not _is_for(task, local) or has_failed or (task.is_reported and self._drift(task)):
             if local.kind == "network":  # in this thread, so that the later of two reservations wins a name
                 self.gateway.claim(local)
+            self.suspensions.note(local)
             self._tasks.start(local, self._work_for(local))
             self._needs_cleanup.add(local.name)
             raise InProgress
@@ -158,6 +148,7 @@ class Machine:
         self._needs_cleanup.add(local.name)
         task = self._tasks.get(local.name)
         if task is None or not _is_for(task, local):
+            self.suspensions.note(local)
             self._prepare(self._local(earlier), local, task)
             self.apps.hold_change(local)
             self._tasks.start(local, self._lifecycle.run_container, trial=self._plan_trial(self._local(earlier), local))
@@ -311,6 +302,7 @@ class Machine:
     def _delete_container(self, task: Task) -> None:
         self._cancel_side_task(task)
         self._lifecycle.delete(task)
+        self.traffic.save_before_deletion(task.workload)
 
     def _set_container_aside(self, task: Task) -> None:
         self._cancel_side_task(task)
@@ -351,8 +343,10 @@ class Machine:
     def _delete_network(self, task: Task) -> None:
         self.gateway.release(task.workload)
         self._wait_for_containers(task)
+        self.traffic.save_before_deletion(task.workload)
         self._log_server.close(netns_name := self.networks.teardown(task.workload))
         self.ssh_ports.close(netns_name)
+        self.traffic.forget(netns_name)
 
     def _delete_volume(self, task: Task) -> None:
         self._unmount(task)

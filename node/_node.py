@@ -4,6 +4,7 @@ import logging
 import math
 import platform
 import resource
+import secrets
 import threading
 import time
 from collections.abc import Callable, Mapping
@@ -16,11 +17,14 @@ from ..errors import NotFound, PermissionDenied, in_words
 from ..models.manager import Manager
 from ..rules import BACKUP_FEATURE, INVENTORY_FEATURE, RECOVERY_FEATURE
 from ..rules.hosting._grants import LIVE_FEATURE
+from ..rules.hosting._traffic import MAIL_FEATURE, TRAFFIC_FEATURE
 from ..rules.hosting._uploads import UPLOAD_FEATURE
 from ._inventory import Inventory
-from ._machine import Machine, Options
+from ._machine import Machine
+from ._options import Options
 from .backups._app import App
 from .containers._images import ARCHITECTURE
+from .doctor._machine import is_disk_full, is_firewall_closed
 from .live import Questions
 from .network._firewall import ChangeMonitor
 from .network._wireguard import used_udp_ports
@@ -44,25 +48,32 @@ FEATURES = (
     INVENTORY_FEATURE,
     LIVE_FEATURE,
     RECOVERY_FEATURE,
+    TRAFFIC_FEATURE,
     UPLOAD_FEATURE,
 )
 """The features that this node supports (``docs/reference/directory.md``)."""
 
 _REPORT_INTERVAL = 600.0  # seconds; a node that sends no report counts as offline
+_MEASURE_INTERVAL = 60.0  # seconds between two looks at the traffic, the address and the free disk
+_MEASURE_ROUNDS = 12  # the same in polls, if that is sooner
 _FIREWALL_INTERVAL = 60.0  # seconds between syncs of the firewall if netlink reports no change
 _FIRST_EPHEMERAL_PORT = 32_768
 
 
 class Node(NodeAgent):
-    """A node agent that runs workloads on this machine."""
+    """A node agent that runs workloads on this machine.
+
+    ``capacity`` has ``cru`` virtual cores, and GiB of memory and disks: ``mru``, ``hru``, ``sru``. It and ``address``
+    can be functions, which the node calls each minute.
+    """
 
     def __init__(
         self,
         manager: Manager,
         key: signing.Key,
         farm: Callable[[], int],  # returns its farm's id; lazy, as the server can be down at the start
-        address: str,  # where other nodes and customers reach this machine
-        capacity: Mapping[str, int],  # ``cru`` virtual cores, and GiB of memory and disks: ``mru``, ``hru``, ``sru``
+        address: str | Callable[[], str],  # where other nodes and customers reach this machine
+        capacity: Mapping[str, int] | Callable[[], Mapping[str, int]],
         options: Options,
         interval: float,  # seconds between two polls
     ) -> None:
@@ -72,6 +83,12 @@ class Node(NodeAgent):
         self._capacity = capacity
         self._options = options
         self._reported = -math.inf
+        self._measured = -math.inf
+        self._measure_interval = min(_MEASURE_INTERVAL, _MEASURE_ROUNDS * interval)
+        self._facts: dict[str, object] = {}  # the address and the capacity, as last reported
+        self._is_firewall_closed = False
+        self._firewall_checked = -math.inf
+        self._boot_id = secrets.token_hex(8)  # not the kernel's, which a copy on the same host would share
         self._ports: list[int] | None = None  # as last reported; the server can have others from an earlier agent
         self._closed = threading.Event()
         claim_layout(options.folder)
@@ -109,8 +126,14 @@ class Node(NodeAgent):
             undo.pop_all()
         if machine.ssh_ports.problem:
             logger.warning("%s", machine.ssh_ports.problem)
+        self._start_threads()
+
+    def _start_threads(self) -> None:
+        machine = self._machine
         threading.Thread(target=self._maintain_firewall, args=(ChangeMonitor(),), name="firewall", daemon=True).start()
         threading.Thread(target=machine.sampler.run, args=(self._closed,), name="samples", daemon=True).start()
+        save_traffic = partial(machine.traffic.run, self._closed, self._measure_interval)
+        threading.Thread(target=save_traffic, name="traffic", daemon=True).start()
 
     @property
     def is_busy(self) -> bool:
@@ -128,17 +151,20 @@ class Node(NodeAgent):
             finally:
                 self._note_progress()
                 self._machine.stop_for_restores()
+                self._machine.suspensions.sync()
                 self._ssh.start()
         return done
 
     def report(self) -> None:
-        """Report this machine's capacity and offer every ten minutes, and its used UDP ports when they change."""
-        if time.monotonic() - self._reported >= _REPORT_INTERVAL:
-            entry = {"os_version": platform.platform(), "address": self._address, "uptime": int(time.monotonic())}
-            entry |= {"node_id": self.node_id, "farm_id": self._farm()}
-            self._manager.nodes_add(node={**entry, "total_resources": self._capacity})
-            with suppress(NotFound):  # an older server lacks this call
-                self._report_offer()
+        """Report this machine every ten minutes, and when its address, its capacity or its used UDP ports change."""
+        now = time.monotonic()
+        is_due = now - self._reported >= _REPORT_INTERVAL
+        if is_due or now - self._measured >= self._measure_interval:
+            facts = self._measure()
+            if is_due or facts != self._facts:
+                self._report_machine(facts)
+            self._measured = now
+        if is_due:
             self._reported = time.monotonic()
         self._report_ports()
 
@@ -146,6 +172,7 @@ class Node(NodeAgent):
         """Release the journal for another agent. Workloads keep running, unless the machine shuts down."""
         self._machine.stop_for_shutdown()
         self._closed.set()
+        self._machine.traffic.save_all()
         self._ssh.close()
         self._questions.close()
         self._trust.close()
@@ -167,6 +194,21 @@ class Node(NodeAgent):
         workloads = self._questions.wait_for_workloads(self.cursor, seconds)
         return super()._wait_for_workloads(seconds) if workloads is None else workloads
 
+    def _measure(self) -> dict[str, object]:
+        address = self._address() if callable(self._address) else self._address
+        try:
+            capacity = self._capacity() if callable(self._capacity) else self._capacity
+        except FileNotFoundError:  # a volume was deleted meanwhile
+            return self._facts
+        return {"address": address, "total_resources": capacity}
+
+    def _report_machine(self, facts: dict[str, object]) -> None:
+        entry = {"node_id": self.node_id, "farm_id": self._farm(), "os_version": platform.platform()}
+        self._manager.nodes_add(node={**entry, **facts, "uptime": int(time.monotonic())})
+        with suppress(NotFound):  # an older server lacks this call
+            self._report_offer()
+        self._facts = facts
+
     def _report_offer(self) -> None:
         """Report what this node can run. Older servers ignore unknown arguments."""
         options = self._options
@@ -177,6 +219,8 @@ class Node(NodeAgent):
         features = list(FEATURES)
         if self._machine.ssh_ports.port:
             features.append(ssh_protocol.FEATURE)
+        if self._machine.allows_mail:
+            features.append(MAIL_FEATURE)
         self._manager.nodes_offer(
             node_id=self.node_id,
             kinds=kinds,
@@ -189,7 +233,18 @@ class Node(NodeAgent):
             registries=list(options.registries),
             gateway=options.gateway.domain if options.gateway else "",
             name_price=options.gateway.name_price if options.gateway else "",
+            bandwidth=options.bandwidth,
+            boot_id=self._boot_id,
+            warnings=self._find_warnings(),
         )
+
+    def _find_warnings(self) -> list[str]:
+        """Return what is wrong with the machine. Reading the firewall takes a program, so early reports skip that."""
+        if time.monotonic() - self._firewall_checked >= _REPORT_INTERVAL:
+            self._firewall_checked = time.monotonic()
+            self._is_firewall_closed = is_firewall_closed()
+        found = {"disk": is_disk_full(self._options.folder), "firewall": self._is_firewall_closed}
+        return [name for name, is_wrong in found.items() if is_wrong]
 
     def _verify(self, workload: Workload) -> Workload:
         """Verify a workload, and pass the text of its reservation on. No app waits for a restore that is refused."""

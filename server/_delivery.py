@@ -16,7 +16,7 @@ _DELIVERIES = "notification_sent"
 _ADDRESSES = "notification_address"
 
 Topic: TypeAlias = tuple[int, str]
-"""What a task is about, as ``(7, "pay")``: a reservation id, or 0 for a node, and the task.
+"""What a task is about, as ``(7, "pay")``: a reservation id, or 0 for a node or a balance, and the task.
 
 The task can have a suffix: the node id, or the number of an extension request or a revision.
 """

@@ -5,7 +5,19 @@ from decimal import Decimal
 from typing import NamedTuple
 from urllib.parse import quote
 
-from ..actors import APPROVE, COMPARE, OUTAGE, Context, NodeTask, payments_for, read_relatives, read_successor_id
+from ..actors import (
+    APPROVE,
+    COMPARE,
+    OUTAGE,
+    Balance,
+    Context,
+    NodeTask,
+    payments_for,
+    read_balance,
+    read_relatives,
+    read_successor_id,
+    reference_of_customer,
+)
 from ..directory import Preferences
 from ..rules import (
     PURPOSE_OF,
@@ -31,9 +43,14 @@ from ..rules import (
     site_statuses,
     statuses_of,
 )
+from ..rules.lifecycle._renewing import get_renewal, is_renewal_awaited
+from ..rules.money._bank import group_in_fours
+from ..rules.money._draws import BalanceKey
 from ..rules.money._due import is_private
 from ..rules.reservation._runs import read_runs
+from ..rules.reservation._suspensions import is_wholly_suspended, list_expired_farmers
 from ..rules.status._exits import explain_exit
+from ..rules.status._node_warnings import NODE_WARNINGS
 from ..schema import brief
 from ..web import FREE_TASK_LABELS, TASK_LABELS, WENT_BACK, task_path
 from ..words import count, date
@@ -77,7 +94,7 @@ def task_part(context: Context, case: Case, task: Task) -> Part | None:
     purpose = PURPOSE_OF.get(task.does)
     tid = int(task.who)
     label = (FREE_TASK_LABELS if task.is_free else TASK_LABELS)[task.does][1]
-    facts = [f"Deadline: {date(task.until)}"] if task.until else []
+    facts = _list_task_facts(case, task)
     details = list[str]()
     if task.does == "free_space":
         details += [
@@ -94,15 +111,23 @@ def task_part(context: Context, case: Case, task: Task) -> Part | None:
             details += _payments(context, (each for each in due if each.revision))
         else:
             details += _payments(context, (each for each in due if task.does == "pay" or each.farmer_tid == tid))
+        details += _offer_top_ups(context, tid, due if task.does == "pay" else ())
     elif task.does in ("refund", "payment_returned"):
         details += _refunds(context, case, tid if task.does == "refund" else 0)
     if task.does in ("sign_extend", "sign_extend_paid"):
         details.append(f"New end: {date(case.terms.requests[-1].until)}")
     title = f"Order {number}: {label.format(customer='the customer', farmers='the farmers')}"
     part = Part(title, facts, task_path(case, purpose, tid) if purpose else f"/reservations/{number}", details)
-    if task.does == "end" and case.reservation.data_reservation.containers:
-        return _add_export(context, part, case)
-    return part
+    if task.does != "end":
+        return part
+    return None if is_wholly_suspended(case) else add_export(context, part, case)
+
+
+def _list_task_facts(case: Case, task: Task) -> list[str]:
+    facts = [f"Deadline: {date(task.until)}"] if task.until else []
+    if task.does in ("pay", "sign_extend", "sign_extend_paid") and is_renewal_awaited(case):
+        facts.append("This is a renewal, which the server has requested for the customer.")
+    return facts
 
 
 def _failure_part(case: Case) -> Part | None:
@@ -139,10 +164,12 @@ def _describe_backups(context: Context, case: Case) -> Iterator[str]:
         yield f"Its node says that {long_pause}."
 
 
-def _add_export(context: Context, part: Part, case: Case) -> Part:
+def add_export(context: Context, part: Part, case: Case) -> Part:
     """Add to a part when the data of a reservation goes, and how its customer copies it."""
     reservation = case.reservation
-    when = date(next_deadline(case)) if case.terms.grace else "its end"
+    if not reservation.data_reservation.containers:
+        return part
+    when = date(next_deadline(case)) if case.terms.grace or case.terms.suspended else "its end"
     how = f"Its data is deleted at {when}. To copy a folder of a service to your computer, with your key file:"
     login = f"--role user:{reservation.customer_tid} --login ./KEY-FILE"
     details = [
@@ -150,13 +177,14 @@ def _add_export(context: Context, part: Part, case: Case) -> Part:
         for app in read_relatives(context, case).apps
     ]
     return part._replace(
-        details=[*details, how], command=f"workload export {reservation.id}/SERVICE FOLDER data.tar {login}"
+        details=[*part.details, *details, how],
+        command=f"workload export {reservation.id}/SERVICE FOLDER data.tar {login}",
     )
 
 
 def suspension_part(context: Context, case: Case) -> Part | None:
     """Return that a reservation has expired, and how to save it; None if it runs again, or is gone."""
-    if not case.terms.suspended or has_only_gateways_left(case):
+    if not list_expired_farmers(case) or is_wholly_suspended(case) or has_only_gateways_left(case):
         return None
     number = case.reservation.id
     facts = [f"Extend it before {date(next_deadline(case))}, and it starts again with its data."]
@@ -164,7 +192,7 @@ def suspension_part(context: Context, case: Case) -> Part | None:
         facts = [f"Order {successor_id} has replaced it, so it needs no extension."]
     what = "It has expired, and is stopped" if case.has_expired else "A part of it has expired"
     part = Part(f"Order {number}: {what}", facts, f"/reservations/{number}")
-    return _add_export(context, part, case) if case.reservation.data_reservation.containers else part
+    return add_export(context, part, case)
 
 
 def _plan(case: Case, proposal: Proposal) -> Iterator[str]:
@@ -186,6 +214,27 @@ def _payments(context: Context, payments: Iterable[Payment]) -> Iterator[str]:
         yield f"Amount: {_amount(each, each.amount)}, to {brief(context.name_of(each.farmer_tid))}"
         yield f"Account: {brief(each.account, 1000) or 'the farm names none'}"
         yield f"Reference: {each.reference}"
+
+
+def describe_top_up(context: Context, balance: Balance) -> list[str]:
+    """Return how a customer pays into a balance."""
+    farmer, customer, currency = balance.key
+    account = context.account_of(balance.farm_ids[-1], farmer)
+    return [
+        f"Your balance at {brief(context.name_of(farmer))} is {balance.amount:f} {currency}. To pay into it:",
+        f"Account: {brief(account or '', 1000) or 'ask the farmer'}",
+        f"Reference: {group_in_fours(reference_of_customer(context, customer))}",
+    ]
+
+
+def _offer_top_ups(context: Context, customer: int, due: Iterable[Payment]) -> Iterator[str]:
+    """Yield how to pay into each of a customer's balances that is too low for some payments."""
+    for payment in due:
+        with context.store.read() as reader:
+            balance = read_balance(reader, BalanceKey(payment.farmer_tid, customer, payment.currency))
+        if balance and balance.amount < Decimal(payment.amount):
+            yield f"Or add at least {Decimal(payment.amount) - balance.amount:f} {payment.currency} to your balance."
+            yield from describe_top_up(context, balance)
 
 
 def _refunds(context: Context, case: Case, farmer_tid: int) -> Iterator[str]:
@@ -219,7 +268,10 @@ def node_part(context: Context, task: NodeTask) -> Part:
         return Part(f"Node {name}: Approve it, if it is yours", ["It gets no orders until then."], f"{path}/approve")
     if task.does == COMPARE:
         facts = ["It has forgotten the latest payments and extensions.", "Confirm again what your account shows."]
+        facts.append("If you offer balances, send your receipts again: workloadmanager balance resend")
         return Part("The server was restored from a backup: Compare your payments", facts, "/farm")
+    if warning := NODE_WARNINGS.get(task.does):
+        return Part(f"Node {name}: {warning.problem}", [warning.advice], path)
     last_poll = f"Last poll: {date(task.seen)}"
     if task.does == OUTAGE:
         first, *others = task.reservations
@@ -239,14 +291,15 @@ def news_part(context: Context, case: Case, news: News) -> Part:
     who = "Its signers" if news.who.isdigit() else "The operator"
     paid = "paid" if costs else "accepted"
     facts = list[str]()
-    if news.kind in (RUNS, NOT_EXTENDED) and case.terms.suspended:
+    if news.kind in (RUNS, NOT_EXTENDED) and list_expired_farmers(case):
         expired = "It" if case.has_expired else "A part"
         facts.append(f"{expired} has expired. Its data is deleted at {date(next_deadline(case))}.")
-    elif news.kind in (RUNS, NOT_EXTENDED) and case.ends:
+    elif news.kind in (RUNS, NOT_EXTENDED) and case.ends and not is_wholly_suspended(case):
         facts.append(f"It runs until {date(case.ends)}.")
     details = list[str]()
     if news.kind in (DECLINED, NOT_EXTENDED):
-        reasons = [each.reason for each in case.terms.declined if str(each.tid) == news.who]
+        declines = [*[answer for answer, _ in get_renewal(case).declines.values()], *case.terms.declined]
+        reasons = [each.reason for each in declines if str(each.tid) == news.who]
         details += [f"The farmer's reason: {brief(reason)}" for reason in reasons[-1:] if reason]
     if news.kind == RUNS:
         served = (each for each in site_statuses(case, statuses_of(case), {}) if each.status == "ok")
@@ -306,6 +359,8 @@ def _money_after(case: Case, payments: Sequence[Payment], kind: str) -> Iterator
             yield f"{_amount(each, each.forfeited)} of {each.reference} are not paid back, as your signers deleted it."
     if kind == NOT_EXTENDED or not any(each.state is not PaymentState.due for each in payments):
         yield _IF_PAID
+    elif any(each.state is PaymentState.prepaid for each in payments):
+        yield "Prepaid time that does not run is back in your balance."
     elif not owed and not any(Decimal(each.forfeited or 0) for each in paid):
         yield "Nothing has to be paid back."
 

@@ -20,9 +20,15 @@ LOST = "lost"
 DECLINED = "declined"
 EXPIRED = "expired"
 NOT_EXTENDED = "not_extended"
+NOT_RENEWED = "renewal_refused"
 CHANGED = "changed"
 NOT_CHANGED = "not_changed"
 ON_CREDIT = "on_credit"
+STOPPED = "stopped_by_farmer"
+RESUMED = "resumed"
+PAUSED = "node_paused"
+REFUSED = "customer_refused"
+FARMER_NEWS = (STOPPED, RESUMED, PAUSED, REFUSED)
 REVISION_NEWS = (CHANGED, NOT_CHANGED, ON_CREDIT)
 CATEGORIES = {
     RUNS: {"waits"},
@@ -32,13 +38,30 @@ CATEGORIES = {
     EXPIRED: {"fails"},
     SUSPENDED: {"fails", "ends"},
     NOT_EXTENDED: {"fails"},
+    NOT_RENEWED: {"fails", "ends"},
     CHANGED: {"waits"},
     NOT_CHANGED: {"fails"},
     ON_CREDIT: {"waits"},
+    STOPPED: {"fails", "ends"},
+    RESUMED: {"fails", "ends"},
+    PAUSED: {"fails", "ends"},
+    REFUSED: {"fails", "ends"},
 }
 """The kinds of news, and the categories in a user's preferences (``about``) that include each."""
 ENDED_BY_OTHERS = (DELETED, LOST, DECLINED)
 
+_KIND_OF_CALL = {
+    "renewal_refused": NOT_RENEWED,
+    "nodes_remove": LOST,
+    "nodes_pause": PAUSED,
+    "node_resumed": PAUSED,
+    "customer_refused": REFUSED,
+    "refusal_ended": REFUSED,
+    "node_retired": STOPPED,
+    "sign_suspend": STOPPED,
+    "sign_resume": RESUMED,
+    SUSPENDED: SUSPENDED,
+}
 _COLLECTED = "notification_noted"  # by reservation id, the indexes of the history entries that became news
 _CURSOR = 0  # the key of the `_Cursor` in it
 _RUNNING = -1  # the pseudo-index of `RUNS`, which is sent once
@@ -120,10 +143,10 @@ def _kind_of(entry: Any, customer_tid: int) -> str:  # noqa: ANN401 - an object 
         return ""
     ends = entry.to_state not in _BEFORE_END
     match entry.call:
-        case "nodes_remove":
-            return LOST
-        case call if call == SUSPENDED:
-            return SUSPENDED
+        case "customer_refused" if ends:
+            return DECLINED
+        case call if call in _KIND_OF_CALL:
+            return _KIND_OF_CALL[call]
         case "sign_decline":
             return DECLINED if entry.to_state == NextAction.invalid.name else NOT_EXTENDED
         case "sign_delete" if ends and entry.who != str(customer_tid):

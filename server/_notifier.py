@@ -27,9 +27,11 @@ from ..bcdb import Reader, Transaction
 from ..directory import PREFERENCES, Preferences, preferences_in
 from ..errors import WorkloadManagerError
 from ..rules import Case, NextAction, reverted, tasks_of
+from ..rules.status._node_warnings import NODE_WARNINGS
 from ..web import TASK_LABELS
 from ..words import DAY, HOUR
 from ._apprise import send
+from ._balance_news import BalanceTopics, iter_balance_parts
 from ._delivery import (
     USER_RATE,
     DeliveryState,
@@ -43,6 +45,7 @@ from ._delivery import (
     return_allowance,
     use_allowance,
 )
+from ._farmer_news import farmer_part, refusal_part
 from ._incidents import INCIDENT_NEWS, follow_incidents, incident_part
 from ._messages import (
     OF_REVISION,
@@ -55,7 +58,7 @@ from ._messages import (
     suspension_part,
     task_part,
 )
-from ._news import ENDED_BY_OTHERS, REVISION_NEWS, RUNS, collect_news
+from ._news import ENDED_BY_OTHERS, FARMER_NEWS, NOT_RENEWED, REVISION_NEWS, RUNS, collect_news
 from ._options import Http
 
 logger = logging.getLogger(__name__)
@@ -72,7 +75,7 @@ _START_DELAY = 600  # seconds after a start of the server in which nodes can pol
 _ANSWERS = ("sign_extend", "sign_extend_paid")
 
 _CATEGORY_OF = {"end": "ends"} | dict.fromkeys(
-    ("look", "upload", "free_space", "check_backups", "allow_pause", OFFLINE, OUTAGE), "fails"
+    ("look", "upload", "free_space", "check_backups", "allow_pause", OFFLINE, OUTAGE, *NODE_WARNINGS), "fails"
 )
 """The category of each task in a user's preferences; the default is ``waits``."""
 
@@ -80,7 +83,7 @@ _CATEGORY_OF = {"end": "ends"} | dict.fromkeys(
 class _Due(NamedTuple):
     """What has changed for a user, and may need a message."""
 
-    reservation_ids: Collection[int]  # those whose tasks changed; 0 stands for the nodes
+    reservation_ids: Collection[int]  # those whose tasks changed; 0 stands for nodes and balances
     nodes: Mapping[Topic, NodeTask]  # what the person has to do about nodes
 
 
@@ -137,6 +140,7 @@ class Notifier(pykka.ThreadingActor):
         self._context = context
         self._http = http
         self._node_tasks = NodeTasks(context)
+        self._balance_topics = BalanceTopics(context)
         self._started_at = context.deadline_time()
         self._checked_at = float("-inf")
         self._pruned_at = 0
@@ -199,9 +203,11 @@ class Notifier(pykka.ThreadingActor):
             ]
             found = {tid: _Due((), {}) for tid in sorted(asked) if has_allowance(reader, preferences[tid].address, now)}
         node_tasks = self._node_tasks.by_person()
+        balances = self._balance_topics.by_customer(preferences)
         for tid in sorted(states.keys() & topics.keys()):
             nodes = self._node_topics(node_tasks.get(tid, ()), preferences[tid], states[tid], now)
-            changed = {number for number, _ in (topics[tid] | nodes.keys()) ^ states[tid].topics}
+            current = topics[tid] | nodes.keys() | balances.get(tid, set())
+            changed = {number for number, _ in current ^ states[tid].topics}
             if changed or states[tid].news:
                 found[tid] = _Due(changed, nodes)
         return found
@@ -257,7 +263,7 @@ class Notifier(pykka.ThreadingActor):
         rendered = {each: self._render(each) for each in delivery.news}
         stale = [each for each, part in rendered.items() if part is None]
         # These news include the refund, so its task needs no message of its own.
-        ended = [each for each in delivery.news if each.kind not in (RUNS, *REVISION_NEWS, *INCIDENT_NEWS)]
+        ended = [each for each in delivery.news if each.kind not in (RUNS, NOT_RENEWED, *REVISION_NEWS, *INCIDENT_NEWS)]
         known |= current.keys() & {(each.reservation_id, "payment_returned") for each in ended}
         known |= {topic for topic, part in current.items() if part is None}
         items: list[tuple[Topic | News, Part]] = [(each, part) for each, part in rendered.items() if part]
@@ -277,6 +283,8 @@ class Notifier(pykka.ThreadingActor):
         current: dict[Topic, Part | None] = {
             topic: node_part(context, task) for topic, task in due.nodes.items() if 0 in due.reservation_ids
         }
+        if 0 in due.reservation_ids:
+            current.update(iter_balance_parts(context, tid, prefs))
         with context.store.read() as reader:
             records = list(reader.get_each(sorted(due.reservation_ids)))
         for case in filter(None, map(context.documents.readable, records)):
@@ -295,6 +303,10 @@ class Notifier(pykka.ThreadingActor):
             return None
         if news.kind in INCIDENT_NEWS:
             return incident_part(case, news, self._context.clock())
+        if news.kind in FARMER_NEWS:
+            return farmer_part(self._context, case, news)
+        if news.kind == NOT_RENEWED:
+            return refusal_part(self._context, case)
         if news.kind == SUSPENDED:
             return suspension_part(self._context, case)
         return (revision_part if news.kind in REVISION_NEWS else news_part)(self._context, case, news)

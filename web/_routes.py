@@ -30,16 +30,21 @@ from ..words import date, span
 from .app._actions import delete_page, retry_page, returned_page
 from .app._list import apps_page
 from .app._page import app_page
+from .app._renew import renew_page
 from .app._sign import extend_page, remind_page, sign_page
+from .app._suspend import resume_page, suspend_page
 from .backups._page import backups_page
 from .backups._setup import setup_page
+from .balances._customer import transfer_page
+from .balances._farmer import deposit_page, prepaid_page
+from .balances._statement import balances_page, statement_page
 from .change._compose import compose_page
 from .change._devices import device_page
 from .change._page import change_page, rollback_page
 from .change._services import services_page
-from .farm._accept import accept_page, unaccept_page
+from .farm._accept import accept_page, refuse_page, unaccept_page
 from .farm._form import edit_page
-from .farm._machines import approve_page, pause_page, remove_page
+from .farm._machines import approve_page, pause_page, remove_page, retire_page
 from .farm._offer import offer_page
 from .farm._page import earnings_file, farm_page, first_farm_page
 from .grid._front import FrontPage, entrance_of
@@ -99,6 +104,7 @@ def dashboard_routes(site: Site) -> list[BaseRoute]:
         pages.route("/reservations/{id}", "app", app_page),
         pages.route("/reservations/{id}/sign", "sign", sign_page),
         pages.route("/reservations/{id}/extend", "extend", extend_page),
+        pages.route("/reservations/{id}/renew", "renew", renew_page),
         pages.route("/reservations/{id}/change", "change", change_page, post=True),
         pages.route("/reservations/{id}/compose", "change_compose", compose_page, post=True),
         pages.route("/reservations/{id}/services", "change_review", services_page, post=True),
@@ -107,11 +113,16 @@ def dashboard_routes(site: Site) -> list[BaseRoute]:
         pages.route("/reservations/{id}/backups", "backups", backups_page, post=True),
         pages.route("/reservations/{id}/backups/setup", "backups_setup", setup_page, post=True),
         pages.route("/reservations/{id}/delete", "action", delete_page, post=True),
+        pages.route("/reservations/{id}/suspend", "suspension", suspend_page, post=True),
+        pages.route("/reservations/{id}/resume", "suspension", resume_page, post=True),
         pages.route("/reservations/{id}/retry", "action", retry_page, post=True),
         pages.route("/reservations/{id}/returned", "action", returned_page, post=True),
         pages.route("/remind", "remind", remind_page),
         pages.route("/nodes", "nodes", nodes_page),
         pages.route("/nodes/{id}", "node", node_page),
+        pages.route("/balances", "balances", balances_page),
+        pages.route("/balances/entries", "balance", statement_page),
+        pages.route("/farms/{id}/pay", "transfer", transfer_page),
         *_farmers_routes(pages),
         pages.route("/people", "people", people_page),
         pages.route("/people/{id}", "person", person_page),
@@ -134,9 +145,13 @@ def _farmers_routes(pages: "_Pages") -> list[Route]:
         pages.route("/farm", "farm", first_farm_page),
         pages.route("/farms/{id}", "farm", farm_page),
         pages.route("/farms/{id}/earnings.csv", "farm", earnings_file),
+        pages.route("/farms/{id}/prepaid", "prepaid", prepaid_page, post=True),
+        pages.route("/farms/{id}/deposit", "deposit", deposit_page, post=True),
         pages.route("/farms/{id}/edit", "farm_edit", edit_page, post=True),
         pages.route("/farms/{id}/accept", "farm_accept", accept_page, post=True),
         pages.route("/farms/{id}/unaccept", "farm", unaccept_page, post=True),
+        pages.route("/farms/{id}/refuse", "farm_refuse", refuse_page, post=True),
+        pages.route("/nodes/{id}/retire", "machine_retire", retire_page, post=True),
         pages.route("/nodes/{id}/pause", "node", partial(pause_page, paused=True), post=True),
         pages.route("/nodes/{id}/resume", "node", partial(pause_page, paused=False), post=True),
         pages.route("/nodes/{id}/approve", "machine_approve", approve_page, post=True),

@@ -8,13 +8,14 @@ import msgspec
 
 from ...bcdb import Filter, Reader, Record, Transaction
 from ...rules import ACCEPTED_AS_FREE, NOTHING, Case, NextAction, Resources, sum_free_resources
+from ...rules.money._bills import ACCEPTED_AS_PREPAID
 from ..runtime._context import Context
 
 FREE_SUMS = "customer_free"
 """The collection with the sums, by customer and farmer."""
 
 _COUNTED = (int(NextAction.pay), int(NextAction.deploy))
-_MARK = ACCEPTED_AS_FREE.encode()  # decoding a record takes much longer than searching it for this
+_MARKS = ACCEPTED_AS_FREE.encode(), ACCEPTED_AS_PREPAID.encode()  # a search is much faster than decoding a record
 
 _encode = msgspec.msgpack.Encoder().encode
 _decode = msgspec.msgpack.Decoder(Resources).decode
@@ -46,7 +47,7 @@ def update_free_sums(transaction: Transaction, before: Case, after: Case) -> Non
 
 
 def _count_record(context: Context, record: Record, farmer: int) -> Resources:
-    case = context.documents.readable(record) if _MARK in record.body else None
+    case = context.documents.readable(record) if any(mark in record.body for mark in _MARKS) else None
     return _count_case(case, farmer) if case else NOTHING
 
 

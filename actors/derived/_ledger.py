@@ -5,7 +5,7 @@ See ``docs/internals/store.md``, "Layout".
 
 import time
 from collections import Counter, defaultdict
-from collections.abc import Iterator
+from collections.abc import Callable, Iterable, Iterator
 from decimal import MAX_PREC, Decimal, localcontext
 from itertools import islice
 from typing import NamedTuple
@@ -59,21 +59,43 @@ def update_ledger(transaction: Transaction, case: Case) -> None:
     difference.subtract(before)
     for posting, times in difference.items():
         if times:
-            _add_to_month(transaction, posting, times)
+            add_to_month(transaction, MONTHS, posting, times)
 
 
-def _add_to_month(transaction: Transaction, posting: Posting, times: int) -> None:
+def add_to_month(transaction: Transaction, collection: str, posting: Posting, times: int) -> None:
     """Add a posting to the sums of its month, or take it out if ``times`` is negative."""
-    year, month = _get_month(posting.time)
-    key = f"{posting.farm_id}-{year}-{month:02}"
-    stored = transaction.document(MONTHS, key)
+    key = _name_month(posting)
+    stored = transaction.document(collection, key)
     earlier = _decode_totals(stored) if stored else []
     totals = {(each.farmer_tid, each.currency, each.column): each for each in earlier}
     group = posting.farmer_tid, posting.currency, posting.column
     total = totals.get(group, Total(*group, Decimal(0), 0))
     with localcontext(prec=MAX_PREC):
         totals[group] = Total(*group, total.amount + times * posting.amount, total.postings + times)
-    transaction.put_document(MONTHS, key, _encode([each for each in totals.values() if each.postings]))
+    transaction.put_document(collection, key, _encode([each for each in totals.values() if each.postings]))
+
+
+class MonthSums:
+    """Adds up postings in memory, to check the stored sums."""
+
+    def __init__(self) -> None:
+        self._sums = defaultdict[tuple[str, int, str, str], Decimal](Decimal)
+
+    def add(self, postings: Iterable[Posting]) -> None:
+        """Add some postings."""
+        for posting in postings:
+            group = _name_month(posting), posting.farmer_tid, posting.currency, posting.column
+            with localcontext(prec=MAX_PREC):
+                self._sums[group] += posting.amount
+
+    def list_differences(self, reader: Reader, collection: str) -> list[str]:
+        """Return the months for which a collection has other sums, as ``farm 1 in 2026-12``."""
+        differences = self._sums.copy()
+        for key, stored in reader.documents(collection):
+            for total in _decode_totals(stored):
+                differences[str(key), total.farmer_tid, total.currency, total.column] -= total.amount
+        keys = {key for (key, *_), difference in differences.items() if difference}
+        return [f"farm {key.replace('-', ' in ', 1)}" for key in sorted(keys)]
 
 
 class FarmLedger(NamedTuple):
@@ -84,17 +106,26 @@ class FarmLedger(NamedTuple):
     farmer_tid: int  # only the payments to this farmer; 0 for those to earlier owners, too
 
     def sum_months(self, period: range) -> dict[Month, list[Total]]:
-        """Return the sums within a period. One that begins or ends inside a month needs all postings of the farm."""
+        """Return the sums of the payments within a period."""
+
+        def list_all() -> list[Posting]:
+            return [posting for _, postings in self._iter_postings(period) for posting in postings]
+
+        return self.sum_collection(MONTHS, period, list_all)
+
+    def sum_collection(
+        self, collection: str, period: range, list_all: Callable[[], list[Posting]]
+    ) -> dict[Month, list[Total]]:
+        """Return the sums within a period. One that begins or ends inside a month needs all its postings."""
         first = _get_month(period.start)
         last = _get_month(period.stop - 1)
         outside = _get_month(period.start - 1), _get_month(period.stop)
-        months = {month: totals for month, totals in self._iter_months() if first <= month <= last}
+        months = {month: totals for month, totals in self._iter_months(collection) if first <= month <= last}
         if months.keys().isdisjoint(outside):  # they all count whole
             return months
         months = defaultdict(list)
-        for _, postings in self._iter_postings(period):
-            for each in postings:
-                months[_get_month(each.time)].append(Total(each.farmer_tid, each.currency, each.column, each.amount, 1))
+        for each in list_all():
+            months[_get_month(each.time)].append(Total(each.farmer_tid, each.currency, each.column, each.amount, 1))
         return months
 
     def find_records(self, period: range, from_id: int) -> Iterator[Record]:
@@ -115,8 +146,8 @@ class FarmLedger(NamedTuple):
         """Return whether a payment to a farm and a farmer belongs here."""
         return farm_id == self.farm_id and self.farmer_tid in (0, farmer_tid)
 
-    def _iter_months(self) -> Iterator[tuple[Month, list[Total]]]:
-        for key, stored in self.reader.documents(MONTHS, after=f"{self.farm_id}-"):
+    def _iter_months(self, collection: str) -> Iterator[tuple[Month, list[Total]]]:
+        for key, stored in self.reader.documents(collection, after=f"{self.farm_id}-"):
             farm_id, year, month = map(int, str(key).split("-"))
             if farm_id != self.farm_id:
                 return
@@ -145,6 +176,11 @@ def _name_farm_index(farm_id: int) -> str:
 
 def _name_credit_index(farm_id: int, farmer_tid: int) -> str:
     return f"credit-{farm_id}-{farmer_tid}"
+
+
+def _name_month(posting: Posting) -> str:
+    year, month = _get_month(posting.time)
+    return f"{posting.farm_id}-{year}-{month:02}"
 
 
 def _get_month(seconds: int) -> Month:

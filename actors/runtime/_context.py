@@ -17,6 +17,7 @@ from ...schema import Registry
 from ._access import OWN_NAMESPACE
 from ._documents import Documents
 from ._metrics import Feed, Meters
+from ._past_payments import PastPayments
 from ._tasks import Tasks
 
 NAMED = frozenset({"node_id", "farm_id", "tid", "customer_tid"})
@@ -90,6 +91,7 @@ class Context:
     services: Mapping[str, str] = field(default_factory=dict, repr=False)  # URLs that send notifications, by name
     documents: Documents = field(init=False)
     tasks: Tasks = field(init=False, repr=False)
+    past_payments: PastPayments = field(init=False, repr=False, default_factory=PastPayments)
 
     def __post_init__(self) -> None:
         self.documents = Documents(self.registry)

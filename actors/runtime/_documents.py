@@ -208,7 +208,7 @@ class Documents:
             terms.requests or terms.retries or terms.stopped or terms.lost or terms.dropped or terms.changes
         )
         does_run = len(results) == len(body.placements) and all(result.state == ResultState.ok for result in results)
-        if terms.suspended or terms.backups:
+        if terms.suspended or terms.suspensions or terms.pauses or terms.backups or terms.renewal:
             return False
         has_alarm = any(FULL in result.data_json or STALLED in result.data_json for result in results)
         return is_quiet and does_run and not has_alarm

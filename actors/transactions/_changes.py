@@ -16,9 +16,13 @@ import msgspec
 
 from ... import rules
 from ...bcdb import Expected, Reader, Record, SignatureUse, Transaction, read_unconfirmed_id
-from ...errors import Conflict, InputError, Internal, NotFound
-from ...rules import Case, DeadlinePassed, Event, Gwid, Purpose, Step
+from ...errors import Conflict, InputError, Internal, NotFound, PermissionDenied
+from ...rules import Case, DeadlinePassed, Event, Gwid, KnownEntries, Purpose, Step
 from ...rules.lifecycle._crashing import is_repeated_run
+from ...rules.lifecycle._renewing import compute_renewal_time, get_renewal, make_renewal, note_refusal
+from ...rules.money._draws import BalanceKey
+from ..balances._book import book_draws
+from ..claims._acceptances import find_acceptance, find_waiting_ids, rules_for
 from ..claims._capacity import update_reserved
 from ..claims._checks import claim
 from ..claims._free_sums import update_free_sums
@@ -26,6 +30,7 @@ from ..claims._names import update_names
 from ..derived._updates import end_backfill, update_derived
 from ..runtime._call import CallActor
 from ..runtime._context import Context, no_hook
+from ..runtime._successors import find_successor_id
 from ..runtime._tasks import REFUNDS
 from ._revisions import note_outcomes
 
@@ -37,6 +42,8 @@ HOLD_RELEASED = "hold_released"
 """The call in the history when an unpaid reservation stops holding its capacity, names and ports."""
 SUSPENDED = "suspended"
 """The call in the history when a reservation expires, and its grace period begins."""
+RETIRED = "node_retired"
+"""The call in the history when a reservation is suspended, as its node has retired."""
 POSTPONED = "deletion_postponed"
 """The call in the history when expired data is kept, because a restore of the store is not confirmed yet."""
 TERMS_COUNTER = "reservation_terms"  # the store's counter that says which `Terms` all reservations have; see `_upgrade`
@@ -122,6 +129,36 @@ def change_one(context: Context, reservation_id: int, event: Event, cause: Cause
     return write_step(context, transaction, step, cause, before=before)
 
 
+def accept_by_rule(context: Context, transaction: Transaction, case: Case, known: KnownEntries, cause: Cause) -> Case:
+    """Apply the rules of the farmers that a stored reservation waits for, and return the updated reservation."""
+    if not known.accept_rules:
+        return case
+    for farmer, _ in rules.awaited_farmers(case):
+        acceptance = find_acceptance(context, transaction, case, known, farmer, cause.deadline_time)
+        if acceptance is not None:
+            by_rule = Cause(acceptance.rule, str(farmer), cause.now, cause.deadline_time)
+            event = rules.Accepted(rules.with_fields(acceptance, epoch=cause.now))
+            with suppress(Conflict, InputError):  # something that it needs was taken while it waited
+                case = change_one(context, case.reservation.id, event, by_rule, transaction)
+    return case
+
+
+def accept_stored(context: Context, transaction: Transaction, case: Case, cause: Cause) -> Case:
+    """Do as `accept_by_rule`, and look the rules up first."""
+    known = rules_for(context, {placement.node_id for placement in case.placements})
+    return accept_by_rule(context, transaction, case, known, cause)
+
+
+def retry_waiting(context: Context, transaction: Transaction, key: BalanceKey, cause: Cause) -> list[int]:
+    """Apply the rules to what waits for a balance that has risen, and return the ids that they accept."""
+    accepted = []
+    for reservation_id in find_waiting_ids(context, transaction, key, cause.deadline_time):
+        case = current_case(context, transaction, record_of(transaction, reservation_id), cause.deadline_time)
+        if accept_stored(context, transaction, case, cause) is not case:
+            accepted.append(reservation_id)
+    return accepted
+
+
 def change_each(context: Context, reservation_ids: list[int], event: Event, cause: Cause) -> None:
     """Apply an event to many reservations, in batches. Skip those that refuse it, or are damaged."""
 
@@ -139,6 +176,8 @@ def current_case(context: Context, transaction: Transaction, record: Record, now
     case = context.documents.case(record)
     if not 0 < record.deadline <= now:
         return case
+    if 0 < compute_renewal_time(case) <= now:
+        case = _renew(context, transaction, case, now)
     if record.id <= read_unconfirmed_id(transaction):
         postponed = rules.postpone_due_deletions(case, now)
         cause = Cause(POSTPONED, "", context.clock())
@@ -147,9 +186,35 @@ def current_case(context: Context, transaction: Transaction, record: Record, now
     call = "deadline"
     if step.case.terms.is_released != case.terms.is_released:
         call = HOLD_RELEASED
+    elif step.case.terms.suspensions != case.terms.suspensions:
+        call = RETIRED
     elif set(step.case.terms.suspended) - set(case.terms.suspended):
         call = SUSPENDED
     return write_step(context, transaction, step, Cause(call, "", context.clock()), before=case)
+
+
+def _renew(context: Context, transaction: Transaction, case: Case, now: int) -> Case:
+    """Request the renewal that is due, and apply the farmers' rules. After an outage, it still precedes the expiry."""
+    event = make_renewal(case, now, context.clock())
+    in_time = min(now, rules.next_stop(case) - 1)
+    cause = Cause(event.name, "", context.clock(), in_time)
+    if successor_id := find_successor_id(context.documents, transaction, case):
+        return _refuse_renewal(context, transaction, case, f"reservation {successor_id} has replaced it", now)
+    try:
+        step = rules.apply(case, event, in_time, context.settings)
+        claim(context, transaction, event, case, step.case, in_time)
+    except (Conflict, InputError, PermissionDenied) as error:
+        return _refuse_renewal(context, transaction, case, error.message, now)
+    return accept_stored(context, transaction, write_step(context, transaction, step, cause, before=case), cause)
+
+
+def _refuse_renewal(context: Context, transaction: Transaction, case: Case, reason: str, now: int) -> Case:
+    """Store why a renewal is not possible. Only the first refusal in a row enters the history, and is notified."""
+    refused = note_refusal(case, reason, now)
+    if get_renewal(case).refusal:
+        transaction.replace(context.documents.record(refused))
+        return refused
+    return write_step(context, transaction, Step(refused), Cause("renewal_refused", "", context.clock()), before=case)
 
 
 def use_signature(
@@ -176,7 +241,10 @@ def replayed(used: SignatureUse, *, path: str = "signature") -> Conflict:
 
 
 def write_step(context: Context, transaction: Transaction, step: Step, cause: Cause, *, before: Case | None) -> Case:
-    """Write the result of an event: the document, the queues, the history. Return the new reservation."""
+    """Write the result of an event: the document, the queues, the history. Return the new reservation.
+
+    If money goes back to a balance, this can change the customer's other reservations, too.
+    """
     case = step.case
     reservation_id = step.case.reservation.id
     if not step.changed:
@@ -209,7 +277,17 @@ def write_step(context: Context, transaction: Transaction, step: Step, cause: Ca
         to_state=case.state.name,
     )
     transaction.append_history(reservation_id, entry)
-    return case
+    return _update_balances(context, transaction, before, case, cause) if before else case
+
+
+def _update_balances(context: Context, transaction: Transaction, before: Case, after: Case, cause: Cause) -> Case:
+    """Book the draws of a stored change, and spend what goes back on what waits. Return the reservation after that."""
+    raised = book_draws(transaction, before, after)
+    if not raised:
+        return after
+    for key in raised:
+        retry_waiting(context, transaction, key, rules.with_fields(cause, deadline_time=context.deadline_time()))
+    return context.documents.case(record_of(transaction, after.reservation.id))
 
 
 def write_new(context: Context, transaction: Transaction, opened: Step, cause: Cause, metadata: str) -> Case:

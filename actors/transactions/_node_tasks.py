@@ -1,7 +1,7 @@
-"""The nodes that their farmers have to approve, and the offline ones, which concern farmers and customers."""
+"""The nodes that their farmers have to approve or to fix, and the offline ones, which also concern customers."""
 
 from collections import defaultdict
-from collections.abc import Collection, Iterable, Mapping
+from collections.abc import Collection, Iterable, Iterator, Mapping
 from itertools import chain
 from typing import NamedTuple
 
@@ -9,6 +9,7 @@ import msgspec
 
 from ...bcdb import Filter, Key, Reader, read_unconfirmed_id
 from ...rules import Availability, NextAction, is_online
+from ...rules.status._node_warnings import list_warnings
 from ..runtime._context import Context
 from ._lost_nodes import LOST, offline_nodes
 
@@ -27,7 +28,7 @@ class NodeTask(NamedTuple):
     """What a person has to do about one node."""
 
     node_id: str
-    does: str  # `APPROVE`, `COMPARE`, `OFFLINE` or `OUTAGE`
+    does: str  # `APPROVE`, `COMPARE`, `OFFLINE`, `OUTAGE`, or a key of `NODE_WARNINGS`
     seen: int = 0  # when an offline node polled last, in Unix time
     reservations: tuple[int, ...] = ()  # the first ones that run on an offline node; for a customer, of hers
 
@@ -69,6 +70,8 @@ class NodeTasks:
         unapproved = [node_id for node_id, node in nodes.items() if node.waits]
         suspects = [node_id for node_id, node in nodes.items() if node.seen and not is_online(node.seen, now)]
         found = defaultdict[int, list[NodeTask]](list, self._find_comparisons(nodes.keys() - unapproved))
+        for tid, task in self._find_warnings(nodes):
+            found[tid].append(task)
         if not unapproved and not suspects:
             return found
         offline = offline_nodes(context, suspects)
@@ -86,6 +89,15 @@ class NodeTasks:
             for tid, (does, numbers) in tasks.items():
                 found[tid].append(NodeTask(node_id, does, offline[node_id], tuple(numbers[:_MAX_RESERVATIONS])))
         return found
+
+    def _find_warnings(self, nodes: Mapping[str, Availability]) -> Iterator[tuple[int, NodeTask]]:
+        """Yield each warning of an approved node, after the threebot id of its farmer."""
+        warned = {node_id for node_id, node in nodes.items() if (node.warnings or node.is_cloned) and not node.waits}
+        if not warned:
+            return
+        for node_id, tid in sorted(self._context.farmers_of(warned).items()):
+            for does in list_warnings(nodes[node_id]):
+                yield tid, NodeTask(node_id, does)
 
     def _find_comparisons(self, node_ids: Collection[str]) -> dict[int, list[NodeTask]]:
         """Return a task for each farmer who may have confirmed payments that a restored store has forgotten."""

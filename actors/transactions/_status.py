@@ -1,13 +1,17 @@
 """The status of reservations, which calls add to their reply on request."""
 
 from collections.abc import Iterable, Mapping, Sequence
+from functools import partial
 from typing import TypeVar
 
 import msgspec
 
 from ... import rules
 from ...bcdb import Filter, Reader, stored_clock
+from ...rules.lifecycle import _renewing as renewing
+from ...rules.lifecycle._accept_rules import MAX_WHILE_PAUSED
 from ...rules.money._due import is_private
+from ...rules.reservation._suspensions import find_running_end, list_open_suspensions
 from ..derived._borrowers import is_borrower
 from ..derived._updates import needs_backfill
 from ..runtime._context import Context
@@ -53,6 +57,9 @@ def _list_warnings(
     warnings = rules.warnings_of(
         case, others, ran_before=ran_before, nodes=nodes, offline=offline, wording=wording, now=now
     )
+    is_long = until and until > context.deadline_time() + MAX_WHILE_PAUSED
+    if is_long and any(offer.paused for offer in context.availability_of(_running_nodes(case)).values()):
+        warnings = [*warnings, f"its {wording.noun('node')} is paused, so this extension needs its farmer"]
     return [*warnings, *rules.warn_of_ends(case, read_relatives(context, case), wording, until, now)]
 
 
@@ -166,13 +173,13 @@ class Statuses:
         if with_warnings:
             warnings = _list_warnings(self._context, case, _OfReplies(self._context), offline, until)
         requests = case.terms.requests
-        payments = [self._accounts.added_to(case, each) for each in rules.payments_of(settled, self._now)]
+        payments = self._context.past_payments.list_payments(settled, self._now, partial(self._build_payment, settled))
         status = self._new(
             summary=rules.summary_of(case, statuses, self._now, self._find_name, offline=len(offline)),
             workloads=workloads,
             sites=self._sites(case, statuses) if case.terms.sites else [],
             tasks=tasks,
-            ends=case.ends,
+            ends=find_running_end(case),
             grace=min(map(case.grace_of, case.running_farmers()), default=0),
             expired=case.has_expired,
             kept_until=rules.next_deadline(case) if case.terms.suspended else 0,
@@ -186,14 +193,53 @@ class Statuses:
             waiting=case.proposal.number if case.proposal else 0,
             warnings=warnings,
             refunds=[self._new_refund(**msgspec.structs.asdict(each)) for each in rules.refunds_of(settled)],
-            payments=[self._new_payment(**msgspec.to_builtins(each)) for each in payments],
+            payments=payments,
             replaces=case.terms.replaces,
             replaced_by=successor_id,
             private=is_private(case),
+            suspensions=self._list_suspensions(case) if case.terms.suspensions else [],
+            renewal=self._build_renewal(case),
         )
         if case.terms.backups or case.backup_options:
             return rules.with_fields(status, backup=self._build_backup(case))
         return status
+
+    def _list_suspensions(self, case: rules.Case) -> list[object]:
+        new = self._context.registry.get("tfgrid.workloads.status.suspension.1").type
+        lasting = list_open_suspensions(case)
+        return [
+            new(
+                farmer_tid=suspension.farmer,
+                reason=suspension.reason,
+                by_operator=suspension.by_operator,
+                since=suspension.since,
+                resumed=suspension.resumed,
+                kept_until=case.terms.kept[suspension.farmer] if suspension in lasting else 0,
+            )
+            for suspension in case.terms.suspensions
+        ]
+
+    def _build_payment(self, case: rules.Case, bill: rules.Bill) -> msgspec.Struct:
+        payment = self._accounts.added_to(case, rules.build_payment(case, bill, self._now))
+        return self._new_payment(**msgspec.to_builtins(payment))
+
+    def _build_renewal(self, case: rules.Case) -> object:
+        registry = self._context.registry
+        new = registry.get("tfgrid.workloads.status.renewal.1").type
+        if case.terms.renewal is None:
+            return new(period=renewing.PERIOD)
+        new_consent = registry.get("tfgrid.workloads.status.consent.1").type
+        consents = case.terms.renewal.consents
+        is_on = renewing.is_renewing(case)
+        return new(
+            period=renewing.PERIOD,
+            until=consents[case.reservation.customer_tid].until if is_on else 0,
+            next=renewing.compute_renewal_time(case),
+            waits=renewing.is_renewal_awaited(case),
+            obstacle=renewing.explain_obstacle(case, self._find_name),
+            missing=list(rules.quorum(case, rules.Purpose.renew).missing) if is_on else [],
+            consents=[new_consent(tid=tid, number=each.number, until=each.until) for tid, each in consents.items()],
+        )
 
     def _build_backup(self, case: rules.Case) -> object:
         backup = rules.build_backup_status(case, self._now)

@@ -10,6 +10,7 @@ from ... import rules
 from ...bcdb import Change, Filter, Transaction
 from ...errors import Overloaded, Unavailable
 from ...rules import Case
+from ..balances._references import needs_seed, seed_references
 from ..claims._names import NAMES_BY_GATEWAY, migrate_names
 from ..derived._ledger import update_ledger
 from ..runtime._context import Context
@@ -31,7 +32,10 @@ def upgrade_reservations(context: Context) -> None:
         newest = reader.number("reservation")
         lacks_terms = reader.number(TERMS_COUNTER) < TERMS_VERSION
         has_old_names = any(islice(reader.documents(NAMES_BY_GATEWAY), 1)) and not reader.number(_NAMES_COUNTER)
+        lacks_seed = needs_seed(reader)
     with suppress(Overloaded, Unavailable):
+        if lacks_seed:
+            context.store.write(seed_references)
         if newest and lacks_terms:
             _change_all(context, newest, partial(_change_for, context))
             context.store.write(lambda transaction: transaction.raise_number(TERMS_COUNTER, TERMS_VERSION))

@@ -13,12 +13,13 @@ from .._tools import take_snapshot
 from .._waiting import poll_while_live
 from ..local._sources import open_repository
 from ._ordering import Placement, check_placement, make_order_plan
+from ._renewing import include_renewal, sign_included_renewal
 
 _STORE_SIZE = 50  # GiB
 _REPORT_TIMEOUT = 60  # seconds
 
 
-def plan_store(context: Context, name: str, size: str, image: str, placement: Placement) -> Plan[App]:
+def plan_store(context: Context, name: str, size: str, image: str, placement: Placement, *, renew: bool) -> Plan[App]:
     """Plan to order a backup store, or to enlarge the one with this name."""
     manager = context.manager
     name = name.strip().lower()
@@ -33,14 +34,25 @@ def plan_store(context: Context, name: str, size: str, image: str, placement: Pl
     if existing is None or existing.next_action not in rules.LIVE:
         order = draft.plan_order(context.customer, placement.read_seconds())
         order_plan = make_order_plan(context, name, order)
-        return attach_steps(order_plan, context, lambda context: context.wait(context.sign_order(order)))
+        if renew:
+            include_renewal(order_plan, order.dry_run.status)
+        return attach_steps(
+            order_plan, context, lambda context: _finish(context, order_plan, context.sign_order(order))
+        )
 
     base = context.read_base(existing.id)
     if not drafts.is_store(base.reply.reservation, base.reply.status):
         raise Conflict(f"reservation {existing.id} has the name {name}, and is no store; choose another name")
     check_placement(context, existing, requirements, has_duration=bool(placement.duration))
     plan = make_planner(context, base).plan(drafts.resize_store(manager, base, gib, image, context.now))
-    return attach_steps(plan, context, lambda context: context.wait(context.sign_planned(plan.change)))
+    if renew:
+        include_renewal(plan, base.reply.status)
+    return attach_steps(plan, context, lambda context: _finish(context, plan, context.sign_planned(plan.change)))
+
+
+def _finish(context: Context, plan: Plan[App], store: App) -> App:
+    """Sign the renewals of a store if its plan has them, and wait until it runs."""
+    return context.wait(sign_included_renewal(context, plan, store))
 
 
 def back_up(context: Context, app: App) -> rules.Snapshot:

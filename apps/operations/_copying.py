@@ -7,12 +7,15 @@ from typing import Self
 
 from ... import drafts, rules
 from ...models.replies import ReservationWithStatus
+from ...words import DAY
 from .._app import App, is_live, list_hosts, list_own_gwids
 from .._context import Context
+from .._cover import MAX_DAYS, count_covered_days
 from .._plans import Plan, attach_steps
 from .._signing import sign_reservation
 from ..local._sources import make_sources, read_backup_choice
 from ._ordering import Placement, admit, make_order_plan, review_backups
+from ._renewing import get_agreed_end
 
 
 @dataclass(frozen=True)
@@ -53,8 +56,12 @@ class CopyOrder:
         if not context.dry_run:
             _withdraw_unsigned(context, self.name)
         order = self._draft(context, home, backups)
+        if not home.seconds:
+            order = self._fit_to_balances(context, home, backups, order)
         plan = make_order_plan(context, self.name, order)
         plan.warnings += [*review_backups(context.manager, order), *self.warnings]
+        if self.replaced:
+            plan.renews_until = get_agreed_end(context, self.replaced)
         if self.replaced and is_live(self.replaced):
             plan.replaced = self.replaced
             plan.warnings += drafts.describe_replaced(self.replaced)
@@ -64,6 +71,20 @@ class CopyOrder:
             return go_on(context, context.sign_order(order))
 
         return attach_steps(plan, context, carry_out)
+
+    def _fit_to_balances(
+        self, context: Context, home: NewHome, backups: drafts.Backups, order: drafts.NewOrder
+    ) -> drafts.NewOrder:
+        """Return an order for as many days as the customer's balances start at once; unchanged if she has none."""
+        status = order.dry_run.status
+        days = count_covered_days(context.manager, context.customer.tid, status.prices) if status else None
+        if days is None:
+            return order
+        fitted = self._draft(context, replace(home, seconds=days * DAY), backups)
+        if days == MAX_DAYS:
+            return fitted
+        warning = f"Warning: it is ordered for only {days} days, as your balance is low. Pay in before it ends."
+        return replace(fitted, remarks=[*fitted.remarks, warning])
 
     def _draft(self, context: Context, home: NewHome, backups: drafts.Backups) -> drafts.NewOrder:
         manager = context.manager

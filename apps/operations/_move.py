@@ -25,6 +25,7 @@ from .._tools import take_snapshot
 from .._waiting import poll_while_live
 from ._copying import CopyOrder, NewHome, await_data, await_names, name_copy
 from ._ordering import is_placed
+from ._renewing import inherit_renewal, withdraw_renewal
 
 _MAX_PRELOADS = 3
 _QUICK_PRELOAD = 60  # seconds; after a longer one, much has changed again
@@ -96,6 +97,7 @@ class _Move:
         """Do what is left of the move to a reservation."""
         context = self.context
         copy = context.sign_in_other_roles(new_id)
+        inherit_renewal(context, copy)
         if not self._read(new_id).runs:
             await_data(context, copy)
         new = self._read(new_id)
@@ -108,7 +110,9 @@ class _Move:
             change = drafts.cut_over(context.manager, old, new, context.customer, source, snapshot_id, context.now)
         else:  # the last revision is signed already
             change = drafts.Change(new)
-        return await_names(context, self._await_start(context.sign_change(change)))
+        started = self._await_start(context.sign_change(change))
+        withdraw_renewal(context, self.old_id)
+        return await_names(context, started)
 
     def _preload(self, new_id: int) -> None:
         """Preload the copy with recent snapshots while the app is still running."""

@@ -15,6 +15,7 @@ from .._plans import Plan, attach_steps
 from ..local._sources import open_repository
 from ._copying import CopyOrder, NewHome, await_data, await_names, name_copy
 from ._ordering import Placement, is_placed
+from ._renewing import inherit_renewal, withdraw_renewal
 
 
 @dataclass(frozen=True, kw_only=True, repr=False)
@@ -188,14 +189,19 @@ def _warn_if_alive(manager: Manager, old: ReservationWithStatus) -> list[str]:
 
 def _take_over(context: Context, new: App) -> App:
     """Stop the replaced app, which its node finds if it ever returns, and wait for the new one."""
-    for replaced in drafts.list_ancestors(context.manager, new)[:-1]:
+    inherit_renewal(context, new)
+    ancestors = drafts.list_ancestors(context.manager, new)[:-1]
+    for replaced in ancestors:
         old = context.read_base(replaced.reservation.id)
         if not old.runs:
             continue
         stopping = context.sign_unseen(drafts.stop_replaced(context.manager, old, context.now))
         if stopping.status.waiting:
             context.warn([f"The stop of reservation {old.id} waits for its co-signers."])
-    return _await_restore(context, new)
+    restored = await_data(context, new)
+    for replaced in ancestors:
+        withdraw_renewal(context, replaced.reservation.id)
+    return await_names(context, restored)
 
 
 def _await_restore(context: Context, app: App) -> App:

@@ -11,7 +11,7 @@ from ...models.documents import Reservation
 from .._app import App
 from .._context import Context
 from .._events import Progress
-from .._guards import refuse_expired
+from .._guards import find_suspension, refuse_expired
 from .._planner import Consent, make_planner
 from .._plans import FurtherPlan, Plan, attach_steps
 from .._routes import require_route
@@ -20,6 +20,7 @@ from ..local._files import File, describe_note, draft_file, read_project
 from ..local._sources import Logins, make_sources, read_backup_choice
 from ._builds import Builds, BuiltImages
 from ._ordering import Placement, admit, check_placement, make_order_plan, review_backups
+from ._renewing import include_renewal, sign_included_renewal
 from ._uploading import upload_images
 
 Placed = TypeVar("Placed")
@@ -39,6 +40,7 @@ class UpOptions:
     build: bool
     pull: bool
     force_recreate: bool
+    renew: bool
 
 
 def plan_up(context: Context, file: File, options: UpOptions) -> Plan[App]:
@@ -105,10 +107,12 @@ class _Up:
         plan.built = built.names
         if built.uploads:
             require_route(context.manager, order.dry_run.reservation)
+        if self.options.renew:
+            include_renewal(plan, order.dry_run.status)
 
         def carry_out(context: Context) -> App:
             admit(context, admission)
-            app = context.sign_order(order)
+            app = sign_included_renewal(context, plan, context.sign_order(order))
             upload_images(context, app, built.uploads)
             return context.wait(app)
 
@@ -133,7 +137,8 @@ class _Up:
         built = BuiltImages()
         if self.builds:
             base = context.read_base(reservation_id)
-            refuse_expired(base.reply)
+            if not find_suspension(base.reply):  # it can still get backups
+                refuse_expired(base.reply)
             built = self.builds.provide(context, self.draft, drafts.find_host(manager, base))
         change = self.draft.revise(
             context.customer,
@@ -152,10 +157,12 @@ class _Up:
         plan.built = built.names
         if built.uploads:
             require_route(manager, change.present.reply.reservation)
+        if options.renew:
+            include_renewal(plan, change.present.reply.status)
 
         def carry_out(context: Context) -> App:
             admit(context, admission)
-            app = context.sign_planned(plan.change)
+            app = sign_included_renewal(context, plan, context.sign_planned(plan.change))
             upload_images(context, app, built.uploads)
             if change.postponed:
                 return self._delete_volumes(context, app)

@@ -1,7 +1,6 @@
 """``workloadmanager key``: keys, and secrets for logging in."""
 
 from collections.abc import Sequence
-from io import StringIO
 from typing import Annotated, Any
 from urllib.parse import urlencode
 
@@ -15,7 +14,7 @@ from .._files import STANDARD, json_file, open_input, open_output
 from .._key_files import choose_passphrase, open_key
 from .._lazy import server, signing
 from .._session import Session
-from .._text import Column, describe_mapping, paint, time_text
+from .._text import Column, describe_mapping, draw_qr_code, time_text
 
 Name = Annotated[str, Argument(metavar="NAME", help="A name for the key.")]
 Known = Annotated[str, Argument(metavar="KEY", help="The name of one of your keys.")]
@@ -150,12 +149,9 @@ def secret(session: Session, role: Role = "") -> None:
 
 
 def _code_of(text: str) -> str:
-    """Return a QR code in fixed colours, so that no terminal theme inverts it."""
     import segno
 
-    lines = StringIO()
-    segno.make(text, error="L").terminal(lines, compact=True)
-    return paint("97;40", lines.getvalue().rstrip())
+    return draw_qr_code(segno.make(text, error="L"))
 
 
 def _summary(name: str, key: KeyFile) -> dict[str, Any]:

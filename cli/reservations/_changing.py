@@ -38,6 +38,7 @@ HideData = Annotated[list[str] | None, Option(metavar="SERVICE", help=HIDE_DATA)
 Duration = Annotated[
     str, Option("--for", metavar="TIME", help="How long a new one runs; by default 30d, or years at a private farm.")
 ]
+Renew = Annotated[bool, Option("--renew", help="Let it renew itself, by 30 days at a time.")]
 Farm = Annotated[str, Option("--farm", metavar="ID|NAME", help="The farm of a new reservation.")]
 
 

@@ -92,6 +92,7 @@ def check_reservation(
     if not as_farmer:
         say_costs(session, payments)
     elif payments or not reply.status.payments:  # otherwise she is no farmer of it
+        confirm_release(session, asked, expected)
         _say_confirmed(session, asked, ", as its end moves by the time that it waited" if moves else "")
 
 
@@ -130,6 +131,7 @@ def checked_request(
         error = Conflict(f"{change}; nothing is signed without its end or its amount")
         raise _with_commands(session, error, reply, [asked], farmer)
     if as_farmer:
+        confirm_release(session, asked, expected)
         _say_confirmed(session, asked)
     else:
         say_costs(session, asked.payments, "The added time")
@@ -215,7 +217,7 @@ def _replaces_unanswered(reply: ReservationWithHistoryAndStatus, number: int, si
     closing = {"sign_decline"} if reply.status.payments else {"sign_decline", "sign_extend_paid"}
     agreeing = None if farmer else ("sign_extend", str(signer))
     for entry in reply.history:
-        if (entry.call, entry.who) == ("sign_extend", customer):
+        if (entry.call, entry.who) == ("sign_extend", customer) or entry.call == "renewal":
             latest += 1
         elif (entry.call, entry.who) == agreeing or (entry.call in closing and str(farmer) in ("0", entry.who)):
             answered.add(latest)
@@ -286,6 +288,18 @@ def _say_confirmed(session: Session, asked: Asked, reason: str = "") -> None:
     )
     session.note(f"This confirms the payment of {cost_of(asked.payments) or 'the agreed price'}.")
     session.note(f"It is for {references}, {until}." if references else f"It is for the time {until}.")
+
+
+def confirm_release(session: Session, asked: Asked, expected: Expected) -> None:
+    """Ask a farmer before she confirms a bill that a balance has paid. In a script, she has to give its amount."""
+    if not any(payment.state == "prepaid" for payment in asked.payments):
+        return
+    effect = "the customer's balance has paid this; your signature says that she paid it again, and gives that back"
+    if session.can_ask and not agrees(session, effect):
+        raise Conflict("nothing is signed")
+    if not (session.can_ask or expected.amount):
+        raise Conflict(f"{effect}; if she did, give the sum that you have received", path="--amount")
+    session.note("What was drawn for it goes back to the customer's balance.")
 
 
 def agrees(session: Session, change: str) -> bool:

@@ -30,12 +30,56 @@ def say_end(session: Session, reply: ReservationWithStatus | None) -> None:
         say_expired(session, reply)
     elif reply.status.ends not in (0, ordered):
         session.note(f"It runs until {date(reply.status.ends)}; it was originally ordered until {date(ordered)}.")
+    say_renewal(session, reply)
 
 
 def say_expired(session: Session, reply: ReservationWithStatus) -> None:
-    """Say how long an expired reservation keeps its data, and how to save it. Say nothing of any other."""
+    """Say how long an expired or suspended reservation keeps its data, and how to save it."""
     if reply.status.kept_until:
         session.note(f"It {apps.describe_expiry(reply)}.", Style.WARNING)
-    if reply.status.kept_until and not reply.status.replaced_by:
+    if apps.find_suspension(reply):
+        _say_how_to_leave(session, reply)
+    elif reply.status.kept_until and not reply.status.replaced_by:
         command = session.command_line(f"reservation extend {reply.reservation.id} --for 30d")
         session.note(f"To extend it: {command}", "")
+
+
+def _say_how_to_leave(session: Session, reply: ReservationWithStatus) -> None:
+    reservation = reply.reservation
+    if reply.status.replaced_by or not reply.status.expired or not reservation.data_reservation.containers:
+        return
+    steps = [f"move {reservation.id} --node NODE"]
+    if not reply.status.backup.workload_id:
+        steps.insert(0, "up --backup STORE")
+    session.note(f"To move it: {', and then '.join(map(session.command_line, steps))}", "")
+    export = session.command_line(f"workload export {reservation.id}/SERVICE FOLDER data.tar")
+    session.note(f"To copy a folder: {export}", "")
+
+
+def say_consent(session: Session, until: int) -> None:
+    """Say in a plan what its signature for renewals agrees to."""
+    from ...rules.status._renewals import describe_consent  # slow to load
+
+    session.note(describe_consent(until), "")
+
+
+def say_renewal(session: Session, reply: ReservationWithStatus) -> None:
+    """Say when a reservation renews itself. If something is in the way, its warnings say that."""
+    renewal = reply.status.renewal
+    if not renewal.until or renewal.obstacle:
+        return
+    from ...rules.lifecycle._renewing import FOREVER  # slow to load
+
+    sentence = "It renews itself"
+    if renewal.until < FOREVER:
+        sentence += f" until {date(renewal.until)}"
+    if renewal.next:
+        sentence += f"; the next renewal is at {date(renewal.next)}"
+    session.note(f"{sentence}.")
+    if renewal.waits:
+        tids = [int(task.who) for task in reply.status.tasks if task.does.startswith("sign_extend")]
+        session.note(f"Its renewal waits for {', '.join(map(session.name_of, tids))}.", Style.WARNING)
+    if renewal.missing:
+        names = ", ".join(map(session.name_of, renewal.missing))
+        command = f"workloadmanager reservation renew {reply.reservation.id}"
+        session.note(f"Each renewal asks its co-signers ({names}), unless they run: {command}")

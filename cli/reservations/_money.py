@@ -7,12 +7,13 @@ from __future__ import annotations
 
 from collections import defaultdict
 from collections.abc import Iterable, Iterator, Sequence
+from contextlib import suppress
 from dataclasses import dataclass
 from decimal import Decimal
 from shlex import quote
 from typing import TYPE_CHECKING
 
-from ...errors import InputError
+from ...errors import InputError, WorkloadManagerError
 from ...words import span
 from .._lazy import rules
 from .._session import Session
@@ -141,6 +142,8 @@ def say_costs(session: Session, payments: Sequence[StatusPayment], subject: str 
     """Print the price of a reservation, an extension or a revision."""
     if price := cost_of(payments):
         session.note(f"{subject} costs {price}.")
+        if drawn := total_of(payment for payment in payments if payment.state == "prepaid"):
+            session.note(f"The balance pays {drawn}.")
     elif is_free(payments):
         session.note(f"{subject} is free.")
 
@@ -166,12 +169,20 @@ def say_how_to_pay(session: Session, reply: ReservationWithStatus | None) -> Non
                 f" {session.name_of(payment.farmer_tid)} lets it run on credit." if payment.state == "credit" else ""
             )
             session.note(f'Pay {amount} to {account}, and write "{payment.reference}" beside it.{credit}')
+            if payment.state == "due" and _offers_balances(session, payment.farm_id):
+                session.note(f"Or pay ahead: {session.command_line(f'balance add {payment.farm_id} {payment.amount}')}")
     if reply.status.payments and any(
         payment.amount and is_initial(payment) and payment.state == "due" for payment in unpaid
     ):
         wait = span(rules.MAX_WAIT)
         session.note(f"Paid days are days that run: if it waits for over {wait}, its end moves by that time.")
     say_refunds(session, reply)
+
+
+def _offers_balances(session: Session, farm_id: int) -> bool:
+    with suppress(WorkloadManagerError):  # the farm is gone, or the server is older
+        return session.manager.farms_terms(farm_id=farm_id).prepaid
+    return False
 
 
 def say_refunds(session: Session, reply: ReservationWithStatus) -> None:
@@ -201,7 +212,7 @@ def _refunds(refunds: Sequence[StatusRefund]) -> Iterator[tuple[int, str]]:
 
 def after_deletion(session: Session, reply: ReservationWithStatus | None, by: str) -> list[str]:
     """Return sentences on what becomes of the money if ``signers`` or the ``operator`` delete a reservation now."""
-    if reply is None or not any(payment.state in ("paid", "credit") for payment in payments_in(reply)):
+    if reply is None or not any(payment.state in ("paid", "credit", "prepaid") for payment in payments_in(reply)):
         return []
     try:
         status = session.manager.reservation_get(reservation_id=reply.reservation.id, status=True, deleted_by=by).status
@@ -216,6 +227,10 @@ def after_deletion(session: Session, reply: ReservationWithStatus | None, by: st
         said.append("Nothing of what was paid for it is paid back.")
     if credit := total_of(payment for payment in status.payments if payment.state == "credit"):
         said.append(f"{credit} on credit still have to be paid.")
+    drawn = [(payment.amount, payment.currency) for payment in reply.status.payments if payment.state == "prepaid"]
+    kept = [(f"-{payment.amount}", payment.currency) for payment in status.payments if payment.state == "prepaid"]
+    if unused := _describe_total([*drawn, *kept]):
+        said.append(f"{unused} go back to the balance.")
     return said
 
 
@@ -259,7 +274,7 @@ def summary_of(payments: Sequence[StatusPayment]) -> str:
         return "free"
     sums = {
         state: total_of(payment for payment in payments if payment.state == state)
-        for state in ("paid", "credit", "due")
+        for state in ("paid", "prepaid", "credit", "due")
     }
     sums["owed"] = _describe_total((payment.owed, payment.currency) for payment in payments)
     sums["returned"] = _describe_total((payment.returned, payment.currency) for payment in payments)

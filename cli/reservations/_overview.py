@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING
 
 from ...errors import printable
 from ...words import is_in
-from .._lazy import rules
+from .._lazy import apps, rules
 from .._session import Session
 from .._text import NOT_SET, RESERVATION_COLUMNS, Column, minute, status_of, table
 from ._money import end_of, list_shown_payments, summary_of
@@ -62,7 +62,7 @@ def choose_verb(reservation: Reservation, reply: ReservationWithStatus | None) -
     if not reply or str(reservation.next_action) != "deploy":
         return is_in(reservation.next_action)
     if reply.status.expired:
-        return "has expired"
+        return "is suspended" if apps.find_suspension(reply) else "has expired"
     found = {workload.status for workload in reply.status.workloads}
     if "error" in found:
         return "has failed"

@@ -11,7 +11,7 @@ from .._lazy import apps
 from .._session import Session
 from .._text import Style, paint, time_text
 from ._containers import current_text
-from ._expiry import say_grace
+from ._expiry import say_consent, say_grace
 from ._money import after_deletion, cost_of, is_free, list_shown_payments, payments_in, say_costs
 from ._preview import workload_lines
 from ._revision_signing import say_plan
@@ -50,6 +50,9 @@ class PlanPrinter:
             case _:
                 self._session.note(f"{plan.summary}.", "")
                 self.warn(plan.warnings)
+        if plan.renews_until:
+            self.document["renews_until"] = plan.renews_until
+            say_consent(self._session, plan.renews_until)
 
     def warn(self, warnings: Iterable[str]) -> None:
         """Print the warnings that are new."""
@@ -72,6 +75,8 @@ class PlanPrinter:
         say_grace(session, reply)
         say_costs(session, list_shown_payments(reply))
         farmers = [payment.farmer_tid for payment in payments_in(reply) if payment.state == "due"]
+        if reply:
+            farmers = [farmer for farmer in farmers if farmer not in reply.status.accepting]
         self._say_who_signs(farmers, data.signing_request_provision.signers)
 
     def _show_change(self, plan: apps.ChangePlan) -> None:
@@ -109,7 +114,7 @@ class PlanPrinter:
         session = self._session
         status = plan.app.status
         is_later = plan.until > status.ends
-        if is_later and status.kept_until:
+        if is_later and status.kept_until and not apps.find_suspension(plan.app):
             session.note(f"The added time counts from its old end, {time_text(status.ends)}.")
         if price := cost_of(plan.prices):
             session.note(f"The added time costs {price}.")

@@ -18,7 +18,7 @@ from ...words import date
 from .._lazy import apps, drafts, signing
 from .._session import Session
 from .._text import INDENT, Style, paint
-from ._confirming import Asked, Expected, agrees, is_amount, repeat_signer
+from ._confirming import Asked, Expected, agrees, confirm_release, is_amount, repeat_signer
 from ._containers import say_containers
 from ._money import as_payment, cost_of, payments_in, revision_of, say_costs, total_of
 
@@ -94,6 +94,8 @@ def sign_revision(
     if replaces and not (named or (farmer and expected.amount) or agrees(session, change)):
         command = f"reservation sign {purpose} {reservation_id}{repeat_signer(session)} --revision {number}"
         raise Conflict(f"{change}; nothing is signed without its number", path="--revision", next_step=command)
+    if farmer:
+        confirm_release(session, asked, expected)
     return apps.sign_revision(session.manager, reservation_id, (number, revision.json), purpose, signer)
 
 

@@ -56,13 +56,15 @@ def say_that_it_runs(session: Session, reply: ReservationWithStatus) -> None:
     """Say that a reservation runs or is stopped, until when, and how to reach it."""
     revision = f" as revision {reply.status.revision}" if 1 < reply.status.revision < NOT_SET else ""
     session.note(f"Reservation {reply.reservation.id} {choose_verb(reply.reservation, reply)}{revision}.")
-    if stopped := [workload for workload in reply.status.workloads if workload.stopped and not workload.done]:
+    stopped = [workload for workload in reply.status.workloads if workload.stopped and not workload.done]
+    if stopped and not reply.status.expired:
         start = session.command_line(f"start {reply.reservation.id}")
         session.note(f"Stopped: {', '.join(map(apps.label_workload, stopped))}. To run again: {start}", "")
     say_end(session, reply)
     say_last_backup(session, reply)
     say_warnings(session, reply)
-    say_how_to_reach(session, reply)
+    if not reply.status.expired:
+        say_how_to_reach(session, reply)
 
 
 def poll_history(session: Session, reservation_id: int, *, needs_status: bool) -> Iterator[ReservationWithHistory]:

@@ -105,7 +105,7 @@ class TrackedWorkload:
         """Begin to stop it for its grace period, or to start it again. The caller saves the journal."""
         if is_suspended == self.entry.is_suspended:
             return
-        logger.info("workload %s %s", self.gwid, "has expired, and is suspended" if is_suspended else "is resumed")
+        logger.info("workload %s %s", self.gwid, "is suspended" if is_suspended else "is resumed")
         self.entry.is_suspended = is_suspended
         if self.phase is not Phase.NEW:
             self._begin(Phase.SWITCHING)

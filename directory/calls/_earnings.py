@@ -1,12 +1,23 @@
 """The call `farms_earnings` (``docs/reference/money.md``, "Earnings")."""
 
+from collections import defaultdict
 from collections.abc import Iterator
-from decimal import MAX_PREC, localcontext
+from decimal import MAX_PREC, Decimal, localcontext
 from functools import cache
 
 import msgspec
 
-from ...actors import ALL_TIME, FarmLedger, Page, check_numbers, reading_ledger
+from ...actors import (
+    ALL_TIME,
+    DEPOSIT_MONTHS,
+    FarmLedger,
+    Page,
+    Receipt,
+    check_numbers,
+    iter_balances,
+    list_receipts,
+    reading_ledger,
+)
 from ...rules import Payment, get_booking_time, list_booked_payments
 from ._base import EntryCall
 
@@ -19,6 +30,8 @@ class FarmsEarnings(EntryCall):
     A payment is dated by its farmer's confirmation, a refund by the customer's, and a reservation on credit by the
     start of its period. ``months`` covers the whole period on each page. For the next page of ``payments``, set
     ``cursor`` to the last ``reservation_id`` + 1, until a page is empty.
+
+    Deposits count when they are signed, and what is drawn from balances does not count again.
 
     If a farm changed hands, its new farmer does not see the earlier payments; the operator does.
 
@@ -36,6 +49,8 @@ class FarmsEarnings(EntryCall):
     ```out
     months = (LO) !tfgrid.directory.farm.earnings.month.1       # oldest first
     payments = (LO) !tfgrid.directory.farm.earnings.payment.1   # by reservation id
+    deposits = (LO) !tfgrid.directory.farm.earnings.payment.1   # oldest first; only without cursor and limit
+    held = (LS)   # what is left of the balances with a deposit at this farm, for each currency, as 12.50 EUR
     ```
     """
 
@@ -48,7 +63,24 @@ class FarmsEarnings(EntryCall):
         with reading_ledger(self._context, farm_id, self._caller.tid) as ledger:
             months = list(_format_months(ledger, period))
             payments = self._fill_page(ledger, period, cursor, Page(limit, self._request.page_bytes))
-        return self._output.convert({"months": months, "payments": payments}, parsed=True)
+            receipts = [] if cursor or limit else _list_deposits(ledger, period)
+            held = _sum_held(ledger)
+        deposits = list(map(self._format_deposit, receipts))
+        reply = {"months": months, "payments": payments, "deposits": deposits, "held": held}
+        return self._output.convert(reply, parsed=True)
+
+    def _format_deposit(self, receipt: Receipt) -> dict[str, object]:
+        deposit = receipt.deposit
+        return {
+            **dict.fromkeys(("reservation_id", "number", "revision", "begins", "ends"), 0),
+            "customer_tid": deposit.customer_tid,
+            "customer": self._context.name_of(deposit.customer_tid),
+            "state": "deposit",
+            "reference": deposit.source,
+            "currency": deposit.currency,
+            "confirmed": receipt.epoch,
+            "amount" if receipt.amount > 0 else "returned": f"{abs(receipt.amount):f}",
+        }
 
     def _fill_page(self, ledger: FarmLedger, period: range, cursor: int, page: Page) -> list[object]:
         """Return the payments of as many reservations as fit on a page."""
@@ -74,6 +106,20 @@ class FarmsEarnings(EntryCall):
         return rows
 
 
+def _list_deposits(ledger: FarmLedger, period: range) -> list[Receipt]:
+    receipts = [receipt for receipt in list_receipts(ledger.reader, "farm", ledger.farm_id) if receipt.epoch in period]
+    return [receipt for receipt in receipts if ledger.includes(ledger.farm_id, receipt.deposit.farmer_tid)]
+
+
+def _sum_held(ledger: FarmLedger) -> list[str]:
+    sums = defaultdict[str, Decimal](Decimal)
+    for balance in iter_balances(ledger.reader, ledger.farmer_tid):
+        is_here = any(ledger.includes(farm_id, balance.key.farmer_tid) for farm_id in balance.farm_ids)
+        if is_here and balance.amount > 0:
+            sums[balance.key.currency] += balance.amount
+    return [f"{amount:f} {currency}" for currency, amount in sorted(sums.items())]
+
+
 def _format_payment(payment: Payment) -> dict[str, object]:
     fields = msgspec.to_builtins(payment).items()
     return {name: value for name, value in fields if name not in ("farm_id", "farmer_tid", "account")}
@@ -81,7 +127,12 @@ def _format_payment(payment: Payment) -> dict[str, object]:
 
 def _format_months(ledger: FarmLedger, period: range) -> Iterator[dict[str, object]]:
     """Yield the sums of each month and currency, oldest first."""
-    for (year, month), all_totals in sorted(ledger.sum_months(period).items()):
+    paid = ledger.sum_months(period)
+    deposited = ledger.sum_collection(
+        DEPOSIT_MONTHS, period, lambda: [receipt.posting for receipt in _list_deposits(ledger, period)]
+    )
+    for year, month in sorted(paid.keys() | deposited.keys()):
+        all_totals = [*paid.get((year, month), ()), *deposited.get((year, month), ())]
         for currency in sorted({total.currency for total in all_totals}):
             totals = [total for total in all_totals if total.currency == currency]
             zero = 0 * totals[0].amount  # with the digits of the currency

@@ -3,10 +3,13 @@
 from concurrent.futures import Future
 from shlex import quote
 
-from ...actors import expire_due, mark_node_lost
+from ...actors import accept_waiting, announce_pause, expire_due, mark_node_lost, stored_line
 from ...bcdb import Transaction
+from ...errors import InputError
 from ...models.documents import NodeEntry, PublicInterface
-from ...rules import with_fields
+from ...rules import AVAILABLE, Availability, with_fields
+from ...rules.reservation._terms import Pause
+from ...words import date
 from .._allowance import UNCLAIMED, move_unclaimed
 from .._checks import node_key_problems, refuse, value_problems
 from .._entries import AVAILABILITY, FARMS_LEFT, change_availability, without_unset_values
@@ -201,11 +204,17 @@ class NodesApprove(EntryCall):
 class NodesPause(EntryCall):
     """Pause a node during a repair, or resume it. While paused, it takes no new reservations, and keeps the others.
 
-    Errors: ``not_found``; ``permission`` for everyone except the operator and the farmer.
+    With a ``reason``, its customers are told. If it ``retires``, nothing is extended beyond that time, and what is left
+    is then suspended. Both stay until they are replaced, or the node is resumed.
+
+    Errors: ``input`` for a time that has passed, or has no reason; ``not_found``; ``permission`` for everyone except
+    the operator and the farmer.
 
     ```in
     node_id = (S)         # the node
     paused = true (B)     # false: resume it
+    reason = (S)          # why, for its customers
+    retires = (T)         # from when nothing runs on it
     ```
 
     ```out
@@ -213,12 +222,27 @@ class NodesPause(EntryCall):
     ```
     """
 
-    def nodes_pause(self, *, node_id: str, paused: bool = True) -> Future[object]:
+    def nodes_pause(self, *, node_id: str, paused: bool = True, reason: str = "", retires: int = 0) -> NodeEntry:
         self._check_owner(self._farmer_of(node_id), "node_id")
+        reason = stored_line(reason)
+        if not paused and (reason or retires):
+            raise InputError("is false, which resumes the node; leave out reason and retires", path="paused")
+        if retires and not reason:
+            raise InputError("is missing; tell the customers why the node retires", path="reason")
+        if retires and retires <= self._context.clock():
+            raise InputError(f"{date(retires)} has passed; give the customers time to move", path="retires")
 
-        def change(transaction: Transaction) -> NodeEntry:
+        def change(transaction: Transaction) -> tuple[NodeEntry, Availability]:
             node = self._directory.nodes.existing(transaction, node_id)
-            change_availability(transaction, node_id, paused=paused)
-            return node
+            if not paused:  # either of two clones can be the one that is left
+                change_availability(transaction, node_id, is_cloned=False, boot_ids=())
+            kept = AVAILABILITY.get(transaction, node_id) if paused else AVAILABLE
+            notice = {"reason": reason or kept.reason, "retires": retires or kept.retires}
+            change_availability(transaction, node_id, paused=paused, **notice)
+            return node, AVAILABILITY.get(transaction, node_id)
 
-        return self._write(change)
+        node, offer = self._context.store.write(change)
+        pause = Pause(offer.reason, offer.retires) if offer.reason else None
+        announce_pause(self._context, node_id, pause, str(self._caller.tid or self._caller))
+        accept_waiting(self._context, [node_id])
+        return node

@@ -1,46 +1,24 @@
-"""The calls about farms: their entries, their prices, and their accept rules."""
+"""The calls about farms: their entries and their prices."""
 
-from collections.abc import Iterable, Mapping
+from collections.abc import Mapping
 from concurrent.futures import Future
 from itertools import chain
 from typing import Any, cast
 
-from msgspec.structs import asdict
-
-from ...actors import Page, Role, accept_waiting, check_numbers, is_outsider
+from ...actors import Page, check_numbers, is_outsider
 from ...bcdb import Transaction
-from ...errors import Conflict, InputError, NotFound, Problem
+from ...errors import Conflict, InputError, Problem
 from ...models.documents import FarmEntry, Location, Price
-from ...rules import MAX_GRACE, AcceptRule, with_fields
-from ...schema import NOT_SET, schema_of, to_dict
+from ...rules import MAX_GRACE, with_fields
+from ...rules.money._bank import MAX_HOLDER_LENGTH, read_iban
+from ...schema import schema_of, to_dict
 from ...words import DAY
-from .._checks import MAX_LIST_LENGTH, name_problems, refuse, value_problems
+from .._checks import name_problems, refuse, text_problems, value_problems
 from .._currencies import MODEL_CURRENCIES, digits_of
 from .._entries import check_farm_name, without_unset_values
 from .._finding import is_located
-from .._terms import NO_RULE, TERMS, OtherPrice, change_terms, tariff_of
+from .._terms import NO_RULE, TERMS, OtherPrice, bank_account_of, change_terms
 from ._base import EntryCall, first_few
-
-_RULE = """\
-farm_id = (I)      # the farm
-customers = (LI)   # the threebot ids of the trusted customers, whose reservations start on credit
-everybody = (B)    # whether anybody's reservations start if they cost nothing, within these limits; 0 is no limit
-millicores = (I)   # the thousandths of cores that one customer can have in all such reservations together
-memory = (I)       # the MiB of memory, likewise
-disk = (I)         # the GiB of disk, likewise
-seconds = (I)      # how far in the future such a reservation can expire"""
-_PRICE = """\
-currency = (S)     # of the prices, as CHF; empty for a farm without prices
-digits = (I)       # after the decimal point, in amounts of this currency
-cru = (F)          # the price of a core for 30 days
-mru = (F)          # of a GiB of memory
-hru = (F)          # of a GiB of hard disk
-sru = (F)          # of a GiB of solid-state disk
-account = (S)      # where to pay, in the farmer's words; can be empty
-contact = (S)      # how customers reach the farmer, in her words; can be empty
-grace = (I)        # the seconds for which the farm keeps the data of an expired reservation
-private = (B)      # whether it charges nothing, and accepts only listed customers, among them its farmer
-maximum_duration = (I)   # the seconds from now to the latest expiry that the server allows"""
 
 
 class FarmsRegister(EntryCall):
@@ -127,6 +105,15 @@ def _check_grace(seconds: int | None) -> list[Problem]:
     return [Problem(f"must be from 0 to {MAX_GRACE // DAY} days", "grace")]
 
 
+def _set_bank_account(transaction: Transaction, farm: FarmEntry, iban: str, holder: str) -> FarmEntry:
+    """Store a new IBAN, a new holder or both, and return the farm with that as its first account."""
+    old_iban, old_holder = bank_account_of(farm, TERMS.get(transaction, farm.id))
+    terms = change_terms(transaction, farm.id, iban=iban or old_iban, holder=holder or old_holder)
+    if not (terms.iban and terms.holder):
+        raise InputError("is missing; banks need both the IBAN and its holder", path="holder" if iban else "iban")
+    return with_fields(farm, wallet_addresses=[terms.bank_account, *farm.wallet_addresses[1:]])
+
+
 class FarmsEdit(EntryCall):
     """Change the name, the farmer, the location, the prices, the accounts, the contact or the grace of a farm.
 
@@ -151,6 +138,8 @@ class FarmsEdit(EntryCall):
     contact = (S)             # how customers reach the farmer, as plain text, which `farms_terms` returns; "" for none
     location = (O) !tfgrid.directory.location.1   # where it is
     grace = (I)               # the seconds for which it keeps the data of an expired reservation; at most 90 days
+    iban = (S)                # becomes its first account, and gives transfers in EUR a QR code; it needs a holder
+    holder = (S)              # of that account, as the bank has the name; at most 70 characters
     ```
 
     ```out
@@ -181,6 +170,8 @@ class FarmsEdit(EntryCall):
         contact: str | None = None,
         location: Location | None = None,
         grace: int | None = None,
+        iban: str = "",
+        holder: str = "",
     ) -> Future[object]:
         self._check_owner(self._directory.get_farm(farm_id).threebot_id, "farm_id")
         if farmer_tid is not None:
@@ -192,6 +183,9 @@ class FarmsEdit(EntryCall):
         contact = contact and " ".join(contact.split())
         problems = (value_problems(field, value, field) for field, value in (changed | {"contact": contact}).items())
         refuse(chain(name_problems(name) if name else (), *problems, _check_grace(grace)))
+        iban = iban and read_iban(iban)
+        holder = " ".join(holder.split())
+        refuse(text_problems(holder, "holder", MAX_HOLDER_LENGTH))
         other = None
         strict = not self._is_operator
         if currency:
@@ -200,7 +194,7 @@ class FarmsEdit(EntryCall):
         def change(transaction: Transaction) -> FarmEntry:
             farm = self._directory.farms.existing(transaction, farm_id)
             if farmer_tid not in (None, farm.threebot_id):
-                change_terms(transaction, farm_id, rule=NO_RULE, contact="")
+                change_terms(transaction, farm_id, rule=NO_RULE, contact="", iban="", holder="")
             if contact is not None:
                 change_terms(transaction, farm_id, contact=contact)
             if grace is not None:
@@ -208,6 +202,8 @@ class FarmsEdit(EntryCall):
             if resource_prices is not None:
                 change_terms(transaction, farm_id, price=other)
             edited = with_fields(farm, name=name or farm.name, threebot_id=farmer_tid or farm.threebot_id, **changed)
+            if iban or holder:
+                edited = _set_bank_account(transaction, edited, iban, holder)
             if name:
                 check_farm_name(transaction, self._directory.farms, edited, "name", strict=strict)
             return self._directory.farms.put(transaction, farm_id, edited)
@@ -253,118 +249,3 @@ class FarmsRemove(EntryCall):
             return farm
 
         return self._write(change)
-
-
-class FarmsAccept(EntryCall):
-    """Set whose reservations start at a farm without its farmer's confirmation. Omitted arguments stay unchanged.
-
-    Reservations of trusted customers start on credit, whatever they cost. Those of others start only if they cost
-    nothing, are within the limits, and fit the node's free capacity. The rule also applies to waiting reservations.
-
-    Errors: ``input`` for a number below 0, a customer in both lists, or more than 1024 customers; ``not_found`` if
-    there is no such farm or customer; ``permission`` for everyone except the operator and the farmer.
-
-    ```in
-    farm_id = (I)      # the farm
-    add = (LI)         # the threebot ids of customers to trust
-    remove = (LI)      # those of customers to trust no longer; what has started goes on
-    everybody = (B)    # whether anybody's reservations start if they cost nothing
-    millicores = (I)   # the thousandths of cores that one customer can have in all such reservations; 0 for no limit
-    memory = (I)       # the MiB of memory, likewise
-    disk = (I)         # the GiB of disk, likewise
-    seconds = (I)      # how far in the future such a reservation can expire; 0 for no limit
-    ```
-    """
-
-    _blocks = {"out": f"{_RULE}\nstarted = (LI)     # the waiting reservations that it has accepted now"}  # noqa: RUF012 - as the base has it
-
-    def farms_accept(
-        self,
-        *,
-        farm_id: int,
-        add: list[int] | None = None,
-        remove: list[int] | None = None,
-        everybody: bool | None = None,
-        millicores: int | None = None,
-        memory: int | None = None,
-        disk: int | None = None,
-        seconds: int | None = None,
-    ) -> object:
-        farmer = self._directory.get_farm(farm_id).threebot_id
-        self._check_owner(farmer, "farm_id")
-        given = {"millicores": millicores, "memory": memory, "disk": disk, "seconds": seconds}
-        fields = {name: limit for name, limit in given.items() if limit is not None}
-        check_numbers(**fields)
-        if everybody is not None:
-            fields["everybody"] = everybody
-        add = add or []
-        remove = remove or []
-        self._check_customers(add, remove)
-
-        def change(transaction: Transaction) -> AcceptRule:
-            if self._directory.farms.existing(transaction, farm_id).threebot_id != farmer:
-                raise Conflict(f"farm {farm_id} has just got another farmer", path="farm_id")
-            before = TERMS.get(transaction, farm_id).rule
-            customers = tuple(sorted({*before.customers, *add}.difference(remove)))
-            if len(customers) > MAX_LIST_LENGTH:
-                raise InputError(f"a farm trusts at most {MAX_LIST_LENGTH} customers, not {len(customers)}", path="add")
-            return change_terms(transaction, farm_id, rule=with_fields(before, customers=customers, **fields)).rule
-
-        rule = self._context.store.write(change)
-        started = accept_waiting(self._context, [node.node_id for node in self._directory.list_nodes(farm_id)])
-        return self._output.new(farm_id=farm_id, **_rule_fields(rule, rule.customers), started=started)
-
-    def _check_customers(self, add: list[int], remove: list[int]) -> None:
-        """Refuse to trust users who do not exist. Removed users can still be taken off the list."""
-        refuse(chain(value_problems("add", add, "add"), value_problems("remove", remove, "remove")))
-        for position, tid in enumerate(add):
-            if tid in remove:
-                raise InputError(f"{tid} is in remove, too; give it in one of them", path=f"add[{position}]")
-            try:
-                self._context.phonebook.get(tid)
-            except NotFound as error:
-                error.path = f"add[{position}]"
-                raise
-
-
-class FarmsTerms(EntryCall):
-    """Return the prices of a farm, where to pay, its contact, and whose reservations start without a confirmation.
-
-    Only the farmer and the operator see all trusted customers; a user sees whether she is one of them.
-
-    Errors: ``not_found`` if there is no such farm.
-
-    ```in
-    farm_id = (I)   # the farm
-    ```
-    """
-
-    _blocks = {"out": f"{_RULE}\n{_PRICE}"}  # noqa: RUF012 - as the base has it
-
-    def farms_terms(self, *, farm_id: int) -> object:
-        with self._context.store.read() as reader:
-            farm = self._directory.farms.existing(reader, farm_id)
-            terms = TERMS.get(reader, farm_id)
-        own = self._caller.tid if self._caller.role is Role.user else None
-        sees_all = self._is_operator or own == farm.threebot_id
-        rule = _rule_fields(terms.rule, (tid for tid in terms.rule.customers if sees_all or tid == own))
-        price: dict[str, object] = {"digits": 0}
-        if tariff := tariff_of(farm, terms):
-            price = {name: float(getattr(tariff, name)) for name in ("cru", "mru", "hru", "sru")}
-            price |= {"currency": tariff.currency, "digits": tariff.digits}
-        account = next(iter(farm.wallet_addresses), "")
-        return self._output.new(
-            farm_id=farm_id,
-            **rule,
-            **price,
-            account=account,
-            contact=terms.contact,
-            grace=terms.grace,
-            private=terms.rule.is_private(farm.threebot_id, tariff),
-            maximum_duration=min(self._context.settings.maximum_duration, NOT_SET - 1),
-        )
-
-
-def _rule_fields(rule: AcceptRule, customers: Iterable[int]) -> dict[str, object]:
-    """Return a rule as fields of a reply, with the customers that the caller may see."""
-    return {**asdict(rule), "customers": list(customers)}

@@ -5,8 +5,11 @@ from collections.abc import Sequence
 from ...actors import Page, check_numbers, is_outsider
 from ...errors import InputError
 from ...models.documents import NodeEntry
+from ...models.replies import FoundNode
+from ...rules import with_fields
 from .._checks import MAX_NODE_ID_LENGTH
 from .._finding import NodeQuery, NodeSnapshot, find_nodes, is_located
+from .._terms import TERMS
 from ._base import EntryCall
 
 _NODE_BYTES = 300  # the approximate size of a node in the reply, in bytes
@@ -167,4 +170,14 @@ class NodesFind(EntryCall):
         for node in page.filled_from(iter(find_nodes(snapshot, query))):
             chosen.append(node)
             page.take(1, _NODE_BYTES)
-        return self._output.type(nodes=snapshot.describe(chosen))
+        return self._output.type(nodes=self._mark_refusing(snapshot.describe(chosen)))
+
+    def _mark_refusing(self, nodes: list[FoundNode]) -> list[FoundNode]:
+        """Mark the nodes that would refuse the caller, so that her orders are placed elsewhere."""
+        tid = self._caller.tid
+        if not tid:
+            return nodes
+        found = self._context.store.get_documents({TERMS.collection: {node.farm_id for node in nodes}})
+        farms = TERMS.among(found[TERMS.collection].items())
+        refusing = {farm_id for farm_id, terms in farms.items() if tid in terms.rule.refused}
+        return [with_fields(node, refuses=True) if node.farm_id in refusing else node for node in nodes]

@@ -6,13 +6,23 @@ from collections.abc import Mapping
 from concurrent.futures import Future
 from typing import Any
 
-from ...actors import Role, acting_node
+from ...actors import Role, acting_node, announce_pause
 from ...bcdb import Transaction
 from ...errors import InputError, NotFound, PermissionDenied
 from ...models.documents import Amount, Interface, NodeEntry, Proof
-from ...rules import with_fields
-from .._checks import errors_by_argument, feature_problems, offer_problems, refuse, service_problems, value_problems
-from .._entries import change_availability
+from ...rules import Availability, with_fields
+from ...rules.reservation._terms import Pause
+from ...rules.status._node_warnings import note_boot_id
+from .._checks import (
+    errors_by_argument,
+    feature_problems,
+    offer_problems,
+    refuse,
+    report_problems,
+    service_problems,
+    value_problems,
+)
+from .._entries import AVAILABILITY
 from ._base import UPDATED, EntryCall
 
 _MAX_PROOFS = 16
@@ -232,6 +242,9 @@ class NodesOffer(_NodeCall):
     gateway = (S)        # the domain below which it publishes containers, in lowercase
     name_price = (S)     # of a name for 30 days, as 0.50; it counts if its farm has prices, in their currency
     ssh_port = (I)       # the TCP port of the SSH server that lets customers into their containers
+    bandwidth = (I)      # the limit of each network, in kbit/s; 0 for none
+    boot_id = (S)        # new at each start of the node; if an earlier one returns, the node is paused as a clone
+    warnings = (LS)      # what is wrong with its machine: disk, firewall
     ```
     """
 
@@ -249,24 +262,35 @@ class NodesOffer(_NodeCall):
         gateway: str = "",
         name_price: str = "",
         ssh_port: int = 0,
-    ) -> Future[object]:
+        bandwidth: int = 0,
+        boot_id: str = "",
+        warnings: list[str] | None = None,
+    ) -> object:
         node_id = acting_node(self._caller, node_id)
         images = images or []
         features = features or []
         registries = registries or []
+        warnings = warnings or []
         problems = [*offer_problems(kinds, images), *feature_problems(features, root_size, architecture, registries)]
+        problems += report_problems(bandwidth, boot_id, warnings)
         refuse([*problems, *service_problems(gateway, name_price, ssh_port)])
-        lists = {"kinds": kinds, "images": images, "features": features, "registries": registries}
+        lists = {"kinds": kinds, "images": images, "features": features, "registries": registries, "warnings": warnings}
         offer: dict[str, object] = {name: tuple(dict.fromkeys(listed)) for name, listed in lists.items()}
         offer |= {"public_ip6": public_ip6, "root_size": root_size, "architecture": architecture}
-        offer |= {"gateway": gateway, "name_price": name_price, "ssh_port": ssh_port}
+        offer |= {"gateway": gateway, "name_price": name_price, "ssh_port": ssh_port, "bandwidth": bandwidth}
 
-        def change(transaction: Transaction) -> NodeEntry:
+        def change(transaction: Transaction) -> tuple[NodeEntry, Availability, Availability]:
             node = self._directory.nodes.edit(transaction, node_id, updated=self._context.clock())
-            change_availability(transaction, node_id, **offer)
-            return node
+            before = AVAILABILITY.get(transaction, node_id)
+            after = note_boot_id(with_fields(before, **offer), boot_id)
+            if after != before:
+                AVAILABILITY.put(transaction, node_id, after)
+            return node, before, after
 
-        return self._write(change, self._updated)
+        node, before, after = self._context.store.write(change)
+        if after.reason != before.reason:
+            announce_pause(self._context, node_id, Pause(after.reason, after.retires), "server")
+        return self._updated(node)
 
 
 def _hash(description: dict[str, Any]) -> str:

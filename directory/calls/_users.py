@@ -2,7 +2,7 @@
 
 from concurrent.futures import Future
 
-from ...actors import Access, Role, check_numbers, expire_due
+from ...actors import Access, Role, check_numbers, expire_due, iter_balances
 from ...bcdb import Transaction
 from ...errors import Conflict, InputError, PermissionDenied
 from ...models.documents import FarmEntry, UserEntry
@@ -177,7 +177,7 @@ class UsersRemove(_UserCall):
     Signature and counter are as in `users_update`, with the purpose ``remove`` and an empty string. The operator can
     leave them out.
 
-    Errors: ``conflict`` for a user who has a farm, or is customer, signer or farmer of an open reservation;
+    Errors: ``conflict`` for a user who has a farm or a balance, or takes part in an open reservation;
     ``not_found`` if there is no such user; ``permission`` for a signature that is missing or does not verify.
 
     ```in
@@ -201,6 +201,10 @@ class UsersRemove(_UserCall):
             if farm_ids := [farm.id for farm in farms.each(transaction) if farm.threebot_id == tid]:
                 advice = f"set another farmer first: workloadmanager farm edit {farm_ids[0]} --farmer TID"
                 raise Conflict(f"{what} is the farmer of farm {first_few(farm_ids)}; {advice}", path="tid")
+            for balance in iter_balances(transaction, tid):
+                if balance.amount:
+                    held = f"{what} is customer or farmer of a balance of {balance.amount:f} {balance.key.currency}"
+                    raise Conflict(f"{held}; its farmer has to settle that first", path="tid", next_step="balance")
             transaction.delete_document("user", tid)
             transaction.delete_document(PREFERENCES.collection, tid)
             transaction.delete_document(INVITATIONS, tid)

@@ -146,8 +146,9 @@ def describe_replaced(old: ReservationWithStatus) -> list[str]:
     status = old.status
     label = f"Reservation {old.reservation.id}"
     if status.expired:
+        verb = "is suspended" if any(suspension.kept_until for suspension in status.suspensions) else "has expired"
         return [
-            f"{label} has expired, and its data is deleted at {date(status.kept_until)}, also if the new one still "
+            f"{label} {verb}, and its data is deleted at {date(status.kept_until)}, also if the new one still "
             "waits for a payment then. Its snapshots stay, and restore --node can finish with the last one."
         ]
     deleted_at = status.ends + status.grace
@@ -169,5 +170,6 @@ def _warn_of_store(manager: Manager, store: BackupStore, node_id: str, ends: int
     with suppress(NotFound):  # a lost node
         if find_farmer(node_id) == find_farmer(store.node_id):
             yield f"Warning: one farmer has both this app and its store {store.name}."
-    if ends_too_early(store.status.ends, ends, store.reservation.epoch, is_private=store.status.private):
-        yield f"Warning: the store {store.name} ends first, on {date(store.status.ends)}, with all its backups."
+    store_end = max(store.status.ends, store.status.renewal.until)
+    if ends_too_early(store_end, ends, store.reservation.epoch, is_private=store.status.private):
+        yield f"Warning: the store {store.name} ends first, on {date(store_end)}, with all its backups."

@@ -85,6 +85,8 @@ class BackupStore(NamedTuple):
         if gateway_id in lost_nodes and self.node_id not in lost_nodes:
             message = f"the gateway of the store {self.name} is lost; copy its repositories, and use another store"
             raise Conflict(message, next_step=export)
+        if any(not suspension.resumed for suspension in self.status.suspensions):
+            raise Conflict(f"the store {self.name} is suspended; choose another one", next_step=export)
         if gateway_id in ended_nodes:
             message = f"the gateway of the store {self.name} has ended; it comes back with an extension that is paid"
             error = Conflict(message, next_step=extension)

@@ -5,7 +5,9 @@ from contextlib import suppress
 
 from ...errors import InputError, NotFound, PermissionDenied
 from ...models.manager import Manager
+from ...models.node_lookup import look_up_nodes
 from ...rules import GRACE_FEATURE, OPTION_FEATURES
+from ...rules.hosting._traffic import describe_traffic
 from ...schema import NOT_SET
 from ..inputs._types import Fields
 from ..placement._nodes import features_of
@@ -36,6 +38,14 @@ def drop_unsupported_options(manager: Manager, containers: list[Fields], options
                     name = entry.get("name") or f"workload {entry['workload_id']}"
                     warnings.append(f"Warning: {name} {consequence}, until the farmer upgrades its node.")
     return warnings
+
+
+def list_traffic_terms(manager: Manager, containers: list[Fields]) -> list[str]:
+    """Return what the nodes of some containers record, close and limit."""
+    with suppress(NotFound, PermissionDenied):  # an earlier server, or a customer who is not logged in
+        nodes = look_up_nodes(manager, (container["node_id"] for container in containers))
+        return sorted({describe_traffic(node.features, node.bandwidth) for node in nodes.values()} - {""})
+    return []
 
 
 def advise_of_old_server(error: InputError) -> None:

@@ -158,6 +158,8 @@ class Gateways:
             return ""
         if self._fixed:
             reason = f"is not in {self._fixed}"
+        elif node.refuses:
+            reason = "is in a farm that refuses you"
         elif not node.approved or node.paused:
             reason = "takes no new reservations, as its farmer paused it" if node.approved else "is not approved"
         elif not (gateway_hosts(entry := self._entry(node.node_id)) and sealed(entry, "")):

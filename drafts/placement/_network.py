@@ -241,6 +241,15 @@ def gateway_hosts(node: NodeEntry) -> list[str]:
     return _global_hosts(node) or list(_hosts([node.address]))
 
 
+def find_current_host(node: NodeEntry, host: str) -> str:
+    """Return ``host`` if a node still has it, and else one that its callers can reach too, if there is one."""
+    hosts = gateway_hosts(node)
+    if host in hosts or (_is_local(host) and host in _hosts([node.address])):
+        return host
+    reachable = [each for each in hosts if _is_local(host) or not _is_local(each)]
+    return next((each for each in reachable if host.startswith("[") or not each.startswith("[")), host)
+
+
 def sealed(node: NodeEntry, text: str) -> str:
     """Seal a secret to a node. Return an empty string if the node's key is unknown."""
     try:

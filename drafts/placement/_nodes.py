@@ -192,6 +192,8 @@ def _candidates(manager: Manager, requirements: Requirements, parts: Sequence[Pa
                 why = "is approved by its farmer yet; try again later"
                 if any(node.approved for node in everywhere):
                     why = "takes new reservations: farmers paused them, as for a repair; try again later"
+                if any(node.refuses for node in everywhere):
+                    why = "takes your reservations: a farmer refuses you"
                 raise Unavailable(f"no node{where} {why}")
             raise NotFound(f"there is no node{where} yet", next_step="node run --farm NAME")
         found = [node for node in found if node.node_id not in requirements.avoided] or found
@@ -320,6 +322,8 @@ def _named(manager: Manager, names: Sequence[str], parts: Sequence[Part]) -> lis
     for turn, (name, node) in enumerate(zip(names, nodes, strict=True)):
         if not node.approved:
             raise Unavailable(f"{name} is not approved by its farmer yet; name another one", path="nodes")
+        if node.refuses:
+            raise Unavailable(f"the farmer of {name} refuses you; name a node of another farm", path="nodes")
         if not _is_schedulable(node):
             raise Unavailable(
                 f"{name} takes no new reservations, as its farmer paused it; name another one", path="nodes"
@@ -339,7 +343,7 @@ def _needs(parts: Iterable[Part]) -> set[str]:
 
 
 def _is_schedulable(node: FoundNode) -> bool:
-    return node.approved and not node.paused
+    return node.approved and not (node.paused or node.refuses)
 
 
 def _offer_of(node: FoundNode) -> frozenset[str]:

@@ -20,6 +20,7 @@ from ..inputs._order_file import MOMENTS
 from ..inputs._spec import Need, Spec, WorkloadSpec
 from ..inputs._types import as_written
 from ._base import RevisionBase
+from ._endpoints import renew_endpoints
 from ._entries import ContainerEntry, VolumeEntry
 from ._mounts import choose_disk_type
 
@@ -201,8 +202,11 @@ class Matching:
                 self.data[name] = deepcopy(value)
 
     def _keep_networks(self) -> None:
-        current_networks = self._present.current.data["networks"]
-        networks = self._written.get("networks") or deepcopy(current_networks)
+        current_networks = deepcopy(self._present.current.data["networks"])
+        if self._present.runs:  # before that, it cannot change
+            for current in current_networks:
+                renew_endpoints(current, self._manager.directory.get_node)
+        networks = self._written.get("networks") or current_networks
         self._written["networks"] = networks
         ids = {network["name"]: network["workload_id"] for network in current_networks}
         for position, network in enumerate(networks):

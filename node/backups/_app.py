@@ -27,6 +27,7 @@ from ...rules import (
     parse_gwid,
     workloads_of,
 )
+from ...rules.hosting._signed_text import read_name
 from ...rules.hosting._uploads import find_code_volume, list_uploaded_digests
 from ..system._tasks import Task, Tasks
 from ..system._workload import LocalWorkload
@@ -46,6 +47,7 @@ class Revision:
     code_id: str  # the global id of its code volume, if there is one
     uploads: frozenset[str]  # the digests of its uploaded images
     published: frozenset[tuple[str, int]]  # each published port, after the global id of its container
+    name: str  # of the app
     arrived: float = field(default_factory=time.monotonic)
 
 
@@ -60,7 +62,8 @@ def read_revision(text: Text, case: Case) -> Revision:
     code = find_code_volume(workloads_of(data, case.options))
     code_id = format_gwid(case.reservation.id, code.workload_id) if code else ""
     published = frozenset((format_gwid(case.reservation.id, site.workload_id), site.port) for site in case.terms.sites)
-    return Revision(text, services, backup_id, backup.restore, code_id, list_uploaded_digests(data), published)
+    name = read_name(text.json)
+    return Revision(text, services, backup_id, backup.restore, code_id, list_uploaded_digests(data), published, name)
 
 
 def origin_of(workload: LocalWorkload) -> Origin:

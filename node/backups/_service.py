@@ -54,7 +54,7 @@ class _Service:
 
     def run(self) -> None:
         if self._workload.is_suspended:
-            self._container.stop()
+            self._begin_suspended()
         else:
             self._begin()
         while True:
@@ -86,6 +86,18 @@ class _Service:
                 self._restoring.undo()
             self._container.stop()
             raise
+        app.record(accepted=(*app.state.accepted, version)[-_MAX_ACCEPTED:], rest=None)
+
+    def _begin_suspended(self) -> None:
+        """Keep the container stopped. One that is added during a suspension first has to open its repository."""
+        app = self._app
+        self._container.stop()
+        version = self._workload.gwid, self._workload.since
+        if version in app.state.accepted or self._schedule.obstacle:
+            return
+        with self._running():
+            self._task.set("pending", "opening its repository")
+            open_repository(app, self._restic)
         app.record(accepted=(*app.state.accepted, version)[-_MAX_ACCEPTED:], rest=None)
 
     def _prove(self) -> None:

@@ -6,7 +6,8 @@ from functools import partial
 from pathlib import Path
 from typing import TypeVar
 
-from ..network._networks import Namespace, NetworkManager
+from ..network._namespace import Namespace
+from ..network._networks import NetworkManager
 from ..system._tasks import Task, Tasks
 
 T = TypeVar("T")

@@ -18,6 +18,7 @@ from ..system._exits import is_shutting_down, record_exit, record_start, record_
 from ..system._logs import Logs
 from ..system._loop_disks import mount_disk, remove_folder, unmount_below
 from ..system._podman import ContainerState, Podman, PodmanHangs
+from ..system._process import BOOT_ID
 from ..system._tasks import KeyedSemaphore, Task
 from ..system._workload import Image, LocalWorkload, Record
 from ._arguments import write_hosts
@@ -37,7 +38,6 @@ _STOPS_PER_CUSTOMER = 8
 _CHECKS_PER_CUSTOMER = 4
 _EXIT_TIME = 1.0  # seconds that a process can take to end after it has lost its network
 IDLE_MARKER = "idle"  # the file that says that podman's container is one of `_idle`
-_BOOT_ID = Path("/proc/sys/kernel/random/boot_id")
 _NO_PROGRAM = re.compile(r'exec: "(?P<runc>.*?)": |executable file `(?P<crun>.*?)`')
 
 
@@ -246,7 +246,7 @@ class ContainerLifecycle:
         if not record.is_prepared:
             record.awaits_ports = bool(self.published_ports(workload))
         record.is_prepared = True
-        record.boot_id = _BOOT_ID.read_text(encoding="ascii")
+        record.boot_id = BOOT_ID.read_text(encoding="ascii")
         workload.save_record(record)
         with _program_errors():
             self.containers.start(workload)
@@ -334,7 +334,7 @@ class ContainerLifecycle:
         if record.is_done or record.failure or policy == "always" or state.exit_code is None:
             return record.is_done or bool(record.failure)
         # A shutdown stops all programs, and a server then exits with code 0, too.
-        is_interrupted = record.boot_id != _BOOT_ID.read_text(encoding="ascii") or is_shutting_down()
+        is_interrupted = record.boot_id != BOOT_ID.read_text(encoding="ascii") or is_shutting_down()
         if state.exit_code == 0 and (policy == "no" or not is_interrupted):
             record.is_done = True
         elif policy == "no" and not is_interrupted:

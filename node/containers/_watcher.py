@@ -10,7 +10,7 @@ import msgspec
 from ...rules import ContainerReport, Healthcheck
 from ...rules.reservation._runs import KILLED, RUNS_FIELD
 from ...words import count_seconds
-from ..network._networks import Namespace
+from ..network._namespace import Namespace
 from ..system._exits import load_runs
 from ..system._podman import ContainerState, Podman
 from ..system._tasks import KeyedSemaphore, Task, Trial, seconds_until

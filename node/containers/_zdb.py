@@ -5,7 +5,7 @@ from collections.abc import Callable, Mapping
 from pathlib import Path
 from secrets import token_hex
 
-from ..network._networks import Namespace
+from ..network._namespace import Namespace
 from ..system._loop_disks import GIB, mount_disk
 from ..system._workload import Image, LocalWorkload
 from ._commands import Containers

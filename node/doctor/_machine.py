@@ -19,6 +19,7 @@ from ..ssh import check_port
 from ..system._loop_disks import GIB
 from ..system._podman_storage import MACHINE_SHARE, machine_settings
 from ..system._workload import FIRST_UID
+from ..traffic._mail import is_mail_open_by_default
 from ._container import run_test_container
 
 OK, WARNING, WRONG = State
@@ -88,6 +89,22 @@ def examine(folder: Path, *, as_root: str, system: Path = Path("/"), ssh_port: i
     yield from _folder(folder)
     yield _space(folder)
     yield _clock(system)
+
+
+def is_disk_full(folder: Path) -> bool:
+    return _space(folder).state == WARNING
+
+
+def is_firewall_closed() -> bool:
+    return _firewall().state == WARNING
+
+
+def check_mail(folder: Path) -> Iterator[Check]:
+    """Warn if port 25 is open although the farmer has not chosen that."""
+    with suppress(PermissionError):  # another check says that this needs root
+        if is_mail_open_by_default(folder):
+            advice = "run node join, node run or setup again with --no-allow-mail, or keep it open with --allow-mail"
+            yield Check("mail", WARNING, "port 25 is open, so containers can send spam from your address", advice)
 
 
 def _quick_checks(as_root: str, system: Path) -> Iterator[Check]:

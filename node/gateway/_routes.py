@@ -19,7 +19,8 @@ from typing import NamedTuple
 from ...errors import in_words
 from ..network._firewall import HOST_GATEWAY
 from ..network._lan import nft_list
-from ..network._networks import EGRESS_POOL, Namespace, NetworkManager
+from ..network._namespace import Namespace
+from ..network._networks import EGRESS_POOL, NetworkManager
 from ..system._loop_disks import make_traversable
 from ..system._process import enter_netns, ip, run
 from ._claims import Claim

@@ -1,7 +1,8 @@
 """The private networks of customers on this machine: namespaces, WireGuard and the firewall.
 
 Begin with `_networks`. `_wireguard` and `_wireguard_peers` connect a network to its peers. `_firewall` keeps it away
-from other networks, the host and the LAN (`_lan`). `_log_server` serves logs inside of it.
+from other networks, the host and the LAN (`_lan`). `_log_server` serves logs inside of it. `_bandwidth` limits its
+traffic, and `_destinations` notes where that goes.
 """
 
 __all__: list[str] = []

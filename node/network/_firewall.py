@@ -15,10 +15,13 @@ from collections.abc import Mapping
 from contextlib import suppress
 from pathlib import Path
 from string import Template
+from typing import NamedTuple
 
+from ...client import ssh_protocol
 from ...private_files import replace_private_file
 from ..system._loop_disks import make_traversable
 from ..system._process import CURRENT_NETNS, enter_netns, ip, run
+from ._destinations import RECORDING_RULES
 from ._lan import HOST_VETH_PREFIX, Lan, nft_list, own_resolver
 
 HOST_GATEWAY = "169.254.0.1"  # the host end of every egress veth, and the DNS server of every container
@@ -81,6 +84,7 @@ table inet workloadmanager {{
   chain egress {{
     ct state established,related accept
     ct state invalid drop
+    $mail
     ct count over $connections drop
     ip daddr {HOST_GATEWAY} meta l4proto {{ tcp, udp }} th dport 53 accept
     $web
@@ -90,8 +94,14 @@ table inet workloadmanager {{
     $public
     ip6 daddr @lan6 drop
   }}
+  chain suspended {{
+    iifname "bridge" oifname "bridge" return
+    iifname "w*" oifname "w*" meta l4proto tcp ct original proto-dst {ssh_protocol.NETWORK_PORT} return
+    $closed
+  }}
   chain forward {{ type filter hook forward priority filter;
     iifname "out" oifname "out" drop
+    jump suspended
     oifname "out" goto egress
     iifname "out" ip saddr {HOST_GATEWAY} ct status dnat accept comment "from a gateway's Caddy"
     iifname "out" oifname != "p*" ct state != {{ established, related }} drop
@@ -109,17 +119,37 @@ table inet workloadmanager {{
 """)
 
 
+class Closure(NamedTuple):
+    """What a suspension closes in a network. The node's own ports in it, for SSH and logs, stay open."""
+
+    addresses: tuple[str, ...] = ()  # of containers
+    transit: bool = False  # whether it closes what only passes through, as from the tunnel to the internet
+
+    def format_rules(self) -> str:
+        rules = []
+        for address in self.addresses:
+            family = "ip6" if ":" in address else "ip"
+            rules += [f"{family} saddr {address} reject", f"{family} daddr {address} reject"]
+        if self.transit:
+            rules.append('iifname != "bridge" iifname != "p*" oifname != "bridge" oifname != "p*" reject')
+        return "\n".join(rules)
+
+
 class Firewall:
     """Keeps the rules and the sysctls in sync with the host's routes. Thread-safe.
 
     ``gateway_listen`` is the address of a gateway's web server, "" for all addresses, or None on other nodes.
     """
 
-    def __init__(self, resolver: str, *, has_public_addresses: bool, gateway_listen: str | None) -> None:
+    def __init__(
+        self, resolver: str, *, has_public_addresses: bool, gateway_listen: str | None, allows_mail: bool
+    ) -> None:
+        self._mail_rule = "" if allows_mail else "tcp dport 25 reject with tcp reset"
         self._gateway_listen = gateway_listen
         self._resolver = resolver
         self._has_public_addresses = has_public_addresses
         self._written: dict[str, str] = {}  # the rules by the path of their namespace
+        self._closures: dict[str, Closure] = {}  # by the same paths
 
     def protect(self, netns_path: str) -> None:
         """Write the rules of a new namespace, and keep them up to date from now on."""
@@ -130,6 +160,13 @@ class Firewall:
     def forget(self, netns_path: str) -> None:
         with _LOCK:
             self._written.pop(netns_path, None)
+            self._closures.pop(netns_path, None)
+
+    def set_closure(self, netns_path: str, closure: Closure) -> None:
+        """Close a part of a network, and open the rest."""
+        if self._closures.get(netns_path, Closure()) != closure:
+            self._closures[netns_path] = closure
+            self.sync()
 
     def sync(self, *, only: str = "") -> None:
         """Write the rules that are missing or outdated: those of the host, and of all namespaces or of one."""
@@ -139,9 +176,9 @@ class Firewall:
             lan = Lan.read()
             resolver = self._resolver or own_resolver()
             web = self._web_rule(lan)
-            rules = _namespace_rules(lan, web)
             for path in [only] if only else self._written.keys() - {CURRENT_NETNS}:
-                self._write(path, rules)
+                closure = self._closures.get(path, Closure())
+                self._write(path, _namespace_rules(lan, web, self._mail_rule, closure))
             original = _original_sysctls()
             wanted = self._sysctls(lan, resolver)
             _save_original(original | {name: now for name, value in wanted.items() if (now := _read(name)) != value})
@@ -191,11 +228,16 @@ class Firewall:
         return {**sysctls, _FORWARDING_6: "1"}  # IPv6 has no switch for one interface
 
 
-def _namespace_rules(lan: Lan, web: str) -> str:
+def _namespace_rules(lan: Lan, web: str, mail: str, closure: Closure) -> str:
     table_size = int(_read("netfilter/nf_conntrack_max") or 65_536)
     public = f"ip6 daddr {nft_list(lan.public)} accept" if lan.public else ""
-    return _NAMESPACE_RULES.substitute(
-        sets=lan.nft_sets(), connections=table_size // _CONNECTION_SHARE, public=public, web=web
+    return RECORDING_RULES + _NAMESPACE_RULES.substitute(
+        sets=lan.nft_sets(),
+        connections=table_size // _CONNECTION_SHARE,
+        public=public,
+        web=web,
+        mail=mail,
+        closed=closure.format_rules(),
     )
 
 

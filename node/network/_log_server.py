@@ -14,7 +14,7 @@ from urllib.parse import parse_qsl
 
 from ..system._logs import FOLLOW_INTERVAL, Logs, follow
 from ..system._process import enter_netns
-from ._networks import Namespace
+from ._namespace import Namespace
 
 _PORT = 80
 _MAX_READERS = 32  # per network; up to twice as many get 503, and further connections are reset

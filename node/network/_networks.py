@@ -12,7 +12,6 @@ again by the next version of the agent: do not change them.
 """
 
 import os
-import re
 import signal
 import socket
 import threading
@@ -22,12 +21,14 @@ from contextlib import suppress
 from dataclasses import dataclass, field
 from ipaddress import IPv4Network, IPv6Network, ip_address, ip_interface, ip_network
 from pathlib import Path
-from typing import IO, Any
+from typing import Any
 
 from ..system._process import CURRENT_NETNS, enter_netns, ip, ip_batch, short_hash
 from ..system._workload import LocalWorkload
+from ._bandwidth import limit_bandwidth
 from ._firewall import HOST_GATEWAY, Firewall
-from ._lan import HOST_VETH_PREFIX, Lan, has_ipv6
+from ._lan import Lan, has_ipv6
+from ._namespace import BRIDGE, EGRESS, Namespace, interfaces_in, path_of_netns
 from ._wireguard import check_port, configure_tunnel, create_tunnel, wait_until_closed
 
 # Both pools are in 198.18.0.0/15, which RFC 2544 reserves for benchmarks, so they collide with no real network.
@@ -38,54 +39,7 @@ _DUAL_STACK_POOL = IPv4Network("198.19.0.0/16")  # one address for each containe
 _UPSTREAM_6 = "fe80::1"
 _DOWNSTREAM_6 = "fe80::2"
 
-# Interface names inside a namespace.
-_BRIDGE = "bridge"
-_EGRESS = "out"
-
 _FIRST_TABLE = 100  # the routing table of a container's second network is this plus 1
-
-
-@dataclass(slots=True)
-class Namespace:
-    """The network namespace of one customer network."""
-
-    name: str
-    net_dev: IO[str]  # /proc/net/dev, opened inside the namespace
-    reservation_id: int = 0  # the newest reservation that configured it
-    gateway_cidr: str = ""  # the node's address on the bridge, such as 10.20.1.1/24
-    cidr: str = ""  # of the whole network, on all nodes; empty until the setup is complete
-    egress: str = ""  # its source address on the host; empty once it is deleted
-    _lock: threading.Lock = field(default_factory=threading.Lock)  # threads share the file offset of `net_dev`
-
-    @property
-    def path(self) -> str:
-        return _netns_path(self.name)
-
-    @property
-    def gateway(self) -> str:
-        """The node's address on the bridge, without the prefix length."""
-        return self.gateway_cidr.partition("/")[0]
-
-    @property
-    def wireguard_interface(self) -> str:
-        return f"w{short_hash(self.name)}"
-
-    @property
-    def host_veth(self) -> str:
-        return f"{HOST_VETH_PREFIX}{short_hash(self.name)}"
-
-    def interfaces(self) -> set[str]:
-        """Return the names of the interfaces. Reading /proc is much faster than running `ip link`."""
-        with self._lock:
-            if self.net_dev.closed:
-                return set()
-            self.net_dev.seek(0)
-            return _interfaces_in(self.net_dev.read())
-
-    def close(self) -> None:
-        with self._lock:
-            self.net_dev.close()
-            self.egress = ""
 
 
 @dataclass(slots=True)
@@ -96,6 +50,7 @@ class NetworkManager:
     _unseal: Callable[[str], str]  # decrypts a secret that was sealed to the node's key
     _firewall: Firewall
     _public_prefix: IPv6Network | None  # public addresses of containers come from this prefix
+    _bandwidth: int  # of each network, in kbit/s; 0 for no limit
     _namespaces: dict[str, Namespace] = field(default_factory=dict)
     _locks: defaultdict[str, threading.Lock] = field(default_factory=lambda: defaultdict(threading.Lock))  # by customer
 
@@ -103,6 +58,9 @@ class NetworkManager:
         """Return the namespace of a network, or None unless its setup is complete."""
         netns = self._namespaces.get(self._netns_name(customer, network))
         return netns if netns and netns.cidr else None
+
+    def list_all(self) -> list[Namespace]:
+        return [netns for netns in list(self._namespaces.values()) if netns.cidr]
 
     def list_by_customer(self, customer: str) -> list[Namespace]:
         prefix = self._netns_name(customer, "").rpartition("-")[0]
@@ -121,9 +79,9 @@ class NetworkManager:
             raise RuntimeError("this node has no IPv6; order a network with an IPv4 range")
         check_port(resource)
         with self._locks[workload.customer]:
-            netns = self._ensure_namespace(self._netns_name(workload.customer, workload.spec["name"]))
+            netns = self._ensure_namespace(workload)
             if netns.reservation_id <= workload.reservation_id:
-                netns.reservation_id = workload.reservation_id
+                netns.owner = workload
                 netns.gateway_cidr = f"{subnet[1]}/{subnet.prefixlen}"
                 _ensure_bridge(netns)
                 if netns.wireguard_interface not in netns.interfaces():
@@ -131,6 +89,8 @@ class NetworkManager:
                 key = self._unseal(resource["wireguard_private_key_encrypted"])
                 configure_tunnel(netns.wireguard_interface, netns.path, resource, key)
                 _ensure_egress(netns)
+                exits = (EGRESS, netns.wireguard_interface, BRIDGE)  # the bridge gets what comes from the tunnel
+                limit_bandwidth(self._bandwidth, netns.host_veth, netns.path, exits)
                 self._firewall.sync(only=netns.path)
                 netns.cidr = str(ip_network(workload.spec["iprange"], strict=False))
         return netns
@@ -153,7 +113,7 @@ class NetworkManager:
             return "its network is not there"
         if netns.reservation_id < workload.reservation_id:
             return "its network has the settings of an earlier reservation"
-        missing = sorted({_BRIDGE, _EGRESS, netns.wireguard_interface} - netns.interfaces())
+        missing = sorted({BRIDGE, EGRESS, netns.wireguard_interface} - netns.interfaces())
         return f"its network lacks the interface {missing[0]}" if missing else ""
 
     def check_attached(self, container: LocalWorkload) -> str:
@@ -171,10 +131,11 @@ class NetworkManager:
         addresses: dict[str, str] = {}
         for index, (netns, connection) in enumerate(zip(namespaces, container.spec["network_connection"], strict=True)):
             address = connection["ipaddress"]
-            _attach(netns, pid, index, container.veth(index), address)
+            _attach(netns, pid, index, container, address)
             addresses.setdefault(f"ipv{ip_address(address).version}", address)
             if connection["public_ip6"] and "public_ip6" not in addresses:
                 addresses["public_ip6"] = self._add_public_address(netns, pid, container.name)
+                netns.members[addresses["public_ip6"]] = container
         return addresses
 
     def remove_public_address(self, container_name: str) -> None:
@@ -197,7 +158,7 @@ class NetworkManager:
         proxies = [f"neighbour replace proxy {address} dev {uplink}" for uplink in Lan.read().uplinks6]
         route = f"route replace {address} via {_DOWNSTREAM_6} dev {netns.host_veth}"
         ip_batch([*_link_up(netns.host_veth, f"{_UPSTREAM_6}/64"), route, *proxies])
-        commands = [*_link_up(_EGRESS, f"{_DOWNSTREAM_6}/64"), f"route replace ::/0 via {_UPSTREAM_6} dev {_EGRESS}"]
+        commands = [*_link_up(EGRESS, f"{_DOWNSTREAM_6}/64"), f"route replace ::/0 via {_UPSTREAM_6} dev {EGRESS}"]
         commands += [*_link_up(veth, f"{_UPSTREAM_6}/64"), f"route replace {address} dev {veth}"]
         ip_batch(commands, netns.path)
         commands = [*_link_up("public", f"{address}/128"), f"route replace ::/0 via {_UPSTREAM_6} dev public"]
@@ -207,8 +168,9 @@ class NetworkManager:
     def _netns_name(self, customer: str, network: str) -> str:
         return f"wn-{short_hash(self._node_id, customer)}-{short_hash(network)}"
 
-    def _ensure_namespace(self, name: str) -> Namespace:
-        path = _netns_path(name)
+    def _ensure_namespace(self, workload: LocalWorkload) -> Namespace:
+        name = self._netns_name(workload.customer, workload.spec["name"])
+        path = path_of_netns(name)
         if not os.path.ismount(path):
             self._delete_namespace(name)  # leftovers of a crash
             ip(f"netns add {name}")
@@ -219,11 +181,11 @@ class NetworkManager:
                 if has_ipv6():
                     Path("/proc/sys/net/ipv6/conf/all/forwarding").write_text("1", encoding="ascii")
                 net_dev = Path("/proc/thread-self/net/dev").open(encoding="ascii")  # noqa: SIM115 - closed at teardown
-            self._namespaces[name] = Namespace(name, net_dev)
+            self._namespaces[name] = Namespace(name, net_dev, workload)
         return self._namespaces[name]
 
     def _delete_namespace(self, name: str) -> None:
-        path = _netns_path(name)
+        path = path_of_netns(name)
         self._firewall.forget(path)
         if netns := self._namespaces.pop(name, None):
             netns.close()
@@ -249,15 +211,15 @@ class NetworkManager:
 
 def _ensure_bridge(netns: Namespace) -> None:
     """Set the bridge up. If it has to be created, attach the veths of running containers to it."""
-    commands = ["link set lo up", *_link_up(_BRIDGE, netns.gateway_cidr)]
+    commands = ["link set lo up", *_link_up(BRIDGE, netns.gateway_cidr)]
     interfaces = netns.interfaces()
-    if _BRIDGE in interfaces:
+    if BRIDGE in interfaces:
         ip_batch(commands, netns.path)
         return
-    ip_batch([f"link add {_BRIDGE} address {_mac(netns.name)} type bridge", *commands], netns.path)
+    ip_batch([f"link add {BRIDGE} address {_mac(netns.name)} type bridge", *commands], netns.path)
     for veth in (name for name in interfaces if name.startswith("v")):
         try:
-            ip(f"link set {veth} master {_BRIDGE}", netns.path)
+            ip(f"link set {veth} master {BRIDGE}", netns.path)
         except RuntimeError:
             if veth in netns.interfaces():  # otherwise its container has just ended
                 raise
@@ -266,26 +228,28 @@ def _ensure_bridge(netns: Namespace) -> None:
 def _ensure_egress(netns: Namespace) -> None:
     """Connect the namespace to the host with a veth pair, and make that its default route."""
     veth = netns.host_veth
-    if _EGRESS not in netns.interfaces():
+    if EGRESS not in netns.interfaces():
         with suppress(RuntimeError):  # the end of a namespace that was deleted by hand
             ip(f"link delete {veth}")
-        ip(f"link add {veth} group {_link_group(netns.name)} type veth peer name {_EGRESS} netns {netns.name}")
+        ip(f"link add {veth} group {_link_group(netns.name)} type veth peer name {EGRESS} netns {netns.name}")
     address = EGRESS_POOL[socket.if_nametoindex(veth) % EGRESS_POOL.num_addresses]  # unique without an allocator
     ip_batch([*_link_up(veth, f"{HOST_GATEWAY}/32"), f"route replace {address} dev {veth}"])
-    routes = [f"route replace {to} dev {_EGRESS}" for to in (HOST_GATEWAY, f"0.0.0.0/0 via {HOST_GATEWAY}")]
-    ip_batch([*_link_up(_EGRESS, f"{address}/32"), *routes], netns.path)
+    routes = [f"route replace {to} dev {EGRESS}" for to in (HOST_GATEWAY, f"0.0.0.0/0 via {HOST_GATEWAY}")]
+    ip_batch([*_link_up(EGRESS, f"{address}/32"), *routes], netns.path)
     netns.egress = str(address)
 
 
-def _attach(netns: Namespace, pid: int, index: int, veth: str, address: str) -> None:
+def _attach(netns: Namespace, pid: int, index: int, container: LocalWorkload, address: str) -> None:
     """Connect a container to a bridge. Its first network, on ``eth0``, has its default route."""
+    netns.members[str(ip_address(address))] = container
+    veth = container.veth(index)
     interface = f"eth{index}"
     is_ipv6 = ":" in address
-    outside = [f"link set {veth} master {_BRIDGE} up"]
+    outside = [f"link set {veth} master {BRIDGE} up"]
     mac = _mac(netns.name, address)
     if _ensure_veth(netns, veth, pid, interface, mac):  # an interface of version 0.2 has a random MAC
         # If the bridge has asked for the address while no container had it, it would ask again only after a second.
-        outside += [f"neighbour replace {address} lladdr {mac} dev {_BRIDGE} nud stale"]
+        outside += [f"neighbour replace {address} lladdr {mac} dev {BRIDGE} nud stale"]
     inside = [*_link_up(interface, f"{address}/{ip_interface(netns.gateway_cidr).network.prefixlen}")]
     via = f"via {netns.gateway} dev {interface}"
     if index:  # answers leave by the network that they came from, whatever their destination
@@ -296,7 +260,8 @@ def _attach(netns: Namespace, pid: int, index: int, veth: str, address: str) -> 
     elif is_ipv6:  # DNS and egress use IPv4, so the container needs an IPv4 address too
         with enter_netns(netns.path):
             ipv4 = _DUAL_STACK_POOL[socket.if_nametoindex(veth) % _DUAL_STACK_POOL.num_addresses]
-        outside += [f"route replace {ipv4} dev {_BRIDGE}"]
+        netns.members[str(ipv4)] = container
+        outside += [f"route replace {ipv4} dev {BRIDGE}"]
         inside += [*_link_up(interface, f"{ipv4}/32"), f"route replace fc00::/7 {via}"]
         inside += [f"route replace 0.0.0.0/0 via inet6 {netns.gateway} dev {interface}"]
     else:
@@ -328,12 +293,8 @@ def _mac(*parts: str) -> str:
     return f"02:{bytes.fromhex(short_hash(*parts)).hex(':')}"
 
 
-def _interfaces_in(net_dev: str) -> set[str]:
-    return set(re.findall(r"(?m)^ *([^\s:|]+):", net_dev))
-
-
 def _interfaces_of(pid: int) -> set[str]:
-    return _interfaces_in(Path(f"/proc/{pid}/net/dev").read_text(encoding="ascii"))
+    return interfaces_in(Path(f"/proc/{pid}/net/dev").read_text(encoding="ascii"))
 
 
 def _list_links(netns_path: str = CURRENT_NETNS) -> list[str]:
@@ -344,7 +305,3 @@ def _list_links(netns_path: str = CURRENT_NETNS) -> list[str]:
 def _link_group(netns_name: str) -> int:
     """Return the link group of a network's host-side veths, so that one command deletes them all."""
     return int(short_hash(netns_name)[:7], 16)
-
-
-def _netns_path(name: str) -> str:
-    return f"/run/netns/{name}"

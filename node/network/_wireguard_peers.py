@@ -13,7 +13,7 @@ from ...errors import WorkloadManagerError
 from ..system._process import enter_netns
 from ..system._tasks import State
 from ..system._workload import LocalWorkload
-from ._networks import Namespace
+from ._namespace import Namespace
 from ._wireguard import NodeHosts, find_endpoints, has_host_names, set_endpoints
 
 logger = logging.getLogger(__name__)

@@ -8,7 +8,7 @@ import threading
 from ...client import ssh_protocol
 from ...host import Check, State
 from ..network._firewall import SSH_MARK
-from ..network._networks import Namespace
+from ..network._namespace import Namespace
 from ..system._process import enter_netns, run
 
 _BACKLOG = 128

@@ -223,7 +223,7 @@ def cgroup_manager() -> str:
 def usable_disk(node_folder: Path) -> int:
     """Return the bytes that the node can use for images, roots and volumes, including those already allocated."""
     total, _, free = disk_usage(node_folder)
-    files = (*node_folder.glob("workloads/*/disk.img"), *node_folder.glob("podman/images.img"))
+    files = (*node_folder.glob("workloads/*/disk.*"), *node_folder.glob("podman/images.*"))  # also unfinished ones
     return max(int(free + sum(each.stat().st_blocks * 512 for each in files) - total * MACHINE_SHARE), 0)
 
 

@@ -13,6 +13,7 @@ from typing import BinaryIO
 from ._terminal import Terminal
 
 CURRENT_NETNS = "/proc/thread-self/ns/net"
+BOOT_ID = Path("/proc/sys/kernel/random/boot_id")
 COMMAND_TIMEOUT = 60.0  # seconds
 LIBC = ctypes.CDLL(None, use_errno=True)
 

@@ -94,7 +94,7 @@ class LocalWorkload:
 
     @property
     def is_suspended(self) -> bool:
-        """Whether it has expired, and only keeps its data."""
+        """Whether it has expired or its farmer has suspended it, so that it only keeps its data."""
         return "suspended" in self.spec
 
     def at(self, since: int) -> "LocalWorkload":

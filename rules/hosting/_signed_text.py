@@ -109,6 +109,12 @@ def _parse_list(field: str, json: str) -> Any:  # noqa: ANN401 - of `_LISTS`
     return entries
 
 
+def read_name(json: str) -> str:
+    """Return the name of the app in a signed text; empty if it has none."""
+    name = parse_json_object(json, "json").get("name")
+    return str(name) if is_name(name) else ""
+
+
 def read_device_labels(json: str) -> dict[str, tuple[str, int]]:
     """Return the name of each device in a signed text, and when it was added, by its public key.
 

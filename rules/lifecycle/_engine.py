@@ -18,10 +18,25 @@ from ..reservation._settings import Settings
 from ..reservation._terms import Answer, Terms
 from . import _events as events
 from ._refusals import make_conflict
+from ._renewing import get_renewal, is_repeated_answer
 from ._retrying import is_being_retried
 from ._revising import is_repeated_revision
 from ._states import TABLE, Row, next_deadline, record_result
+from ._suspending import is_repeated_decision
 from ._tasks import explain_invalid_state, waits_for
+
+_RECORDED = (
+    events.Answered,
+    events.Retried,
+    events.PaymentReturned,
+    events.NodeLost,
+    events.NodeFound,
+    events.NodePaused,
+    events.CustomerRefused,
+    events.Suspended,
+    events.Resumed,
+)
+"""The events whose repetition `_is_recorded` recognises."""
 
 
 def open_case(
@@ -118,7 +133,7 @@ def _is_repeat(case: Case, event: events.Event) -> bool:
     """Return whether an event is a repetition, which changes nothing. Invalid reservations refuse them."""
     state = case.state
     match event:
-        case events.Answered() | events.Retried() | events.PaymentReturned() | events.NodeLost() | events.NodeFound():
+        case _ if isinstance(event, _RECORDED):
             return _is_recorded(case, event)
         case events.Proposed() | events.RevisionAnswered():
             return is_repeated_revision(case, event)
@@ -149,7 +164,9 @@ def _is_recorded(case: Case, event: events.Event) -> bool:
             if not terms.requests or answer.number != len(terms.requests) or event.until != terms.requests[-1].until:
                 return False
             return answer.tid == case.reservation.customer_tid or answer.tid in quorum(case, Purpose.extend).signed
-        case events.Answered(purpose, answer):
+        case events.Answered() if is_repeated_answer(case, event):
+            return True
+        case events.Answered(Purpose.extend_paid | Purpose.decline as purpose, answer):
             answers = terms.paid if purpose is Purpose.extend_paid else terms.declined
             return any(earlier.tid == answer.tid and earlier.number == answer.number for earlier in answers)
         case events.Retried():
@@ -157,6 +174,8 @@ def _is_recorded(case: Case, event: events.Event) -> bool:
         case events.PaymentReturned(farmer):
             repaid = [repayment.tid for repayment in terms.repaid] + [tid for tid, _ in terms.returned]
             return farmer in repaid and not list_repayments(case, farmer, 0)
+        case events.Suspended() | events.Resumed() | events.NodePaused() | events.CustomerRefused():
+            return is_repeated_decision(case, event)
         case events.NodeLost():
             return event.node_id in terms.lost
         case events.NodeFound():
@@ -216,6 +235,8 @@ def with_signature(case: Case, purpose: Purpose, tid: int, now: int, *, until: i
     signature = "?"  # a placeholder: `apply` verifies nothing
     if purpose is Purpose.customer and tid == case.reservation.customer_tid:
         return apply(case, events.CustomerSigned(signature), now).case
+    if purpose in (Purpose.suspend, Purpose.resume):
+        raise make_conflict(case, f"waits for no signature to {purpose} it")
     declines_growth = purpose is Purpose.decline and case.growth is not None
     if case.proposal and (purpose in _REVISION or declines_growth):
         answered = events.RevisionAnswered(purpose, Answer(tid, case.proposal.number, signature, now))
@@ -228,6 +249,9 @@ def with_signature(case: Case, purpose: Purpose, tid: int, now: int, *, until: i
         if until == requested_end:
             return case
         number += 1
+    elif purpose is Purpose.renew:
+        earlier = get_renewal(case).consents.get(tid)
+        number = earlier.number + 1 if earlier else 1
     elif purpose is Purpose.customer or (purpose in _EXTENSION and not requests):
         raise PermissionDenied(f"threebot {tid} cannot sign this for reservation {case.reservation.id}", path="as")
     answer = Answer(tid, number, signature, now)

@@ -6,10 +6,11 @@ from typing import ClassVar
 import msgspec
 
 from ...models.documents import Result, Signature
+from ..hosting._offers import Availability
 from ..money._prices import Tariff
 from ..reservation._case import Proposal, is_deletion
 from ..reservation._enums import Purpose
-from ..reservation._terms import Acceptance, Answer
+from ..reservation._terms import Acceptance, Answer, Pause
 
 
 class Event(msgspec.Struct, frozen=True):
@@ -69,7 +70,7 @@ class DeleteSigned(Signed, frozen=True):
 class Answered(Event, frozen=True):
     """A user requested, approved, confirmed or declined an extension. Number 0 declines the reservation itself."""
 
-    purpose: Purpose  # ``extend``, ``extend-paid`` or ``decline``
+    purpose: Purpose  # ``extend``, ``extend-paid`` or ``decline``; ``renew`` for a standing signature
     answer: Answer
     until: int = 0  # the requested end, in Unix time
 
@@ -77,6 +78,12 @@ class Answered(Event, frozen=True):
     def name(self) -> str:  # type: ignore[override]
         """The call that takes this signature."""
         return f"sign_{self.purpose.name}"
+
+
+class RenewalRequested(Answered, frozen=True):
+    """The server requests an extension, with the customer's standing signature."""
+
+    name = "renewal"
 
 
 class Proposed(Event, frozen=True):
@@ -137,6 +144,41 @@ class NodeFound(Event, frozen=True):
 
     name = "node_found"
     node_id: str
+
+
+class NodePaused(Event, frozen=True):
+    """A farmer told the customers of a node why it is paused, or resumed it."""
+
+    name = "nodes_pause"
+    node_id: str
+    pause: Pause | None  # None if it was resumed
+
+
+class CustomerRefused(Event, frozen=True):
+    """A farm refuses the customer, or no longer does."""
+
+    name = "farms_accept"
+    node_ids: frozenset[str]  # all of that farm
+    is_refused: bool
+
+
+class Suspended(Event, frozen=True):
+    """A farmer suspends her part, or the operator all parts."""
+
+    name = "sign_suspend"
+    tid: int  # 0 for the operator
+    number: int  # that the farmer has signed
+    reason: str
+    epoch: int  # Unix time by the clock; the time of deadlines can be behind it
+    offers: Mapping[str, Availability]  # by node id
+
+
+class Resumed(Event, frozen=True):
+    """A farmer resumes her part, or the operator all parts."""
+
+    name = "sign_resume"
+    tid: int  # 0 for the operator
+    number: int  # that the farmer has signed
 
 
 class OperatorDeleted(Event, frozen=True):

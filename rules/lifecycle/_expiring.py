@@ -8,6 +8,7 @@ from collections.abc import Collection
 from ..reservation._case import ANSWER_TIME, Case, Step, with_fields
 from ..reservation._enums import Purpose, WorkloadKind
 from ..reservation._quorum import quorum
+from ..reservation._suspensions import list_expired_farmers
 from . import _events as events
 from ._ending import stop_farmers
 
@@ -26,6 +27,8 @@ def compute_stop_time(case: Case, farmer: int) -> int:
 
 def compute_deletion_time(case: Case, farmer: int) -> int:
     """Return when the workloads are deleted."""
+    if case.terms.find_suspension(farmer):
+        return case.terms.kept[farmer]
     grace_begins = compute_stop_time(case, farmer) + case.terms.grace_delays.get(farmer, 0)
     return max(grace_begins + case.grace_of(farmer), case.terms.kept.get(farmer, 0))
 
@@ -39,7 +42,7 @@ def has_time_expired(case: Case, _event: object, now: int) -> bool:
 
 
 def is_extended(case: Case, _event: object, now: int) -> bool:
-    """An extension has moved the end of suspended containers into the future."""
+    """An extension or a resumption has moved the end of suspended containers into the future."""
     return bool(_list_due_resumptions(case, now))
 
 
@@ -63,7 +66,7 @@ def expire_workloads(case: Case, _event: object, now: int) -> Step:
     expired = _list_due_suspensions(deleted.case, now)
     if not expired:
         return deleted
-    suspended = _queue_containers(deleted.case.with_terms(suspended=(*deleted.case.terms.suspended, *expired)), expired)
+    suspended = queue_containers(deleted.case.with_terms(suspended=(*deleted.case.terms.suspended, *expired)), expired)
     return with_fields(suspended, enqueue=deleted.enqueue + suspended.enqueue)
 
 
@@ -72,7 +75,7 @@ def resume_containers(case: Case, _event: object, now: int) -> Step:
     extended = _list_due_resumptions(case, now)
     others = tuple([farmer for farmer in case.terms.suspended if farmer not in extended])
     delays = {farmer: seconds for farmer, seconds in case.terms.grace_delays.items() if farmer not in extended}
-    return _queue_containers(case.with_terms(suspended=others, grace_delays=delays), extended)
+    return queue_containers(case.with_terms(suspended=others, grace_delays=delays), extended)
 
 
 def record_deletion_time(case: Case, _event: object, _now: int) -> Step:
@@ -117,10 +120,10 @@ def _list_due_suspensions(case: Case, now: int) -> list[int]:
 
 
 def _list_due_resumptions(case: Case, now: int) -> list[int]:
-    return [farmer for farmer in case.terms.suspended if case.end_of(farmer) > now]
+    return [farmer for farmer in list_expired_farmers(case) if case.end_of(farmer) > now]
 
 
-def _queue_containers(case: Case, farmers: Collection[int]) -> Step:
+def queue_containers(case: Case, farmers: Collection[int]) -> Step:
     """Return the step that queues the containers at some farmers, but for those whose last report fits already."""
     pending = []
     settled = []

@@ -10,6 +10,7 @@ from ..reservation._case import Case, QueueRow, Step, is_deletion, with_fields
 from ..reservation._enums import Purpose
 from ..reservation._partial_ends import has_only_gateways_left, list_lapsed_gateways
 from ..reservation._quorum import can_extend, quorum
+from ..reservation._suspensions import explain_barred_extension, list_hosts
 from ..reservation._terms import Answer, Request
 from . import _events as events
 from ._refusals import check_signer, make_conflict
@@ -22,7 +23,9 @@ def is_requested(case: Case, event: events.Answered, now: int) -> bool:
     if event.answer.number != len(case.terms.requests) + 1:
         return False
     check_signer(case, event, (case.reservation.customer_tid,))
-    earliest = min(map(case.end_of, case.running_farmers()))
+    earliest = case.ends
+    if event.until != earliest:
+        _refuse_barred_request(case, event.until)
     if event.until < earliest:
         raise make_conflict(case, f"runs until {moment(earliest)}, and cannot end earlier; delete it instead")
     if event.until == earliest:
@@ -43,6 +46,19 @@ def is_requested(case: Case, event: events.Answered, now: int) -> bool:
     return True
 
 
+def _refuse_barred_request(case: Case, until: int) -> None:
+    """Refuse an extension that no container or volume could get. The farmer of a gateway holds up nothing."""
+    if not (case.terms.suspensions or case.terms.pauses or case.terms.refusing):
+        return
+    running = set(case.running_farmers())
+    farmers = running.intersection(map(case.owner_of, list_hosts(case))) or running
+    reasons = [explain_barred_extension(case, farmer, until) for farmer in sorted(farmers)]
+    if all(reasons):
+        number = case.reservation.id
+        message = f"reservation {number} cannot be extended to {moment(until)}: {reasons[0]}; move it to another node"
+        raise Conflict(message, next_step=f"move {number} --node NODE")
+
+
 def is_approved(case: Case, event: events.Answered, _now: int) -> bool:
     """A co-signer approves the latest extension, and has not signed the deletion."""
     requests = case.terms.requests
@@ -57,12 +73,23 @@ def is_approved(case: Case, event: events.Answered, _now: int) -> bool:
 def is_paid(case: Case, event: events.Answered, _now: int) -> bool:
     """Enough co-signers approved, and a farmer confirms the payment."""
     check_signer(case, event)
+    _refuse_barred_payment(case, event)
     if not _is_asked(case, event.answer):
         return False
     counted = quorum(case, Purpose.extend)
     if not counted.reached:
         raise make_conflict(case, f"waits for co-signers before the payment of its later end ({counted})")
     return True
+
+
+def _refuse_barred_payment(case: Case, event: events.Answered) -> None:
+    """Refuse to confirm an extension that cannot count now, but would if its farmer changed her mind."""
+    farmer = event.answer.tid
+    is_open = event.answer.number == len(case.terms.requests) and case.end_of(farmer) < event.until
+    reason = explain_barred_extension(case, farmer, event.until)
+    if reason and is_open and farmer in (*case.running_farmers(), *list_lapsed_gateways(case)):
+        advice = "undo that first, or confirm the payment after the end, which makes it a refund"
+        raise make_conflict(case, f"cannot be extended, as {reason}; {advice}")
 
 
 def is_declined(case: Case, event: events.Answered, _now: int) -> bool:
@@ -114,6 +141,8 @@ def record_request(case: Case, event: events.Answered, _now: int) -> Step:
     lost = tuple(sorted(case.lost_nodes()))
     request = Request(event.until, answer.signature, answer.epoch, lost, compute_current_shares(case))
     after = case.with_terms(requests=(*case.terms.requests, request), agreed=(), declined=())
+    if case.terms.renewal:
+        after = after.with_terms(renewal=with_fields(case.terms.renewal, deferred=0, refusal=""))
     if case.proposal and is_payment_awaited(after) and is_larger(case, case.proposal):
         return Step(with_fields(after, proposal=None))
     return Step(after)
@@ -151,15 +180,19 @@ def apply_extension(case: Case, farmer: int) -> Case:
 
 
 def _revive_gateway(case: Case, farmer: int) -> Case:
-    """Return a case in which a lapsed gateway has to run again. As in a retry, it finishes its deletion first."""
-    nodes = case.nodes_of(farmer)
+    """Return a case in which a lapsed gateway has to run again."""
+    stopped = {other: since for other, since in case.terms.stopped.items() if other != farmer}
+    delays = {other: seconds for other, seconds in case.terms.grace_delays.items() if other != farmer}
+    return rerun_nodes(case, case.nodes_of(farmer)).with_terms(stopped=stopped, grace_delays=delays)
+
+
+def rerun_nodes(case: Case, nodes: set[str]) -> Case:
+    """Return a case in which nodes run again what they were told to delete. As in a retry, they finish that first."""
     undeleted = [placement.row for placement in case.not_yet_deleted() if placement.node_id in nodes]
     results = {
         (gwid, node_id): result
         for (gwid, node_id), result in case.results().items()
         if not (node_id in nodes and is_deletion(result))
     }
-    stopped = {other: since for other, since in case.terms.stopped.items() if other != farmer}
-    delays = {other: seconds for other, seconds in case.terms.grace_delays.items() if other != farmer}
     retries = (*case.terms.retries, *undeleted)
-    return case.with_results(results).with_terms(stopped=stopped, grace_delays=delays, retries=retries)
+    return case.with_results(results).with_terms(retries=retries)

@@ -4,6 +4,7 @@ from ...errors import Conflict, PermissionDenied
 from ..reservation._case import Case
 from ..reservation._enums import Purpose
 from ..reservation._quorum import quorum, signers_of
+from ..reservation._suspensions import list_open_suspensions
 from . import _events as events
 
 
@@ -30,7 +31,12 @@ def make_conflict(case: Case, reason: str) -> Conflict:
 
 
 def refuse_suspended(case: Case) -> Conflict:
-    """Return the error for a change of something that is in its grace period."""
+    """Return the error for a change of something that is in its grace period, or was suspended."""
     number = case.reservation.id
+    if list_open_suspensions(case) and any(options.backup for options in case.options):
+        advice = "export that, or move it. To change its backups, first turn them off with up --backup none"
+        return make_conflict(case, f"is suspended, and only keeps its data: {advice}")
+    if list_open_suspensions(case):
+        return make_conflict(case, "is suspended, and only keeps its data: export that, or turn backups on and move it")
     message = f"reservation {number} has expired, and only keeps its data: extend it first, or delete it"
     return Conflict(message, next_step=f"reservation extend {number} --for 30d")

@@ -6,6 +6,7 @@ The first lines of the docstrings are printed on the page ``docs/reference/state
 from collections.abc import Collection
 
 from ...errors import Conflict, InputError
+from ..hosting._leaving import only_switches_backups
 from ..hosting._plan import check_plan, find_highest_id, plan_of
 from ..hosting._signed_text import digest_of
 from ..money._refunds import waive_refund
@@ -14,17 +15,19 @@ from ..reservation._case import Case, Proposal, QueueRow, Step, find_growth, pla
 from ..reservation._enums import Purpose
 from ..reservation._formats import format_gwid
 from ..reservation._quorum import quorum, signers_of
+from ..reservation._suspensions import is_wholly_suspended
 from ..reservation._terms import Changes, Growth, Stamp
 from . import _events as events
 from ._extending import is_payment_awaited
 from ._refusals import check_signer, make_conflict, refuse_suspended
+from ._renewing import defer_renewal
 
 _MAX_UNPAID = 16  # growths that never took effect are kept, in case their payment arrives late
 
 # Conditions
 
 
-def is_next_revision(case: Case, event: events.Proposed, _now: int) -> bool:
+def is_next_revision(case: Case, event: events.Proposed, now: int) -> bool:
     """The customer signs the successor of the current revision; it cannot grow while an extension waits."""
     changes = get_changes(case)
     proposal = event.proposal
@@ -35,7 +38,8 @@ def is_next_revision(case: Case, event: events.Proposed, _now: int) -> bool:
             f"the text of revision {changes.current} as its base"
         )
         raise Conflict(message, path="json.revision", next_step=f"reservation history {number}")
-    if is_payment_awaited(case) and is_larger(case, proposal):
+    is_extending = is_payment_awaited(defer_renewal(case, proposal, now))
+    if is_extending and is_larger(case, proposal) and not is_wholly_suspended(case):
         raise make_conflict(
             case, "cannot grow while its extension waits for payment; pay that, or withdraw the request"
         )
@@ -104,16 +108,18 @@ def _check_proposal(case: Case, proposal: Proposal) -> None:
     """Refuse a revision that cannot be carried out now.
 
     A stop always can: a lost node finds it if it returns, and an expired app stays stopped if it is extended.
+    A suspended app can get backups, as a move needs them.
     """
     InputError.raise_if_any(check_plan(case, proposal))
     stopped = {options.workload_id for options in proposal.options if options.stopped}
+    is_leaving = is_wholly_suspended(case) and only_switches_backups(case, proposal)
     for difference in plan_of(case, proposal):
         is_stop = difference.fields == ("stopped",) and difference.workload_id in stopped
         gwid = format_gwid(case.reservation.id, difference.workload_id)
         for node_id in difference.node_ids:
             if node_id in case.lost_nodes() and not is_stop:
                 raise make_conflict(case, f"cannot change workload {gwid}: its node is lost")
-            if case.is_suspended(node_id) and not is_stop:
+            if case.is_suspended(node_id) and not (is_stop or is_leaving):
                 raise refuse_suspended(case)
             if case.is_ending(node_id, difference.workload_id):
                 raise make_conflict(case, f"cannot change workload {gwid}: it is being deleted or retried")
@@ -130,7 +136,8 @@ def _check_waiting(case: Case, event: events.RevisionAnswered) -> None:
 
 
 def record_proposal(case: Case, event: events.Proposed, now: int) -> Step:
-    """Record the revision; it replaces a waiting one and its signatures."""
+    """Record the revision; it replaces a waiting one and its signatures, and if it grows, defers an unpaid renewal."""
+    case = defer_renewal(case, event.proposal, now)
     changes = get_changes(case)
     proposal = event.proposal
     growth = price_growth(case, proposal, event.tariffs, event.free_nodes, now)

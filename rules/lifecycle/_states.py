@@ -23,8 +23,10 @@ from . import _events as events
 from . import _expiring as expiry
 from . import _extending as extend
 from . import _paying as money
+from . import _renewing as renew
 from . import _retrying as retry
 from . import _revising as change
+from . import _suspending as suspend
 from ._refusals import check_signer
 
 Condition: TypeAlias = Callable[[Case, Any, int], bool]
@@ -192,7 +194,8 @@ def record_result(case: Case, event: events.Reported, _now: int, **changes: obje
         stamp = case.stamp_of(*row)
         if stamp.is_pending:
             after = after.changed(stamps={**case.terms.changes.stamps, row: stamp._replace(is_pending=False)})
-    if case.terms.grace and after.is_pending(Placement(event.workload_id, kind, event.node_id), result):
+    can_be_suspended = case.terms.grace or case.terms.suspensions
+    if can_be_suspended and after.is_pending(Placement(event.workload_id, kind, event.node_id), result):
         return Step(after, enqueue=(row,))  # it was suspended or resumed while the result was on its way
     return Step(after, dequeue=(row,))
 
@@ -248,7 +251,10 @@ _LINES: tuple[tuple[tuple[NextAction | None, ...], str, Condition, NextAction | 
     ((deploy,),        "sign_extend",         extend.is_requested,       SAME,    extend.record_request),
     ((deploy,),        "sign_extend",         extend.is_approved,        SAME,    extend.count_approval),
     ((deploy,),        "sign_extend_paid",    extend.is_paid,            SAME,    extend.move_end),
+    ((*EARLY, deploy), "sign_renew",          renew.is_consent,          SAME,    renew.record_consent),
+    ((deploy,),        "renewal",             extend.is_requested,       SAME,    renew.record_renewal),
     ((deploy,),        "sign_decline",        change.is_declined,        SAME,    change.drop_proposal),
+    ((deploy,),        "sign_decline",        renew.is_declined,         SAME,    renew.record_decline),
     ((deploy,),        "sign_decline",        extend.is_declined,        SAME,    money.record_decline),
     ((deploy,),        "reservation_change",  change.is_next_revision,   SAME,    change.record_proposal),
     ((deploy,),        "sign_change",         change.is_approved,        SAME,    change.count_approval),
@@ -271,6 +277,12 @@ _LINES: tuple[tuple[tuple[NextAction | None, ...], str, Condition, NextAction | 
     (EARLY,            "node_lost",           ending.uses_node,          invalid, ending.mark_lost),
     ((deploy, delete), "node_lost",           ending.uses_node,          SAME,    ending.mark_lost),
     ((deploy, delete), "node_found",          ending.uses_node,          SAME,    ending.mark_found),
+    ((deploy,),        "sign_suspend",        suspend.can_suspend,       SAME,    suspend.suspend_parts),
+    ((deploy,),        "sign_resume",         suspend.can_resume,        SAME,    suspend.resume_parts),
+    ((*EARLY, deploy), "nodes_pause",         suspend.is_on_node,        SAME,    suspend.record_pause),
+    (EARLY,            "farms_accept",        suspend.changes_refusal,   invalid, suspend.decline_refused),
+    ((deploy,),        "farms_accept",        suspend.changes_refusal,   SAME,    suspend.record_refusal),
+    ((deploy,),        "deadline",            suspend.has_node_retired,  SAME,    suspend.suspend_retired),
     ((deploy,),        "at once",             expiry.is_extended,        SAME,    expiry.resume_containers),
     ((deploy,),        "at once",             expiry.is_kept_longer,     SAME,    expiry.record_deletion_time),
     ((deploy,),        "at once",             backups.has_new_period,    SAME,    backups.restart_periods),
@@ -332,6 +344,8 @@ def next_deadline(case: Case) -> int:
 def next_stop(case: Case) -> int:
     """Return the `next_deadline` of a reservation, or when its containers are suspended if that comes first."""
     deadline = next_deadline(case)
+    if case.terms.pauses and case.state is deploy:
+        deadline = min([deadline, *suspend.list_retirements(case).values()])
     if not case.terms.grace or case.state is not deploy:
         return deadline
     running = [farmer for farmer in case.running_farmers() if farmer not in case.terms.suspended]
@@ -339,9 +353,11 @@ def next_stop(case: Case) -> int:
 
 
 def next_due(case: Case) -> int:
-    """Return the `next_stop` of a reservation, or the end of its unpaid hold if that comes first."""
+    """Return the `next_stop` of a reservation, or its renewal or the end of its unpaid hold if that comes first."""
     deadline = next_stop(case)
     holds_until = case.terms.holds_until
     if holds_until and case.state in EARLY and case.holds:
         return min(deadline, holds_until)
+    if renewal_time := renew.compute_renewal_time(case):
+        return min(deadline, renewal_time)
     return deadline

@@ -12,7 +12,9 @@ from ..reservation._enums import NextAction, Purpose
 from ..reservation._partial_ends import has_only_gateways_left
 from ..reservation._quorum import quorum
 from ..reservation._reports import full_volumes, reverted
+from ..reservation._suspensions import is_wholly_suspended, list_expired_farmers
 from ._backing_up import compute_overdue_time, describe_long_pause
+from ._renewing import is_renewal_planned
 from ._states import next_deadline, next_stop
 
 SIGNING = {NextAction.create: Purpose.customer, NextAction.sign: Purpose.provision, NextAction.pay: Purpose.farmer}
@@ -92,9 +94,12 @@ def ends_soon(customer_tid: int, epoch: int, end: int) -> Task:
 def _list_end_tasks(case: Case, now: int) -> list[Task]:
     """Return the customer's task if a reservation ends soon, or is in its grace period."""
     customer_tid = case.reservation.customer_tid
-    if case.terms.suspended:
+    if list_expired_farmers(case) or is_wholly_suspended(case):
         return [Task(str(customer_tid), "end", until=next_deadline(case), urgent_from=0)]
-    ending = ends_soon(customer_tid, case.reservation.epoch, next_stop(case))
+    if is_renewal_planned(case):
+        return []
+    end = case.ends if case.terms.suspended else next_stop(case)  # no extension helps a suspended part
+    ending = ends_soon(customer_tid, case.reservation.epoch, end)
     return [ending] if ending.begins <= now else []
 
 

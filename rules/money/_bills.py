@@ -13,6 +13,7 @@ import msgspec
 from ..reservation._case import Case
 from ..reservation._enums import Purpose
 from ..reservation._quorum import quorum
+from ..reservation._suspensions import sum_added_time
 from ..reservation._terms import Answer, Growth, Price
 from ._due import price_extension
 from ._prices import has_price, split_price_by_node
@@ -20,6 +21,9 @@ from ._shares import sum_share_rates
 
 MAX_WAIT = 3600
 """The seconds that paid time can wait for its deployment. The customer is compensated for a longer wait."""
+
+ACCEPTED_AS_PREPAID = "accepted_as_prepaid"
+"""The kind of acceptance that draws on a balance."""
 
 _WHOLE = f"{1:.15f}"  # stands for the amount at a farm without prices, so that each second has its share of it
 
@@ -31,6 +35,7 @@ class PaymentState(StrEnum):
     paid = "paid"  # its farmer has confirmed it
     credit = "credit"  # it is not confirmed, but its farmer trusts the customer, and the time counts
     free = "free"  # there is nothing to pay
+    prepaid = "prepaid"  # it is drawn from the customer's balance at its farmer
 
 
 class Period(msgspec.Struct, frozen=True):
@@ -89,13 +94,15 @@ def _iter_periods(case: Case) -> Iterator[Period]:
     terms = case.terms
     signed_at = {signature.tid: signature.epoch for signature in case.reservation.signatures_farmer}
     answers = {(answer.tid, answer.number): answer for answer in terms.paid}
-    accepted = {(acceptance.tid, acceptance.number) for acceptance in terms.accepted}
+    accepted = {(acceptance.tid, acceptance.number): acceptance.rule for acceptance in terms.accepted}
     never_ran = case.is_over and not quorum(case, Purpose.farmer).reached
     asked = quorum(case, Purpose.extend_paid).missing if terms.requests else ()
     ends = [case.first_end, *[request.until for request in terms.requests]]
     for farmer in case.farmers:
         begins = (terms.priced or case.reservation.epoch) + terms.delay
         for number, until in enumerate(ends):
+            if terms.suspensions:
+                begins += sum_added_time(case, farmer, number)
             if number == 0:
                 confirmed = signed_at.get(farmer)
                 is_due = not case.is_over
@@ -105,8 +112,8 @@ def _iter_periods(case: Case) -> Iterator[Period]:
             answer = answers.get((farmer, number))
             if answer:
                 confirmed = answer.epoch
-            is_accepted = (farmer, number) in accepted and not never_ran
-            state = _decide_state(is_paid=confirmed is not None, is_accepted=is_accepted, is_due=is_due)
+            rule = "" if never_ran else accepted.get((farmer, number), "")
+            state = _decide_state(is_paid=confirmed is not None, rule=rule, is_due=is_due)
             if state is None:
                 continue
             void = _explain_void_payment(answer, never_ran=never_ran)
@@ -129,12 +136,13 @@ def _iter_growth_bills(case: Case, growth: Growth) -> Iterator[Bill]:
     is_waiting = growth is case.growth
     answers = {answer.tid: answer for answer in growth.paid}
     void = "" if growth.since or is_waiting else "its revision never counted"
+    accepted = {acceptance.tid: acceptance.rule for acceptance in growth.accepted}
     delay = growth.since - growth.begins
     waited = delay if delay > MAX_WAIT else 0
     for farmer, end in growth.ends.items():
         answer = answers.get(farmer)
-        is_accepted = not void and any(acceptance.tid == farmer for acceptance in growth.accepted)
-        state = _decide_state(is_paid=answer is not None, is_accepted=is_accepted, is_due=is_waiting)
+        rule = "" if void else accepted.get(farmer, "")
+        state = _decide_state(is_paid=answer is not None, rule=rule, is_due=is_waiting)
         if state is None:
             continue
         period = Period(
@@ -156,11 +164,13 @@ def _iter_growth_bills(case: Case, growth: Growth) -> Iterator[Bill]:
             yield _make_unpriced_bill(period, nodes, is_free=farmer in growth.free)
 
 
-def _decide_state(*, is_paid: bool, is_accepted: bool, is_due: bool) -> PaymentState | None:
+def _decide_state(*, is_paid: bool, rule: str, is_due: bool) -> PaymentState | None:
     """Return the state of a payment; None if it was not made, and nobody asks for it any more."""
     if is_paid:
         return PaymentState.paid
-    if is_accepted:
+    if rule == ACCEPTED_AS_PREPAID:
+        return PaymentState.prepaid
+    if rule:
         return PaymentState.credit
     return PaymentState.due if is_due else None
 

@@ -7,6 +7,7 @@ from ..reservation._case import Case, with_fields
 from ..reservation._enums import NextAction, Purpose
 from ..reservation._partial_ends import has_only_gateways_left, list_lapsed_gateways
 from ..reservation._quorum import quorum
+from ..reservation._suspensions import explain_barred_extension
 from ..reservation._terms import Price, Share
 from ._prices import has_price, recompute_price, split_price_by_node
 from ._shares import compute_current_shares, list_farm_prices, sum_share_rates
@@ -60,7 +61,7 @@ def added_prices(case: Case, until: int = 0) -> tuple[Price, ...]:
     prices: list[Price] = []
     for farmer in farmers:
         seconds = until - case.end_of(farmer)
-        if seconds > 0:
+        if seconds > 0 and not explain_barred_extension(case, farmer, until):
             prices += [price for price, _ in price_extension(case, farmer, seconds, without, shares)]
     return tuple(sorted(prices, key=lambda price: price.farm_id))
 

@@ -25,7 +25,8 @@ def list_booked_payments(case: Case, now: int) -> list[Payment]:
     """Return the payments that count for earnings: those with a price that are confirmed, or on credit."""
     if case.state < NextAction.pay:
         return []
-    bills = [bill for bill in list_bills(case) if bill.price.farm_id and bill.period.state is not PaymentState.due]
+    unbooked = (PaymentState.due, PaymentState.prepaid)  # the money of a draw has counted as a deposit
+    bills = [bill for bill in list_bills(case) if bill.price.farm_id and bill.period.state not in unbooked]
     return [build_payment(case, bill, now) for bill in bills]
 
 

@@ -76,13 +76,15 @@ def build_payment(case: Case, bill: Bill, now: int) -> Payment:
 
 
 def _format_amounts(case: Case, bill: Bill, now: int) -> dict[str, str]:
-    """Return the amounts of a bill by their fields in `Payment`. Only a paid bill is split into parts."""
+    """Return the amounts of a bill by their fields in `Payment`. Paid and prepaid ones are split into parts."""
     price = bill.price
     if not price.currency:
         return {}
     if bill.period.state is PaymentState.due:
         return {"amount": price.amount}
     split = split_bill(case, bill, now)
+    if bill.period.state is PaymentState.prepaid:  # time that does not run goes back to the balance
+        split = split._replace(forfeited=0, owed=0, returned=0)
     total = split.ran + split.remaining + split.forfeited + split.owed + split.returned
     if bill.period.state is PaymentState.credit:  # nobody has to pay what would be owed
         return {"amount": format_amount(total - split.owed, price)}

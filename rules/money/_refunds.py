@@ -17,6 +17,7 @@ from ...words import count
 from ..reservation._case import Case
 from ..reservation._enums import NextAction, Purpose
 from ..reservation._quorum import quorum
+from ..reservation._suspensions import find_retirement
 from ..reservation._terms import Price, Repayment
 from ._bills import MAX_WAIT, Bill, PaymentState, Period, list_bills
 from ._prices import count_decimals
@@ -151,7 +152,7 @@ def _weigh_parts(case: Case, period: Period, rates: Mapping[str, int], now: int)
         end = min(max(end, begins), period.ends)
         owed_from = min(max(owed_from, begins), period.ends)
         if period.farmer not in case.terms.stopped and node_id not in case.lost_nodes():
-            ran_until = begins if is_waiting else min(max(now, begins), end)
+            ran_until = begins if is_waiting else min(max(_skip_suspensions(case, period, now), begins), end)
             remaining += rate * (end - ran_until)
         forfeited += rate * (owed_from - end)
         if owed_from < period.ends:
@@ -181,14 +182,21 @@ def _sum_repayments(case: Case, bill: Bill) -> tuple[int, int]:
 def _find_end_on_node(case: Case, period: Period, node_id: str) -> _End:
     """Return when a period ends on a node, and from when the farmer owes the rest of it."""
     terms = case.terms
-    stopped = terms.stopped.get(period.farmer, period.ends)
-    gone_since = terms.gone.get(node_id)
+    stopped = period.ends
+    if period.farmer in terms.stopped:
+        stopped = _skip_suspensions(case, period, terms.stopped[period.farmer])
+    gone_since = _skip_suspensions(case, period, terms.gone[node_id]) if node_id in terms.gone else None
     if gone_since is not None and not (stopped < gone_since and quorum(case, Purpose.delete).reached):
         return _End(gone_since, gone_since, _GIVEN_UP)
     if node_id in terms.lost:
         lost_since, _ = terms.lost[node_id]
+        lost_since = _skip_suspensions(case, period, lost_since)
         if lost_since < stopped:
             return _End(lost_since, lost_since, _GIVEN_UP)
+    if terms.find_suspension(period.farmer):
+        return _End(stopped, stopped, "it was suspended")
+    if find_retirement(case, period.farmer):
+        return _End(stopped, stopped, "its node retires")
     if _is_ended_by_operator(case, period.farmer):
         return _End(stopped, stopped, "the operator deleted it")
     if period.number and stopped <= period.begins:
@@ -196,6 +204,19 @@ def _find_end_on_node(case: Case, period: Period, node_id: str) -> _End:
     if gone_since is not None:  # its signers deleted it before the dead node was marked as lost
         return _End(stopped, gone_since, _GIVEN_UP)
     return _End(stopped, period.ends, "")
+
+
+def _skip_suspensions(case: Case, period: Period, time: int) -> int:
+    """Return how far a period had run at some time. It stands still during the suspensions after its purchase."""
+    skipped = 0
+    for suspension in case.terms.suspensions:
+        if suspension.farmer != period.farmer or time <= suspension.since:
+            continue
+        if not suspension.resumed:
+            skipped += time - suspension.since
+        elif period.number < suspension.next_extension and period.revision <= suspension.revision:
+            skipped += min(time - suspension.since, suspension.added)
+    return time - skipped
 
 
 def _is_ended_by_operator(case: Case, farmer: int) -> bool:
@@ -241,7 +262,7 @@ def _may_have_debts(case: Case) -> bool:
         return False
     if terms.lost or terms.gone or any(answer.is_late for answer in terms.paid):
         return True
-    if terms.stopped and (terms.paid or terms.changes):
+    if terms.stopped and (terms.paid or terms.changes or terms.suspensions or terms.pauses):
         return True
     if any(not growth.since or growth.since - growth.begins > MAX_WAIT for growth in case.growths if growth.paid):
         return True

@@ -122,9 +122,12 @@ def price_growth(
     added = compute_added_amounts(case, proposal)
     if not added:
         return None
-    ends = {farmer: case.end_of(farmer) for farmer in sorted(set(map(case.owner_of, added)))}
+    # A suspended app can only add backups. They are its way out, so they wait for no farmer, and no payment.
+    farmers = [farmer for farmer in set(map(case.owner_of, added)) if not case.terms.find_suspension(farmer)]
+    ends = {farmer: case.end_of(farmer) for farmer in sorted(farmers)}
     begins = max(now, proposal.epoch)
-    if min(ends.values()) <= begins:  # after an outage, or with a clock that is ahead: the capacity would be free
+    # After an outage, or with a clock that is ahead, the capacity would be free.
+    if any(end <= begins for end in ends.values()):
         raise Conflict(
             f"reservation {case.reservation.id} cannot grow: by the clock, its end has come; extend it first"
         )

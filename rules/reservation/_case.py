@@ -160,7 +160,7 @@ class Case(msgspec.Struct, frozen=True, gc=False):
 
     @property
     def has_expired(self) -> bool:
-        """Whether all of it is in its grace period, but for networks. Otherwise a part can be."""
+        """Whether all of it is in its grace period or suspended, but for networks. Otherwise a part can be."""
         if not self.terms.suspended:
             return False
         hosts = {placement.node_id for placement in self.placements if placement.kind != WorkloadKind.network}
@@ -264,18 +264,18 @@ class Case(msgspec.Struct, frozen=True, gc=False):
             return not is_deletion(result)
         if result is None or self.stamp_of(*placement.row).is_pending:
             return True
-        can_be_suspended = self.terms.grace > 0 and placement.kind == WorkloadKind.container
+        can_be_suspended = bool(self.terms.grace or self.terms.suspensions) and placement.kind == WorkloadKind.container
         return can_be_suspended and is_suspension(result.data_json) != self.is_suspended(placement.node_id)
 
     def is_suspended(self, node_id: str) -> bool:
-        """Return whether a node has to keep the containers stopped, as they are in their grace period."""
+        """Return whether a node has to keep the containers stopped, as they have expired or were suspended."""
         return self.owner_of(node_id) in self.terms.suspended
 
     def is_ending(self, node_id: str, workload_id: int) -> bool:
         """Return whether a node has to delete a workload, if it has not done so yet."""
         is_dropped = self.owner_of(node_id) in self.terms.stopped or node_id in self.terms.dropped
         is_removed = (node_id, workload_id) in self.terms.retries or workload_id in self.removed
-        return self.state > NextAction.deploy or is_dropped or is_removed
+        return self.state > NextAction.deploy or is_dropped or is_removed or node_id in self.terms.closed
 
     def not_yet_deleted(self) -> list[Placement]:
         """Return the placements that their nodes have not reported as deleted."""
@@ -322,7 +322,9 @@ class Case(msgspec.Struct, frozen=True, gc=False):
         """Until when it runs, in Unix time: the earliest of its farmers' ends; 0 if everything is deleted."""
         if self.state > NextAction.deploy:
             return 0
-        return min(map(self.end_of, self.running_farmers()), default=0)
+        farmers = self.running_farmers()
+        unsuspended = [farmer for farmer in farmers if not self.terms.find_suspension(farmer)]
+        return min(map(self.end_of, unsuspended or farmers), default=0)
 
     def end_of(self, farmer: int) -> int:
         """Return until when the workloads at a farmer's nodes are paid, in Unix time."""

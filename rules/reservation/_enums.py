@@ -52,6 +52,9 @@ class Purpose(StrEnum):
     decline = "decline"
     change = "change"
     change_paid = "change-paid"
+    suspend = "suspend"
+    resume = "resume"
+    renew = "renew"
 
 
 PURPOSE_OF = {f"sign_{purpose.name}": purpose for purpose in Purpose}

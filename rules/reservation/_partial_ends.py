@@ -15,7 +15,7 @@ def list_lapsed_gateways(case: Case) -> list[int]:
 def _can_rejoin(case: Case, farmer: int) -> bool:
     """Return whether a farmer's nodes had only networks that live on elsewhere, and so have kept their ports."""
     nodes = case.nodes_of(farmer)
-    if nodes & {*case.lost_nodes(), *case.terms.gone}:
+    if nodes & {*case.lost_nodes(), *case.terms.gone} or case.terms.find_suspension(farmer):
         return False
     own_ids = {placement.workload_id for placement in case.placements if placement.node_id in nodes}
     live_ids = {placement.workload_id for placement in case.placements if not has_ended_on(case, placement.node_id)}

@@ -8,7 +8,9 @@ from ...models.documents import Data, SigningRequest
 from ._case import Case, find_growth
 from ._enums import Purpose
 from ._partial_ends import has_only_gateways_left, list_lapsed_gateways
+from ._suspensions import explain_barred_extension
 
+_SUSPENDING = (Purpose.suspend, Purpose.resume)
 _REQUESTS = {
     Purpose.provision: "signing_request_provision",
     Purpose.extend: "signing_request_provision",
@@ -46,10 +48,12 @@ class Quorum(msgspec.Struct, frozen=True):
 
 def signers_of(case: Case, purpose: Purpose) -> tuple[int, ...]:
     """Return the threebot ids of those who can sign for a purpose, each once."""
-    if purpose in (Purpose.farmer, Purpose.extend_paid, Purpose.change_paid, Purpose.decline):
+    if purpose in (Purpose.farmer, Purpose.extend_paid, Purpose.change_paid, Purpose.decline, *_SUSPENDING):
         return case.farmers
     if purpose is Purpose.change:
         return tuple(dict.fromkeys((*signers_of(case, Purpose.provision), *signers_of(case, Purpose.delete))))
+    if purpose is Purpose.renew:
+        return tuple(dict.fromkeys((case.reservation.customer_tid, *signers_of(case, Purpose.extend))))
     request = _get_signing_request(case, purpose)
     return tuple(dict.fromkeys(request.signers)) if request else (case.reservation.customer_tid,)
 
@@ -63,6 +67,7 @@ def quorum(case: Case, purpose: Purpose) -> Quorum:
 
     ``extend`` and ``extend-paid`` count those who signed the latest extension: as many co-signers as for
     provision, and every farmer whose workloads would run longer. ``decline`` needs one farmer.
+    ``renew`` needs the customer, and as many co-signers as an extension.
 
     ``change`` and ``change-paid`` count those who signed the waiting revision, or else the current one: the quorums
     of both signing requests, and every farmer on whose nodes it adds capacity.
@@ -78,8 +83,12 @@ def quorum(case: Case, purpose: Purpose) -> Quorum:
             return _count_revision_approvals(case)
         case Purpose.change_paid:
             return _count_growth_payments(case)
+        case Purpose.renew:
+            return _count_consents(case)
         case Purpose.decline:
             return Quorum(1, tuple([answer.tid for answer in case.terms.declined]), ())
+        case Purpose.suspend | Purpose.resume:
+            return Quorum(0, (), ())  # nothing ever waits for these
     return _count_signatures(case, purpose)
 
 
@@ -111,6 +120,22 @@ def _count_extension_approvals(case: Case) -> Quorum:
     excluded = (*signed, *quorum(case, Purpose.delete).signed)  # signers of the deletion cannot approve
     missing = () if len(signed) >= needed else tuple([tid for tid in allowed if tid not in excluded])
     return Quorum(needed, signed, missing)
+
+
+def _count_consents(case: Case) -> Quorum:
+    """Count the signers who agree to renewals beyond the present end."""
+    consents = case.terms.renewal.consents if case.terms.renewal else {}
+    leaving = quorum(case, Purpose.delete).signed
+    signed = tuple([tid for tid, consent in consents.items() if consent.until > case.ends and tid not in leaving])
+    customer = case.reservation.customer_tid
+    counted = {customer, *signed}
+    missing = [] if customer in signed else [customer]
+    needed = len(counted)
+    request = _get_signing_request(case, Purpose.extend)
+    if request and (shortfall := request.quorum_min - len(counted & set(request.signers))) > 0:
+        missing += [tid for tid in signers_of(case, Purpose.extend) if tid not in counted]
+        needed += shortfall
+    return Quorum(needed, signed, tuple(missing))
 
 
 def _count_extension_payments(case: Case) -> Quorum:
@@ -163,7 +188,7 @@ def _count_growth_payments(case: Case) -> Quorum:
 
 def can_extend(case: Case, farmer: int, until: int) -> bool:
     """Return whether an extension to ``until`` would make anything on a farmer's nodes run longer."""
-    if has_only_gateways_left(case):
+    if has_only_gateways_left(case) or explain_barred_extension(case, farmer, until):
         return False
     return case.end_of(farmer) < until and not case.nodes_of(farmer) <= case.lost_nodes()
 

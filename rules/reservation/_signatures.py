@@ -28,8 +28,9 @@ Form: TypeAlias = Literal["bound", "id-bound", "plain"]
 FORMS: tuple[Form, ...] = ("bound", "id-bound", "plain")
 """The forms of signed bytes, the strongest first."""
 
-_WITH_END = (Purpose.extend, Purpose.extend_paid)
-_ONLY_BOUND = (*_WITH_END, Purpose.decline, Purpose.change, Purpose.change_paid)  # older clients know nothing of these
+_WITH_END = (Purpose.extend, Purpose.extend_paid, Purpose.renew)
+_WITH_NUMBER = (Purpose.decline, Purpose.change, Purpose.change_paid, Purpose.suspend, Purpose.resume)
+_ONLY_BOUND = (*_WITH_END, *_WITH_NUMBER)  # older clients know nothing of these
 OWN_TEXTS = b"tfgrid."
 """The beginning of every text that this package creates for signing, so that none can pass as a result."""
 
@@ -82,8 +83,9 @@ def signed_bytes(
         reservation_id: the reservation.
         tid: the threebot id of the signer.
         number: the number of the extension, for ``extend``, ``extend-paid`` and ``decline``; that of the
-            revision for ``change``, ``change-paid``, and a ``decline`` of its text.
-        until: the requested end, for ``extend`` and ``extend-paid``.
+            revision for ``change``, ``change-paid``, and a ``decline`` of its text; that of the farmer's suspension
+            for ``suspend`` and ``resume``; that of the signature for ``renew``.
+        until: the requested end, for ``extend`` and ``extend-paid``; the latest end for ``renew``.
     """
     if form not in FORMS:
         raise InputError(f"the form must be one of {', '.join(FORMS)}, not {form!r}", path="form")

@@ -108,6 +108,27 @@ class Growth(msgspec.Struct, frozen=True, array_like=True):
     since: int = 0  # when the revision took effect; 0 if it has not
 
 
+class Suspension(msgspec.Struct, frozen=True, array_like=True):
+    """A stop of the part at one farmer, which no extension undoes."""
+
+    farmer: int
+    since: int  # by the time of deadlines
+    reason: str
+    epoch: int = 0  # of its entry in the history; 0 if a node has retired
+    by_operator: bool = False
+    resumed: int = 0  # when it ended; until then, this and the following are 0
+    added: int = 0  # the seconds by which the end moved
+    next_extension: int = 0  # the first one that counts from the moved end
+    revision: int = 0  # the last one whose capacity was bought before the end moved
+
+
+class Pause(msgspec.Struct, frozen=True, array_like=True):
+    """What a farmer tells the customers of a node that she has paused."""
+
+    reason: str
+    retires: int = 0  # from when nothing runs on the node, in Unix time; 0 for never
+
+
 class Stamp(NamedTuple):
     """The revision that last changed a workload on a node."""
 
@@ -130,6 +151,26 @@ class Changes(msgspec.Struct, frozen=True, array_like=True):
     growths: tuple[Growth, ...] = ()
     declined: Answer | None = None  # the answer of the farmer who declined the latest one
     signers: tuple[int, ...] = ()  # who signed the current one, without farmers
+
+
+class Consent(msgspec.Struct, frozen=True, array_like=True):
+    """A standing signature for renewals."""
+
+    number: int  # it rises with each signature of its signer
+    until: int  # the latest end that she agrees to; 0 if she has withdrawn
+    signature: str
+
+
+class Renewal(msgspec.Struct, frozen=True, array_like=True):
+    """Who has agreed to renewals, and what became of the latest one."""
+
+    consents: Mapping[int, Consent] = {}  # by signer
+    declines: Mapping[int, tuple[Answer, int]] = {}  # by farmer, each with her end at that time
+    request: int = 0  # the number of the latest request that was a renewal
+    renewed_end: int = 0  # the end that it was to move; no end is renewed twice
+    deferred: int = 0  # the end that it asked for, if a growth has withdrawn it
+    refusal: str = ""  # why the latest attempt was refused
+    not_before: int = 0  # the earliest time of the next attempt
 
 
 class Terms(msgspec.Struct, frozen=True, array_like=True):
@@ -168,3 +209,15 @@ class Terms(msgspec.Struct, frozen=True, array_like=True):
     backups: BackupRecord | None = None  # None if it never had any
     grace_delays: Mapping[int, int] = {}  # the seconds by which outages have postponed a deletion, by farmer
     is_private: bool = False  # whether all its farms were private, and accepted its customer, at its registration
+    suspensions: tuple[Suspension, ...] = ()  # while one lasts, its farmer is in ``suspended`` and ``kept``, too
+    closed: tuple[str, ...] = ()  # the gateways that have to delete its networks during a suspension
+    pauses: Mapping[str, Pause] = {}  # by node
+    renewal: Renewal | None = None  # None until somebody signs for renewals
+    refusing: tuple[str, ...] = ()  # its nodes whose farms refuse its customer
+
+    def find_suspension(self, farmer: int) -> Suspension | None:
+        """Return the suspension of a farmer's part that was not resumed, also if it has led to the deletion."""
+        for suspension in self.suspensions:
+            if suspension.farmer == farmer and not suspension.resumed:
+                return suspension
+        return None

@@ -10,6 +10,7 @@ from ...models.documents import Data, Result
 from ...models.replies import StatusWorkload
 from ...words import count, time_left
 from ..lifecycle._backing_up import is_backup_overdue
+from ..lifecycle._renewing import is_renewal_planned
 from ..lifecycle._states import next_deadline, next_stop
 from ..lifecycle._tasks import SIGNING, describe_signers, ends_soon, who_signs, why_invalid
 from ..reservation._case import Case, Placement, Progress, is_deletion, with_fields
@@ -17,6 +18,7 @@ from ..reservation._enums import NextAction, Purpose, ResultState
 from ..reservation._formats import format_gwid, parse_gwid
 from ..reservation._partial_ends import has_ended_on
 from ..reservation._reports import full_volumes, read_reported_address, report_of
+from ..reservation._suspensions import is_wholly_suspended, list_expired_farmers
 
 _CHANGING = (Purpose.change, Purpose.change_paid)
 
@@ -76,7 +78,7 @@ def statuses_of(case: Case, offline: Collection[str] = ()) -> tuple[WorkloadStat
                 revision=stamp.number,
                 reverted=is_ok and report.reverted,
                 stopped=is_ok and report.stopped,
-                suspended=is_ok and report.suspended,
+                suspended=is_ok and report.suspended and not case.terms.find_suspension(case.owner_of(node_id)),
                 offline=is_ok and node_id in offline,
                 ended=has_ended_on(case, node_id),
             )
@@ -198,13 +200,22 @@ def summary_of(
     if full := full_volumes(case):
         others.append(f"{count(len(full), 'volume')} nearly full")
     others += _summarise_backups(case, now)
-    ending = ends_soon(case.reservation.customer_tid, case.reservation.epoch, next_stop(case))
-    if case.terms.suspended:
-        verb = "is deleted" if case.has_expired else "a part is deleted"
-        others.append(f"{verb} in {time_left(next_deadline(case) - now)} unless extended")
-    elif state is NextAction.deploy and ending.begins <= now:
-        others.append(f"ends in {time_left(case.ends - now)}")
+    others += _summarise_end(case, now)
     return ", ".join([f"{counted[goal]} of {len(statuses)} {goal}", *others])
+
+
+def _summarise_end(case: Case, now: int) -> list[str]:
+    """Return when a reservation ends or is deleted, if that is soon."""
+    if list_expired_farmers(case) and not is_wholly_suspended(case):
+        verb = "is deleted" if case.has_expired else "a part is deleted"
+        return [f"{verb} in {time_left(next_deadline(case) - now)} unless extended"]
+    if case.terms.suspended:
+        verb = "is suspended" if is_wholly_suspended(case) else "a part is suspended"
+        return [f"{verb}, and deleted in {time_left(next_deadline(case) - now)}"]
+    ending = ends_soon(case.reservation.customer_tid, case.reservation.epoch, next_stop(case))
+    if case.state is NextAction.deploy and ending.begins <= now and not is_renewal_planned(case):
+        return [f"ends in {time_left(min(case.ends, ending.until) - now)}"]
+    return []
 
 
 def _summarise_backups(case: Case, now: int) -> list[str]:

@@ -3,6 +3,7 @@
 from collections.abc import Iterator
 
 from ...words import DAY
+from ..lifecycle._renewing import FOREVER, compute_last_end, explain_obstacle
 from ..lifecycle._states import next_deadline
 from ..money._shares import is_larger
 from ..reservation._case import Case
@@ -10,6 +11,7 @@ from ..reservation._enums import NextAction, Purpose
 from ..reservation._partial_ends import has_ended_on, has_only_gateways_left, list_lapsed_gateways
 from ..reservation._quorum import quorum
 from ..reservation._relatives import Relatives
+from ..reservation._suspensions import list_open_suspensions
 from ._warnings import Wording
 
 _TOLERANCE = DAY  # a store is ordered just before its first app, so it ends just before it
@@ -30,6 +32,7 @@ def warn_of_ends(case: Case, relatives: Relatives, wording: Wording, until: int 
     """Yield the warnings of a deployed reservation. ``until`` is an end that its customer is about to request."""
     if case.state is not NextAction.deploy:
         return
+    yield from _warn_of_farmers(case, wording)
     if relatives.successor_id:
         successor = f"{wording.noun('reservation')} {relatives.successor_id}"
         yield f"{successor} has replaced it: extend that one, as this one only keeps the old data"
@@ -39,11 +42,13 @@ def warn_of_ends(case: Case, relatives: Relatives, wording: Wording, until: int 
         return
     for farmer in list_lapsed_gateways(case):
         yield f"its gateway has ended; it comes back when {wording.person(farmer)} confirms an extension"
+    if obstacle := explain_obstacle(case, wording.person):
+        yield f"it is not renewed: {obstacle}"
+    last_end = compute_last_end(case)
     if relatives.store:
-        yield from _warn_of_store(relatives.store, until or _get_planned_end(case), wording, now)
+        yield from _warn_of_store(relatives.store, max(until or _get_planned_end(case), last_end), wording, now)
     for app in relatives.apps:
-        if ends_too_early(max(case.ends, until), app.ends, now, is_private=case.terms.is_private):
-            yield f"it keeps the backups of {_name(app, wording)}, which runs longer, until {wording.time(app.ends)}"
+        yield from _warn_of_app(case, max(last_end, until), app, wording, now)
     if until > case.ends and case.proposal and is_larger(case, case.proposal):
         yield (
             f"this withdraws {wording.noun('revision')} {case.proposal.number}, which waits for more room; "
@@ -51,8 +56,18 @@ def warn_of_ends(case: Case, relatives: Relatives, wording: Wording, until: int 
         )
 
 
+def _warn_of_app(store: Case, store_end: int, app: Case, wording: Wording, now: int) -> Iterator[str]:
+    """Yield a warning if a store ends before an app whose backups it keeps."""
+    subject = f"it keeps the backups of {_name(app, wording)}"
+    if ends_too_early(store_end, app.ends, now, is_private=store.terms.is_private):
+        yield f"{subject}, which runs longer, until {wording.time(app.ends)}"
+    elif ends_too_early(store_end, compute_last_end(app), now, is_private=store.terms.is_private):
+        yield f"{subject}, which renews itself; let the store renew, too"
+
+
 def _warn_of_store(store: Case, app_end: int, wording: Wording, now: int) -> Iterator[str]:
     """Yield a warning if the store of an app cannot be reached, or ends before the app."""
+    store_end = compute_last_end(store)
     subject = f"its store {_name(store, wording)}"
     if has_only_gateways_left(store):
         yield f"{subject} is deleted, with all its backups; choose another one"
@@ -60,10 +75,28 @@ def _warn_of_store(store: Case, app_end: int, wording: Wording, now: int) -> Ite
         yield f"{subject} cannot be reached, as its gateway has ended; extend the store, and pay for its gateway"
     elif has_ended_on(store, store.terms.sites[0].node_id):
         yield f"{subject} cannot be reached, as its gateway is lost; choose another one"
+    elif list_open_suspensions(store):
+        yield f"{subject} is suspended; choose another one"
     elif store.has_expired:
         yield f"{subject} has expired; extend it before {wording.time(next_deadline(store))}, or all backups are lost"
-    elif ends_too_early(store.ends, app_end, now, is_private=store.terms.is_private):
-        yield f"{subject} ends first, at {wording.time(store.ends)}, with all its backups; extend the store, too"
+    elif ends_too_early(store_end, app_end, now, is_private=store.terms.is_private):
+        advice = "let the store renew, too" if app_end >= FOREVER else "extend the store, too"
+        yield f"{subject} ends first, at {wording.time(store_end)}, with all its backups; {advice}"
+
+
+def _warn_of_farmers(case: Case, wording: Wording) -> Iterator[str]:
+    """Yield which farmers refuse its customer, and why they have paused its nodes."""
+    for farmer in dict.fromkeys(map(case.owner_of, case.terms.refusing)):
+        if farmer not in case.terms.stopped:
+            yield f"{wording.person(farmer)} refuses this customer, so it cannot be extended or enlarged there"
+    for node_id, pause in case.terms.pauses.items():
+        if has_ended_on(case, node_id):
+            continue
+        subject = f"its {wording.noun('node')} at {wording.person(case.owner_of(node_id))}"
+        if pause.retires:
+            yield f"{subject} retires at {wording.time(pause.retires)} ({pause.reason}); move it to another one"
+        else:
+            yield f"{subject} is paused ({pause.reason})"
 
 
 def _get_planned_end(case: Case) -> int:

@@ -15,6 +15,7 @@ from ...schema import NOT_SET, brief
 from ...words import moment
 from ..hosting._backup_checks import check_backups, check_other_nodes, check_recovery_support
 from ..hosting._grace import GRACE_FEATURE
+from ..hosting._leaving import only_switches_backups
 from ..hosting._networks import check_networks
 from ..hosting._offers import AVAILABLE, Availability, check_option_support
 from ..hosting._option_checks import check_options
@@ -64,9 +65,21 @@ def check_registration(
     problems += check_networks(data)
     if known.needs.sites:
         problems += check_sites(known.needs.sites, data, known.availability)
+    if known.accept_rules:
+        problems += _check_refusals(reservation.customer_tid, refs, known)
     problems += _check_expirations(data, now, settings)
     problems += _find_private_keys(reservation)
     return problems
+
+
+def _check_refusals(customer_tid: int, refs: Sequence[WorkloadRef], known: KnownEntries) -> list[Problem]:
+    """Return a problem for each node whose farm refuses a customer."""
+    paths = {node_id: ref.node_path(place) for ref in refs for place, node_id in enumerate(ref.node_ids)}
+    return [
+        Problem(f"the farm of node {node_id!r} refuses this customer; choose a node of another farm", path)
+        for node_id, path in paths.items()
+        if node_id in known.accept_rules and customer_tid in known.accept_rules[node_id].refused
+    ]
 
 
 def check_revision(case: Case, proposal: Proposal, text: str, known: KnownEntries, settings: Settings) -> list[Problem]:
@@ -117,13 +130,22 @@ def check_revision_nodes(case: Case, proposal: Proposal, known: KnownEntries) ->
         elif case.terms.grace and node_id in hosts and GRACE_FEATURE not in node.features:
             message = f"node {node_id!r} cannot suspend containers for a grace period; its farmer has to upgrade it"
             yield Problem(message, "data_reservation")
-        elif node_id in added:
+        elif node_id in added and not _is_leaving(case, proposal, node_id):
             reason = _explain_closed_node(node, is_sold=known.farmers.get(node_id) != case.owner_of(node_id))
+            if node_id in case.terms.refusing:
+                reason = "its farmer refuses this customer"
             if reason:
                 yield Problem(f"node {node_id!r} gives no more capacity, as {reason}", "data_reservation")
     if added and known.hardware:
         on_growing_nodes = [ref for ref in known.needs.workloads if not added.keys().isdisjoint(ref.node_ids)]
         yield from _check_hardware(known, on_growing_nodes)
+
+
+def _is_leaving(case: Case, proposal: Proposal, node_id: str) -> bool:
+    """Return whether a revision only prepares a move, after a suspension or refusal, or before a retirement."""
+    pause = case.terms.pauses.get(node_id)
+    has_to_leave = case.terms.find_suspension(case.owner_of(node_id)) or (pause and pause.retires)
+    return bool(has_to_leave or node_id in case.terms.refusing) and only_switches_backups(case, proposal)
 
 
 def _explain_closed_node(node: Availability, *, is_sold: bool) -> str:

@@ -52,6 +52,7 @@ _LOCATION = _same("city", "country")
 _SINCE = {"registered_after": "epoch"}
 _POLL = _SINCE | _same("ends", "wait", "tools")
 _FILTERS = {"state": "state", "node": "node_id", "farm": "farm_id", "customer": "customer_tid"}
+_PARTIES = {"farmer": "farmer_tid", "customer": "customer_tid"}
 _STATUS = {"status": True}
 _RESERVATION = "/reservations/{reservation_id}"
 _SIGNATURES = f"{_RESERVATION}/signatures"
@@ -76,7 +77,7 @@ TABLE = (
         "/reservations",
         "reservation_list",
         "reservations",
-        _FILTERS | _SINCE | _same("order", "name", "current"),
+        _FILTERS | _SINCE | _same("order", "name", "current", "site"),
         fixed=_STATUS,
     ),
     Endpoint("GET", "/attention", "reservations_attention"),
@@ -101,7 +102,12 @@ TABLE = (
     Endpoint("PUT", f"{_SIGNATURES}/delete/{{tid}}", "sign_delete"),
     Endpoint("PUT", f"{_SIGNATURES}/extend/{{tid}}", "sign_extend"),
     Endpoint("PUT", f"{_SIGNATURES}/extend-paid/{{tid}}", "sign_extend_paid"),
+    Endpoint("PUT", f"{_SIGNATURES}/renew/{{tid}}", "sign_renew"),
     Endpoint("PUT", f"{_SIGNATURES}/decline/{{tid}}", "sign_decline"),
+    Endpoint("PUT", f"{_SIGNATURES}/suspend/{{tid}}", "sign_suspend"),
+    Endpoint("PUT", f"{_SIGNATURES}/resume/{{tid}}", "sign_resume"),
+    Endpoint("PUT", f"{_RESERVATION}/suspension", "sign_suspend", name="reservation_suspend"),
+    Endpoint("DELETE", f"{_RESERVATION}/suspension", "sign_resume", name="reservation_resume"),
     Endpoint("GET", f"{_RESERVATION}/keys", "reservation_keys", query=_same("first")),
     Endpoint("POST", _REVISIONS, "reservation_change", query=_same("dry_run")),
     Endpoint("GET", _REVISIONS, "reservation_revisions", query=_same("number", "current")),
@@ -150,6 +156,8 @@ TABLE = (
     Endpoint("GET", f"{_FARM}/earnings", "farms_earnings", query=_same("since", "until", "cursor", "limit")),
     Endpoint("POST", f"{_FARM}/tokens", "farms_token"),
     Endpoint("GET", f"{_FARM}/tokens/{{number}}", "farms_joined"),
+    Endpoint("POST", "/deposits", "sign_deposit"),
+    Endpoint("GET", "/balances", "balances_list", query=_PARTIES | _same("entries", "cursor", "limit")),
     _list("/users", "users_list", "users", _same("name", "email")),
     Endpoint("POST", "/users", "users_register"),
     Endpoint("GET", _USER, "users_get"),

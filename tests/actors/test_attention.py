@@ -254,6 +254,33 @@ def test_a_farmer_is_named_when_a_node_that_runs_something_has_not_polled_for_tw
     assert about_nodes(world) == []
 
 
+def test_a_farmer_is_named_while_her_node_warns(world):
+    node_id = world.north.node_id
+    world.call("nodes_offer", node_id=node_id, kinds=["volume"], warnings=["disk", "of a later version"])
+    assert about_nodes(world) == [("frank.3bot", "node_disk", [node_id], [])]
+    world.call("nodes_offer", node_id=node_id, kinds=["volume"])
+    assert about_nodes(world) == []
+
+
+@pytest.mark.parametrize("survivor", ["b", "c"])
+def test_alternating_boot_ids_pause_a_node_until_its_farmer_resumes_it(world, survivor):
+    node_id = world.north.node_id
+    app = world.bring("deploy", world.order(**in_days(1)))
+
+    def is_paused_after(*boot_ids):
+        for boot_id in boot_ids:
+            world.call("nodes_offer", node_id=node_id, kinds=["volume"], boot_id=boot_id)
+        return world.call("nodes_find", node_id=node_id).nodes[0].paused
+
+    assert not is_paused_after("a", "a", "", "a", "b", "c")
+    assert is_paused_after("b", "c", "c")
+    assert about_nodes(world) == [("frank.3bot", "node_clone", [node_id], [])]
+    assert "two machines" in str(world.status(app).warnings)
+    world.call("nodes_pause", node_id=node_id, paused=False)
+    assert not is_paused_after(survivor, survivor)
+    assert about_nodes(world) == []
+
+
 def test_a_customer_is_named_and_nothing_is_ok_while_her_node_is_offline(world):
     one = world.bring("deploy", world.order(**in_days(1)))
     poll(world, world.north)

@@ -121,3 +121,25 @@ def test_a_revision_whose_listed_options_name_no_workload_is_refused_at_that_ent
     with pytest.raises(InputError) as refused:
         revise_with_order_file(grid, f"containers: [{{workload_id: 1}}]\noptions: [{entry}]")
     assert [problem.path.removesuffix(".workload_id") for problem in refused.value.problems] == ["options[0]"]
+
+
+@pytest.mark.parametrize(
+    ("address", "is_followed"),
+    [("203.0.113.7", True), ("a.example", True), ("10.0.0.7", False), ("2001:db8::7", False)],
+)
+def test_a_revision_follows_a_gateway_to_an_address_that_its_node_can_reach(grid, address, is_followed):
+    gateway = {"kinds": ["network"], "gateway": "gw.example", "features": ["options", "change"]}
+    grid.add_node(NODE, "north", address="192.168.1.7", features=["options", "change"])
+    grid.add_node(OTHER, "harbour", address="198.51.100.2", **gateway)
+    ordered(grid.manager)
+    grid.add_node(OTHER, "harbour", address=address, **gateway)
+    app, found = app_at(grid.manager)
+    text = app.revise(CUSTOMER, found.id).text
+    assert (f'"endpoint": "{address}:' in text) == bool(text) == is_followed
+
+
+def test_a_new_order_says_what_its_node_records_closes_and_limits(grid):
+    offer = {"kinds": ["container", "network"], "images": ["docker"], "features": ["options", "traffic"]}
+    grid.manager.nodes_offer(node_id=NODE.node_id, bandwidth=1500, **offer)
+    remarks = " ".join(ordered(grid.manager).remarks)
+    assert all(words in remarks for words in ("for 14 days", "Port 25 is closed", "1.5 Mbit/s"))

@@ -24,6 +24,11 @@ PRINTED = {
         "order 2 is signed, next action deploy",
         "order 3 is left for a person to decide",
     ),
+    "card_payments.py": (
+        "charge-1 is counted, the balance is 50.00",
+        "charge-1 is known already, the balance is 50.00",
+        "dispute-1 is counted, the balance is 30.00",
+    ),
     "embed_in_host.py": (
         "customer registers reservation 1, next action sign",
         "co-signer-a signs: 1 of 2, next action sign",

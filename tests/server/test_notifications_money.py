@@ -2,7 +2,7 @@
 
 import pytest
 from support.backups import BackedUpApp, make_snapshot
-from support.money import DAY, MONEY_WORDS, disks, set_prices
+from support.money import DAY, MONEY_WORDS, deposit, disks, set_prices, sign_renewals
 from support.notifying import GRID, NotifiedWorld, check
 from support.receivers import serving_mail
 from support.relatives import add_store, replace
@@ -210,6 +210,13 @@ def test_a_farmer_hears_once_of_a_node_that_waits_for_approval(grid, notify):
     assert notify() == []
 
 
+def test_a_farmer_hears_once_of_a_warning_of_her_node(grid, notify):
+    grid.subscribe(grid.frank, about=["fails"])
+    grid.call("nodes_offer", node_id="node-1", kinds=["volume"], warnings=["disk"])
+    assert [text.splitlines()[0] for text in notify()] == ["Node node-1: Its disk is nearly full"]
+    assert notify() == []
+
+
 def test_a_farmer_hears_of_each_time_that_a_node_goes_offline_but_not_right_after_a_start(grid, notify, mail):
     grid.subscribe(grid.frank, about=["fails"])
     grid.bring("deploy", disks(grid, {grid.named: 1}))
@@ -296,3 +303,31 @@ def test_she_hears_once_that_the_pause_of_her_backups_nears_its_limit(grid, noti
     (text,) = texts
     assert "Order 1: Allow its backups a longer pause" in text
     assert "paused writes for 21.0 s, and one that needs more than 30 s fails" in text
+
+
+def test_a_customer_hears_once_of_each_deposit_and_return_and_three_weeks_before_her_balance_runs_out(grid, notify):
+    grid.call("farms_accept", farm_id=1, prepaid=True)
+    grid.subscribe(grid.alice)
+    deposit(grid, "35", source="tx 1")
+    (arrived,) = notify()
+    assert arrived.startswith("35.00 EUR were added to your balance")
+    began = grid.clock.now
+    order = grid.register_signed(disks(grid, {grid.north: 100}, signing_request_provision={}))
+    grid.call("sign_renew", **sign_renewals(order, grid.alice))
+    (balance,) = grid.call("balances_list").balances
+    assert (balance.monthly, balance.lasts_until, balance.low) == ("10.00", began + 90 * DAY, False)
+
+    sent = {}
+    for day in range(1, 86):
+        grid.clock.now = began + day * DAY
+        if texts := [text for text in notify() if "balance" in text]:
+            (sent[day],) = texts
+    assert sorted(sent) == [69, 83]
+    reference = grid.call("balances_list", customer_tid=grid.alice.tid).reference
+    assert sent[69].startswith("Your balance runs low")
+    assert f"Account:firstbank\nReference:{reference}" in sent[69].replace(" ", "")
+    assert "Or add at least 5.00 EUR to your balance." in sent[83]
+
+    deposit(grid, "-5")
+    (returned,) = notify()
+    assert returned.startswith("5.00 EUR were taken out of your balance\nIt is now 0.00 EUR.")

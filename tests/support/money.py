@@ -1,9 +1,14 @@
 """Farms with round prices, and orders whose amounts can be worked out in the head."""
 
+import json
 import re
 from decimal import Decimal
+from uuid import uuid4
+
+from workloadmanager.signing import sign_deposit
 
 DAY = 86400
+FOREVER = 4102444800
 PARTS = ("ran", "remaining", "forfeited", "owed", "returned")
 
 
@@ -28,6 +33,37 @@ def disks(world, sizes, *, days=30, wait=7, **changes):
     ]
     ends = {"expiration_provisioning": min(wait, days), "expiration_reservation": days}
     return world.order(volumes=volumes, **{name: world.clock.now + each * DAY for name, each in ends.items()} | changes)
+
+
+def receipt(world, amount, *, farmer=None, customer=None, **fields):
+    """The arguments of `sign_deposit`, by default for money of Alice at farm 1 of Frank."""
+    farmer = farmer or world.frank
+    customer = customer or world.alice
+    reference = world.call("balances_list", customer_tid=customer.tid).reference
+    parties = {"farmer_tid": farmer.tid, "farm_id": 1, "customer_tid": customer.tid, "reference": reference}
+    text = json.dumps({**parties, "currency": "EUR", "amount": amount, "source": uuid4().hex, **fields})
+    return {"json": text, "signature": sign_deposit(farmer.key, text)}
+
+
+def deposit(world, amount, **fields):
+    return world.call("sign_deposit", **receipt(world, amount, **fields))
+
+
+def balances(world):
+    """The amounts of all balances, by farmer and customer."""
+    return [each.amount for each in world.call("balances_list").balances]
+
+
+def sign_renewals(reservation, person, number=1, until=FOREVER):
+    """The arguments of `sign_renew`."""
+    signature = person.sign(reservation, "renew", number=number, until=until)
+    return {
+        "reservation_id": reservation.id,
+        "tid": person.tid,
+        "number": number,
+        "until": until,
+        "signature": signature,
+    }
 
 
 def owed(world, reservation):

@@ -98,18 +98,20 @@ def findings(page):
     return violations
 
 
-def read_code(page):
-    """Return the text of the QR code on a page."""
+def read_code(page, selector="#shown canvas"):
+    """Return the text of a QR code on a page, from a picture of it."""
     page.evaluate(script(*READER))
-    return page.evaluate("""() => {
-        const canvas = document.querySelector("#shown canvas"), {width, height} = canvas;
-        const big = new OffscreenCanvas(width * 4 + 40, height * 4 + 40), context = big.getContext("2d");
+    return page.evaluate(
+        """async bytes => {
+        const picture = await createImageBitmap(new Blob([new Uint8Array(bytes)])), {width, height} = picture;
+        const big = new OffscreenCanvas(width + 40, height + 40), context = big.getContext("2d");
         context.fillStyle = "white";
         context.fillRect(0, 0, big.width, big.height);
-        context.imageSmoothingEnabled = false;
-        context.drawImage(canvas, 20, 20, width * 4, height * 4);
+        context.drawImage(picture, 20, 20);
         return jsQR(context.getImageData(0, 0, big.width, big.height).data, big.width, big.height).data;
-    }""")
+    }""",
+        list(page.locator(selector).screenshot()),
+    )
 
 
 def download(page, link="Save the file"):

@@ -34,11 +34,13 @@ VISITS = {
     "farm.html": ("frank", "/farms/1", None),
     "farm_accept.html": ("frank", "/farms/1/accept", None),
     "farm_edit.html": ("frank", "/farms/1/edit", None),
+    "farm_refuse.html": ("frank", "/farms/1/refuse", None),
     "front.html": ("guest", "/", None),
     "health.html": ("operator", "/health-checks", None),
     "login.html": ("guest", "/login", None),
     "machine_approve.html": ("frank", "/nodes/node-1/approve", None),
     "machine_remove.html": ("frank", "/nodes/node-1/remove", None),
+    "machine_retire.html": ("frank", "/nodes/node-1/retire", None),
     "node.html": ("frank", "/nodes/node-1", None),
     "nodes.html": ("operator", "/nodes", None),
     "nothing.html": ("operator", "/search?q=nobody", None),
@@ -52,9 +54,11 @@ VISITS = {
     "refused.html": ("alice", "/reservations/99", None),
     "remind.html": ("operator", "/remind?person=5", None),
     "reservations.html": ("operator", "/reservations", None),
+    "renew.html": ("alice", "/reservations/1/renew", None),
     "review.html": ("alice", "/order", ORDER),
     "rollback.html": ("alice", "/reservations/1/rollback", None),
     "sign.html": ("frank", "/reservations/2/sign?purpose=farmer&as=5", None),
+    "suspension.html": ("frank", "/reservations/1/suspend", None),
 }
 
 

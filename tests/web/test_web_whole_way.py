@@ -106,6 +106,27 @@ def correct_the_image(customer):
     shows(customer, "Running")
 
 
+def sign_a_deposit(farmer):
+    press(farmer, "Offer balances…")
+    farmer.get_by_role("button", name="Offer balances").click()
+    press(farmer, "Sign a deposit…")
+    fill(farmer, {"Customer": "Nadia", "Amount": "20", "Source": "transfer 1"})
+    press(farmer, "Review…")
+    press(farmer, "Sign the receipt")
+    expect(farmer.get_by_role("region", name="What is left")).to_contain_text("20.00 EUR")
+    farmer.close()
+
+
+def order_from_the_balance(customer):
+    customer.goto(f"{URL}/order")
+    fill(customer, {"Image": "example/choir:1", "Name": "band", "Public name": "band", "Port": "80", "Volume": "1"})
+    press(customer, "Review the order")
+    press(customer, "Sign the order")
+    shows(customer, "Running")
+    press(customer, "https://band.gw.example")
+    expect(customer.get_by_text(WELCOME)).to_be_visible()
+
+
 def add_this_device(page, key_file):
     """Log in with nothing but the file of a key. Return the WireGuard file, and the private address of the app."""
     press(page, "Log in with your key")
@@ -137,6 +158,8 @@ def test_a_farmer_offers_a_machine_and_a_customer_gets_her_website_and_keeps_her
         farmer.goto(f"{URL}/farm")
         expect(farmer.get_by_text("has earned 3.10 EUR")).to_be_visible()
         expect(farmer.get_by_role("region", name="Waiting for you")).to_be_hidden()
+        sign_a_deposit(farmer)
+        order_from_the_balance(customer)
 
     laptop = grid.add_device(82)
     with laptop.browser() as browser:

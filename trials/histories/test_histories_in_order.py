@@ -5,6 +5,7 @@ from pathlib import Path
 import pytest
 from histories.host import Host
 from histories.machine import run
+from histories.year import prepaid
 from histories.year.kinds import ROWS
 
 PAGE = Path(__file__).resolve().parents[2] / "docs" / "reference" / "states.md"
@@ -38,7 +39,7 @@ def host(request, tmp_path_factory):
 def test_whatever_is_called_comes_to_what_the_rules_say(host, amount, first_seed):
     """Each store gets half of the calls. The store is consistent.
 
-    Every row of the table is used, but for those of revisions and grace periods, which the trial of a year has to use.
+    Every row of the table is used, but for those that the trials of a year have to use.
     """
     seed = first_seed
     while host.steps < amount["steps"] // 2:
@@ -48,4 +49,4 @@ def test_whatever_is_called_comes_to_what_the_rules_say(host, amount, first_seed
     host.check()
     assert set(host.taken) <= documented_rows(), "a row was used that the table does not have"
     if host.steps >= ENOUGH:
-        assert set(host.taken) | ROWS == documented_rows(), "a row of the table was never used"
+        assert set(host.taken) | ROWS | prepaid.ROWS == documented_rows(), "a row of the table was never used"

@@ -3,6 +3,7 @@
 from collections import Counter
 from itertools import count
 
+from histories.year import prepaid
 from histories.year.kinds import KINDS
 from histories.year.life import Year
 
@@ -14,15 +15,25 @@ SPARE = 2
 
 def test_reservations_are_looked_after_until_their_end(amount, first_seed, tmp_path):
     """What is signed and paid for runs, what is over goes, no disk is lost, and the money adds up to the cent."""
+    live_years(Year, KINDS, amount, first_seed, tmp_path)
+
+
+def test_balances_pay_for_renewals(amount, first_seed, tmp_path):
+    """Each deposit, draw and renewal counts once, and the balances are right to the cent."""
+    live_years(prepaid.PrepaidYear, prepaid.KINDS, amount, first_seed, tmp_path)
+
+
+def live_years(make_year, kinds, amount, first_seed, tmp_path):
+    """Let years pass, until all kinds of events have happened."""
     met, years = Counter(), 1 + amount["steps"] // A_YEAR
     for passed in count(1):
         seed = first_seed + passed - 1
         print(f"--hypothesis-seed={seed}")
-        with Year(str(tmp_path / f"year-{seed}"), seed) as year:
+        with make_year(str(tmp_path / f"year-{seed}"), seed) as year:
             year.run()
         met += year.met
-        print("not met yet:", sorted(KINDS - met.keys()))
-        if passed >= years + SPARE * bool(KINDS - met.keys()):
+        print("not met yet:", sorted(kinds - met.keys()))
+        if passed >= years + SPARE * bool(kinds - met.keys()):
             break
     print(*(f"{times:6} {kind}" for kind, times in sorted(met.items())), sep="\n")
-    assert not KINDS - met.keys(), "this never happened, so nothing about it was checked"
+    assert not kinds - met.keys(), "this never happened, so nothing about it was checked"

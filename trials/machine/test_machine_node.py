@@ -56,7 +56,7 @@ def test_the_doctor_accepts_debian_13_with_cgroups_2_and_crun(machine):
 def test_one_command_makes_it_a_gateway_of_a_farm(around, machine):
     join = f"workloadmanager node join https://{GRID} {around.start_server()}"
     gateway = f"--gateway-domain {DOMAIN} --acme {around.authority.url}"
-    assert "polls for workloads" in machine.run(f"SSL_CERT_FILE={AUTHORITIES} {join} {gateway}")
+    assert "polls for workloads" in machine.run(f"SSL_CERT_FILE={AUTHORITIES} {join} {gateway} --bandwidth 50Mbit")
 
 
 def test_up_runs_an_app_at_its_public_name_under_apparmor(around, alice):
@@ -73,6 +73,15 @@ def test_up_runs_an_app_at_its_public_name_under_apparmor(around, alice):
 def test_a_container_reaches_the_internet(around, alice):
     around.dns["outside.example"] = Host(around.internet, 90, FAR).serve("far away").address
     assert inside(alice, "web", "curl -sSm 60 http://outside.example") == "far away"
+
+
+def test_the_farmer_finds_the_app_that_has_called_an_address_and_its_mail_is_refused(around, machine, alice):
+    mail = Host(around.internet, 91, FAR).serve("a mock")
+    mail.run("busybox", "httpd", "-p", 25, "-h", mail.home / "pages")
+    assert inside(alice, "web", f"curl -sm 60 {mail.address} {mail.address}:25; echo $?") == "a mock\n7"
+    eventually(lambda: "1 shop" in machine.run(f"workloadmanager node traffic --to {mail.address}"), "the save")
+    assert mail.address not in machine.run("ip -all netns exec nft list table inet traffic")
+    assert machine.run("tc qdisc; ip -all netns exec tc qdisc").count("rate 50Mbit") == 4
 
 
 def test_the_customer_reaches_it_through_the_wireguard_of_the_kernel(machine, alice):

@@ -193,7 +193,7 @@ FAULTS = {
         ),
         "the limits for free reservations count each by itself": Fault(
             "rules/lifecycle/_accept_rules.py",
-            "counted.append(others())",
+            "counted.append(self.others())",
             "pass",
             "test_the_limits_count_all_free_reservations_of_one_customer",
             r"\[deploy, deploy\] == \['pay', 'deploy'\]",
@@ -256,7 +256,7 @@ FAULTS = {
         ),
         "an extension does not tell the node to resume": Fault(
             "rules/lifecycle/_expiring.py",
-            "_queue_containers(case.with_terms(suspended=others, grace_delays=delays), extended)",
+            "queue_containers(case.with_terms(suspended=others, grace_delays=delays), extended)",
             "Step(case.with_terms(suspended=others, grace_delays=delays))",
             A_YEAR,
             "is paid for, and stays stopped",

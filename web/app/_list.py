@@ -2,7 +2,10 @@
 
 from itertools import islice
 
+from ... import apps
+from ...actors import iter_balances
 from ...bcdb import Filter
+from ...models.replies import Balance
 from ...rules import SIGNING, Case, NextAction, ends_soon
 from ..page._labels import title_of
 from ..page._site import PageData, PageRequest, Redirect
@@ -36,10 +39,18 @@ def apps_page(page: PageRequest) -> PageData:
         "is_ended": is_ended,
         "waiting": None if is_ended else waiting_for(page, tid, of_farm=False),
         "apps": [_row(page, case) | {"twin": describe_twin(case, cases)} for case in cases],
+        "balances": _list_balances(page),
+        "reach_of": apps.describe_reach,
         "older": ids[_PAGE_SIZE] if len(ids) > _PAGE_SIZE else 0,
         "has_ended": bool(_ids(page, _ENDED, 1)),
         "offers_mail": bool(page.site.context.services) and not page.calls.users_get_notifications(tid=tid).service,
     }
+
+
+def _list_balances(page: PageRequest) -> list[Balance]:
+    with page.site.context.store.read() as reader:
+        has_any = any(iter_balances(reader, page.caller.tid))  # a host's own directory has no call for them
+    return apps.list_balances(page.calls, customer_tid=page.caller.tid) if has_any else []
 
 
 def _ids(page: PageRequest, states: tuple[int, ...], limit: int, first: int = 0) -> list[int]:

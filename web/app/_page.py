@@ -6,6 +6,13 @@ from ... import rules
 from ...actors import Role, read_successor_id, sees_secrets
 from ...drafts import look_up_image
 from ...rules import SIGNING, Case, NextAction, Purpose
+from ...rules.reservation._suspensions import (
+    find_retirement,
+    is_wholly_suspended,
+    list_expired_farmers,
+    list_open_suspensions,
+    name_suspender,
+)
 from ...words import DAY, as_sentence, count, date
 from ..change._devices import devices_of
 from ..page._history import lines_of, merged_lines, read_history
@@ -19,6 +26,8 @@ from ..page._twins import describe_twin, find_namesakes
 from ..page._warnings import warnings_in
 from ._logs import log_data
 from ._payments import payment_data
+from ._renew import renewal_data
+from ._suspend import find_suspension_buttons
 from ._versions import revision_data
 
 _MAX_LISTED = 25  # versions, payments, and lines of the history; the parameter ``all`` lifts it
@@ -45,6 +54,8 @@ def app_page(page: PageRequest) -> PageData:
         "doing": app_state(page, case),
         "is_signing": case.state in SIGNING,
         "is_running": case.state is NextAction.deploy,
+        "is_suspended": is_wholly_suspended(case),
+        "is_refunded": is_wholly_suspended(case) or any(find_retirement(case, farmer) for farmer in case.farmers),
         "never_ran": bool(ended_from & {state.name for state in SIGNING}),
         "locations": list(locations or dict.fromkeys(_location(page, item.node_id) for item in items)),
         "location_of": lambda node_id: _location(page, node_id),
@@ -57,10 +68,12 @@ def app_page(page: PageRequest) -> PageData:
         "devices": devices_of(page, case),
         **_addresses(page, case, items),
         **_may(page, case),
+        **find_suspension_buttons(page, case),
         **_find_actions(case, items),
         **_describe_backups(page, case),
         **part_data(page, case, items),
         **payment_data(page, case, ahead, most),
+        **renewal_data(page, case),
         **revision_data(page, case, ahead, items),
         **log_data(page, case, items),
         "signings": signings_of(page, case, ahead, history),
@@ -165,15 +178,20 @@ def _while_running(page: PageRequest, case: Case, items: Sequence[Item]) -> Iter
         note = f"{kept}. To run again: Start…, or workloadmanager start {case.reservation.id}"
         yield _notice(f"Stopped: {', '.join(stopped)}", note)
     for tid, at in case.terms.stopped.items():
-        yield _notice(f"The part at {page.person(tid)} has ended", f"It ran until {date(at)}.")
+        suspension = case.terms.find_suspension(tid)
+        note = f"It was suspended: {suspension.reason}" if suspension else f"It ran until {date(at)}."
+        yield _notice(f"The part at {page.person(tid)} has ended", note)
     if rules.has_only_gateways_left(case):
         return
-    if case.terms.suspended:
+    yield from _describe_suspensions(page, case)
+    if is_wholly_suspended(case):
+        return
+    if expired := list_expired_farmers(case):
         erased = rules.next_deadline(case)
         note = f"Extend it before {date(erased)}, and it starts again. The added time counts from its old end."
         if successor_id := read_successor_id(page.site.context, case):
             note = f"Reservation {successor_id} has replaced it, so it needs no extension."
-        farmers = " and ".join(map(page.person, case.terms.suspended))
+        farmers = " and ".join(map(page.person, expired))
         what = "It" if case.has_expired else f"The part at {farmers}"
         yield _notice(f"{what} has expired, and its data is erased in {page.left(erased)}", note, is_bad=True)
     elif case.ends <= page.deadline_time:
@@ -181,6 +199,23 @@ def _while_running(page: PageRequest, case: Case, items: Sequence[Item]) -> Iter
         left = page.left(rules.next_stop(case))
         fate = "stops" if case.terms.grace else "is deleted"
         yield _notice("Its end has passed", f"Without {awaited}, it {fate} in {left}.", is_bad=True)
+
+
+def _describe_suspensions(page: PageRequest, case: Case) -> Iterator[PageData]:
+    """Yield who has suspended an app, why, and what its customer can do."""
+    notes = {}  # by headline, as the operator suspends all parts at once
+    for suspension in list_open_suspensions(case):
+        erased = date(case.terms.kept[suspension.farmer])
+        if is_wholly_suspended(case):
+            what = "It"
+            fate = f"Its data is erased {erased}. Until then it can be exported, or moved once backups are on."
+        else:
+            what = "A part"
+            fate = f"That part is deleted {erased}, unless it is resumed."
+        headline = f"{what} was suspended by {name_suspender(suspension, page.person)}"
+        notes[headline] = f"Reason: {suspension.reason}\n{fate}"
+    for headline, note in notes.items():
+        yield _notice(headline, note, is_bad=True)
 
 
 def _notice(headline: str, note: str, node_id: str = "", *, is_bad: bool = False) -> PageData:

@@ -5,11 +5,11 @@ from datetime import UTC, datetime
 
 from ... import apps, rules
 from ...errors import Conflict, InputError
-from ...rules import PURPOSE_OF, Answer, Answered, Case, PaymentState, Purpose
+from ...rules import PURPOSE_OF, Answer, Answered, Case, Purpose
 from ...words import DAY, date
 from ..change._review import revision_page
 from ..page._labels import line_of
-from ..page._money import money_after, monthly_price, payments_in, without_proposal
+from ..page._money import describe_late_confirmation, money_after, monthly_price, payments_in, without_proposal
 from ..page._sign_summary import (
     afterwards,
     heading,
@@ -51,6 +51,8 @@ def sign_page(page: PageRequest) -> PageData:
     case = page.case
     reservation_id = page.case.reservation.id
     purpose = _purpose(page, case)
+    if purpose is Purpose.renew:
+        raise Redirect(f"/reservations/{reservation_id}/renew")
     if purpose in REVISING or (purpose is Purpose.decline and (case.growth or page.number("revision"))):
         return revision_page(page, purpose)
     tid, after = _asked(page, case, purpose)
@@ -75,10 +77,9 @@ def sign_page(page: PageRequest) -> PageData:
         app = page.calls.reservation_get(reservation_id=reservation_id, status=True, current=True)
         remarks += apps.warn_of_deleted_backups(app)
     summary += keep_in_mind(warnings_in(page, case, until if is_new else 0), remarks)
-    is_credit = purpose in PAYMENTS and _payments(page, purpose, tid, number)[:1] == [PaymentState.credit]
-    closing = (
-        ["It no longer counts as credit. Nothing else changes."] if is_credit else afterwards(page, after, purpose, tid)
-    )
+    payments = payments_in(page, case, number if purpose in EXTENDING else 0, tid) if purpose in PAYMENTS else []
+    settled = describe_late_confirmation(payments)
+    closing = [settled] if settled else afterwards(page, after, purpose, tid)
     return {
         **heading(page, question, [*summary, ("Afterwards", closing)]),
         **signing(page, purpose, tid, text or b""),
@@ -86,16 +87,12 @@ def sign_page(page: PageRequest) -> PageData:
         "others": [(page.person(other), sign_path(reservation_id, purpose, other)) for other in asked if other != tid],
         "current": case.revision,
         "until": until if purpose in EXTENDING else 0,
-        "requests": len(case.terms.requests) if purpose in (*EXTENDING, Purpose.decline) and not is_credit else "",
+        "requests": len(case.terms.requests) if purpose in (*EXTENDING, Purpose.decline) and not settled else "",
         "can_decline": purpose in PAYMENTS
-        and not is_credit
+        and not settled
         and tid in rules.can_sign(without_proposal(case), Purpose.decline, page.deadline_time),
         **page.command(_write_command(case, purpose, tid, number, until), tid),
     }
-
-
-def _payments(page: PageRequest, purpose: Purpose, tid: int, number: int) -> list[PaymentState]:
-    return [each.state for each in payments_in(page, page.case, number if purpose in EXTENDING else 0, tid)]
 
 
 def _write_command(case: Case, purpose: Purpose, tid: int, number: int, until: int) -> str:
@@ -159,8 +156,9 @@ def _purpose(page: PageRequest, case: Case) -> Purpose:
     word = page.request.query_params.get("purpose") or next((purpose for _, purpose in wanted), "")
     if not word:  # a stale reminder; do not offer the deletion instead
         raise Redirect(f"/reservations/{case.reservation.id}")
-    if word not in list(Purpose):
-        raise InputError(f"must be one of {', '.join(Purpose)}", path="purpose")
+    purposes = [*QUESTIONS, *REVISING]
+    if word not in purposes:
+        raise InputError(f"must be one of {', '.join(purposes)}", path="purpose")
     return Purpose(word)
 
 

@@ -8,6 +8,7 @@ from ... import apps, rules
 from ...actors import sees_secrets
 from ...errors import Conflict, InputError, PermissionDenied, WorkloadManagerError
 from ...rules import BackupStatus, Case, NextAction, Snapshot
+from ...rules.reservation._suspensions import is_wholly_suspended
 from ...words import size
 from ..change._page import about, changeable, make_planner, may_change
 from ..change._review import own_review
@@ -19,6 +20,7 @@ _OBSTACLES: dict[apps.RestoreObstacle, str] = {
     "ended": "This app has ended.",
     "lost": "Its node was marked as lost.",
     "offline": "Its node does not answer.",
+    "suspended": "This app is suspended, so it cannot be restored where it is.",
     "expired": "This app has expired. Extend it to restore it where it is.",
     "no password": "Its node no longer has the password of these backups.",
 }
@@ -41,6 +43,7 @@ def backups_page(page: PageRequest) -> PageData:
         problem = describe_refusal(error)
     obstacle = _explain_no_restore(make_planner(page))
     is_own = may_change(page)
+    has_expired = case.has_expired and not is_wholly_suspended(case)
     return {
         **about(page),
         "backup": backup,
@@ -52,7 +55,7 @@ def backups_page(page: PageRequest) -> PageData:
         "discard_present": bool(given.get("discard-present")),
         "earlier": _describe_earlier(page, case, backup) if is_own else None,
         "problem": problem,
-        "may_change": is_own and case.state is NextAction.deploy and not (case.has_expired or backup.preloading),
+        "may_change": is_own and case.state is NextAction.deploy and not (has_expired or backup.preloading),
         "may_restore": is_own and bool(backup.snapshots) and not obstacle,
         "obstacle": obstacle,
         "elsewhere": _build_command(page, case, obstacle) if is_own and backup.snapshots and obstacle else None,

@@ -14,7 +14,14 @@ from ...rules.money._due import is_private
 from ...words import date, span
 from ..page._draft_manager import calls_of
 from ..page._labels import line_of, title_of
-from ..page._money import amount_of, describe_total, extension_price, once_accepted, payments_in
+from ..page._money import (
+    amount_of,
+    describe_late_confirmation,
+    describe_total,
+    extension_price,
+    once_accepted,
+    payments_in,
+)
 from ..page._sign_summary import signing
 from ..page._site import PageData, PageRequest, Redirect, sign_path
 from ..page._twins import describe_twin, find_namesakes
@@ -284,7 +291,7 @@ def _afterwards(case: Case, proposal: Proposal, *, is_rollback: bool = False) ->
 def _too_late(page: PageRequest, growth: Growth | None, tid: int) -> Iterator[str]:
     """Yield the effect of confirming a payment that no revision waits for."""
     if growth and (growth.since or growth is page.case.growth) and any(each.tid == tid for each in growth.accepted):
-        yield "It no longer counts as credit. Nothing else changes."
+        yield describe_late_confirmation(payments_in(page, page.case, 0, tid, growth.revision)) or "Nothing changes."
     else:
         customer = page.person(page.case.reservation.customer_tid)
         yield f"This revision no longer waits, so its payment comes too late to count. Return the money to {customer}."
@@ -330,6 +337,9 @@ def _price_of(page: PageRequest, ahead: Case, growth: Growth | None, tid: int, f
             amounts.append((f"Added capacity from {payee}", "free"))
             continue
         amounts.append((f"{payer} {payee} once", amount_of(payment) or "as agreed"))
+        if payment.state is PaymentState.prepaid:
+            details.append("It is paid from the balance.")
+            continue
         credit = "On credit: it is paid afterwards. " if payment.state is PaymentState.credit else ""
         account = f", account {payment.account}" if payment.account else ""
         details.append(f"{credit}Reference “{payment.reference}”{account}.")

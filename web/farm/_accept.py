@@ -60,11 +60,13 @@ def accept_page(page: PageRequest) -> PageData:
     form = page.form
     errors = dict[str, str]()
     terms = page.calls.farms_terms(farm_id=farm.id)
-    typed = {"customer": "", **_format_limits(terms)}
+    typed = {"customer": "", "credit": terms.credit, **_format_limits(terms)}
     if form is not None:
         typed |= {name: " ".join(text.split()) for name, text in form.items() if name in typed}
         if "customer" in form:
             _trust(page, farm.id, typed["customer"], errors)
+        elif "credit" in form:
+            _limit_credit(page, farm.id, typed["credit"], errors)
         else:
             _accept_everybody(page, farm.id, typed, errors)
         if not errors:
@@ -93,6 +95,13 @@ def _trust(page: PageRequest, farm_id: int, name: str, errors: dict[str, str]) -
         page.calls.farms_accept(farm_id=farm_id, add=[user_of(calls_of(page), name)])
     except (InputError, NotFound) as error:
         errors["customer"] = sentence_of(error.message)
+
+
+def _limit_credit(page: PageRequest, farm_id: int, amount: str, errors: dict[str, str]) -> None:
+    try:
+        page.calls.farms_accept(farm_id=farm_id, credit=amount or "none")
+    except InputError as error:
+        errors["credit"] = as_sentence(error.message)
 
 
 def _accept_everybody(page: PageRequest, farm_id: int, typed: Mapping[str, str], errors: dict[str, str]) -> None:
@@ -129,3 +138,25 @@ def unaccept_page(page: PageRequest) -> PageData:
         else:
             page.calls.farms_accept(farm_id=farm.id, everybody=False)
     raise Redirect(f"/farms/{farm.id}")
+
+
+def refuse_page(page: PageRequest) -> PageData:
+    """Return the data of the page that refuses a ``customer``, or do that. The parameter ``admit`` undoes it.
+
+    Raises:
+        Redirect: the farm, after the change.
+    """
+    farm = own_farm(page, page.path_id)
+    typed = page.form.get("customer", "").strip() if page.form else ""
+    errors = {}
+    if page.form is not None:
+        try:
+            if tid := page.number("admit"):
+                page.calls.farms_accept(farm_id=farm.id, admit=[tid])
+            else:
+                page.calls.farms_accept(farm_id=farm.id, refuse=[user_of(calls_of(page), typed)])
+        except (InputError, NotFound) as error:
+            errors["customer"] = sentence_of(error.message)
+        else:
+            raise Redirect(f"/farms/{farm.id}")
+    return {"farm": farm, "typed": typed, "errors": errors, "is_sent": bool(errors)}

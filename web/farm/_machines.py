@@ -1,7 +1,8 @@
 """A farmer's nodes: the state of each, and the pages that approve, pause and remove one."""
 
+from ...amounts import deadline_in
 from ...directory import NodeCapacity
-from ...errors import Conflict
+from ...errors import Conflict, InputError
 from ...models.documents import NodeEntry
 from ...words import as_sentence, span
 from ..page._farm_access import ask_to_manage
@@ -92,6 +93,27 @@ def pause_page(page: PageRequest, *, paused: bool) -> PageData:
         raise Redirect(node_path(node.node_id))
     query = f"?page={page_number}" if page_number > 1 else ""
     raise Redirect(f"/farms/{node.farm_id}{query}")
+
+
+def retire_page(page: PageRequest) -> PageData:
+    """Return the data of the page that pauses a node with a reason and a last day, or do that.
+
+    Raises:
+        Redirect: the node, once it is paused.
+    """
+    node = _own_node(page)
+    typed = {"reason": "", "retires": ""}
+    errors = {}
+    if page.form is not None:
+        typed = {name: page.form.get(name, "").strip() for name in typed}
+        try:
+            retires = deadline_in(typed["retires"], page.now, path="retires") if typed["retires"] else 0
+            page.calls.nodes_pause(node_id=node.node_id, reason=typed["reason"], retires=retires)
+        except InputError as error:
+            errors[error.path] = as_sentence(error.message)
+        else:
+            raise Redirect(node_path(node.node_id))
+    return {"node": node, "path": node_path(node.node_id), "typed": typed, "errors": errors, "is_sent": bool(errors)}
 
 
 def approve_page(page: PageRequest) -> PageData:

@@ -103,6 +103,7 @@ def _earnings(page: PageRequest, earnings: Earnings) -> PageData:
             (f"{first:%B}" if first.year == today.year else f"{first:%B %Y}", month.month == this, month)
             for first, month in reversed(months[-_MAX_MONTHS:])
         ],
+        "held": earnings.held,
         "has_older": len(months) > _MAX_MONTHS,
         "year": earnings.sums(f"{today:%Y}"),
         "open": [

@@ -5,6 +5,8 @@ from collections.abc import Sequence
 
 from ...bcdb import Filter
 from ...directory import NodeCapacity, capacity_of_nodes, total_capacity
+from ...rules.hosting._traffic import describe_traffic
+from ...rules.status._node_warnings import NODE_WARNINGS, list_warnings
 from ...words import count, span
 from ..farm._machines import liveness_of
 from ..page._farm_access import manages
@@ -143,6 +145,8 @@ def node_page(page: PageRequest) -> PageData:
         "farmer": page.person(location.farmer_tid),
         "offline": liveness == "offline",
         "availability": node.availability,
+        "traffic": describe_traffic(node.availability.features, node.availability.bandwidth),
+        "warnings": [NODE_WARNINGS[name] for name in list_warnings(node.availability)],
         "path": node_path(node_id),
         "farm_id": farm_id,
         "manages": manages(page, location.farmer_tid),

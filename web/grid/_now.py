@@ -9,6 +9,7 @@ from ...actors import Happened
 from ...bcdb import Filter
 from ...models.replies import AttentionActor
 from ...rules import PURPOSE_OF, SIGNING, Case, NextAction, is_free
+from ...rules.lifecycle._renewing import compute_renewal_time
 from ...words import DAY, HOUR, count, span
 from ..page._history import Line, lines_of
 from ..page._labels import ACTS, line_of, noun_of, one_line
@@ -140,6 +141,9 @@ _WITHOUT_MONEY = (
 _FOR_NODES = {
     "nodes_approve": ("has to approve a node", "has to approve {} nodes"),
     "node_offline": ("has an offline node with running apps", "has {} offline nodes with running apps"),
+    "node_clone": ("has a node that runs on two machines", "has {} nodes that run on two machines"),
+    "node_disk": ("has a node whose disk is nearly full", "has {} nodes whose disks are nearly full"),
+    "node_firewall": ("has to fix the firewall of a node", "has to fix the firewalls of {} nodes"),
 }
 
 
@@ -244,6 +248,9 @@ def _hours(page: PageRequest) -> list[tuple[int, int]]:
     with context.store.read() as reader:
         ids = islice(reader.due(page.now + DAY - 1), _MAX_DEADLINES)
         for record in reader.get_each(ids):
+            case = context.documents.read_terms(record).renewal and context.documents.readable(record)
+            if case and record.deadline == compute_renewal_time(case):
+                continue
             hour = min(max(record.deadline - page.now, 0) // HOUR, 23)
             (lost if NextAction(record.state) in SIGNING else planned)[hour] += 1
     return list(zip(lost, planned, strict=True))

@@ -170,4 +170,8 @@ def find(page: PageRequest) -> PageData:
     with suppress(NotFound):
         node_id = quote(page.calls.nodes_resolve(name=text).node_id, safe="")
         raise Redirect(f"{lists}node={node_id}" if state else f"/nodes/{node_id}")
+    if "." in text:
+        with suppress(InputError):
+            for reservation in page.calls.reservation_list(site=text, state="deploy", order="newest").reservations:
+                raise Redirect(f"/reservations/{reservation.id}")
     return {"text": text}

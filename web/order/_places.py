@@ -154,11 +154,13 @@ class Places:
         if form.requirements.nodes:
             return f"{_reason_of(error)} Choose another node, or none."
         nodes = self._calls.nodes_find(country="", farm_id=0).nodes
-        taking = [node for node in nodes if node.approved and not node.paused]
+        taking = [node for node in nodes if node.approved and not (node.paused or node.refuses)]
         if not nodes:
             return f"This grid has no nodes yet. {later}"
         if not taking:
             why = "are paused, as for a repair" if any(node.approved for node in nodes) else "still wait for approval"
+            if any(node.refuses for node in nodes):
+                return f"No node takes your orders, as a farmer refuses you. {later}"
             return f"No node takes orders now: they {why}. {later}"
         if not self._lacks_only_capacity():
             return f"{_reason_of(error)} Leave out what needs that. Or: t{later[1:]}"

@@ -20,6 +20,8 @@ from ...rules import (
     Purpose,
     Terms,
     is_name,
+    names_by_node,
+    node_resources,
     open_case,
     options_of,
     placements_of,
@@ -27,7 +29,11 @@ from ...rules import (
     sites_of,
     with_fields,
     with_signature,
+    workloads_of,
 )
+from ...rules.lifecycle._renewing import FOREVER
+from ...rules.money._prices import compute_rates
+from ...rules.status._renewals import describe_consent
 from ..page._money import sum_of
 from ..page._sign_summary import afterwards, keep_in_mind, signing, summary_of, terms_of_order
 from ..page._site import PageData, PageRequest, sign_path
@@ -84,6 +90,7 @@ def review(page: PageRequest, calls: Manager, form: OrderForm, offer: Offer, sec
         ],
         "total": "" if offer.asked else sum_of(case.terms.prices),
         "seconds": seconds,
+        "renewal": None if offer.is_private else {"until": FOREVER, "text": describe_consent(FOREVER)},
         "passwords": form.passwords,
         "button": "Sign the order",
         **signing(page, Purpose.customer, tid, text),
@@ -171,6 +178,9 @@ def _case_of(page: PageRequest, checked: ReservationWithStatus) -> Case:
     terms = with_fields(terms, grace=status.grace, is_private=status.private)
     farmers = sorted(set(owners.values()))
     options = options_of(made.json)
+    reserved = node_resources(workloads_of(made.data_reservation, options))
+    tariffs = page.site.context.parties((), owners).tariffs
+    terms = with_fields(terms, rates=compute_rates(reserved, tariffs, names_by_node(terms.sites)))
     return open_case(
         made, farmers=farmers, placements=placements, customer_signed=False, terms=terms, options=options
     ).case

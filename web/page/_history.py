@@ -10,6 +10,7 @@ import msgspec
 from ...actors import ASSUMED, HOLD_RELEASED, SUSPENDED, reading
 from ...models.replies import HistoryEntry
 from ...rules import ACCEPTED, Case, Purpose, Result, ResultState, WorkloadKind, is_free, parse_gwid, quorum
+from ...rules.lifecycle._renewing import get_renewal
 from ...words import count
 from ._labels import noun_of, part_label
 from ._money import state_word, without_proposal
@@ -26,8 +27,17 @@ _DID = {
     "sign_customer": "signed the order",
     "sign_extend": "agreed to the extension",
     "sign_extend_paid": "confirmed the payment of the extension",
+    "sign_renew": "decided about renewals",
+    "renewal": "passed, so a renewal was requested",
+    "renewal_refused": "passed, but the renewal was refused",
     "workload_retry": "retried a failed part",
     "payment_returned": "has a payment back",
+    "sign_resume": "resumed it",
+    "nodes_pause": "paused one of its nodes",
+    "node_resumed": "resumed one of its nodes",
+    "customer_refused": "refused its customer",
+    "refusal_ended": "no longer refuses its customer",
+    "node_retired": "passed: its node has retired, so it is suspended",
     "nodes_remove": "marked a node as lost",
     "workloads_list": "came back after it was marked as lost",
     "clock_confirm": "confirmed the clock after an outage, so its data is kept longer",
@@ -105,18 +115,21 @@ def revisions_in(case: Case, entries: Sequence[HistoryEntry]) -> Iterator[int]:
     grown = {growth.revision for growth in growths}  # old ones that never took effect are gone
     paid = [((str(answer.tid), answer.epoch), growth.revision) for growth in growths for answer in growth.paid]
     others = {(str(answer.tid), answer.epoch) for answers in (terms.declined, terms.accepted) for answer in answers}
+    of_renewals = {(str(answer.tid), answer.epoch) for answer, _ in get_renewal(case).declines.values()}
     for entry in entries:
         answer = entry.who, entry.epoch
         if entry.call == "reservation_change":
             latest = latest + 1
             is_asked = True
-        elif entry.call == "sign_extend":
+        elif entry.call in ("sign_extend", "renewal"):
             is_asked = False
         if entry.call == "sign_change_paid" and (
             found := next((payment for payment in paid if payment[0] == answer), None)
         ):
             paid.remove(found)
             yield found[1]
+        elif entry.call == "sign_decline" and answer in of_renewals:
+            yield 0
         elif entry.call == "sign_decline" or entry.call in ACCEPTED:
             yield latest if is_asked and (latest in grown or answer not in others) else 0
         else:
@@ -150,6 +163,9 @@ def _describe(case: Case, entry: HistoryEntry, number: int, result: Result | Non
         return "asked for another end", False, ""
     if entry.call == "sign_decline":
         return _declined(case, entry), True, ""
+    if entry.call == "sign_suspend":
+        reasons = [suspension.reason for suspension in case.terms.suspensions if suspension.epoch == entry.epoch]
+        return ": ".join(["suspended it", *reasons[-1:]]), True, ""
     if text := _without_payment(case, entry) or _DID.get(entry.call):
         return text, False, ""
     if entry.call in _SIGNED:
@@ -158,7 +174,14 @@ def _describe(case: Case, entry: HistoryEntry, number: int, result: Result | Non
             return "deleted it", False, ""
         return f"{what}, {number} of {max(quorum(case, purpose).needed, number)}", False, ""
     if entry.call == "deadline":
+        if any(map(case.terms.find_suspension, case.terms.stopped)):
+            return "passed, and what was suspended or had expired is deleted", False, ""
         return _PASSED[entry.to_state], False, ""
+    return _describe_report(case, entry, result)
+
+
+def _describe_report(case: Case, entry: HistoryEntry, result: Result | None) -> tuple[str, bool, str]:
+    """Return the same for the report of a node."""
     if entry.call == "workload_deleted" or entry.from_state == "delete":
         return "removed a part", False, "deleted"
     if result is None:
@@ -199,7 +222,7 @@ def _workload(case: Case, result: Result) -> str:
 
 
 def _who(page: PageRequest, call: str, who: str) -> str:
-    if call in ("deadline", HOLD_RELEASED, SUSPENDED):
+    if call in ("deadline", "renewal", "renewal_refused", "node_retired", HOLD_RELEASED, SUSPENDED):
         return "A deadline"
     if call in (_REPORT, "workload_deleted", "workloads_list", ASSUMED):
         return f"node {page.node(who)}"

@@ -2,6 +2,7 @@
 
 from typing import NamedTuple
 
+from ...rules.status._node_warnings import NODE_WARNINGS
 from ._site import PageRequest
 
 FARMERS_TASKS = frozenset(
@@ -13,6 +14,7 @@ FARMERS_TASKS = frozenset(
         "nodes_approve",
         "node_offline",
         "compare_payments",
+        *NODE_WARNINGS,
     )
 )
 """The tasks that Farm lists. Apps has all others."""

@@ -7,10 +7,15 @@ from decimal import Decimal
 from ... import rules
 from ...actors import payments_for, with_accepted
 from ...rules import Case, Payment, PaymentState, Price, Refund
+from ...rules.money._draws import compare_draws
 from ...words import DAY
 from ._site import PageRequest
 
 PAID_DAYS = "Paid days begin when it starts."
+_CONFIRMED = {
+    PaymentState.credit: "It no longer counts as credit. Nothing else changes.",
+    PaymentState.prepaid: "A balance has paid this, and gets it back. Sign only if the customer has paid it again.",
+}
 _PARTS = {
     "ran": "ran",
     "remaining": "is still to run",
@@ -95,6 +100,11 @@ def monthly_price(case: Case) -> str:
     return extension_price(case, case.running_farmers() if case.state <= rules.NextAction.deploy else [])
 
 
+def describe_late_confirmation(payments: Sequence[Payment]) -> str:
+    """Return the effect of confirming payments that a rule has accepted; empty for others."""
+    return _CONFIRMED.get(payments[0].state, "") if payments else ""
+
+
 def parts_of(payment: Payment) -> str:
     """Describe how much of a payment ran, was forfeited or is refunded; empty while it runs as planned."""
     if not any(amount_of(payment, part) for part in ("forfeited", "owed", "returned")):
@@ -110,7 +120,8 @@ def price_rows(page: PageRequest, payments: Sequence[Payment]) -> Iterator[tuple
         if total := describe_total(payments):
             lines.append(f"{total} in all")
         yield "Price", lines
-    if references := list(dict.fromkeys(each.reference for each in payments if each.reference)):
+    transferred = [each for each in payments if each.state is not PaymentState.prepaid]
+    if references := list(dict.fromkeys(each.reference for each in transferred if each.reference)):
         yield "Reference", references
 
 
@@ -125,6 +136,8 @@ def _price_line(page: PageRequest, payment: Payment) -> str:
     if payment.state is PaymentState.free:
         return f"free on the nodes of {farmer}"
     text = f"{amount_of(payment)} to {farmer}" if payment.amount else f"as agreed with {farmer}"
+    if payment.state is PaymentState.prepaid:
+        return f"{text}, from the balance"
     credit = "on credit" if payment.state is PaymentState.credit else ""
     account = payment.account and f"account {payment.account}"
     return ", ".join(filter(None, (text, credit, account)))
@@ -135,7 +148,10 @@ def money_after(page: PageRequest, case: Case, ended: Case) -> list[str]:
     if costs_nothing(case):
         return ["It is free, so nothing is owed."]
     customer = page.person(case.reservation.customer_tid)
-    lines = []
+    lines = [
+        f"{-drawn:f} {key.currency} go back to the balance of {customer} at {page.person(key.farmer_tid)}."
+        for key, drawn in compare_draws(case, ended).items()
+    ]
     debts = set(map(key_of, rules.refunds_of(ended)))
     for each in payments_in(page, ended):
         farmer = page.person(each.farmer_tid)

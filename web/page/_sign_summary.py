@@ -8,6 +8,7 @@ from collections.abc import Collection, Iterable, Iterator, Sequence
 
 from ... import rules
 from ...rules import SIGNING, Case, NextAction, Payment, Purpose, WorkloadKind
+from ...rules.money._bills import ACCEPTED_AS_PREPAID
 from ...rules.money._due import is_private
 from ...words import as_sentence, date, span
 from ._labels import contents_of, describe_site, image_of, part_label, present, title_of, variables_of
@@ -150,6 +151,9 @@ def who_else(page: PageRequest, case: Case, purpose: Purpose) -> Iterator[str]:
         if is_private(case):
             continue
         for each in [each for each in _acceptances(ahead) if each not in _acceptances(case)]:
+            if each.rule == ACCEPTED_AS_PREPAID:
+                yield f"The balance at {page.person(each.tid)} pays for it at once."
+                continue
             credit = "" if rules.is_free(ahead, each.tid) else ", and is paid afterwards"
             yield f"{page.person(each.tid)} accepts it by a rule{credit}."
 

@@ -174,6 +174,12 @@ class PageRequest:
         directory = self.site.context.directory
         return isinstance(directory, Directory) and directory.has_private_farm(self.caller.tid)
 
+    @cached_property
+    def prepaid_farms(self) -> Sequence[documents.FarmEntry]:
+        """The farms that offer balances."""
+        directory = self.site.context.directory
+        return directory.list_prepaid_farms() if isinstance(directory, Directory) else []
+
     @property
     def shows_money(self) -> bool:
         """Whether the pages of the reservation in the path speak of prices and payments."""

@@ -5,6 +5,7 @@ from typing import NamedTuple
 from ... import rules
 from ...errors import Conflict
 from ...rules import SIGNING, Case, NextAction, Retried, WorkloadStatus
+from ...rules.reservation._suspensions import is_wholly_suspended, list_expired_farmers
 from ...words import date, span
 from ._labels import number_of_part, one_line, part_name
 from ._site import PageRequest
@@ -15,13 +16,23 @@ RUNNING = "Running"
 CHANGING = "Changing"
 STOPPED = "Stopped"
 EXPIRED = "Expired"
+SUSPENDED = "Suspended"
 FAILED = "Failed"
 OFFLINE = "Offline"
 ENDED = "Ended"
 DONE = "Done"
 """Only for a service: a job that exited successfully."""
 
-_MARKS = {RUNNING: "ok", DONE: "ok", FAILED: "bad", OFFLINE: "bad", EXPIRED: "bad", STOPPED: "open", ENDED: "open"}
+_MARKS = {
+    RUNNING: "ok",
+    DONE: "ok",
+    FAILED: "bad",
+    OFFLINE: "bad",
+    EXPIRED: "bad",
+    SUSPENDED: "bad",
+    STOPPED: "open",
+    ENDED: "open",
+}
 _WORST_FIRST = (FAILED, OFFLINE, CHANGING, STARTING)
 _MAX_REASON_LENGTH = 200
 
@@ -47,7 +58,8 @@ def app_state(page: PageRequest, case: Case) -> State:
     if rules.has_only_gateways_left(case):
         return State(ENDED, "only its gateway is left")
     if case.has_expired:
-        return State(EXPIRED, f"its data is erased in {page.left(rules.next_deadline(case))}")
+        word = SUSPENDED if is_wholly_suspended(case) else EXPIRED
+        return State(word, f"its data is erased in {page.left(rules.next_deadline(case))}")
     parts = [(each, service_state(page, case, each)) for each in rules.statuses_of(case)]
     parts = [(status, state) for status, state in parts if not _is_failed_backup(case, status)]
     for word in _WORST_FIRST:
@@ -83,7 +95,7 @@ def service_state(page: PageRequest, case: Case, status: WorkloadStatus) -> Stat
     if status.status == "lost":
         return State(OFFLINE, f"the node {page.node(node_id)} was marked as lost")
     if case.is_suspended(node_id) and not page.offline_for(node_id):
-        return State(EXPIRED)
+        return State(SUSPENDED if case.terms.find_suspension(case.owner_of(node_id)) else EXPIRED)
     if status.status == "error" and not (case.terms.sites and not can_retry(page, case, number)):  # or only a name
         return State(FAILED, message or "its node gave no reason")
     if status.status == "deleted":
@@ -106,7 +118,9 @@ def _describe_settled(status: WorkloadStatus) -> State:
 
 def describe_end(page: PageRequest, case: Case) -> str:
     """Return when a deployed app ends, or when it loses its data if it has expired."""
-    if case.terms.suspended:
+    if is_wholly_suspended(case):
+        return f"it is suspended, and its data is erased {date(rules.next_deadline(case))}"
+    if list_expired_farmers(case):
         what = "it" if case.has_expired else "a part"
         return f"{what} expired {date(case.ends)}, and its data is erased {date(rules.next_deadline(case))}"
     return f"it ends {date(case.ends)}, in {page.left(case.ends)}"
@@ -129,7 +143,7 @@ def can_retry(page: PageRequest, case: Case, workload_id: int) -> bool:
 
 def can_extend(case: Case) -> bool:
     """Return whether a reservation is deployed, and at least one farmer could confirm an extension."""
-    farmers = case.running_farmers() if case.state is NextAction.deploy else ()
+    farmers = case.running_farmers() if case.state is NextAction.deploy and not is_wholly_suspended(case) else ()
     return any(rules.can_extend(case, farmer, case.end_of(farmer) + 1) for farmer in farmers)
 
 

@@ -6,6 +6,8 @@ from typing import NamedTuple
 from ... import rules
 from ...models.replies import AttentionActor
 from ...rules import PURPOSE_OF, SIGNING, Case, Payment, PaymentState, Purpose, WorkloadKind
+from ...rules.reservation._suspensions import is_wholly_suspended, list_expired_farmers
+from ...rules.status._node_warnings import NODE_WARNINGS
 from ...words import as_sentence, span
 from ._labels import line_of, part_label, present
 from ._menu import FARMERS_TASKS
@@ -91,6 +93,8 @@ def _machines(page: PageRequest, actor: AttentionActor, _tid: int) -> Iterator[T
         if actor.does == "nodes_approve":
             note = f"It gets no orders at {farm} until it is approved."
             yield Task("node", f"Is the node {name} yours?", note, "Approve…", f"{path}/approve", path)
+        elif warning := NODE_WARNINGS.get(actor.does):
+            yield Task("node", f"Node {name}: {warning.problem}", warning.advice, "View…", path, path)
         elif actor.does == "compare_payments":
             note = "The server was restored from a backup. Confirm again what only your account shows."
             yield Task("pay", "Compare your payments", note, "View…", "/farm#earnings", "/farm#earnings")
@@ -173,12 +177,15 @@ def _end(page: PageRequest, case: Case) -> Task:
     head = f"{line_of(case)} ends in {page.left(rules.next_stop(case))}"
     data = present(case).reservation.data_reservation
     then = f"Then {describe_grace(case)}." if data.volumes or data.zdbs else "Then it stops."
-    if case.terms.suspended:
+    if is_wholly_suspended(case):
+        head = f"{line_of(case)} is suspended"
+        then = f"Its data is erased in {page.left(rules.next_deadline(case))}."
+    elif list_expired_farmers(case):
         head = f"{line_of(case)} has expired" if case.has_expired else f"A part of {line_of(case)} has expired"
         then = f"Its data is erased in {page.left(rules.next_deadline(case))}."
     if can_extend(case):
         price = "" if costs_nothing(case) else monthly_price(case)
-        more = f"30 more days cost {price}." if price else "Nothing renews by itself."
+        more = f"30 more days cost {price}." if price else "It is not renewed."
         return Task("clock", head, f"{then} {more}", "Extend…", f"{path}/extend")
     return Task("clock", head, f"{then} It cannot be extended, so copy what you need.", "View…", path)
 

@@ -1,4 +1,4 @@
-// Signs reservations with a key of this browser.
+// Signs reservations and deposits with a key of this browser.
 "use strict";
 const form = $("#sign");
 
@@ -54,17 +54,36 @@ async function checkRequest({id, requests, revision, key, tid}) {
   throw new Error(`Nothing was signed: ${why} since you opened this page.`);
 }
 
+// Agree to the renewals of a new order. This comes before its own signature, so that a failure starts nothing.
+async function signRenewals({id, tid, key, bytes: text}, until) {
+  const number = form.dataset.renewals = +(form.dataset.renewals ?? 0) + 1;
+  const message = new TextEncoder().encode(`tfgrid.workloads/2 renew ${id} ${tid} ${number} ${until}\n${jsonIn(text)}`);
+  const signature = hex(await crypto.subtle.sign("Ed25519", await keyOf(key), message));
+  await send("PUT", `reservations/${id}/signatures/renew/${tid}`, {signature, number, until}, "Nothing was signed: ");
+}
+
 async function sign() {
   if (form.dataset.requests || form.dataset.waits) await checkRequest(form.dataset);
   if (form.dataset.id === "0") await register(form.dataset);
+  const renew = $("#renew");
+  if (renew?.checked || form.dataset.renewals) await signRenewals(form.dataset, renew.checked ? +renew.value : 0);
   const {id, purpose, tid, until, revision, key, bytes: text} = form.dataset;
   const signature = hex(await crypto.subtle.sign("Ed25519", await keyOf(key), bytes(text)));
   const inPath = revision && purpose !== "decline", about = +until ? {until: +until} : revision && !inPath ? {revision: +revision} : {};
+  if (form.dataset.consent) about.number = +form.dataset.consent;
   const proposal = $("#proposal");  // the customer's own change is sent with its text
   if (proposal) await send("POST", `reservations/${id}/revisions`, {json: jsonIn(text), signature}, "Nothing was signed: ");
   else await send("PUT", `reservations/${id}${inPath ? `/revisions/${revision}` : ""}/signatures/${purpose}/${tid}`, {signature, ...about, ...Object.fromEntries(new FormData(form))}, "Nothing was signed: ");
   location.replace(root + (proposal?.dataset.next ?? `reservations/${id}`));  // the back button does not lead here
   return new Promise(() => {});  // meanwhile, the button stays off
+}
+
+async function signDeposit() {
+  const {key, bytes: text, statement} = form.dataset;
+  const signature = hex(await crypto.subtle.sign("Ed25519", await keyOf(key), bytes(text)));
+  await send("POST", "deposits", {json: jsonIn(text), signature}, "Nothing was counted: ");
+  location.replace(root + statement);
+  return new Promise(() => {});
 }
 
 // Store the signer's key.
@@ -76,7 +95,7 @@ async function save() {
 }
 
 if (form) {
-  on(form, sign);
+  on(form, form.dataset.statement ? signDeposit : sign);
   on($("#add-key"), save);
   prepare();
 } else if (canSign) {

@@ -15,7 +15,7 @@ from ..._lazy import apps, drafts
 from ..._session import Session
 from ..._text import Column
 from ...reservations._backups import OldKey, say_last_backup
-from ...reservations._changing import DryRun, Duration, Farm, Run, Yes
+from ...reservations._changing import DryRun, Duration, Farm, Renew, Run, Yes
 from ...reservations._customer import OwnKey
 from ...reservations._sites import Gateway
 from ...reservations._waiting import say_warnings
@@ -108,6 +108,7 @@ def order_store(
     *,
     disk: Annotated[str, Option("--size", metavar="SIZE", help="Its volume, which can grow; at first 50GiB.")] = "",
     duration: Duration = "",
+    renew: Renew = False,
     farm: Farm = "",
     node: Annotated[str, Option(metavar="NODE", help="Its node; best one of another farmer than your apps.")] = "",
     gateway: Gateway = "",
@@ -121,7 +122,7 @@ def order_store(
     run = Run(session, Owner(session, key).find_customer(), yes, dry_run, timeout)
     with run.open_client() as client:
         plan = client.plan_backup_store(
-            name, size=disk, node=node, farm=farm, gateway=gateway, duration=duration, image=image
+            name, size=disk, node=node, farm=farm, gateway=gateway, duration=duration, image=image, renew=renew
         )
         if store := run.carry_out(plan):
             session.next_step(f"up --backup {store.name}")

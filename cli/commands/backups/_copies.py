@@ -10,7 +10,7 @@ from ..._lazy import apps, rules
 from ...reservations._changing import Run
 
 DURATION = """How long the new reservation runs; by default as long as the old one, and at least 30d. At a private farm
-it gets years, and after leaving one 30d."""
+it gets years, and after leaving one 30d. With balances 30d, or what they cover, but at least 3d."""
 NewDuration = Annotated[str, Option("--for", metavar="TIME", help=DURATION)]
 NewNode = Annotated[str, Option("--node", metavar="NODE", help="The new node.")]
 NewFarm = Annotated[str, Option("--farm", metavar="ID|NAME", help="The new farm, with any of its nodes.")]

@@ -16,7 +16,8 @@ from ..._session import Session
 from ..._text import Column, Style, status_of
 from ...reservations._backups import say_last_backup
 from ...reservations._customer import OwnKey
-from ...reservations._expiry import say_expired
+from ...reservations._expiry import say_expired, say_renewal
+from ...reservations._money import say_how_to_pay
 from ...reservations._overview import describe_state
 from ...reservations._waiting import say_warnings
 from ._services import Service, Services, read_services, select_services
@@ -92,7 +93,12 @@ def list_services(
     session.note(describe_state(reply.reservation, reply))
     say_last_backup(session, reply)
     say_expired(session, reply)
+    say_renewal(session, reply)
+    if reply.status.renewal.waits:
+        say_how_to_pay(session, reply)
     say_warnings(session, reply)
+    for warning in apps.warn_of_slow_restore(session.manager, reply):
+        session.note(warning, Style.WARNING)
 
 
 @command("events", "", "db", "choir --json")

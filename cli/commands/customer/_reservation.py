@@ -39,6 +39,7 @@ from ...reservations._registries import RegistryLogins
 from ...reservations._revision_signing import RevisionNumber, sign_revision
 from ...reservations._sites import Gateway, naming_node_options, say_site_status, say_sites
 from ...reservations._waiting import State, say_warnings, wait_until_running
+from ..farmer import _suspend  # noqa: F401 - it declares commands
 from . import (
     _reservation_history,  # noqa: F401 - they declare commands
     _reservation_new,  # noqa: F401 - they declare commands
@@ -209,6 +210,7 @@ class ListFilters(TypedDict, total=False):
     customer_tid: int
     node_id: str
     farm_id: int
+    site: str
 
 
 @command("reservation list", "--state sign --state pay", "--node 8jJ4…3Tk --epoch 2026-11-01 --limit 20")
@@ -220,6 +222,7 @@ def list_reservations(
     state: Annotated[list[State] | None, Option(metavar="STATE", help=OF_STATE)] = None,
     epoch: Epoch = "",
     customer: Annotated[str, Option(metavar="TID|NAME", help="Only those of this customer.")] = "",
+    site: Annotated[str, Option(metavar="NAME", help="Only those with this public name.")] = "",
     cursor: Cursor = 0,
     limit: Limit = 0,
 ) -> None:
@@ -230,6 +233,8 @@ def list_reservations(
         filters["customer_tid"] = drafts.user_of(manager, customer)
     if node:
         filters["node_id"] = drafts.node_of(manager, node)
+    if site:
+        filters["site"] = site
     if farm:
         filters["farm_id"] = drafts.farm_of(manager, farm)
     reply = session.current_calls.reservation_list(

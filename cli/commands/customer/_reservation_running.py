@@ -1,4 +1,4 @@
-"""``workloadmanager reservation watch``, ``extend``, ``decline`` and ``returned``: the life of a reservation."""
+"""``workloadmanager reservation watch``, ``extend``, ``renew``, ``decline`` and ``returned``."""
 
 from __future__ import annotations
 
@@ -22,7 +22,8 @@ from ...reservations._changing import Run, confirm
 from ...reservations._confirming import Amount, Expected, Extension, checked_request
 from ...reservations._customer import OwnKey, find_reservation_id, find_signer
 from ...reservations._ended_access import remove_ended_access
-from ...reservations._money import say_how_to_pay
+from ...reservations._expiry import say_consent, say_renewal
+from ...reservations._money import cost_of, say_how_to_pay
 from ...reservations._revision_signing import RevisionNumber, decline_revision, waiting_revision
 from ...reservations._waiting import (
     Goal,
@@ -44,7 +45,9 @@ if TYPE_CHECKING:
 UNTIL = "Stop in this state, or when everything is running; can be repeated. By default: invalid or deleted."
 LATER = "The new end, as 2027-03-01 (UTC). A co-signer or farmer signs only if the request has this end."
 _REASONS = {
+    "renewal": "an extension is requested with the standing signatures",
     "hold_released": "unpaid, it holds no capacity, names or ports any more",
+    "node_retired": "it is suspended, and keeps its data for seven days",
     "suspended": "it has expired, and keeps its data for its grace period",
 }
 
@@ -152,6 +155,40 @@ def answer_request(
     return apps.sign_reservation(session.manager, order, purpose, *signer, number=asked.number, until=asked.until)
 
 
+@command("reservation renew", "choir", "choir --until 2028-01-01", "7 --off")
+def renew(
+    session: Session,
+    app: AppOrId,
+    *,
+    until: Annotated[str, Option(metavar="DATE", help="Its last end, as 2028-01-01 (UTC); by default none.")] = "",
+    off: Annotated[bool, Option("--off", help="Withdraw your agreement.")] = False,
+    key: OwnKey = "",
+    tid: Signer = "",
+) -> None:
+    """Let a reservation renew itself, as its customer or a co-signer.
+
+    Seven days before each end, the server asks for 30 more days in your name. They are paid like any extension.
+    """
+    reservation = find_reservation_id(session, key, app, tid)
+    signer = drafts.Customer(*find_signer(session, key, tid))
+    with Run(session, signer).open_client() as client:
+        plan = client.plan_renew(reservation, until=until, off=off)
+        after = plan.apply()
+    status = after.status
+    did = "no longer agree" if off else "agree"
+    message = f"You {did} to renewals; reservation {reservation} runs until {time_text(status.ends)}."
+    session.say(status.renewal, message)
+    if plan.renews_until:
+        say_consent(session, plan.renews_until)
+    if price := cost_of(plan.prices):
+        session.note(f"The next 30 days cost {price}.")
+    if not (off or status.renewal.until or signer.tid == after.reservation.customer_tid):
+        session.note(f"That begins once {session.name_of(after.reservation.customer_tid)} agrees, too.", Style.WARNING)
+    say_renewal(session, after)
+    say_how_to_pay(session, after)
+    say_warnings(session, after)
+
+
 @command("reservation decline", '7 --reason "no disks left"', "7 --revision 3")
 def decline(
     session: Session,
@@ -162,7 +199,7 @@ def decline(
     revision: RevisionNumber = 0,
     tid: Signer = "",
 ) -> None:
-    """Decline a reservation, an extension, or a revision that needs more capacity, as one of its farmers."""
+    """Decline a reservation, an extension, renewals, or a revision that needs more capacity, as one of its farmers."""
     signer, pair = find_signer(session, key, tid)
     if number := revision or waiting_revision(session, reservation, signer):
         decline_revision(session, reservation, number, (signer, pair), reason)

@@ -128,7 +128,7 @@ def _read_variables(texts: list[str] | None) -> dict[str, str]:
 def _run_command(session: Session, gwid: str, key: str, request: client.ssh_protocol.Request, *, no_tty: bool) -> None:
     """Connect a command in a container to this terminal or these pipes, and end with its exit status."""
     streams = writer_of(sys.stdout), writer_of(sys.stderr)
-    with open_connection(session, gwid, key) as connection, ExitStack() as stack:
+    with open_connection(session, gwid, key, has_to_run=True) as connection, ExitStack() as stack:
         how: dict[str, Any] = {"stdin": chunks_of(sys.stdin.buffer) if sys.stdin else ()}
         if os.isatty(0) and os.isatty(1) and not no_tty:
             stack.enter_context(raw_terminal(connection.resize))

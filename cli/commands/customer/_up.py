@@ -13,7 +13,7 @@ from ..._lazy import apps, drafts
 from ..._option_groups import with_option_group
 from ..._session import Session
 from ...reservations._access import Access, NoAccess, check_access_file
-from ...reservations._changing import DeleteData, DryRun, Duration, Farm, HideData, Run, Yes
+from ...reservations._changing import DeleteData, DryRun, Duration, Farm, HideData, Renew, Run, Yes
 from ...reservations._customer import OwnKey
 from ...reservations._registries import RegistryLogins, given_logins
 from ...reservations._sites import Gateway
@@ -51,6 +51,7 @@ class UpFlags:
 
     name: Name = ""
     duration: Duration = ""
+    renew: Renew = False
     farm: Farm = ""
     node: Annotated[str, Option(metavar="NODE", help="Its node; by default a gateway, or any with capacity.")] = ""
     publish: Annotated[Several, Option(metavar="SERVICE[:PORT][=NAME]", help=PUBLISH)] = None
@@ -151,6 +152,7 @@ def _make_plan(client: apps.Client, file: apps.File, typed: UpFlags, choices: dr
         farm=typed.farm,
         gateway=typed.gateway,
         duration=typed.duration,
+        renew=typed.renew,
         publish=choices.publish,
         unpublish=typed.unpublish or (),
         take_over=typed.take_over or (),

@@ -34,10 +34,15 @@ MAX_PORT = 65_535
 
 
 @contextmanager
-def open_connection(session: Session, gwid: str, key: str) -> Iterator[client.SshConnection]:
+def open_connection(
+    session: Session, gwid: str, key: str, *, has_to_run: bool = False
+) -> Iterator[client.SshConnection]:
     """Log in at the node of a workload, for a command that needs the server no more."""
     with session.handle_or_client:  # closed before the tool, which can take days
-        connection = Target(session, gwid, key).connect()
+        target = Target(session, gwid, key)
+        if has_to_run and apps.find_suspension(target.remote.app):  # its node would take that for an expiry
+            apps.refuse_expired(target.remote.app)
+        connection = target.connect()
     with connection:
         yield connection
 

@@ -20,21 +20,28 @@ from ..._entries import KEPT, refuse_nothing
 from ..._lazy import address, drafts, schema
 from ..._session import Session
 from ..._text import FARM_COLUMNS, INDENT, Style, describe, describe_mapping
+from .. import _balance  # noqa: F401 - it declares farm deposit
 from ._farm_accept import (
     Accept,
     MaxCpu,
+    MaxCredit,
     MaxDisk,
     MaxMemory,
     MaxTime,
     NoAccept,
+    NoRefuse,
+    Refuse,
     RuleChanges,
     customer_arguments,
+    describe_refused,
     describe_rule,
     limit_arguments,
+    refusal_arguments,
+    refusal_notes,
     rule_notes,
 )
 from ._farm_earnings import columns_of, describe_sum, parse_period
-from ._farm_prices import FarmChanges, costs_something, describe_price, left_out, price_arguments
+from ._farm_prices import FarmChanges, bank_arguments, costs_something, describe_price, left_out, price_arguments
 
 if TYPE_CHECKING:
     from ....models.documents import FarmEntry
@@ -49,6 +56,10 @@ CONTACT = "How customers reach you, such as a mail address or a phone number."
 Contact: TypeAlias = Annotated[str | None, Option(metavar="TEXT", help=CONTACT)]
 GRACE = "How long an expired reservation keeps its data, as 7d (the default); 0 deletes it at once."
 Grace: TypeAlias = Annotated[str, Option(metavar="TIME", help=GRACE)]
+PREPAID = "Offer balances: what a customer's deposits cover starts without your confirmation."
+Prepaid: TypeAlias = Annotated[bool | None, Option("--prepaid/--no-prepaid", help=PREPAID, show_default=False)]
+Iban = Annotated[str, Option("--iban", metavar="IBAN", help="Where to pay, in place of --wallet; it gives QR codes.")]
+Holder = Annotated[str, Option(metavar="NAME", help="The holder of that account, as your bank has the name.")]
 Farm = Annotated[str, Argument(metavar="ID|NAME", help="The farm's id or name.")]
 Name = Annotated[str, Argument(metavar="NAME", help="The farm's name.")]
 Farmer = Annotated[str, Option(metavar="TID|NAME", help="The user who owns the farm; by default, you as logged in.")]
@@ -69,6 +80,9 @@ def add_farm(
     farmer: Farmer = "",
     price: Prices = None,
     wallet: Wallets = None,
+    iban: Iban = "",
+    holder: Holder = "",
+    prepaid: Prepaid = None,
     contact: Contact = None,
     grace: Grace = "",
     accept: Accept = None,
@@ -76,10 +90,13 @@ def add_farm(
     max_memory: MaxMemory = "",
     max_disk: MaxDisk = "",
     max_time: MaxTime = "",
+    max_credit: MaxCredit = "",
 ) -> None:
     """Add a farm. Adding the same one again changes nothing but what the options set."""
-    fields = _fields(price, wallet, contact, grace)
-    limits = limit_arguments(max_cpu, max_memory, max_disk, max_time)
+    fields = _fields(price, wallet, contact, grace) | bank_arguments(iban, holder, wallet)
+    limits = limit_arguments(max_cpu, max_memory, max_disk, max_time, max_credit)
+    if prepaid is not None:
+        limits["prepaid"] = prepaid
     farmer_tid = drafts.user_of(session.manager, farmer) if farmer else _logged_in_user(session)
     known = 0
     if accept:
@@ -120,7 +137,9 @@ def show_farm(session: Session, farm: Farm) -> None:
     "green-valley --name green-hill",
     "1 --farmer alice",
     "1 --price CHF:cru=3,mru=2,hru=0.05,sru=0.1",
+    '1 --prepaid --iban "BE68 5390 0754 7034" --holder "Bob Baker"',
     "1 --accept alice --no-accept bob",
+    "1 --refuse mallory",
     "1 --accept everybody --max-cpu 2 --max-memory 4GiB --max-disk 50GiB --max-time 30d",
 )
 def edit_farm(
@@ -131,22 +150,31 @@ def edit_farm(
     farmer: Annotated[str, Option(metavar="TID|NAME", help="The new farmer; only the operator can change it.")] = "",
     price: Prices = None,
     wallet: Wallets = None,
+    iban: Iban = "",
+    holder: Holder = "",
+    prepaid: Prepaid = None,
     contact: Contact = None,
     grace: Grace = "",
     accept: Accept = None,
     no_accept: NoAccept = None,
+    refuse: Refuse = None,
+    no_refuse: NoRefuse = None,
     max_cpu: MaxCpu = "",
     max_memory: MaxMemory = "",
     max_disk: MaxDisk = "",
     max_time: MaxTime = "",
+    max_credit: MaxCredit = "",
 ) -> None:
     """Rename a farm, give it to another farmer, or set its prices, accounts and contact, and whom it accepts.
 
     Prices, accounts and contact replace the old ones; an empty string ("") removes them. Existing reservations
     keep their prices and grace. --accept adds to the accepted customers, and also starts their waiting reservations.
     """
-    fields = _fields(price, wallet, contact, grace)
-    limits = limit_arguments(max_cpu, max_memory, max_disk, max_time)
+    fields = _fields(price, wallet, contact, grace) | bank_arguments(iban, holder, wallet)
+    limits = limit_arguments(max_cpu, max_memory, max_disk, max_time, max_credit)
+    if prepaid is not None:
+        limits["prepaid"] = prepaid
+    limits |= refusal_arguments(session, refuse or (), no_refuse or ())
     refuse_nothing(name, farmer, fields, accept, no_accept, limits)
     farm_id = drafts.farm_of(session.manager, farm)
     if name:
@@ -182,13 +210,20 @@ def show_earnings(
     texts, rows = earnings.table(by_payment=by is By.payment)
     sums = earnings.sums()
     session.rows(
-        {"months": earnings.months, "payments": earnings.payments, "sums": sums},
+        {
+            "months": earnings.months,
+            "payments": earnings.payments,
+            "sums": sums,
+            **({"held": earnings.held} if earnings.held else {}),
+        },
         rows,
         columns=columns_of(texts, as_csv="as_csv" in session.obj),
         empty="There are no payments in this period." if period or first or last else "There are no payments yet.",
     )
     for total in sums:
         session.note(describe_sum(total), Style.HEADING)
+    if earnings.held:
+        session.note(f"Customers' balances hold {' and '.join(earnings.held)} of all that was received.")
 
 
 @command("farm token", "green-valley")
@@ -234,7 +269,7 @@ def _change(session: Session, farm_id: int, fields: FarmChanges, rule: RuleChang
     for warning in _money_warnings(farm, terms, fields) if is_about_money else ():
         session.note(warning, Style.WARNING)
     if terms is not None and (rule or (terms.everybody and "resource_prices" in fields)):
-        for sentence in rule_notes(terms, rule):
+        for sentence in (*rule_notes(terms, rule), *refusal_notes(session, terms, rule)):
             session.note(sentence, Style.WARNING)
     if started := more.get("started"):
         session.note(f"Reservations that waited, and are accepted now: {', '.join(map(str, started))}.")
@@ -264,6 +299,7 @@ def _show(session: Session, farm: FarmEntry, **more: object) -> FarmTerms | None
         if terms is not None and terms.grace != schema.NOT_SET:
             about["grace period"] = span(terms.grace) if terms.grace else "none"
         about["accepted without confirmation"] = "none" if terms is None else describe_rule(session, terms)
+        about["refused"] = "" if terms is None else describe_refused(session, terms)
         parts = (indent(describe_mapping({title: part}), INDENT) for title, part in about.items() if part)
         shown = copy(farm)
         shown.resource_prices = []

@@ -30,6 +30,12 @@ MaxCpu = Annotated[str, Option(metavar="CORES", help=_LIMIT.format("the cores of
 MaxMemory = Annotated[str, Option(metavar="SIZE", help=_LIMIT.format("the memory of one customer, as 4GiB"))]
 MaxDisk = Annotated[str, Option(metavar="SIZE", help=_LIMIT.format("the disk space of one customer, as 50GiB"))]
 MaxTime = Annotated[str, Option(metavar="DURATION", help=_LIMIT.format("how far ahead a reservation can end, as 7d"))]
+MaxCredit = Annotated[
+    str, Option(metavar="AMOUNT", help="What a trusted customer can owe you; none removes the limit.")
+]
+REFUSE = "A customer who can no longer order, extend or enlarge anything here; can be repeated."
+Refuse: TypeAlias = Annotated[list[str] | None, Option(metavar="TID|NAME", help=REFUSE)]
+NoRefuse: TypeAlias = Annotated[list[str] | None, Option("--no-refuse", metavar="TID|NAME", help="Undo --refuse.")]
 
 _NO_LIMIT = frozenset({"none", "no", "unlimited", "0"})
 
@@ -40,13 +46,17 @@ class RuleChanges(TypedDict, total=False):
     add: list[int]
     remove: list[int]
     everybody: bool
+    prepaid: bool
     millicores: int
     memory: int
     disk: int
     seconds: int
+    credit: str
+    refuse: list[int]
+    admit: list[int]
 
 
-def limit_arguments(cpu: str, memory: str, disk: str, time: str) -> RuleChanges:
+def limit_arguments(cpu: str, memory: str, disk: str, time: str, credit: str) -> RuleChanges:
     """Return the arguments of `farms_accept` for the limits that are given."""
     limits = RuleChanges()
     if cpu:
@@ -57,6 +67,8 @@ def limit_arguments(cpu: str, memory: str, disk: str, time: str) -> RuleChanges:
         limits["disk"] = _read_limit(disk, "--max-disk", partial(size_in, unit="GiB"))
     if time:
         limits["seconds"] = _read_limit(time, "--max-time", _seconds_in)
+    if credit:
+        limits["credit"] = credit
     return limits
 
 
@@ -104,6 +116,37 @@ def customer_arguments(
     return arguments
 
 
+def refusal_arguments(session: Session, refuse: Sequence[str], no_refuse: Sequence[str]) -> RuleChanges:
+    """Return the arguments of `farms_accept` for ``--refuse`` and ``--no-refuse``."""
+    arguments = RuleChanges()
+    if refuse:
+        arguments["refuse"] = [_customer(session, text.strip(), "--refuse") for text in refuse]
+    if no_refuse:  # a user who was removed has only her id
+        texts = [text.strip() for text in no_refuse]
+        arguments["admit"] = [
+            int(text) if text.isdecimal() else _customer(session, text, "--no-refuse") for text in texts
+        ]
+    return arguments
+
+
+def describe_refused(session: Session, terms: FarmTerms) -> str:
+    """Return the names of the customers whom a farm refuses."""
+    return ", ".join(_name_of(session, tid) for tid in terms.refused)
+
+
+def refusal_notes(session: Session, terms: FarmTerms, given: RuleChanges) -> Iterator[str]:
+    """Yield what a changed rule does not keep a customer from."""
+    for tid in given.get("refuse", ()):
+        command = session.command_line(f"reservation list --farm {terms.farm_id} --customer {tid} --state deploy")
+        yield f"The apps of {_name_of(session, tid)} run until their ends, unless you suspend them; see {command}"
+    if terms.everybody and (given.get("everybody") or given.get("refuse")):
+        yield "As you accept everybody, a customer whom you refuse can come back under another name."
+    for tid in given.get("remove", ()):
+        if (terms.everybody or terms.prepaid) and tid not in terms.refused:
+            command = session.command_line(f"farm edit {terms.farm_id} --refuse {tid}")
+            yield f"{_name_of(session, tid)} is still accepted like everybody else. To change that: {command}"
+
+
 def _names(texts: Sequence[str]) -> list[str]:
     return [text.strip() for text in texts if text.strip().lower() not in EVERYBODY | NOBODY]
 
@@ -121,7 +164,11 @@ def describe_rule(session: Session, terms: FarmTerms) -> dict[str, str] | str:
     parts = {}
     if terms.customers:
         label = "privately" if terms.private else "on credit"
+        if terms.credit and not terms.private:
+            label += f", each up to {terms.credit} {terms.currency}"
         parts[label] = ", ".join(_name_of(session, tid) for tid in terms.customers)
+    if terms.prepaid:
+        parts["if a balance covers them"] = "everybody"
     if terms.everybody:
         limits = ", ".join(filter(None, _limits(terms).values()))
         parts["if they cost nothing"] = f"everybody, up to {limits}" if limits else "everybody, without limits"
@@ -133,10 +180,12 @@ def rule_notes(terms: FarmTerms, given: RuleChanges) -> Iterator[str]:
     limits = _limits(terms)
     if terms.private:
         yield "The farm is private: the apps of these customers start at once, and run for years."
-    elif given.get("add"):
+    elif given.get("add") and not terms.credit:
         yield "Reservations of trusted customers start whatever they cost; you confirm their payments when they arrive."
+        yield "--max-credit limits what each of them can owe."
     if given.get("remove") or given.get("everybody") is False:
         yield "What has started goes on until its end."
+    yield from _note_balances(terms, given)
     if not terms.everybody:
         if any(given.get(name) for name in ("millicores", "memory", "disk", "seconds")):
             yield "The limits count only with --accept everybody; trusted customers have none."
@@ -150,6 +199,13 @@ def rule_notes(terms: FarmTerms, given: RuleChanges) -> Iterator[str]:
         yield f"Without limits, one customer can take the whole farm; set them with {', '.join(missing)}."
     elif missing:
         yield f"Without {', '.join(missing)}, one customer can take as much of that as she likes."
+
+
+def _note_balances(terms: FarmTerms, given: RuleChanges) -> Iterator[str]:
+    if given.get("prepaid") and not (terms.currency and costs_something(terms)):
+        yield "A balance pays only for what has a price; set yours with --price."
+    if given.get("prepaid") is False:
+        yield "Renewals wait for your confirmation again. Return what is left of the balances with farm deposit --back."
 
 
 def _limits(terms: FarmTerms) -> dict[str, str]:

@@ -38,6 +38,22 @@ class FarmChanges(TypedDict, total=False):
     wallet_addresses: list[str]
     contact: str
     grace: int
+    iban: str
+    holder: str
+
+
+def bank_arguments(iban: str, holder: str, wallets: Sequence[str] | None) -> FarmChanges:
+    """Return the arguments of `farms_edit` for ``--iban`` and ``--holder``."""
+    from ....rules.money._bank import read_iban  # slow to load
+
+    if iban and wallets:
+        raise InputError("sets the account, as --wallet does; give only one of them", path="--iban")
+    changes = FarmChanges()
+    if iban:
+        changes["iban"] = read_iban(iban, "--iban")
+    if holder:
+        changes["holder"] = holder
+    return changes
 
 
 def price_arguments(texts: Sequence[str] | None) -> FarmChanges:

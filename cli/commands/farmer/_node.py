@@ -12,14 +12,15 @@ from typing import TYPE_CHECKING, Annotated, TypedDict
 
 from typer import Argument, Option
 
-from ....amounts import address_in, size_in
+from ....amounts import address_in, deadline_in, size_in
 from ....errors import InputError, WorkloadManagerError
+from ....words import date
 from ..._command import InFarm, Interval, command
 from ..._entries import KEPT, refuse_nothing
 from ..._lazy import client, drafts
 from ..._session import Session
 from ..._simulation import Simulation, offer_everything, simulated_change
-from . import _node_join  # noqa: F401 - it declares a command
+from . import _node_join, _node_traffic  # noqa: F401 - they declare commands
 from ._node_output import label_node, node_columns, print_node
 from ._node_run import manager_for_node, say_that_it_polls
 
@@ -189,17 +190,41 @@ def approve_node(session: Session, node: Node, *, revoke: Revoke = False) -> Non
     session.say(approved, f"Node {approved.node_id} {how}.")
 
 
-@command("node pause", "nordlys-1")
-def pause_node(session: Session, node: Node) -> None:
-    """Give a node no new reservations, as during a repair. What runs on it goes on."""
-    paused = session.manager.nodes_pause(node_id=drafts.node_of(session.manager, node))
+@command("node pause", "nordlys-1", 'nordlys-1 --reason "it is too old" --retire 2027-06-01')
+def pause_node(
+    session: Session,
+    node: Node,
+    *,
+    reason: Annotated[str, Option(metavar="TEXT", help="Tell its customers why.")] = "",
+    retire: Annotated[
+        str, Option(metavar="DATE", help="When it goes out of service, as 2027-06-01 (UTC) or 60d.")
+    ] = "",
+) -> None:
+    """Give a node no new reservations, as during a repair. What runs on it goes on.
+
+    With --retire, nothing is extended beyond that date, and what is left is then suspended. You owe its customers the
+    price of the time that does not run, also if they leave earlier.
+    """
+    manager = session.manager
+    node_id = drafts.node_of(manager, node)
+    retires = deadline_in(retire, int(time.time()), path="--retire") if retire else 0
+    if retires and not reason.strip():
+        raise InputError("is missing; tell the customers why the node retires", path="--reason")
+    if reason:
+        paused = manager.nodes_pause(node_id=node_id, reason=reason, retires=retires)
+    else:  # older servers refuse these arguments
+        paused = manager.nodes_pause(node_id=node_id)
     session.say(paused, f"Node {paused.node_id} gets no new reservations; what runs on it goes on.")
+    if retires:
+        session.note(
+            f"It retires at {date(retires)}. Leave it on for seven more days, so that all data can be fetched."
+        )
     session.next_step(f"node resume {quote(node)}")
 
 
 @command("node resume", "nordlys-1")
 def resume_node(session: Session, node: Node) -> None:
-    """Let a paused node get reservations again."""
+    """Let a paused node get reservations again. This also calls off its retirement."""
     resumed = session.manager.nodes_pause(node_id=drafts.node_of(session.manager, node), paused=False)
     session.say(resumed, f"Node {resumed.node_id} gets reservations again.")
 

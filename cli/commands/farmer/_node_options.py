@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, Annotated
 
 from typer import Option
 
-from ....amounts import address_in, size_in
+from ....amounts import address_in, parse_bandwidth, size_in
 from ....errors import InputError, printable
 from ..._command import Interval
 from ..._lazy import rules
@@ -36,6 +36,8 @@ REGISTRY = "Let customers pull from this registry on this machine or in its LAN.
 TRIAL = "How long a changed container has to run before its earlier revision is removed."
 ZDB = "Offer 0-db, with this image."
 SSH = "The TCP port at which customers get logs, a shell and their data; 0 turns that off."
+MAIL = "Whether containers can connect to port 25. On a new node, they cannot."
+BANDWIDTH = "Limit each network to this in each direction, as 20Mbit."
 SshPort = Annotated[int, Option(metavar="PORT", min=0, max=65_535, help=SSH)]
 SSH_PORT = 2222
 
@@ -56,6 +58,8 @@ class NodeOptions:
     allow_registry: Annotated[list[str] | None, Option(metavar="HOST[:PORT]", help=REGISTRY)] = None
     zdb_image: Annotated[str, Option(metavar="IMAGE", help=ZDB)] = ""
     nameserver: Annotated[str, Option(metavar="ADDRESS", help="The DNS server of containers.")] = ""
+    allow_mail: Annotated[bool | None, Option("--allow-mail/--no-allow-mail", help=MAIL)] = None
+    bandwidth: Annotated[str, Option(metavar="RATE", help=BANDWIDTH)] = ""
     trial_time: Annotated[int, Option(metavar="SECONDS", min=1, max=3600, help=TRIAL)] = 10
     gateway_domain: Domain = ""
     gateway_listen: Listen = ""
@@ -71,18 +75,25 @@ class NodeOptions:
 
     def checked(self) -> "tuple[Options, dict[str, int]]":
         """Return the options of the node, and the capacity that it offers. This makes its folder."""
-        from ....node import Options, default_root_size
+        from ....node import Options, capacity_of, default_root_size
 
         root = _gibibytes(self.root_size, "--root-size")
         images = _gibibytes(self.image_space, "--image-space")
         registries = tuple(map(_registry, self.allow_registry or ()))
+        bandwidth = parse_bandwidth(self.bandwidth, path="--bandwidth")
         folder = _folder(self.data_dir)
         root = root or default_root_size(folder)
         resolver = _resolver(self.nameserver)
         public = _range(self.public_ip6)
-        more = self.trial_time, self.gateway(), self.ssh_port
+        more = self.trial_time, self.gateway(), self.ssh_port, self.allow_mail, bandwidth
         options = Options(folder, root, self.zdb_image, resolver, public, images, registries, *more)
-        return options, _offered(options, self)
+        return options, _limit_capacity(capacity_of(folder, images, self.overcommit), self)
+
+    def measure_offer(self, options: "Options") -> dict[str, int]:
+        """Return the capacity that the node offers now, beside the other files on its disk."""
+        from ....node import measure_capacity
+
+        return _limit_capacity(measure_capacity(options.folder, options.image_space, self.overcommit), self)
 
     def argv(self) -> list[str]:
         """Return the options that differ from their defaults, as ``--cpu=2``. Paths are absolute."""
@@ -91,6 +102,9 @@ class NodeOptions:
             given = getattr(self, field.name)
             option = f"--{field.name.replace('_', '-')}"
             if given == field.default:
+                continue
+            if isinstance(given, bool):
+                argv.append(option if given else option.replace("--", "--no-"))
                 continue
             for value in given if isinstance(given, list) else [given]:
                 text = str(value.absolute()) if isinstance(value, Path) else " ".join(str(value).split())
@@ -106,11 +120,8 @@ def _folder(folder: Path) -> Path:
     return folder.absolute()
 
 
-def _offered(options: "Options", typed: NodeOptions) -> dict[str, int]:
+def _limit_capacity(capacity: dict[str, int], typed: NodeOptions) -> dict[str, int]:
     """Return the capacity of this machine, but no more than the options allow."""
-    from ....node import capacity_of
-
-    capacity = capacity_of(options.folder, options.image_space, typed.overcommit)
     sizes = (("mru", "--memory", typed.memory), ("hru", "--hdd", typed.hdd), ("sru", "--ssd", typed.ssd))
     limits = {name: size_in(text, "GiB", path=option) for name, option, text in sizes if text}
     limits |= {"cru": typed.cpu} if typed.cpu else {}

@@ -8,8 +8,9 @@ from copy import copy
 from shlex import quote
 from typing import TYPE_CHECKING
 
+from ....errors import printable
 from ....models.node_lookup import look_up_node
-from ....words import duration, size
+from ....words import date, duration, size
 from ..._lazy import rules, schema
 from ..._session import Session
 from ..._text import NOT_SET, Column, describe
@@ -39,6 +40,10 @@ def print_node(session: Session, node: NodeEntry) -> None:
         "gateway": found.gateway,
         "name_price": found.name_price,
         "root_size": root_size,
+        "bandwidth": 0 if found.bandwidth == NOT_SET else found.bandwidth,
+        "warnings": found.warnings,
+        "reason": found.reason,
+        "retires": found.retires,
     }
     session.result({"name": found.name, **schema.to_dict(node), **offer, "paused": found.paused}, text)
     if found.kinds:
@@ -54,14 +59,28 @@ def print_node(session: Session, node: NodeEntry) -> None:
         session.note(f"The root of each container takes {root_size} GiB of its disk.")
     if found.registries:
         session.note(f"Beside public registries, it pulls from {', '.join(found.registries)}.")
+    _note_traffic_and_warnings(session, found)
     if not found.approved:
         session.note("It gets no reservations until its farmer or the operator approves it.")
     elif found.paused:
-        session.note("It gets no new reservations, as its farmer paused it.")
+        reason = f" ({printable(found.reason)})" if found.reason else ""
+        retirement = f" It retires at {date(found.retires)}." if found.retires else ""
+        who = "the server" if "node_clone" in found.warnings else "its farmer"
+        session.note(f"It gets no new reservations, as {who} paused it{reason}.{retirement}")
     else:
         return
     if session.may_act_as(f"user:{manager.directory.get_farm(node.farm_id).threebot_id}"):
         session.next_step(f"node {'resume' if found.approved else 'approve'} {quote(found.name or node.node_id)}")
+
+
+def _note_traffic_and_warnings(session: Session, found: FoundNode) -> None:
+    from ....rules.hosting._traffic import describe_traffic
+    from ....rules.status._node_warnings import NODE_WARNINGS
+
+    if traffic := describe_traffic(found.features, found.bandwidth):
+        session.note(traffic)
+    for warning in filter(None, map(NODE_WARNINGS.get, found.warnings)):
+        session.note(f"Warning: {warning.problem}. {warning.advice}")
 
 
 def label_node(node: FoundNode) -> str:

@@ -12,6 +12,7 @@ import time
 from collections.abc import Sequence
 from contextlib import suppress
 from dataclasses import replace
+from functools import partial
 from ipaddress import ip_address, ip_network
 from pathlib import Path
 from shlex import join, quote
@@ -69,7 +70,7 @@ def diagnose(
     This starts a small container and removes it, and changes nothing else. The exit status is 1 if something is wrong.
     For a node that runs as a gateway, or with --gateway-domain, it also checks Caddy, the ports and DNS.
     """
-    from ....node import examine, examine_gateway
+    from ....node import check_mail, examine, examine_gateway
     from ..operator._doctor import check_manager, report
 
     gateway = gateway_options(gateway_domain, gateway_listen)
@@ -83,7 +84,13 @@ def diagnose(
     else:
         manager = [check for check in check_manager(session) if check.name in CONNECTION]
     report(
-        session, [*examine(folder, as_root=as_root(), ssh_port=ssh_port), *examine_gateway(folder, gateway), *manager]
+        session,
+        [
+            *examine(folder, as_root=as_root(), ssh_port=ssh_port),
+            *check_mail(folder),
+            *examine_gateway(folder, gateway),
+            *manager,
+        ],
     )
 
 
@@ -141,13 +148,14 @@ def run(
     _refuse(problems(as_root=as_root()), farm)
     following = session.command_line("up")  # without the options that sudo needs
     use_files_of_caller(session)
-    options, offered = typed.checked()
+    options, _ = typed.checked()
     options = replace(options, ssh_port=0) if once else options
     key = key_in(options.folder)
     session.with_resource(server.logging_to())
     _test_containers(session, options.folder, farm)  # before the node is added to its farm
     manager = manager_for_node(session, key, farm)
-    here = node_address(typed)
+    here = partial(node_address, typed)
+    offered = partial(typed.measure_offer, options)
     with Node(manager, key, lambda: drafts.farm_of(manager, farm), here, offered, options, typed.interval) as node:
         warn_of_nat(session, typed)
         try:

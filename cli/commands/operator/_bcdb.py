@@ -13,7 +13,7 @@ from ....errors import InputError, printable
 from ....words import count as counted
 from ..._command import REFUSED, NewFile, command
 from ..._files import STANDARD, open_input, open_output
-from ..._lazy import actors, bcdb, rules
+from ..._lazy import actors, bcdb, models, rules, schema
 from ..._session import Session
 from ..._text import describe_mapping
 from ._progress import show_progress
@@ -36,16 +36,23 @@ Keep = Annotated[str | None, Option(metavar="FOLDER", help="Keep the old version
 
 @command("bcdb check")
 def check(session: Session) -> None:
-    """Check that all indexes, queues and counters match the documents.
+    """Check that all indexes, queues, counters, balances and earnings match the documents.
 
     The exit status is 1 if something does not match; `bcdb rebuild` repairs the indexes.
     """
     with session.store() as store, show_progress(session, "Checking") as progress:
-        problems = store.check(progress)
+        problems = store.check(progress) or _check_books(store)
     sentences = problems or ["The store is consistent."]
     session.result({"sound": not problems, "problems": problems}, "\n".join(map(printable, sentences)))
     if problems:
         raise typer.Exit(REFUSED)
+
+
+def _check_books(store: "bcdb.Store") -> list[str]:
+    registry = schema.Registry()
+    registry.add_folder(models.FOLDER)
+    with store.read() as reader:
+        return actors.check_books(actors.Documents(registry), reader)
 
 
 @command("bcdb rebuild")

@@ -42,6 +42,9 @@ DOES = {
     "end": "extend what ends soon, or copy its data",
     "nodes_approve": "approve nodes",
     "node_offline": "bring nodes back online",
+    "node_clone": "shut down the copy of a node, then resume it",
+    "node_disk": "free space on the disk of nodes",
+    "node_firewall": "fix the firewall of nodes",
     "compare_payments": "compare `farm earnings` with the payments received",
 }
 """The actions by the call that performs them."""
@@ -50,6 +53,7 @@ DOES_FREE = {
     "sign_extend_paid": "accept a free extension",
     "sign_change_paid": "accept more capacity, which is free",
 }
+SHOWN_BY_NODE = ("nodes_approve", "node_clone", "node_disk", "node_firewall")  # `node show` has advice for these
 MAX_SHOWN = 5  # how many reservations are listed for each actor
 SHORT_ID = 12  # how much of a node's id is shown; commands take its beginning
 
@@ -111,7 +115,7 @@ def attention(session: Session) -> None:
         session.note(reply.clock)
         if session.may_act_as("operator"):
             session.next_step("clock confirm")
-    elif waiting := [actor for actor in reply.actors if actor.does == "nodes_approve"]:
+    elif waiting := [actor for actor in reply.actors if actor.does in SHOWN_BY_NODE]:
         session.next_step(f"node show {shlex.quote(waiting[0].nodes[0])}")
 
 

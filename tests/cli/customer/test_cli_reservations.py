@@ -19,7 +19,8 @@ REGISTER = ("reservation", "register", "-")
 def test_the_words_of_the_options_are_those_of_the_rules():
     """They are written twice, so that a help text does not load the rules."""
     assert [str(state) for state in State] == [state.name for state in NextAction]
-    assert {str(purpose) for purpose in Purpose} == {str(purpose) for purpose in RulesPurpose}
+    with_own_commands = {"suspend", "resume", "renew"}
+    assert {str(purpose) for purpose in Purpose} | with_own_commands == {str(purpose) for purpose in RulesPurpose}
 
 
 def test_a_reservation_is_registered(cli, grid, reservation):

@@ -6,7 +6,9 @@ import hiredis
 import httpx
 import pytest
 from support.grants import signed_grant
+from support.money import disks, receipt, set_prices
 from support.revisions import offer_change
+from support.suspensions import sign_suspension
 from support.world import GUEST, OPERATOR, STRANGER, World, key_of
 
 from workloadmanager.actors import Caller, Role
@@ -39,7 +41,12 @@ sign_farmer                     yes yes yes yes yes yes yes yes
 sign_delete                     yes yes yes yes yes yes yes yes
 sign_extend                     yes yes yes yes yes yes yes yes
 sign_extend_paid                yes yes yes yes yes yes yes yes
+sign_renew                      yes yes yes yes yes yes yes yes
 sign_decline                    yes yes yes yes yes yes yes yes
+sign_suspend                    yes yes yes yes yes yes yes yes
+sign_resume                     yes yes yes yes yes yes yes yes
+reservation_suspend             yes -   -   -   -   -   -   -
+reservation_resume              yes -   -   -   -   -   -   -
 reservation_keys                yes yes yes -   yes -   -   -
 reservation_change              yes yes yes yes yes yes yes yes
 reservation_revisions           yes yes yes -   yes yes -   -
@@ -86,6 +93,8 @@ farms_accept                    yes -   -   -   -   yes -   -
 farms_earnings                  yes yes -   -   -   yes -   -
 farms_token                     yes -   -   -   -   yes -   -
 farms_joined                    yes -   -   -   -   yes -   -
+sign_deposit                    yes yes yes yes yes yes yes yes
+balances_list                   yes yes -   -   yes yes yes -
 users_list                      yes yes yes yes yes yes yes -
 users_register                  yes yes yes yes yes yes yes yes
 users_get                       yes yes yes yes yes yes yes -
@@ -259,11 +268,31 @@ def to_change(world, *signers):
     return arguments
 
 
+def to_renew(world):
+    """An order whose customer agrees to renewals."""
+    one = world.register()
+    signed = {"number": 1, "until": 4102444800}
+    signature = world.alice.sign(one, "renew", **signed)
+    return {"reservation_id": one.id, "tid": world.alice.tid, "signature": signature, **signed}
+
+
 def to_decline(world):
     """An order that its farmer does not take."""
     one = world.register()
     signature = world.frank.sign(one, "decline", number=0)
     return {"reservation_id": one.id, "tid": world.frank.tid, "signature": signature}
+
+
+def to_suspend(world):
+    """A running disk that its farmer stops."""
+    return sign_suspension(world, world.bring("deploy", disks(world, {world.north: 1})), "suspend")
+
+
+def to_resume(world):
+    """A disk that its farmer has stopped."""
+    one = world.bring("deploy", disks(world, {world.north: 1}))
+    world.call("sign_suspend", **sign_suspension(world, one, "suspend"))
+    return sign_suspension(world, one, "resume")
 
 
 def to_return(world):
@@ -319,7 +348,16 @@ def to_ask(world):
     return signed_grant(world, f"{world.bring('deploy').id}-1") | {"wait": 0}
 
 
+def to_deposit(world):
+    """A receipt for a farm with prices, which no other call uses."""
+    farm = world.manager.directory.add_farm(name="priced", farmer_tid=world.frank.tid)
+    set_prices(world, farm.id)
+    return receipt(world, "5", farm_id=farm.id)
+
+
 ABOUT_RUNNING = {
+    "sign_deposit": to_deposit,
+    "balances_list": lambda _: {},
     "tools_ask": to_ask,
     "tools_poll": lambda world: {"node_id": world.north.node_id},
     "tools_answer": lambda world: {"node_id": world.north.node_id, "question_id": "0" * 32},
@@ -332,7 +370,12 @@ ABOUT_RUNNING = {
     "recovery_confirm": to_end_recovery,
     "sign_extend": lambda world: to_extend(world, "extend", world.alice),
     "sign_extend_paid": lambda world: to_extend(world, "extend-paid", world.frank),
+    "sign_renew": to_renew,
     "sign_decline": to_decline,
+    "sign_suspend": to_suspend,
+    "sign_resume": to_resume,
+    "reservation_suspend": lambda world: {"reservation_id": to_suspend(world)["reservation_id"], "reason": "spam"},
+    "reservation_resume": lambda world: {"reservation_id": to_resume(world)["reservation_id"]},
     "reservation_change": to_change,
     "sign_change": lambda world: to_change(world, world.bob),
     "sign_change_paid": lambda world: to_change(world, world.bob, world.carol, world.frank),

@@ -70,7 +70,8 @@ def here(shared_grid):
     grid.connect_laptop()
     yield grid
     grid.delete(network)
-    assert grid.traces() == []
+    traces = grid.traces()
+    assert traces == [], traces
 
 
 @pytest.fixture

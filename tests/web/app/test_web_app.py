@@ -98,11 +98,25 @@ def test_an_image_is_shown_as_it_was_typed_and_never_as_another_one(new_world, r
 @pytest.mark.parametrize(
     ("reader", "expected"),
     [
-        ("alice", {"Change…", "Update…", "Restart…", "Stop…", "Backups…", "Extend…", "device…", "again…", "Remind…"}),
+        (
+            "alice",
+            {
+                "Change…",
+                "Update…",
+                "Restart…",
+                "Stop…",
+                "Backups…",
+                "Extend…",
+                "Renewals…",
+                "device…",
+                "again…",
+                "Remind…",
+            },
+        ),
         ("bob", {"Sign…", "Delete…"}),
-        ("frank", {"Remind…"}),
-        ("operator", {"Remind…", "Delete…"}),
-        ("guest", {"Backups…", "Extend…", "Sign…", "Remind…", "again…", "Delete…"}),
+        ("frank", {"Remind…", "Suspend…"}),
+        ("operator", {"Remind…", "Suspend…", "Delete…"}),
+        ("guest", {"Backups…", "Extend…", "Renewals…", "Sign…", "Remind…", "again…", "Delete…"}),
         ("mallory", set()),
     ],
 )

@@ -98,7 +98,7 @@ def test_an_app_that_ends_soon_has_the_price_of_30_more_days_if_it_has_one(new_w
     ).status.added
     page = read("/apps")
     assert f"Choir ends in 3 days Then its data is erased. 30 more days cost {price.amount} EUR. Extend…" in page
-    assert "Unpriced ends in 3 days Then its data is erased. Nothing renews by itself. Extend…" in page
+    assert "Unpriced ends in 3 days Then its data is erased. It is not renewed. Extend…" in page
 
 
 def test_a_newcomer_is_offered_messages_if_the_server_sends_any_and_until_she_has_chosen(new_world, read):

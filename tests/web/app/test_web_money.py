@@ -237,3 +237,15 @@ def test_a_paid_order_is_not_called_free_while_a_free_extension_waits(new_world,
     assert "frank.3bot confirmed payment" in page
     assert "Payment: frank.3bot (signed" in page
     assert "Acceptance of the extension: frank.3bot (not signed)" in page
+
+
+def test_the_operator_reads_the_refund_and_suspends_and_resumes_without_a_key(new_world, read, new_server):
+    paid(new_world)
+    new_world.clock.now += 10 * DAY
+    operator = {"authorization": f"Bearer {SECRET}"}
+    assert "frank.3bot then has to return 20.00 EUR." in read("/reservations/1/suspend", SECRET)
+    new_server("POST", "/reservations/1/suspend", headers=operator, data={"reason": "spam"})
+    assert "It was suspended by the operator" in read("/reservations/1")
+    assert "Resume…" not in read("/reservations/1", FRANK)
+    new_server("POST", "/reservations/1/resume", headers=operator)
+    assert "resumed it" in read("/reservations/1")

@@ -3,6 +3,7 @@
 import pytest
 from support.backups import REPOSITORY, BackedUpApp, make_snapshot
 from support.revisions import container
+from support.suspensions import suspend
 
 from ..change.test_web_change import choir, inputs, shown, submit, touched, wrong
 from ..choir import COMPOSE, sign_review
@@ -65,6 +66,12 @@ def test_an_app_runs_though_its_backup_container_has_failed(app, submit):
     app.report(state="error")
     assert "app Running" in submit(APP)
     assert "A backup or restore of app failed" in submit("/apps")
+
+
+def test_a_suspended_app_gets_backups_without_its_farmer(choir, submit):
+    suspend(choir)
+    sign_review(choir, submit(SETUP, BUCKET))
+    assert (choir.status().waiting, bool(choir.status().backup.workload_id)) == (0, True)
 
 
 def test_backups_to_a_bucket_seal_their_login_and_no_page_has_it(new_world, choir, submit):

@@ -147,6 +147,15 @@ def test_a_machine_is_paused_and_resumed_and_every_page_says_so(new_world, read,
     assert "attic Offline 0 apps · last heard 1 h ago" in read("/farm")
 
 
+def test_the_pages_show_the_warnings_of_a_node_and_what_it_records(new_world, read):
+    offer = {"kinds": ["volume"], "features": ["traffic"], "warnings": ["disk"]}
+    new_world.call("nodes_offer", node_id=new_world.north.node_id, **offer)
+    assert "Node attic: Its disk is nearly full" in read("/farm")
+    assert "has a node whose disk is nearly full" in read("/now", SECRET)
+    page = read("/nodes/attic", ALICE)
+    assert ("Its disk is nearly full" in page, "keeps them for 14 days" in page) == (True, True)
+
+
 def test_a_machine_that_came_by_itself_is_approved_or_removed(new_world, read, send):
     new_world.call("nodes_approve", node_id=new_world.north.node_id, approved=False)
     page = read("/farm")

@@ -1,6 +1,8 @@
 """A newcomer offers a machine in Chromium, and looks after her farm."""
 
 import pytest
+from support.money import set_prices
+from support.revisions import App
 from support.world import World, key_of
 
 from ..browsers import browser, expect, findings, join, open_page
@@ -43,3 +45,29 @@ def test_a_newcomer_joins_offers_a_machine_and_pauses_it(grid, open_page):
     expect(page.locator(".machine")).to_contain_text(["Paused", "Starting"])
     assert findings(page) == []
     assert [each for each in page.sent if token in each] == []
+
+
+def test_a_farmer_suspends_and_resumes_an_app_refuses_its_customer_and_retires_the_node(grid, open_page):
+    page = open_page(next(each for each in grid.manager.addresses if each.startswith("http")), "/offer")
+    join(page, "Oda")
+    grid.call("farms_edit", farm_id=1, farmer_tid=grid.call("users_list", name="Oda").users[0].id)
+    set_prices(grid)
+    grid.call("farms_accept", farm_id=1, add=[grid.alice.tid])
+    App(grid)
+
+    def act(path, link, typed, button, outcome):
+        page.goto(path)
+        page.get_by_role("link", name=link).first.click()
+        for label, text in typed.items():
+            page.get_by_label(label).fill(text)
+        assert findings(page) == []
+        page.get_by_role("button", name=button).click()
+        expect(page.locator("main")).to_contain_text(outcome)
+
+    act("/reservations/1", "Suspend…", {"Why": "<b>spam</b>"}, "Suspend", "Reason: <b>spam</b>")
+    act("/reservations/1", "Resume…", {}, "Resume", "resumed it")
+    act(f"/nodes/{grid.north.node_id}", "Retire", {"Why": "old", "The day": "20 days"}, "Pause it", "until it retires")
+    act("/farms/1", "Add…", {"can owe": "12,50"}, "Limit the credit", "up to 12.50 EUR")
+    act("/farms/1", "Refuse…", {"name": " alice.3bot "}, "Refuse", "Admit")
+    page.get_by_role("button", name="Admit").click()
+    expect(page.locator("main")).to_contain_text("You refuse nobody")

@@ -1,0 +1,6 @@
+"""Prepaid balances in the store (``docs/reference/balances.md``). Start with `_book`.
+
+Unlike the documents of ``derived``, these are never rebuilt: a sum that lacks a reservation would be too high.
+"""
+
+__all__: list[str] = []

@@ -1,0 +1,108 @@
+"""Keeps the receipts of deposits on this computer, and submits those again that a restored server has forgotten."""
+
+import csv
+import hashlib
+import io
+from collections.abc import Iterable, Iterator
+from functools import cache
+from pathlib import Path
+from typing import NamedTuple
+
+import msgspec
+
+from ...errors import Conflict, InputError, NotFound, PermissionDenied, Unavailable, WorkloadManagerError, in_words
+from ...models.calls import CallMethods
+from ...models.replies import BalanceList
+from ...private_files import replace_private_file
+from ...rules.money._deposits import Deposit, read_deposit
+from ...rules.money._draws import BalanceKey
+from .._balances import StatementLine, ask_for_balances
+
+
+class Receipt(msgspec.Struct, frozen=True):
+    """The arguments of `sign_deposit`."""
+
+    json: str
+    signature: str
+
+
+class Resent(NamedTuple):
+    """What has become of some receipts."""
+
+    counted: list[Deposit]
+    refused: list[tuple[Deposit, WorkloadManagerError]]
+    foreign: list[Deposit]  # no user of this grid has their reference, so they were not sent
+
+
+class ReceiptFolder:
+    """The receipts of all grids, each in a file of its own. The reference tells whose they are."""
+
+    def __init__(self, path: Path) -> None:
+        self._path = path
+
+    def keep(self, lines: Iterable[StatementLine]) -> None:
+        """Store the receipts in a statement. Raise `Unavailable` if the folder cannot be written."""
+        for _, entry in lines:
+            if not entry.json:
+                continue
+            name = hashlib.sha256(entry.json.encode()).hexdigest()
+            file = self._path / f"{read_deposit(entry.json).reference}-{name}.json"
+            try:
+                self._path.mkdir(mode=0o700, parents=True, exist_ok=True)
+                if not file.exists():
+                    replace_private_file(file, msgspec.json.encode(Receipt(entry.json, entry.signature)))
+            except OSError as error:
+                raise Unavailable(f"the receipts cannot be kept in {self._path}: {in_words(error)}") from error
+
+    def read(self, reference: str = "*") -> Iterator[Receipt]:
+        """Yield the receipts of one customer, or all."""
+        for file in sorted(self._path.glob(f"{reference}-*.json")):
+            try:
+                yield msgspec.json.decode(file.read_bytes(), type=Receipt)
+            except (OSError, msgspec.MsgspecError, UnicodeError) as error:
+                raise InputError(f"the receipt {file} cannot be read; move it out of that folder") from error
+
+
+def parse_receipts(text: str, source: str) -> list[Receipt]:
+    """Return the receipts in the CSV of a statement, also after a spreadsheet has saved it with another separator."""
+    try:
+        for delimiter in ",;\t":
+            rows = csv.DictReader(io.StringIO(text), delimiter=delimiter, restval="")
+            if {"receipt", "signature"} <= set(rows.fieldnames or ()):
+                return [Receipt(row["receipt"], row["signature"]) for row in rows if row["receipt"]]
+    except csv.Error as error:
+        raise InputError(f"{source} is no valid CSV: {error}") from error
+    raise InputError(f"{source} lacks the columns receipt and signature, which balance NAME --csv writes")
+
+
+def resend_receipts(calls: CallMethods, receipts: Iterable[Receipt]) -> Resent:
+    """Submit the receipts that a server lacks.
+
+    Each return goes as early as its balance allows, so that what waits is not paid with money that is gone.
+    """
+
+    @cache
+    def look_up(farmer_tid: int, customer_tid: int) -> BalanceList:
+        return ask_for_balances(calls, farmer_tid=farmer_tid, customer_tid=customer_tid, entries=True)
+
+    resent = Resent([], [], [])
+    openings = dict[BalanceKey, Receipt]()  # a deposit for each balance that the server lacks
+    missing = dict[Receipt, Deposit]()
+    for receipt in receipts:
+        deposit = read_deposit(receipt.json)
+        listed = look_up(deposit.farmer_tid, deposit.customer_tid)
+        known = [entry.json for own in listed.balances if own.currency == deposit.currency for entry in own.entries]
+        if listed.reference != deposit.reference:
+            resent.foreign.append(deposit)
+        elif receipt.json not in known:
+            missing[receipt] = deposit
+            if not (known or deposit.is_return):
+                openings.setdefault(deposit.key, receipt)
+    returns = [receipt for receipt, deposit in missing.items() if deposit.is_return]
+    for receipt in dict.fromkeys([*openings.values(), *returns, *missing]):
+        try:
+            if calls.sign_deposit(json=receipt.json, signature=receipt.signature).counted:
+                resent.counted.append(missing[receipt])
+        except (Conflict, InputError, NotFound, PermissionDenied) as error:
+            resent.refused.append((missing[receipt], error))
+    return resent

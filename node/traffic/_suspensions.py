@@ -1,0 +1,53 @@
+"""Cuts suspended apps off from the internet and from their tunnels, also while their containers are still stopping."""
+
+import logging
+
+from ...errors import in_words
+from ..backups._app import origin_of
+from ..network._firewall import Closure, Firewall
+from ..network._namespace import Namespace
+from ..network._networks import NetworkManager
+from ..system._workload import LocalWorkload
+from ..trust._store import Origin
+
+logger = logging.getLogger(__name__)
+
+
+class Suspensions:
+    """Use it only from the agent's thread."""
+
+    def __init__(self, networks: NetworkManager, firewall: Firewall) -> None:
+        self._networks = networks
+        self._firewall = firewall
+        self._suspended: set[tuple[Origin, str]] = set()  # with the kind of workload that says so
+
+    def note(self, workload: LocalWorkload) -> None:
+        """Take the word of a workload for its whole app, before its task starts."""
+        key = origin_of(workload), workload.kind
+        if workload.options.backup or workload.is_suspended == (key in self._suspended):
+            return
+        if workload.is_suspended:
+            self._suspended.add(key)
+        else:
+            self._suspended.remove(key)
+        self.sync()
+
+    def sync(self) -> None:
+        """Bring the firewall of each network up to date. This runs no program unless something has changed."""
+        origins = {origin for origin, _ in self._suspended}
+        for netns in self._networks.list_all():
+            try:
+                self._firewall.set_closure(netns.path, _plan_closure(netns, origins))
+            except (RuntimeError, OSError) as error:  # the firewall's own thread tries again
+                logger.warning("the firewall could not be updated: %s", in_words(error))
+
+
+def _plan_closure(netns: Namespace, suspended: set[Origin]) -> Closure:
+    """Return what to close in a network. Backups go on, and so do other apps that share it."""
+    if not suspended:
+        return Closure()
+    members = netns.members.copy()
+    addresses = [
+        address for address, each in members.items() if origin_of(each) in suspended and not each.options.backup
+    ]
+    return Closure(tuple(sorted(addresses)), transit=origin_of(netns.owner) in suspended)

@@ -1,0 +1,249 @@
+"""Standing renewals: when the server asks for an extension in the name of its signers (``docs/reference/expiry.md``).
+
+The first lines of the docstrings of conditions and effects are printed on the page ``docs/reference/states.md``.
+"""
+
+from collections.abc import Callable
+
+from ...words import DAY, HOUR
+from ..money._shares import is_larger
+from ..reservation._case import Case, Proposal, Step, with_fields
+from ..reservation._enums import NextAction, Purpose
+from ..reservation._quorum import quorum
+from ..reservation._suspensions import explain_barred_extension, find_retirement, list_hosts
+from ..reservation._terms import Answer, Consent, Renewal
+from . import _events as events
+from ._extending import is_declined as is_extension_declined
+from ._extending import is_payment_awaited, record_request
+from ._refusals import check_signer, make_conflict
+
+PERIOD = 30 * DAY
+"""The seconds that a renewal adds."""
+LEAD_TIME = 7 * DAY
+"""The seconds before the end at which it is requested."""
+FOREVER = 4_102_444_800
+"""The ``until`` of renewals without a last day: 2100-01-01."""
+
+_RETRY_INTERVAL = HOUR  # after a refusal
+
+# What is agreed, and what comes next
+
+
+def get_renewal(case: Case) -> Renewal:
+    """Return the record of a reservation's renewals; an empty one if nobody has signed for them."""
+    return case.terms.renewal or Renewal()
+
+
+def get_agreed_end(case: Case, tid: int) -> int:
+    """Return until when a signer agrees to renewals; 0 if she does not, or has signed the deletion."""
+    consent = get_renewal(case).consents.get(tid)
+    if consent is None or case.state > NextAction.deploy or tid in quorum(case, Purpose.delete).signed:
+        return 0
+    return consent.until
+
+
+def is_renewing(case: Case) -> bool:
+    """Return whether a customer has agreed to renewals beyond the present end."""
+    if case.terms.renewal is None:
+        return False
+    return get_agreed_end(case, case.reservation.customer_tid) > _compute_data_end(case)
+
+
+def compute_last_end(case: Case) -> int:
+    """Return until when a reservation runs if all its renewals are paid."""
+    if is_renewing(case) and not explain_obstacle(case, str):
+        return get_agreed_end(case, case.reservation.customer_tid)
+    return case.ends
+
+
+def compute_renewal_time(case: Case) -> int:
+    """Return when the next renewal is requested, in Unix time; 0 if none is planned."""
+    renewal = case.terms.renewal
+    if renewal is None or case.state is not NextAction.deploy or case.is_preloading:
+        return 0
+    end = _compute_data_end(case)
+    if not end:
+        return 0
+    if renewal.deferred:
+        end = case.ends
+    elif not is_renewing(case) or _was_requested(case, end):
+        return 0
+    is_growing = case.proposal is not None and is_larger(case, case.proposal)
+    lead_time = DAY if is_growing else LEAD_TIME  # the request would withdraw the revision
+    return max(end - lead_time, renewal.not_before)
+
+
+def is_renewal_planned(case: Case) -> bool:
+    """Return whether a renewal will come before anything ends, so that the customer needs no reminder."""
+    return 0 < compute_renewal_time(case) < case.ends and not get_renewal(case).refusal and not _list_declines(case)
+
+
+def is_renewal_awaited(case: Case) -> bool:
+    """Return whether the latest request is a renewal, and waits for a payment."""
+    return 0 < get_renewal(case).request == len(case.terms.requests) and is_payment_awaited(case)
+
+
+def explain_obstacle(case: Case, name_of: Callable[[int], str]) -> str:
+    """Return why a reservation is not renewed although its customer has agreed; empty if nothing is in the way."""
+    if not is_renewing(case):
+        return ""
+    if declines := _list_declines(case):
+        reason = f" ({declines[0].reason})" if declines[0].reason else ""
+        return f"{name_of(declines[0].tid)} has declined{reason}"
+    end = _compute_data_end(case)
+    if not end:
+        return "it has only networks left, or its nodes are lost"
+    reasons = [explain_barred_extension(case, farmer, end + 1) for farmer in _list_hosting_farmers(case)]
+    if all(reasons):
+        return reasons[0]
+    if _was_requested(case, end) and not is_payment_awaited(case) and not get_renewal(case).deferred:
+        return "its latest extension was withdrawn, or its farmer does not take it"
+    return get_renewal(case).refusal
+
+
+def make_renewal(case: Case, now: int, epoch: int) -> events.RenewalRequested:
+    """Return the request that is due at ``now``. After a long outage, it covers several periods."""
+    renewal = get_renewal(case)
+    tid = case.reservation.customer_tid
+    consent = renewal.consents[tid]
+    end = _compute_data_end(case)
+    periods = (now + LEAD_TIME - end) // PERIOD + 1
+    until = min(max(end + periods * PERIOD, renewal.deferred), consent.until)
+    retirement = max(find_retirement(case, farmer) or until for farmer in _list_hosting_farmers(case))
+    if end < retirement < until:
+        until = retirement
+    answer = Answer(tid, len(case.terms.requests) + 1, consent.signature, epoch)
+    return events.RenewalRequested(Purpose.extend, answer, until)
+
+
+def note_refusal(case: Case, reason: str, now: int) -> Case:
+    """Return a case whose renewal was refused, and is tried again later."""
+    return _with_renewal(case, refusal=reason, not_before=now + _RETRY_INTERVAL)
+
+
+def defer_renewal(case: Case, proposal: Proposal, now: int) -> Case:
+    """Withdraw an unpaid renewal for a revision that grows, unless the last day has begun. It is requested again."""
+    if not is_renewal_awaited(case) or not is_larger(case, proposal) or case.ends - DAY <= now:
+        return case
+    until = case.terms.requests[-1].until
+    if get_agreed_end(case, case.reservation.customer_tid) < until:
+        return case
+    return _with_renewal(_withdraw_request(case, proposal.epoch), deferred=until, not_before=now)
+
+
+def _compute_data_end(case: Case) -> int:
+    """Return the end of the containers and volumes that can run on; 0 if there are none."""
+    return max(map(case.end_of, _list_hosting_farmers(case)), default=0)
+
+
+def _list_hosting_farmers(case: Case) -> set[int]:
+    """Return the farmers who have containers or volumes to renew. Those of gateways do not count."""
+    farmers = {case.owner_of(node_id) for node_id in list_hosts(case) - case.lost_nodes()}
+    return farmers - {*case.terms.stopped, *[answer.tid for answer in _list_declines(case)]}
+
+
+def _list_declines(case: Case) -> list[Answer]:
+    """Return the answers of the farmers who have declined renewals, and have extended nothing since."""
+    return [answer for answer, end in get_renewal(case).declines.values() if case.end_of(answer.tid) == end]
+
+
+def _was_requested(case: Case, end: int) -> bool:
+    """Return whether an extension beyond an end was asked for already."""
+    requests = case.terms.requests
+    return get_renewal(case).renewed_end == end or (bool(requests) and requests[-1].until > end)
+
+
+def _with_renewal(case: Case, **fields: object) -> Case:
+    return case.with_terms(renewal=with_fields(get_renewal(case), **fields))
+
+
+def _withdraw_request(case: Case, epoch: int) -> Case:
+    """Request the present end, which withdraws a renewal."""
+    tid = case.reservation.customer_tid
+    answer = Answer(tid, len(case.terms.requests) + 1, get_renewal(case).consents[tid].signature, epoch)
+    return record_request(case, events.Answered(Purpose.extend, answer, case.ends), epoch).case
+
+
+def _add_approvals(case: Case, epoch: int) -> Case:
+    """Count the standing signatures of co-signers for the renewal that waits."""
+    number = len(case.terms.requests)
+    consents = get_renewal(case).consents
+    approvals = [
+        Answer(tid, number, consents[tid].signature, epoch)
+        for tid in quorum(case, Purpose.extend).missing
+        if get_agreed_end(case, tid) >= case.terms.requests[-1].until
+    ]
+    return case.with_terms(agreed=(*case.terms.agreed, *approvals))
+
+
+def is_repeated_answer(case: Case, event: events.Answered) -> bool:
+    """Return whether a standing signature, or a farmer's decline of renewals, is recorded already."""
+    answer = event.answer
+    if event.purpose is Purpose.decline:
+        return any((earlier.tid, earlier.number) == (answer.tid, answer.number) for earlier in _list_declines(case))
+    consent = get_renewal(case).consents.get(answer.tid)
+    if event.purpose is not Purpose.renew or consent is None:
+        return False
+    return (consent.number, consent.until) == (answer.number, event.until)
+
+
+# Conditions
+
+
+def is_consent(case: Case, event: events.Answered, _now: int) -> bool:
+    """The customer or a co-signer agrees to renewals, or withdraws that, with a higher number than before."""
+    check_signer(case, event)
+    tid = event.answer.tid
+    earlier = get_renewal(case).consents.get(tid)
+    if earlier and event.answer.number <= earlier.number:
+        raise make_conflict(case, f"has signature {earlier.number} of threebot {tid} for renewals; use a higher number")
+    if event.until and tid in quorum(case, Purpose.delete).signed:
+        raise make_conflict(case, f"is to be deleted, as threebot {tid} signed, who cannot agree to renewals as well")
+    return True
+
+
+def is_declined(case: Case, event: events.Answered, _now: int) -> bool:
+    """A farmer declines the renewals that the customer has agreed to."""
+    check_signer(case, event)
+    return is_renewing(case) and event.answer.number == len(case.terms.requests)
+
+
+# Effects
+
+
+def record_consent(case: Case, event: events.Answered, now: int) -> Step:
+    """Record the signature; it also approves or withdraws a renewal that waits."""
+    answer = event.answer
+    consents = {**get_renewal(case).consents, answer.tid: Consent(answer.number, event.until, answer.signature)}
+    case = _with_renewal(case, consents=consents)
+    is_customer = answer.tid == case.reservation.customer_tid
+    if is_customer:
+        case = _with_renewal(case, renewed_end=0, refusal="", not_before=now)
+    if is_customer and event.until < get_renewal(case).deferred:
+        case = _with_renewal(case, deferred=0)
+    if not is_renewal_awaited(case):
+        return Step(case)
+    is_unwanted = is_customer and case.terms.requests[-1].until > max(event.until, _compute_data_end(case))
+    if is_unwanted and (case.terms.grace or case.ends > now):  # otherwise its data would go at once
+        return Step(_withdraw_request(case, answer.epoch))
+    return Step(_add_approvals(case, answer.epoch))
+
+
+def record_renewal(case: Case, event: events.RenewalRequested, now: int) -> Step:
+    """Record the request, with the standing signatures of co-signers and the declines of farmers."""
+    number = event.answer.number
+    end = _compute_data_end(case)
+    if event.until <= end:
+        end = 0  # a deferred renewal for the gateway alone, which must not count as the next one
+    declined = tuple([with_fields(answer, number=number) for answer in _list_declines(case)])
+    after = record_request(case, event, now).case.with_terms(declined=declined)
+    return Step(_add_approvals(_with_renewal(after, request=number, renewed_end=end), event.answer.epoch))
+
+
+def record_decline(case: Case, event: events.Answered, now: int) -> Step:
+    """Record that, and why; it also declines an extension that waits for the farmer."""
+    answer = event.answer
+    if is_extension_declined(case, event, now):
+        case = case.with_terms(declined=(*case.terms.declined, answer))
+    declines = {**get_renewal(case).declines, answer.tid: (answer, case.end_of(answer.tid))}
+    return Step(_with_renewal(case, declines=declines))

@@ -1,0 +1,50 @@
+"""What can be wrong with a node that is online (``docs/reference/nodes.md``, "Reports")."""
+
+from typing import NamedTuple
+
+from ..hosting._offers import Availability
+from ..reservation._case import with_fields
+
+_MAX_BOOT_IDS = 4
+_CLONE_REASON = "The server has found two machines with the key of this node, so an app can run twice"
+
+
+class NodeWarning(NamedTuple):
+    """A task of a farmer."""
+
+    problem: str  # a sentence about the node, without its full stop
+    advice: str
+
+
+NODE_WARNINGS = {
+    "node_clone": NodeWarning(
+        "Two machines use its key",
+        "It is paused, because its apps can run twice, with different data. Shut the copy down, then resume the node.",
+    ),
+    "node_disk": NodeWarning(
+        "Its disk is nearly full",
+        "It has no room for new volumes and containers. Delete other files, until more than a tenth is free.",
+    ),
+    "node_firewall": NodeWarning(
+        "Its firewall keeps containers from the internet",
+        "On the machine, sudo workloadmanager node doctor prints the fix.",
+    ),
+}
+"""The warnings by the names of their tasks."""
+
+
+def list_warnings(node: Availability) -> list[str]:
+    """Return the keys of `NODE_WARNINGS` that apply to a node. A later version of the node can report others."""
+    names = [f"node_{warning}" for warning in node.warnings]
+    if node.is_cloned:
+        names.append("node_clone")
+    return [name for name in NODE_WARNINGS if name in names]
+
+
+def note_boot_id(node: Availability, boot_id: str) -> Availability:
+    """Return a node after a report. One machine never goes back to an earlier boot id, so that pauses it as a clone."""
+    if not boot_id or boot_id in node.boot_ids[-1:]:
+        return node
+    if boot_id in node.boot_ids:
+        return with_fields(node, is_cloned=True, paused=True, reason=node.reason or _CLONE_REASON)
+    return with_fields(node, boot_ids=(*node.boot_ids, boot_id)[-_MAX_BOOT_IDS:])

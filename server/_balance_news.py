@@ -1,0 +1,67 @@
+"""Tells customers of money that their farmers have signed, and of balances that run low."""
+
+from collections.abc import Iterator, Mapping
+
+from ..actors import BALANCES, Balance, Context, Receipt, forecast_balance, iter_balances, list_receipts
+from ..directory import Preferences
+from ..schema import brief
+from ..words import DAY, date
+from ._delivery import Topic
+from ._messages import Part, describe_top_up
+
+_INTERVAL = 600  # seconds between forecasts while no balance changes
+_RECENT = 30 * DAY  # an older deposit is no news
+
+
+class BalanceTopics:
+    """Finds what all users have to be told of their balances. The result is cached, as a forecast reads their apps."""
+
+    def __init__(self, context: Context) -> None:
+        self._context = context
+        self._state: object = None
+        self._found: dict[int, set[Topic]] = {}
+
+    def by_customer(self, preferences: Mapping[int, Preferences]) -> Mapping[int, set[Topic]]:
+        """Return the topics of the users who have a balance."""
+        context = self._context
+        with context.store.read() as reader:
+            state = reader.version(BALANCES), context.deadline_time() // _INTERVAL, preferences
+            if state == self._state:
+                return self._found
+            customers = {balance.key.customer_tid for balance in iter_balances(reader)} & preferences.keys()
+        self._found = {tid: set(dict(iter_balance_parts(context, tid, preferences[tid]))) for tid in customers}
+        self._state = state
+        return self._found
+
+
+def iter_balance_parts(context: Context, tid: int, prefs: Preferences) -> Iterator[tuple[Topic, Part]]:
+    """Yield what a customer has to know of her balances now, as far as she has subscribed to it."""
+    with context.store.read() as reader:
+        found = [
+            (balance, forecast_balance(context, reader, balance), list_receipts(reader, "balance", str(balance.key)))
+            for balance in iter_balances(reader, tid)
+            if balance.key.customer_tid == tid
+        ]
+    since = max(prefs.since, context.clock() - _RECENT)
+    for balance, forecast, receipts in found:
+        for number, receipt in enumerate(receipts):
+            categories = {"waits"} if receipt.amount > 0 else {"waits", "fails", "ends"}
+            if receipt.epoch >= since and categories.intersection(prefs.about):
+                yield (0, f"balance {balance.key} deposit {number}"), _deposit_part(context, balance, receipt)
+        if forecast.is_low(context.deadline_time()) and {"waits", "ends"}.intersection(prefs.about):
+            facts = [
+                f"It cannot pay for the time after {date(forecast.lasts_until)}.",
+                f"Your apps there cost {forecast.monthly:f} {balance.key.currency} for 30 days.",
+            ]
+            part = Part("Your balance runs low: Pay into it", facts, "/balances", describe_top_up(context, balance))
+            yield (0, f"balance {balance.key} low until {forecast.lasts_until}"), part
+
+
+def _deposit_part(context: Context, balance: Balance, receipt: Receipt) -> Part:
+    currency = balance.key.currency
+    what = "were added to" if receipt.amount > 0 else "were taken out of"
+    facts = [f"It is now {balance.amount:f} {currency}."]
+    if receipt.amount < 0:
+        facts.append("If you expect no payout or correction, ask the farmer.")
+    details = [f"Farmer: {brief(context.name_of(balance.key.farmer_tid))}", f"Source: {receipt.deposit.source}"]
+    return Part(f"{abs(receipt.amount):f} {currency} {what} your balance", facts, "/balances", details, waits=False)
