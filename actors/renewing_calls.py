@@ -22,14 +22,14 @@ class SignRenew(SigningCall):
     ```in
     reservation_id = (I)   # the reservation
     number = (I)           # higher than that of the signer's last signature for renewals; at first 1
-    until = (T)            # the latest end, in Unix time; 4102444800 for no limit, 0 to withdraw
     tid = (I)              # the threebot id of the signer
     signature = (S)        # made with the signer's private key, 128 hex digits
+    until = (T)            # the latest end, in Unix time; 4102444800 for no limit, 0 to withdraw
     ```
     """
 
     def sign_renew(
-        self, *, reservation_id: int, number: int, until: int = 0, tid: int, signature: str
+        self, *, reservation_id: int, number: int, tid: int, signature: str, until: int = 0
     ) -> Future[object]:
         if not 0 < number < NOT_SET:
             raise InputError(f"must be from 1 to {NOT_SET - 1}, not {number}", path="number")

@@ -41,7 +41,7 @@ _COLUMNS: Sequence[Column[Balance]] = (
 )
 
 
-@command("balance list", "workloadmanager balance", "workloadmanager balance fred", "alice --csv > alice.csv")
+@command("balance list", "", "fred", "alice --csv > alice.csv")
 def list_balances(session: Session, name: Party = "") -> None:
     """List your balances, and how long they last. You can leave out the word list.
 

@@ -8,6 +8,7 @@ import jinja2
 import jinja2.meta
 import pytest
 from support.http_app import SECRET, Server
+from support.money import deposit, set_prices
 
 from .choir import Choir, sign_review
 from .conftest import Page
@@ -24,10 +25,14 @@ VISITS = {
     "apps.html": ("alice", "/apps", None),
     "backups.html": ("alice", "/reservations/1/backups", None),
     "backups_setup.html": ("alice", "/reservations/1/backups/setup", None),
+    "balance.html": ("alice", "/balances/entries?farmer=5&customer=1", None),
+    "balances.html": ("frank", "/balances", None),
     "change.html": ("alice", "/reservations/1/change", None),
     "change_compose.html": ("alice", "/reservations/1/compose", None),
     "change_review.html": ("alice", "/reservations/1/rollback", {"do": "review", "to": "2"}),
     "confirm.html": ("guest", "/notifications/confirm?tid=1&token=0f", None),
+    "deposit.html": ("frank", "/farms/1/deposit", None),
+    "deposit_sign.html": ("frank", "/farms/1/deposit", {"customer": "1", "amount": "5", "source": "transfer 2"}),
     "device.html": ("alice", "/reservations/1/device", None),
     "device_file.html": ("alice", f"/reservations/1/device?key={quote(PHONE, safe='')}", None),
     "extend.html": ("alice", "/reservations/1/extend", None),
@@ -51,6 +56,7 @@ VISITS = {
     "order_image.html": ("alice", "/order", None),
     "people.html": ("operator", "/people", None),
     "person.html": ("operator", "/people/1", None),
+    "prepaid.html": ("frank", "/farms/1/prepaid", None),
     "refused.html": ("alice", "/reservations/99", None),
     "remind.html": ("operator", "/remind?person=5", None),
     "reservations.html": ("operator", "/reservations", None),
@@ -59,6 +65,7 @@ VISITS = {
     "rollback.html": ("alice", "/reservations/1/rollback", None),
     "sign.html": ("frank", "/reservations/2/sign?purpose=farmer&as=5", None),
     "suspension.html": ("frank", "/reservations/1/suspend", None),
+    "transfer.html": ("alice", "/farms/1/pay?amount=5", None),
 }
 
 
@@ -88,6 +95,9 @@ def visit(world):
         volume = {"workload_id": 1, "node_id": world.north.node_id, "size": 1, "type": "SSD"}
         world.bring("pay", world.order(volumes=[volume]))
         world.call("nodes_approve", node_id=world.named.node_id, approved=False)
+        set_prices(world)
+        deposit(world, "5")
+        world.call("farms_accept", farm_id=1, prepaid=True)
         yield send
 
 
