@@ -8,7 +8,7 @@ import jinja2
 import jinja2.meta
 import pytest
 from support.http_app import SECRET, Server
-from support.money import deposit, set_prices
+from support.money import deposit
 
 from .choir import Choir, sign_review
 from .conftest import Page
@@ -95,8 +95,7 @@ def visit(world):
         volume = {"workload_id": 1, "node_id": world.north.node_id, "size": 1, "type": "SSD"}
         world.bring("pay", world.order(volumes=[volume]))
         world.call("nodes_approve", node_id=world.named.node_id, approved=False)
-        set_prices(world)
-        deposit(world, "5")
+        deposit(world, "0.01")  # too little for app 2
         world.call("farms_accept", farm_id=1, prepaid=True)
         yield send
 
