@@ -12,6 +12,7 @@ from .claims._acceptances import rules_for
 from .reporting_calls import StateCall, stored_line
 from .runtime._access import Access, Role
 from .runtime._context import Context
+from .transactions._accepting import reuse_credit
 from .transactions._changes import Cause, ChangingCall, SingleUse, accept_by_rule, case_of, change_one
 from .transactions._revisions import Revision, revisions_of
 
@@ -22,6 +23,7 @@ _BEFORE_FARMERS = (
     rules.Purpose.renew,
     rules.Purpose.change,
 )
+_PAYMENTS = (rules.Purpose.farmer, rules.Purpose.extend_paid, rules.Purpose.change_paid)
 
 
 class SigningCall(ChangingCall):
@@ -71,6 +73,8 @@ missing = (LI)   # the threebot ids of those who can still sign; empty if enough
 
         def change(transaction: Transaction) -> rules.Case:
             case = change_one(context, record.id, event, cause, transaction)
+            if purpose in _PAYMENTS:
+                return reuse_credit(context, transaction, case, cause)
             return accept_by_rule(context, transaction, case, known, cause) if known else case
 
         return self._submit(change, self._progress(purpose), cause, record.id)

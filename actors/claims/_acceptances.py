@@ -22,20 +22,20 @@ def rules_for(context: Context, node_ids: Collection[str]) -> KnownEntries:
     return context.parties((), node_ids) if context.accept_rules_of(node_ids) else _NOTHING_KNOWN
 
 
-def find_waiting_ids(context: Context, reader: Reader, key: BalanceKey, now: int) -> list[int]:
-    """Return the reservations that wait for the farmer of a balance: extensions by their ends, and then the oldest."""
+def find_waiting_ids(context: Context, reader: Reader, farmer: int, customer: int, now: int) -> list[int]:
+    """Return a customer's reservations that wait for a farmer: extensions by their ends, and then the oldest."""
     extensions = []
     others = []
     states = (int(NextAction.pay), int(NextAction.deploy))
-    for record in reader.find(Filter(customer_tid=key.customer_tid, states=states)):
+    for record in reader.find(Filter(customer_tid=customer, states=states)):
         case = context.documents.readable(record)
         asked = dict(rules.awaited_farmers(case)) if case else {}
-        if case is None or key.farmer_tid not in asked:
+        if case is None or farmer not in asked:
             continue
         if 0 < record.deadline <= now and compare_draws(case, rules.apply(case, rules.DeadlinePassed(), now).case):
             continue  # its deadline returns money, which causes another retry; nesting those could exhaust the stack
-        if asked[key.farmer_tid]:
-            extensions.append((case.end_of(key.farmer_tid), record.id))
+        if asked[farmer]:
+            extensions.append((case.end_of(farmer), record.id))
         else:
             others.append(record.id)
     return [reservation_id for _, reservation_id in sorted(extensions)] + others

@@ -1,4 +1,4 @@
-"""Previews what farmers' accept rules would start, and applies changed rules (``docs/reference/money.md``)."""
+"""Previews what farmers' accept rules would start, and applies them again (``docs/reference/money.md``)."""
 
 from collections.abc import Collection
 from functools import partial
@@ -6,9 +6,10 @@ from functools import partial
 from ... import rules
 from ...bcdb import Filter, Transaction
 from ...rules import Case, KnownEntries, NextAction
+from ...rules.lifecycle._accept_rules import list_lenders
 from ..claims._acceptances import find_acceptance, rules_for
 from ..runtime._context import Context
-from ._changes import Cause, accept_by_rule, current_case, in_parts, record_of
+from ._changes import Cause, accept_by_rule, current_case, in_parts, record_of, retry_waiting
 from ._reading import reading
 
 _STATES = (int(NextAction.pay), int(NextAction.deploy))
@@ -28,6 +29,19 @@ def with_accepted(context: Context, case: Case) -> Case:
             if acceptance := find_acceptance(context, reader, case, known, farmer, context.deadline_time()):
                 case = rules.add_acceptance(case, acceptance)
     return case
+
+
+def reuse_credit(context: Context, transaction: Transaction, case: Case, cause: Cause) -> Case:
+    """Start what has waited beyond a limit of credit, after a confirmed payment. Return the paid reservation."""
+    lenders = list_lenders(case)
+    if not lenders:
+        return case
+    farm_rules = context.accept_rules_of({placement.node_id for placement in case.placements})
+    if not any(rule.credit for rule in farm_rules.values()):
+        return case
+    for farmer in lenders:
+        retry_waiting(context, transaction, farmer, case.reservation.customer_tid, cause)
+    return context.documents.case(record_of(transaction, case.reservation.id))
 
 
 def accept_waiting(context: Context, node_ids: Collection[str]) -> list[int]:

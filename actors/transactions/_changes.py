@@ -20,7 +20,6 @@ from ...errors import Conflict, InputError, Internal, NotFound, PermissionDenied
 from ...rules import Case, DeadlinePassed, Event, Gwid, KnownEntries, Purpose, Step
 from ...rules.lifecycle._crashing import is_repeated_run
 from ...rules.lifecycle._renewing import compute_renewal_time, get_renewal, make_renewal, note_refusal
-from ...rules.money._draws import BalanceKey
 from ..balances._book import book_draws
 from ..claims._acceptances import find_acceptance, find_waiting_ids, rules_for
 from ..claims._capacity import update_reserved
@@ -149,10 +148,10 @@ def accept_stored(context: Context, transaction: Transaction, case: Case, cause:
     return accept_by_rule(context, transaction, case, known, cause)
 
 
-def retry_waiting(context: Context, transaction: Transaction, key: BalanceKey, cause: Cause) -> list[int]:
-    """Apply the rules to what waits for a balance that has risen, and return the ids that they accept."""
+def retry_waiting(context: Context, transaction: Transaction, farmer: int, customer: int, cause: Cause) -> list[int]:
+    """Apply a farmer's rules again once a customer has more to spend, and return the ids that they accept."""
     accepted = []
-    for reservation_id in find_waiting_ids(context, transaction, key, cause.deadline_time):
+    for reservation_id in find_waiting_ids(context, transaction, farmer, customer, cause.deadline_time):
         case = current_case(context, transaction, record_of(transaction, reservation_id), cause.deadline_time)
         if accept_stored(context, transaction, case, cause) is not case:
             accepted.append(reservation_id)
@@ -285,8 +284,9 @@ def _update_balances(context: Context, transaction: Transaction, before: Case, a
     raised = book_draws(transaction, before, after)
     if not raised:
         return after
+    cause = rules.with_fields(cause, deadline_time=context.deadline_time())
     for key in raised:
-        retry_waiting(context, transaction, key, rules.with_fields(cause, deadline_time=context.deadline_time()))
+        retry_waiting(context, transaction, key.farmer_tid, key.customer_tid, cause)
     return context.documents.case(record_of(transaction, after.reservation.id))
 
 

@@ -90,7 +90,7 @@ class SignDeposit(_BalanceCall):
                 self._check_farm(transaction, deposit, amount)
                 book_receipt(transaction, Receipt(json, signature.lower(), cause.now, amount))
             if is_new and amount > 0:
-                started = retry_waiting(context, transaction, deposit.key, cause)
+                started = retry_waiting(context, transaction, deposit.farmer_tid, deposit.customer_tid, cause)
             balance = read_balance(transaction, deposit.key)
             if not (may_read and balance):
                 return self._output.type(counted=is_new)

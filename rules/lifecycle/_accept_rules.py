@@ -240,6 +240,11 @@ def _is_charged(case: Case, farmer: int) -> bool:
     return has_price(list_farm_prices(case), farmer)
 
 
+def list_lenders(case: Case) -> list[int]:
+    """Return the farmers whose trust has started a reservation, one of its extensions, or added capacity."""
+    return sorted({acceptance.tid for acceptance in iter_acceptances(case) if acceptance.rule == _TRUSTED})
+
+
 def sum_credit(case: Case, farmer: int, currency: str) -> Decimal:
     """Return what a reservation has got on credit from a farmer, and has not paid yet."""
     unpaid = [payment for payment in payments_of(case, now=0) if payment.state is PaymentState.credit]

@@ -171,10 +171,22 @@ def test_credit_is_limited_over_all_her_apps_until_she_pays(new_world, app):
     assert app.status().waiting
     ask(app, 10)
     assert is_extended(app)
-    assert new_world.state(order(new_world)) == "pay"
+    waiting = order(new_world)
+    assert new_world.state(waiting) == "pay"
     new_world.sign(other, "farmer", new_world.frank)
-    assert new_world.state(order(new_world)) == "deploy"
+    assert (new_world.state(waiting), new_world.state(order(new_world))) == ("deploy", "pay")
     assert len(set_rule(new_world, credit="none").started) == 1
+
+
+def test_a_confirmed_payment_starts_what_has_waited_beyond_the_limit_of_credit(new_world, app):
+    set_rule(new_world, add=[new_world.alice.tid], credit="30")
+    first, second = order(new_world), order(new_world)
+    ask(app, 30)
+    assert (new_world.state(second), is_extended(app)) == ("pay", False)
+    new_world.sign(first, "farmer", new_world.frank)
+    assert (new_world.state(second), is_extended(app)) == ("pay", True)
+    confirm(app)
+    assert new_world.state(second) == "deploy"
 
 
 @pytest.mark.parametrize("credit", ["-1", "NaN", "1e9", "5 USD", "9" * 99])
