@@ -265,7 +265,7 @@ class NodesOffer(_NodeCall):
         bandwidth: int = 0,
         boot_id: str = "",
         warnings: list[str] | None = None,
-    ) -> object:
+    ) -> Future[object]:
         node_id = acting_node(self._caller, node_id)
         images = images or []
         features = features or []
@@ -279,18 +279,28 @@ class NodesOffer(_NodeCall):
         offer |= {"public_ip6": public_ip6, "root_size": root_size, "architecture": architecture}
         offer |= {"gateway": gateway, "name_price": name_price, "ssh_port": ssh_port, "bandwidth": bandwidth}
 
-        def change(transaction: Transaction) -> tuple[NodeEntry, Availability, Availability]:
+        def change(transaction: Transaction) -> NodeEntry:
             node = self._directory.nodes.edit(transaction, node_id, updated=self._context.clock())
             before = AVAILABILITY.get(transaction, node_id)
             after = note_boot_id(with_fields(before, **offer), boot_id)
             if after != before:
                 AVAILABILITY.put(transaction, node_id, after)
-            return node, before, after
+            return node
 
-        node, before, after = self._context.store.write(change)
-        if after.reason != before.reason:
-            announce_pause(self._context, node_id, Pause(after.reason, after.retires), "server")
-        return self._updated(node)
+        reply = self._write(change, self._updated)
+        if boot_id and note_boot_id(self._read_offer(node_id), boot_id).is_cloned:
+            reply.result()  # other reports do not block this actor, so that many share one commit
+            self._announce_clone(node_id)
+        return reply
+
+    def _announce_clone(self, node_id: str) -> None:
+        offer = self._read_offer(node_id)
+        if offer.is_cloned:
+            announce_pause(self._context, node_id, Pause(offer.reason, offer.retires), "server")
+
+    def _read_offer(self, node_id: str) -> Availability:
+        with self._context.store.read() as reader:
+            return AVAILABILITY.get(reader, node_id)
 
 
 def _hash(description: dict[str, Any]) -> str:
