@@ -57,7 +57,7 @@ def _describe_pauses(case: Case) -> Part:
     pauses = case.terms.pauses.values()
     if not pauses:
         return _make_part(case, "Its node is no longer paused", [], [], waits=False)
-    details = [f"The farmer's reason: {pause.reason}" for pause in pauses]
+    details = [f"Reason: {pause.reason}" for pause in pauses]
     times = [pause.retires for pause in pauses if pause.retires]
     if not times:
         return _make_part(case, "Its node is paused", ["It runs on, but cannot grow there."], details, waits=False)

@@ -219,7 +219,8 @@ class _Service:
         if self._app.obstacle:
             raise Interrupted
         if self._unpaid_since is not None and time.monotonic() - self._unpaid_since > MAX_UNPAID:
-            raise RuntimeError("it has expired, and has used up its time for backups; extend it")
+            advice = "export its files, or extend it if it has expired"
+            raise RuntimeError(f"it has expired or is suspended, and has used up its time for backups; {advice}")
 
     @contextmanager
     def _running(self) -> Iterator[None]:

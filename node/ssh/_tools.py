@@ -151,9 +151,8 @@ class Tools:
 
     def _refuse_suspended(self) -> None:
         if self._task().workload.is_suspended:
-            raise Conflict(
-                f"{self.gwid} has expired; until it is extended, you can only export its files and read logs"
-            )
+            allowed = "until it runs again, you can only export its files and read logs"
+            raise Conflict(f"{self.gwid} has expired or is suspended; {allowed}")
 
     def _require_consent(self) -> None:
         self._refuse_suspended()

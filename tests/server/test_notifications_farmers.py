@@ -30,3 +30,12 @@ def test_she_hears_of_each_decision_and_is_never_told_to_extend(grid, notify):
     grid.call("nodes_pause", node_id=grid.north.node_id, reason="too old", retires=grid.clock.now + 10 * DAY)
     assert "too old" in read()
     assert "its node has retired" in read(hours=240)
+
+
+def test_the_pause_of_a_cloned_node_is_not_put_into_the_mouth_of_its_farmer(grid, notify):
+    App(grid)
+    grid.subscribe(grid.alice, about=["ends"])
+    for boot_id in "aba":
+        grid.call("nodes_offer", node_id=grid.north.node_id, kinds=["volume"], boot_id=boot_id)
+    (text,) = notify()
+    assert "Reason: The server has found two machines" in text

@@ -29,9 +29,8 @@ class Suggestions:
 
     def __init__(self, page: PageRequest, given: QueryParams, gateways: Sequence[FoundNode]) -> None:
         self._page = page
-        self._gateways = [node for node in gateways if node.online and not (node.paused or node.refuses)][
-            :_MAX_GATEWAYS
-        ]
+        usable = [node for node in gateways if node.online and not (node.paused or node.refuses)]
+        self._gateways = usable[:_MAX_GATEWAYS]
         self._is_review = given.get("do") == "review"
         is_new = page.form is None and "again" not in given
         self.last = {name: given.get(f"suggested_{name}", "" if is_new else _OWN) for name in ("web", "port")}

@@ -14,9 +14,10 @@ from ..._lazy import apps, client, drafts
 from ..._session import Session
 from ...reservations._customer import find_customer, find_reservation_id
 from ...reservations._waiting import adding_advice
+from ._workload_streams import complain
 
 NAMED = "The workload, by its global id or by names: 12-3, 12/db, or choir/db for your reservation choir."
-CLONED = "Warning: two machines answer as its node, so this may reach a copy with other data. Ask its farmer."
+CLONED = "two machines answer as its node, so this may reach a copy with other data; ask its farmer"
 Gwid = Annotated[str, Argument(metavar="GWID", help=NAMED)]
 
 
@@ -58,7 +59,7 @@ class Target:
         """Log in at its node as its customer. The server is not used after this."""
         _ = self.remote.routes  # if there are none, nobody is asked for a passphrase
         if self.remote.is_node_cloned:
-            self.session.note(CLONED)
+            complain(CLONED)  # stdout can be an archive, or the output of a program
         customer = find_customer(self.session, self.key, self.remote.app.reservation.customer_tid)
         with adding_advice(self.session):
             return self.remote.connect(customer)

@@ -40,7 +40,7 @@ def open_connection(
     """Log in at the node of a workload, for a command that needs the server no more."""
     with session.handle_or_client:  # closed before the tool, which can take days
         target = Target(session, gwid, key)
-        if has_to_run and apps.find_suspension(target.remote.app):  # its node would take that for an expiry
+        if has_to_run and apps.find_suspension(target.remote.app):  # its node knows neither the reason nor the way out
             apps.refuse_expired(target.remote.app)
         connection = target.connect()
     with connection:
