@@ -25,7 +25,7 @@ VISITS = {
     "apps.html": ("alice", "/apps", None),
     "backups.html": ("alice", "/reservations/1/backups", None),
     "backups_setup.html": ("alice", "/reservations/1/backups/setup", None),
-    "balance.html": ("alice", "/balances/entries?farmer=5&customer=1", None),
+    "balance.html": ("frank", "/balances/entries?farmer=5&customer=2", None),
     "balances.html": ("frank", "/balances", None),
     "change.html": ("alice", "/reservations/1/change", None),
     "change_compose.html": ("alice", "/reservations/1/compose", None),
@@ -95,7 +95,7 @@ def visit(world):
         volume = {"workload_id": 1, "node_id": world.north.node_id, "size": 1, "type": "SSD"}
         world.bring("pay", world.order(volumes=[volume]))
         world.call("nodes_approve", node_id=world.named.node_id, approved=False)
-        deposit(world, "0.01")  # too little for app 2
+        deposit(world, "5", customer=world.bob)
         world.call("farms_accept", farm_id=1, prepaid=True)
         yield send
 
