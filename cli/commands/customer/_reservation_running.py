@@ -176,8 +176,8 @@ def renew(
         after = plan.apply()
     status = after.status
     did = "no longer agree" if off else "agree"
-    message = f"You {did} to renewals; reservation {reservation} runs until {time_text(status.ends)}."
-    session.say(status.renewal, message)
+    state = apps.describe_expiry(after) if status.expired else f"runs until {time_text(status.ends)}"
+    session.say(status.renewal, f"You {did} to renewals; reservation {reservation} {state}.")
     if plan.renews_until:
         say_consent(session, plan.renews_until)
     if price := cost_of(plan.prices):
