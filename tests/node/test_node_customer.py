@@ -34,6 +34,7 @@ def test_a_reservation_from_the_command_line_answers_to_its_customer(here):
     order.write_text(order.read_text().replace("entrypoint: ''", f"entrypoint: {PROGRAM!r}".replace("\\'", "''")))
     register = (*COMMAND, "reservation", "register", order, "--sign-with", "./alice.seed", "--wait")
     with here.laptop.start(*register, stdout=subprocess.PIPE, text=True) as waiting:
+        assert "keeps them for 14 days. Port 25 is closed" in waiting.stdout.readline()
         assert "waits for frank.3bot to confirm payment" in waiting.stdout.readline()
         here.world.sign(here.world.call("reservation_get", reservation_id=1), "farmer", here.world.frank)
         out = waiting.stdout.read()
