@@ -18,6 +18,7 @@ from ._restored import mark_restored as mark_restored
 from ._restored import read_restored_id as read_restored_id
 from ._restored import read_unconfirmed_id as read_unconfirmed_id
 from ._store import Store
+from .tables._archive_layout import bar_earlier_versions as bar_earlier_versions
 from .tables._check import is_index_problem as is_index_problem  # only for the command line
 from .tables._reader import Reader
 from .tables._recent import Appended, Changed

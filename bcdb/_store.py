@@ -20,6 +20,7 @@ from typing import TYPE_CHECKING, Any, BinaryIO, ClassVar
 from ..errors import Conflict, InputError, Internal, Unavailable
 from ..released import with_released
 from ._lmdb import LmdbTables
+from .tables._archive_layout import read_archive_layout
 from .tables._check import check_tables, rebuild_tables
 from .tables._keys import OWN, read_document
 from .tables._reader import Reader, TablesReader
@@ -166,10 +167,11 @@ class Store(AbstractContextManager["Store"], ABC):
 
     def export(self, stream: BinaryIO, progress: Progress | None = None) -> int:
         """Write a consistent state of the store to a stream, which stays open, and return the number of entries."""
-        from .tables._archive import write_archive
+        from .tables._archive import count_entries, entries_of, write_archive
 
-        with self.entries() as (total, entries):
-            return write_archive(stream, entries, total, progress)
+        with self._view() as view:
+            layout = read_archive_layout(self._reader(view))
+            return write_archive(stream, layout, entries_of(view), count_entries(view), progress)
 
     def load(self, stream: BinaryIO, progress: Progress | None = None) -> int:
         """Load the output of `export` into this empty store, all or nothing, and return the number of entries."""
@@ -248,11 +250,10 @@ class Store(AbstractContextManager["Store"], ABC):
     @contextmanager
     def entries(self) -> Iterator[tuple[int, Iterator[KeyedEntry]]]:
         """Open a consistent view of everything for a ``with`` block: the number of entries, and an iterator."""
-        from .tables._archive import entries_of
+        from .tables._archive import count_entries, entries_of
 
         with self._view() as view:
-            own = sum(1 for _ in view.scan(COUNTERS, OWN))
-            yield sum(map(view.count, TABLES[:-1])) - own, entries_of(view)
+            yield count_entries(view), entries_of(view)
 
     @contextmanager
     def rewriting(self, *, replace: bool = False) -> Iterator[Transaction]:

@@ -10,16 +10,14 @@ import msgspec
 
 from ...errors import Conflict, InputError, Unavailable
 from . import _keys as keys
+from ._archive_layout import LATEST_LAYOUT
 from ._check import orphan_problems
 from ._records import Document, Key, Progress, Record, SignatureUse, counted, decode, encode
 from ._transaction import Transaction
-from ._view import COUNTERS, DOCUMENTS, HISTORY, PENDING, RESERVATIONS, SIGNATURES, View
+from ._view import COUNTERS, DOCUMENTS, HISTORY, PENDING, RESERVATIONS, SIGNATURES, TABLES, View
 
 ARCHIVE = 1  # the version of the archive's format
 _NAME = "workloadmanager.bcdb"
-_LAYOUT = 3
-"""The layout in the header. It stays 3: later layouts have the same entries, and old versions refuse a higher one."""
-
 _CHUNK_SIZE = 64 * 1024
 
 
@@ -65,6 +63,12 @@ KeyedEntry = tuple[tuple[int, bytes], Entry]
 """A pair of sort key and entry. The sort key is the number of the entry's kind, and its key in the table."""
 
 
+def count_entries(view: View) -> int:
+    """Return how many entries `entries_of` yields."""
+    own = sum(1 for _ in view.scan(COUNTERS, keys.OWN))
+    return sum(map(view.count, TABLES[:-1])) - own
+
+
 def entries_of(view: View) -> Iterator[KeyedEntry]:
     """Yield all entries of a store, in the order of an archive."""
     for key, stored in view.scan(RESERVATIONS):
@@ -93,7 +97,9 @@ class _End(msgspec.Struct, array_like=True, frozen=True, tag="end"):
 _Any = ReservationEntry | HistoryEntry | PendingEntry | SignatureEntry | CounterEntry | DocumentEntry | _End
 
 
-def write_archive(stream: BinaryIO, entries: Iterable[KeyedEntry], total: int, progress: Progress | None = None) -> int:
+def write_archive(
+    stream: BinaryIO, layout: int, entries: Iterable[KeyedEntry], total: int, progress: Progress | None = None
+) -> int:
     """Write an archive, and return the number of entries. ``total`` is the expected number, for the progress."""
     digest = hashlib.sha256()
     counts = Counter[str]()
@@ -104,7 +110,7 @@ def write_archive(stream: BinaryIO, entries: Iterable[KeyedEntry], total: int, p
         stream.write(packed)
 
     try:
-        write((_NAME, ARCHIVE, _LAYOUT))
+        write((_NAME, ARCHIVE, layout))
         for _, entry in counted(entries, progress, total):
             write(entry)
             counts[str(entry.__struct_config__.tag)] += 1
@@ -137,9 +143,10 @@ def _entries(stream: BinaryIO, counts: Counter[str]) -> Iterator[Entry]:
         layout = 0
     if name != _NAME:
         raise InputError("this is not an archive of a store")
-    if version != ARCHIVE or layout > _LAYOUT:
+    if version != ARCHIVE or layout > LATEST_LAYOUT:
         theirs = f"format {version} and layout {layout}"
-        raise InputError(f"the archive has {theirs}; this version reads format {ARCHIVE} and layouts up to {_LAYOUT}")
+        ours = f"format {ARCHIVE} and layouts up to {LATEST_LAYOUT}"
+        raise InputError(f"the archive has {theirs}; this version reads {ours}")
     for unpacked, digest in objects:
         try:
             entry: Entry | _End = msgspec.convert(unpacked, _Any, builtin_types=(bytes,))

@@ -1,0 +1,20 @@
+"""The layout in the header of an archive. A version refuses a layout that is higher than those it knows."""
+
+from ._reader import Reader
+from ._transaction import Transaction
+
+FIRST_LAYOUT = 3
+"""The layout of most archives. Later stores have the same entries, so an archive is the way back to any version."""
+LATEST_LAYOUT = 13
+
+_COUNTER = "archive_layout"
+
+
+def bar_earlier_versions(transaction: Transaction) -> None:
+    """Note that a store has something which earlier versions would misread, so that they refuse its archives."""
+    transaction.raise_number(_COUNTER, LATEST_LAYOUT)
+
+
+def read_archive_layout(reader: Reader) -> int:
+    """Return the layout for an archive of a store."""
+    return reader.number(_COUNTER) or FIRST_LAYOUT
