@@ -1,5 +1,7 @@
 """A farmer stops an app that a complaint is about. The host that complains is a mock."""
 
+import sys
+
 import pytest
 from support.machines.ledger import PATIENCE, Ledger
 from support.machines.real_node import Revisions, shell
@@ -11,6 +13,13 @@ from workloadmanager.node import read_traffic
 pytestmark = pytest.mark.node
 
 PUBLIC = "2001:db8:1::/64"
+AGENT_WITH_CLOCK = """
+import os, sys, types
+from workloadmanager.cli import main
+from workloadmanager.node.traffic import _suspensions
+_suspensions.time = types.SimpleNamespace(monotonic=lambda: 600 if os.path.exists({later!r}) else 0)
+sys.exit(main())
+"""
 
 
 def test_two_commands_lead_from_an_address_to_the_suspended_app_which_then_moves_with_all_rows(grid):
@@ -45,9 +54,12 @@ def test_two_commands_lead_from_an_address_to_the_suspended_app_which_then_moves
     choir.check_database()
 
 
-def test_a_suspension_cuts_off_a_container_that_does_not_stop_and_the_peers_of_its_tunnel(grid):
+def test_a_suspension_cuts_off_the_peers_of_its_tunnel_at_once_and_a_container_after_ten_minutes(grid):
     here = grid(1, "--public-ip6", PUBLIC)
     (node,) = here.nodes
+    later = here.folder / "ten-minutes-later"
+    node.program = (sys.executable, "-c", AGENT_WITH_CLOCK.format(later=str(later)))
+    node.restart_agent()
     site = here.add_host(80).serve("hello")
     here.internet.ip(f"route add {PUBLIC} via {node.address6}")
     stubborn = here.container(
@@ -71,6 +83,8 @@ def test_a_suspension_cuts_off_a_container_that_does_not_stop_and_the_peers_of_i
 
     until(lambda: list_answers() == ["hello"] * 4, "all answers")
     suspend(Revisions(here, app))
+    until(lambda: list_answers() == ["", "hello", "hello", "hello"], "the closure of the tunnel")
+    later.touch()
     until(lambda: list_answers() == [""] * 4, "the closure")
     assert here.output(app, 2) == "started"
     assert here.inside(neighbour, 1, f"wget -qO- {site.address}") == "hello"
