@@ -478,7 +478,8 @@ def test_an_id_that_a_restored_server_gives_out_again_lets_only_its_new_customer
 def test_the_warning_of_a_cloned_node_stays_out_of_the_output_of_a_program(here):
     node_id = here.nodes[0].node_id
     (found,) = here.world.call("nodes_find", node_id=node_id).nodes
-    offer = {name: getattr(found, name) for name in ("kinds", "images", "features", "ssh_port", "architecture")}
+    names = ("kinds", "images", "features", "ssh_port", "architecture", "root_size", "registries")
+    offer = {name: getattr(found, name) for name in names}
     for boot_id in "aba":
         here.world.call("nodes_offer", node_id=node_id, **offer, boot_id=boot_id)
     status, out, err = typed(here, "exec", "1-3", "--", "echo", "data")
