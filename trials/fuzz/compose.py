@@ -40,8 +40,9 @@ def TestOneInput(data):  # noqa: N802 - the name that fuzzers look for
     assert b"UNNAMED" in data or SHELL["UNNAMED"].encode() not in written, "it reads a variable that it does not name"
     assert all(str(each).isprintable() for each in project.notes)
     assert project.services
+    refused = {reading.service for reading in project.readings if reading.refusal}
     for service in project.services.values():
-        assert service.image
+        assert service.image or (service.build and service.name in refused), "it could be ordered without an image"
         assert min(service.millicores, service.memory) > 0
         assert {*service.volumes.values()} <= project.volumes.keys()
     assert len(spec.workloads) == len(project.services) + len(project.volumes)
