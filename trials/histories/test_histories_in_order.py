@@ -5,6 +5,7 @@ from pathlib import Path
 import pytest
 from histories.host import Host
 from histories.machine import run
+from histories.test_histories_of_farmers import ROWS as FARMER_ROWS
 from histories.year import prepaid
 from histories.year.kinds import ROWS
 
@@ -39,7 +40,7 @@ def host(request, tmp_path_factory):
 def test_whatever_is_called_comes_to_what_the_rules_say(host, amount, first_seed):
     """Each store gets half of the calls. The store is consistent.
 
-    Every row of the table is used, but for those that the trials of a year have to use.
+    Every row of the table is used, but for those that the other trials of this folder have to use.
     """
     seed = first_seed
     while host.steps < amount["steps"] // 2:
@@ -49,4 +50,5 @@ def test_whatever_is_called_comes_to_what_the_rules_say(host, amount, first_seed
     host.check()
     assert set(host.taken) <= documented_rows(), "a row was used that the table does not have"
     if host.steps >= ENOUGH:
-        assert set(host.taken) | ROWS | prepaid.ROWS == documented_rows(), "a row of the table was never used"
+        elsewhere = ROWS | prepaid.ROWS | FARMER_ROWS
+        assert set(host.taken) | elsewhere == documented_rows(), "a row of the table was never used"
