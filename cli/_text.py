@@ -118,21 +118,26 @@ class Column(NamedTuple, Generic[Row]):
     right: bool = False  # align it to the right, as numbers
     folds: bool = False  # wrap its text if the table is too wide for the terminal
     ids_of: str = ""  # user or node, if lists show names instead of these ids
+    keeps_words: bool = False  # wrap only at spaces, so that people can copy each word
+    shorten: Callable[[str], str] = str  # returns its text for a terminal
 
 
 def table(columns: Sequence[Column[Row]], rows: Sequence[Row], *, width: int | None = None) -> str:
     """Return a table: a heading, then a line for each object. Only a ``width``, that of a terminal, folds lines."""
     cells = [[column.title for column in columns]]
-    cells += ([printable(column.text(row)) for column in columns] for row in rows)
+    cells += ([_format_cell(column, row, width) for column in columns] for row in rows)
     widths = [max(map(_width, texts)) for texts in zip(*cells, strict=True)]
     foldable = [index for index, column in enumerate(columns) if column.folds]
     if width is not None and foldable:
+        index = foldable[0]
         too_wide = sum(widths) + len(GAP) * (len(widths) - 1) - width
-        widths[foldable[0]] = max(MIN_COLUMN_WIDTH, widths[foldable[0]] - max(0, too_wide))
+        words = [word for texts in cells for word in texts[index].split()] if columns[index].keeps_words else []
+        widths[index] = max(MIN_COLUMN_WIDTH, widths[index] - max(0, too_wide), *map(_width, words))
     lines = []
     for texts in cells:
         folded = [
-            wrap(text, limit) if _width(text) > limit else [text] for text, limit in zip(texts, widths, strict=True)
+            wrap(text, limit, break_on_hyphens=not column.keeps_words) if _width(text) > limit else [text]
+            for column, limit, text in zip(columns, widths, texts, strict=True)
         ]
         for parts in zip_longest(*folded, fillvalue=""):
             padded = (
@@ -141,6 +146,11 @@ def table(columns: Sequence[Column[Row]], rows: Sequence[Row], *, width: int | N
             )
             lines.append(GAP.join(padded).rstrip())
     return "\n".join((paint(Style.HEADING, lines[0]), *lines[1:]))
+
+
+def _format_cell(column: Column[Row], row: Row, width: int | None) -> str:
+    text = column.text(row)
+    return printable(text if width is None else column.shorten(text))
 
 
 def indented_rows(rows: Sequence[tuple[str, str, str]]) -> list[str]:

@@ -35,6 +35,13 @@ def is_planned(image: str) -> bool:
     return bool(read_fingerprint(image)) and "@" not in image
 
 
+def shorten_built_image(image: str) -> str:
+    """Return a built image without its digest, as its tag already names the build. Other images stay as they are."""
+    if not read_fingerprint(image):
+        return image
+    return image.partition("@")[0].removeprefix(f"{UPLOADED}/")
+
+
 def find_repository(image: str) -> str:
     """Return the repository in the address of an image; empty for a name such as ``web``, where nobody can push."""
     found = IMAGE_NAME.fullmatch(image.removeprefix(SCHEME))

@@ -58,11 +58,17 @@ class Event(TypedDict):
     cause: str
 
 
+def _shorten_image(image: str) -> str:
+    from ....drafts.building._names import shorten_built_image  # slow to load
+
+    return shorten_built_image(image)
+
+
 COLUMNS: Sequence[Column[Row]] = (
     Column("service", lambda row: row["name"]),
     Column("state", lambda row: row["state"]),
-    Column("image", lambda row: row["image"]),
-    Column("addresses", lambda row: ", ".join(row["addresses"]), folds=True),
+    Column("image", lambda row: row["image"], shorten=_shorten_image),
+    Column("addresses", lambda row: ", ".join(row["addresses"]), folds=True, keeps_words=True),
     Column("uptime", lambda row: _format_uptime(row["started"])),
     Column("restarts", lambda row: _format_number(row["restarts"]), right=True),
 )

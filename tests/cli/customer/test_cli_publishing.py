@@ -81,6 +81,15 @@ def test_up_ends_with_the_name_once_the_gateway_serves_it(shop):
     assert "https://choir.gw.example" in shop.run("reservation get 1").out
 
 
+@pytest.mark.parametrize("width", ["40", "100", "120"])
+def test_ps_wraps_the_addresses_for_a_terminal_and_breaks_none_of_them(shop, monkeypatch, width):
+    shop.up("--publish web=choir --publish web=choir-of-the-valley")
+    monkeypatch.setenv("FORCE_COLOR", "1")
+    monkeypatch.setenv("COLUMNS", width)
+    words = shop.run("ps web --key alice").out.replace(",", "").split()
+    assert {"https://choir.gw.example", "https://choir-of-the-valley.gw.example"} <= set(words)
+
+
 def test_the_file_alone_says_it_and_programs_get_the_names(shop):
     shop.write(COMPOSE + "x-workloadmanager:\n  gateway: harbour\n  publish: [web, admin=Tools.GW.example.]\n")
     wanted = [("https://shop.gw.example", 80), ("https://tools.gw.example", 8080)]

@@ -40,6 +40,14 @@ def test_a_check_and_a_dry_run_need_no_builder_and_an_order_says_what_to_install
     assert shop.manager.reservation_list().reservations == []
 
 
+def test_at_a_terminal_ps_leaves_out_the_digest_of_built_code(shop, monkeypatch):
+    run_as_built(shop)
+    tagged, digest = shop.run("ps --key alice --json").document["services"][0]["image"].split("@")
+    assert f"{tagged}@{digest}" in shop.run("ps --key alice").out.split()
+    monkeypatch.setenv("FORCE_COLOR", "1")
+    assert tagged in shop.run("ps --key alice").out.split()
+
+
 def test_another_clone_of_the_same_code_changes_nothing_and_needs_no_flag(shop, monkeypatch):
     run_as_built(shop)
     clone = shutil.copytree(shop.folder, shop.folder.parent / "second/shop")
