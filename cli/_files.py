@@ -1,4 +1,4 @@
-"""Files that commands read and write: a path or ``-`` for stdin and stdout, and the logins."""
+"""The files of commands: a path or ``-`` for stdin and stdout, the logins, and a server's configuration."""
 
 import os
 import sys
@@ -14,6 +14,12 @@ from ..text_files import text_of
 from ._lazy import bcdb
 
 STANDARD = "-"  # the name of stdin as an input, and of stdout as an output
+CONFIGURATION = Path("/etc/workloadmanager/serve.toml")  # where setup writes that of a server
+
+
+def find_server_configuration() -> Path | None:
+    """Return the configuration of the server that ``setup`` has installed on this machine, if there is one."""
+    return CONFIGURATION if os.access(CONFIGURATION, os.F_OK) else None
 
 
 def read_text(file: str) -> str:

@@ -16,7 +16,7 @@ import typer
 from ..errors import InputError, NotFound, WorkloadManagerError, printable
 from ..private_files import read_private
 from ._connecting import KEY_VARIABLE, Login, try_guessed_role
-from ._files import read_logins, write_logins
+from ._files import find_server_configuration, read_logins, write_logins
 from ._lazy import actors, address, bcdb, client, host, launcher, server, signing
 from ._settings import NOT_SETTABLE, read_settings
 from ._text import (
@@ -162,7 +162,8 @@ class Session(typer.Context):
     def handle(self) -> host.WorkloadManager:
         """The workload manager that this process starts on the store, if the session has no server."""
         settings = self.settings()
-        may_be_empty = self.info_name in READING and " backup " not in self.command_path
+        is_reading = self.info_name in READING and not {"backup", "recovery"} & set(self.command_path.split())
+        may_be_empty = is_reading and not find_server_configuration()  # beside a server, an empty answer would mislead
         if self.command_path.partition(" ")[2] in FIRST:
             location = self.location()
         elif not any(map(self.given, LOCAL)) and may_be_empty and not bcdb.store_exists(self.location()):

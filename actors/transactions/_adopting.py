@@ -168,4 +168,5 @@ def _verify(keys: tuple[bytes, ...], entry: Forgotten, number: int, text: str, s
         if verification:
             return verification
     message = f"no known key of its customer has signed revision {number} of reservation {entry.reservation_id}"
-    raise Conflict(f"{message}; if she has replaced her key since the backup, she has to do that again")
+    advice = "if she has replaced her key or accepted an invitation since the backup, she has to do that again"
+    raise Conflict(f"{message}; {advice}")

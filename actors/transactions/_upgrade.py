@@ -46,8 +46,10 @@ def upgrade_reservations(context: Context) -> None:
 
 def _change_all(context: Context, newest: int, change_for: Callable[[Case], Change[None] | None]) -> None:
     """Write the change that each reservation up to the id ``newest`` needs, in batches."""
-    if newest > 10 * _BATCH:
-        logger.warning("upgrading %d reservations, which takes a minute or two for a million", newest)
+    with context.store.read() as reader:
+        stored = sum(reader.totals().values())  # a restore skips ids
+    if stored > 10 * _BATCH:
+        logger.warning("upgrading %d reservations, which takes a minute or two for a million", stored)
     after = 0
     while after < newest:
         with context.store.read() as reader:

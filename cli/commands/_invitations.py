@@ -1,6 +1,5 @@
 """The steps of ``user invite`` and of ``login LINK``."""
 
-import os
 from shlex import quote
 from typing import NamedTuple
 
@@ -13,13 +12,16 @@ from ...models.replies import InvitedUser
 from ...signing import Key
 from ...words import date
 from .._command import naming_option
-from .._session import LOCAL, Session
-from .setup import _server_files
+from .._session import Session
+from ._local_server import use_local_server
 
 
 def invite_user(session: Session, name: str, farm: str, url: str) -> None:
     """Invite a user, admit her to the private farms, and print her link."""
-    _use_local_server(session)
+    if not use_local_server(session):
+        raise PermissionDenied(
+            "only the operator can invite: run this with sudo on the server, or log in with --operator"
+        )
     manager = session.manager
     url = url or _find_dashboard(session)
     farms = _choose_farms(session, farm)
@@ -44,21 +46,6 @@ def invite_user(session: Session, name: str, farm: str, url: str) -> None:
         session.note(f"The apps of {name} start at the farm {entry.name} without confirmation.")
     if not farms:
         session.note(f"To let the apps of {name} start at a farm without confirmation, repeat this with --farm FARM.")
-
-
-def _use_local_server(session: Session) -> None:
-    """Use the configuration of this machine's server, unless an option or the operator's login names a grid."""
-    if any(session.given(name) for name in (*LOCAL, "connect", "role", "secret")):
-        return
-    if session.grid.get("role") == "operator":
-        return
-    configuration = _server_files.CONFIGURATION
-    if os.access(configuration, os.W_OK):
-        session.obj["config"] = str(configuration)
-    else:
-        raise PermissionDenied(
-            "only the operator can invite: run this with sudo on the server, or log in with --operator"
-        )
 
 
 def _find_dashboard(session: Session) -> str:

@@ -159,6 +159,11 @@ def test_a_node_that_reports_after_the_confirmation_still_protects_its_revision(
     assert app.change(app.edited(4, environment={})).number == 4
 
 
+def test_the_ids_that_a_restore_skips_are_not_logged_as_reservations_to_upgrade(world, restore, caplog):
+    restore(world.content())
+    assert "upgrading" not in caplog.text
+
+
 def test_a_discarded_revision_deletes_nothing_and_lets_its_customer_go_on(world, restore):
     app = App(world)
     backup = world.content()

@@ -61,8 +61,22 @@ def folder(tmp_path, monkeypatch):
     monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path / "state"))
     monkeypatch.setenv("PROMPT_TOOLKIT_NO_CPR", "1")  # the prompt does not ask a terminal that nobody draws
     monkeypatch.setattr("workloadmanager.key_files.MEMORY", 8192)  # argon2id at its lowest cost
+    installed = tmp_path / "etc/serve.toml"
+    for module in ("_session", "commands._local_server"):
+        finder = f"workloadmanager.cli.{module}.find_server_configuration"
+        monkeypatch.setattr(finder, lambda: installed if installed.exists() else None)
     monkeypatch.chdir(tmp_path)
     return tmp_path
+
+
+@pytest.fixture
+def set_up_here(folder, monkeypatch):
+    """The store belongs to a server that ``setup`` has installed on this machine, and no variable names it."""
+    monkeypatch.delenv("WORKLOADMANAGER_STORE")
+    (folder / "etc").mkdir()
+    configuration = folder / "etc/serve.toml"
+    configuration.write_text('store = "../store"\n[web]\nurl = "http://127.0.0.1"\n')
+    return configuration
 
 
 @pytest.fixture

@@ -10,12 +10,10 @@ from workloadmanager.signing import Key
 
 
 @pytest.fixture
-def configured(cli, grid, monkeypatch):
+def configured(cli, grid, set_up_here):
     """A store with a private farm, whose configuration is where ``setup`` writes it."""
-    assert cli("farm", "edit", "green", "--accept", "farmer").status == 0
-    monkeypatch.delenv("WORKLOADMANAGER_STORE")
-    (grid / "serve.toml").write_text('store = "store"\n[web]\nurl = "http://127.0.0.1"\n')
-    monkeypatch.setattr("workloadmanager.cli.commands.setup._server_files.CONFIGURATION", grid / "serve.toml")
+    assert cli("farm", "edit", "green", "--accept", "farmer", "--store", str(grid / "store")).status == 0
+    return set_up_here
 
 
 @pytest.fixture
@@ -83,9 +81,8 @@ def test_a_mistyped_option_invites_nobody(cli, options):
     assert len(cli("user", "list", "--store", "store", "--json").document["users"]) == 4
 
 
-@pytest.mark.usefixtures("configured")
-def test_inviting_from_another_computer_says_where_it_works(cli, folder):
-    (folder / "serve.toml").unlink()
+def test_inviting_from_another_computer_says_where_it_works(cli, configured):
+    configured.unlink()
     assert "with sudo on the server" in cli("user", "invite", "omar").err
 
 

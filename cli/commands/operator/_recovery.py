@@ -14,6 +14,7 @@ from ..._command import REFUSED, command
 from ..._lazy import bcdb
 from ..._session import Session
 from ..._text import Column
+from .._local_server import use_local_server
 
 if TYPE_CHECKING:
     from ....models.replies import ForgottenReservation
@@ -44,6 +45,7 @@ def begin(session: Session) -> None:
 
     Run it before the server starts, after you have loaded an outdated archive, database dump or disk snapshot.
     """
+    use_local_server(session)
     with session.store() as store:
         store.write(bcdb.mark_restored)
     session.say({"unconfirmed": True}, f"The store is marked as restored. {AFTER_RESTORE}")
@@ -54,6 +56,7 @@ def begin(session: Session) -> None:
 @command("recovery show")
 def show(session: Session) -> None:
     """List what nodes run although the server has forgotten it."""
+    use_local_server(session)
     reply = session.manager.recovery_get()
     session.rows(reply, reply.forgotten, columns=COLUMNS, empty="No node reports anything forgotten.")
     if reply.silent_nodes:
@@ -71,6 +74,7 @@ def adopt(session: Session, reservations: Ids = None) -> None:
 
     The exit status is 1 if one of them is refused. The others are adopted all the same.
     """
+    use_local_server(session)
     manager = session.manager
     reservation_ids = reservations or [entry.reservation_id for entry in manager.recovery_get().forgotten]
     adopted = []
@@ -103,6 +107,7 @@ def discard(
 
     Nodes delete a reservation with its data. They keep a revision until its customer signs the next one.
     """
+    use_local_server(session)
     discarded = session.manager.recovery_discard(reservation_id=reservation, delete_data=delete_data)
     if discarded.known_revision:
         session.say(discarded, f"The next revision of reservation {reservation} replaces the forgotten one.")
@@ -116,6 +121,7 @@ def confirm(session: Session) -> None:
 
     Reservations that have expired are then deleted within a day.
     """
+    use_local_server(session)
     reply = session.manager.recovery_confirm()
     if reply.was_unconfirmed:
         session.say(reply, "The recovery is over. Deadlines delete expired data again.")

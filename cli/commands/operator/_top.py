@@ -17,6 +17,7 @@ from ..._command import COMPLETE, NO_JSON, NO_SETTINGS, PROGRAM, command
 from ..._lazy import rules
 from ..._session import Session
 from ..._text import Column, time_text
+from .._local_server import use_local_server
 
 if TYPE_CHECKING:
     from ....models.replies import AttentionActor
@@ -125,6 +126,7 @@ def confirm(session: Session) -> None:
 
     From then on, deadlines follow the clock again, so reservations can end at once.
     """
+    use_local_server(session)
     reply = session.manager.clock_confirm()
     hours = count(abs(reply.gap) // 3600, "hour")
     if reply.gap > 0:

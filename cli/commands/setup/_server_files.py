@@ -17,10 +17,10 @@ from ....address import DEFAULT_PORT
 from ....errors import Conflict, InputError, NotFound, Unavailable
 from ....private_files import replace_private_file
 from ....text_files import text_of
+from ..._files import CONFIGURATION
 from ..._lazy import server
 from .._systemd import UNITS, has_systemd, systemctl
 
-CONFIGURATION = Path("/etc/workloadmanager/serve.toml")
 SECRETS = Path("/etc/workloadmanager/secrets.toml")
 SINGLE_HOST = Path("/etc/workloadmanager/single-host.toml")  # only a single host has it
 STATE = Path("/var/lib/workloadmanager")

@@ -12,12 +12,13 @@ from typer import Argument, Option
 
 from ....errors import InputError, PermissionDenied, printable
 from ..._command import command
+from ..._files import CONFIGURATION
 from ..._key_files import ask_secret
 from ..._lazy import address, rules
 from ..._option_groups import with_option_group
 from ..._session import Session
 from ..._text import Style
-from ._server_files import CONFIGURATION, MAIL_PASSWORD, SECRETS, SINGLE_HOST, Installation
+from ._server_files import MAIL_PASSWORD, SECRETS, SINGLE_HOST, Installation
 from ._single_host_options import SingleHostOptions
 
 Host = Annotated[str, Argument(metavar="HOST", help="The name of this machine in DNS, as grid.example.")]

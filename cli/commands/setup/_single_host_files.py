@@ -12,10 +12,11 @@ import tomlkit
 
 from ....errors import Conflict, InputError
 from ....node import CaddyService
+from ..._files import CONFIGURATION
 from .._systemd import UNITS, authority_variables, format_command, format_environment, quote_value
 from ..farmer._node_options import NodeOptions
 from ..farmer._node_unit import NAME as NODE
-from ._server_files import CONFIGURATION, SERVICE, SINGLE_HOST, Installation
+from ._server_files import SERVICE, SINGLE_HOST, Installation
 from ._single_host_options import SingleHostOptions
 
 GATEWAY = "workloadmanager-gateway.service"

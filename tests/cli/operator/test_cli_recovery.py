@@ -29,3 +29,26 @@ def test_an_outdated_archive_keeps_its_ids_until_the_operator_marks_it(cli, fold
     assert "recovery discard 2 --delete-data" in cli("recovery", "discard", "2", *store).err
     assert cli("recovery", "discard", "2", "--delete-data", *store).status == 0
     assert "The recovery is over" in cli("recovery", "confirm", *store).out
+
+
+@pytest.mark.usefixtures("deployed", "set_up_here")
+def test_on_the_server_the_operator_recovers_and_confirms_without_an_option_or_a_login(cli):
+    assert cli("recovery", "begin").status == 0
+    assert NODE.node_id in cli("recovery", "show").out
+    assert "Adopted 0 reservations" in cli("recovery", "adopt").out
+    assert "reservation 9" in cli("recovery", "discard", "9").err
+    assert "The recovery is over" in cli("recovery", "confirm").out
+    assert "The clock is right" in cli("clock", "confirm").out
+
+
+@pytest.mark.usefixtures("deployed", "set_up_here")
+@pytest.mark.parametrize("command", ["attention", "node list", "reservation list"])
+def test_on_the_server_no_command_answers_from_an_empty_store_in_place_of_the_grids(cli, command):
+    refused = cli(*command.split())
+    assert (refused.status, "a server's with --config" in refused.err) == (1, True)
+
+
+def test_on_another_computer_a_recovery_is_not_said_to_have_forgotten_nothing(cli, monkeypatch):
+    monkeypatch.delenv("WORKLOADMANAGER_STORE")
+    refused = cli("recovery", "show")
+    assert (refused.status, "not logged in" in refused.err) == (1, True)
