@@ -190,11 +190,12 @@ def move_sites(
             warnings.append(f"Warning: {site.name} is not published there, as it has no gateway. --gateway names one.")
             continue
         new = _move_site(site, usable, known.get(site.node_id))
+        is_foreign = not is_below(site.name, known[new.node_id].gateway)  # else its new gateway answers for it
         if new.name != site.name:
             warnings.append(f"Warning: {site.name} stays with its gateway. The app gets {new.name}.")
-        elif new != site:
+        elif new != site and is_foreign:
             warnings.append(f"Warning: {site.name} gets another gateway, and its DNS record has to lead there.")
-        if site.node_id not in known:
+        if site.node_id not in known and is_foreign:
             warnings.append(f"If {site.name} is no domain of yours, it is lost with its gateway; publish another name.")
         moved.append(new)
     return moved, warnings

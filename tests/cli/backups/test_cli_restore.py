@@ -79,6 +79,19 @@ def test_a_subdomain_is_lost_with_its_gateway_and_an_own_domain_gets_another(gri
     assert [site.name for site in grid.status(3).sites] == ["choir.gw.example", "www.choir.example"]
 
 
+def test_a_new_gateway_with_the_domain_of_a_lost_one_takes_its_names_without_a_warning(grid):
+    grid.north.offer(FEATURES, gateway="north.example")
+    grid.sign("up --node north --backup vault --publish web=choir")
+    grid.await_snapshot(2)
+    grid.switch_off(grid.north)
+    grid.run("node remove north --lost")
+    grid.south.offer(FEATURES, gateway="north.example")
+    printed = grid.sign("restore --node south")
+    assert "runs at https://choir.north.example" in printed
+    assert "gets another gateway" not in printed
+    assert "lost with its gateway" not in printed
+
+
 def test_an_app_that_was_stopped_and_deleted_comes_back_with_all_rows(choir):
     choir.sign("stop")
     until(lambda: choir.status(2).backup.snapshots[-1].stopped, "the last snapshot")
