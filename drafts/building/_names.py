@@ -16,6 +16,7 @@ FINGERPRINT_DIGITS = 12
 ID_DIGITS = 6
 
 _TAG = re.compile(rf":build-([0-9a-f]{{{FINGERPRINT_DIGITS}}})-(?:[0-9a-f]{{{ID_DIGITS}}}@|new$)")
+_SHOWN_DIGITS = 12  # of a digest, as Docker shows ids
 _OFFICIAL = "docker.io/library/"
 
 
@@ -35,11 +36,12 @@ def is_planned(image: str) -> bool:
     return bool(read_fingerprint(image)) and "@" not in image
 
 
-def shorten_built_image(image: str) -> str:
-    """Return a built image without its digest, as its tag already names the build. Other images stay as they are."""
-    if not read_fingerprint(image):
-        return image
-    return image.partition("@")[0].removeprefix(f"{UPLOADED}/")
+def shorten_image(image: str) -> str:
+    """Return an image with only the beginning of its digest. A built one needs none, as its tag names the build."""
+    name, separator, digest = image.partition("@sha256:")
+    if read_fingerprint(image):
+        return name.removeprefix(f"{UPLOADED}/")
+    return f"{name}{separator}{digest[:_SHOWN_DIGITS]}"
 
 
 def find_repository(image: str) -> str:

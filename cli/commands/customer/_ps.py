@@ -59,9 +59,9 @@ class Event(TypedDict):
 
 
 def _shorten_image(image: str) -> str:
-    from ....drafts.building._names import shorten_built_image  # slow to load
+    from ....drafts.building._names import shorten_image  # slow to load
 
-    return shorten_built_image(image)
+    return shorten_image(image)
 
 
 COLUMNS: Sequence[Column[Row]] = (

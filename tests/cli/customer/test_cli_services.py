@@ -40,6 +40,13 @@ def test_ps_lists_the_services_of_this_folder_with_state_image_and_addresses(sho
     assert shop.run("ps db --csv").out.splitlines()[1].startswith("db,running,")
 
 
+def test_at_a_terminal_ps_shows_only_the_beginning_of_a_digest(shop, monkeypatch):
+    shop.edit("nginx:1.27", f"nginx@sha256:{'a' * 64}")
+    shop.up()
+    monkeypatch.setenv("FORCE_COLOR", "1")
+    assert f"docker.io/library/nginx@sha256:{'a' * 12}" in shop.run("ps web").out.split()
+
+
 def test_ps_shows_a_stopped_service_without_addresses_and_says_why_another_failed(shop):
     shop.run("stop db --yes")
     assert shop.run("ps db --json").document["services"][0]["addresses"] == []
