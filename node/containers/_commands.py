@@ -115,7 +115,8 @@ class Containers:
                 secrets += ["--secret", f"{secret},type=env,target={name}"]
         logs = ("--log-driver", "k8s-file", "--log-opt", f"path={log_file}", "--log-opt", "max-size=5mb")
         variables = ("--env-file", "/dev/stdin", *secrets)
-        names = ("--name", workload.name, "--label", f"{SINCE_LABEL}={workload.since}")
+        # A podman that was killed can have left half a container with this name.
+        names = ("--replace", "--name", workload.name, "--label", f"{SINCE_LABEL}={workload.since}")
         argv = ("create", *names, *_NO_HOST_DEFAULTS, *prepare_parent_cgroup(), *logs, *variables, *arguments)
         self.podman(*argv, stdin="".join(lines))
 
@@ -257,8 +258,11 @@ def wait_for_exit(pidfd: int, seconds: float) -> bool:
 
 
 def remove_container(podman: Podman, name: str, state: ContainerState, *, is_replaced: bool = False) -> None:
-    """Remove a container from podman, after `end_program`. ``state`` is from before that. Its disk stays."""
-    if not state.status:
+    """Remove a container from podman, after `end_program`. ``state`` is from before that. Its disk stays.
+
+    Half a container has no state. It is removed here, too, or else by the `Containers.create` that replaces it.
+    """
+    if is_replaced and not state.status:
         return
     with pidfd_of(state.conmon_pid) as conmon:
         podman.run_unthrottled("rm", "--force", "--ignore", "--time", 0, name)

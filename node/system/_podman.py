@@ -16,6 +16,8 @@ QUERY_TIMEOUT = 20.0  # seconds for a read-only command
 SINCE_LABEL = "workloadmanager.since"
 
 _MISSING = re.compile("no such (container|object|image)|image not known", re.IGNORECASE)
+_HALF_REMOVED = re.compile("(container|layer) not known")
+"""podman's error for a container that is in its database, but no longer whole in its storage."""
 _COMMAND_SLOTS = threading.Semaphore(2 * (os.cpu_count() or 1))
 """Limits concurrent commands. More would only queue on podman's locks, and time out."""
 
@@ -63,13 +65,17 @@ class Podman:
             raise PodmanHangs(str(error)) from None
 
     def inspect(self, kind: str, name: str) -> dict[str, Any] | None:
-        """Return the output of ``podman inspect`` for a ``container`` or an ``image``, or None if it does not exist."""
+        """Return the output of ``podman inspect`` for a ``container`` or an ``image``, or None if it does not exist.
+
+        A container also counts as missing if podman was killed while it created or removed it. Its name is still taken.
+        """
         try:
             found: dict[str, Any] = json.loads(self(kind, "inspect", "--", name, timeout=QUERY_TIMEOUT))[0]
         except ValueError as error:
             raise RuntimeError(f"podman does not answer with JSON: {error}") from error
         except RuntimeError as error:
-            if not _MISSING.search(str(error)):
+            is_half_removed = kind == "container" and _HALF_REMOVED.search(str(error))
+            if not (is_half_removed or _MISSING.search(str(error))):
                 raise
             return None
         return found

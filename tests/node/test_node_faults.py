@@ -114,6 +114,37 @@ def test_a_container_runs_again_after_a_power_cut_has_emptied_the_files_of_its_n
     until(lambda: starts(node) == 2, "the second start")
 
 
+HALVES = {
+    "its files": "echo [] | tee $(find images/storage/overlay-containers -maxdepth 1 -name '*containers.json')",
+    "its layer": 'sed -i -E \'s/("layer":")./\\1x/\' images/storage/overlay-containers/*containers.json',
+    "its entry": "rm -f state/bolt_state.db state/db.sql",
+}
+"""podman keeps a container in a database and in its storage. These scripts take a part away, as a crash can."""
+
+
+def leave_half_a_container(node, lost):
+    node.kill_agent()
+    node.podman("stop", "--all", "--time", 0)
+    node.run("sh", "-ec", f"cd {node.folder}/podman; {HALVES[lost]}")
+    node.reboot()
+
+
+@pytest.mark.parametrize("lost", HALVES)
+def test_half_a_container_from_a_killed_podman_is_replaced_or_deleted(here, node, launch, shop, lost):
+    reservation = here.wait(shop())
+    until(lambda: starts(node) == 1, "the first start")
+    leave_half_a_container(node, lost)
+    node.start_agent()
+    until(lambda: starts(node) == 2, "the second start")
+
+    leave_half_a_container(node, lost)
+    here.world.sign(reservation, "delete", here.world.alice)
+    node.start_agent()
+    until(lambda: here.world.state(reservation) == "deleted", "the deletion")
+    here.wait(launch("sleep 600"))
+    assert len(node.podman("ps", "--all", "--external", "--quiet").split()) == 1
+
+
 def test_an_image_is_pulled_again_after_a_power_cut_has_emptied_the_files_of_its_pull(here, node, launch):
     image = here.registry.push("example/torn:1", busybox().but({"/greeting": "hello"}))
     here.wait(launch("sleep 600"))
