@@ -12,6 +12,7 @@ MANY = 100
 START = 0.8  # seconds, in which an agent does nothing that matters
 LATER = 1.1
 """After each kill, the next one can be this factor later, so that the agent finishes at any speed."""
+LATEST = 90.0  # seconds between two kills; an agent that has not finished by then is stuck
 
 
 def test_a_node_whose_agent_is_killed_does_everything_once(grid, amount, seed):
@@ -28,6 +29,7 @@ def test_a_node_whose_agent_is_killed_does_everything_once(grid, amount, seed):
                 node.kill_agent()
                 node.start_agent()
                 kills, latest = kills + 1, latest * LATER
+                assert latest < LATEST, node.log.read_text()[-2000:]
                 moment = time.monotonic() + START + random.uniform(0, latest)
             time.sleep(0.01)
 
