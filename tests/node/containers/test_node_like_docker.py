@@ -6,6 +6,7 @@ from support.machines.images import busybox, entry, folder
 from support.machines.node_grids import application
 from support.waiting import until
 
+from workloadmanager.errors import Conflict
 from workloadmanager.signing import seal
 
 pytestmark = pytest.mark.node
@@ -105,7 +106,9 @@ def test_the_data_of_a_volume_of_the_image_stays_in_the_root_and_the_status_warn
     here.wait(reservation, "error")
     assert here.report(reservation)["image_volumes"] == ["/data"]
     assert any("/data" in str(warning) for warning in here.world.status(reservation).warnings)
-    assert "delete_data" in str(here.world.refused("workload_retry", gwid=f"{reservation.id}-1"))
+    # The nodes report meanwhile, so world.refused cannot compare the store before and after the call.
+    with pytest.raises(Conflict, match="delete_data"):
+        here.world.call("workload_retry", gwid=f"{reservation.id}-1")
     assert here.nodes[0].podman("volume", "ls", "--quiet") == ""
 
 
