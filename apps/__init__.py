@@ -17,6 +17,7 @@ Every guard runs when the plan is made. Nothing here prints, asks or exits. Begi
 The names that are imported with ``as`` are for the command line and the dashboard alone.
 """
 
+from ..drafts.backups._app_names import AppName as AppName
 from ..key_files import read_key
 from ._app import App
 from ._app import label_workload as label_workload

@@ -5,6 +5,8 @@ from collections.abc import Mapping, Sequence
 from dataclasses import replace
 
 from .. import drafts, rules
+from ..drafts.backups._app_names import AppKey, AppName, identify_app
+from ..drafts.backups._repository import is_repository_of
 from ..errors import Conflict, InputError, NotFound
 from ..models.manager import Manager
 from ..models.replies import CountedDeposit
@@ -22,7 +24,7 @@ from .operations import _backups, _lifetime, _move, _renewing, _restore, _servic
 from .operations._copying import NewHome
 from .operations._ordering import Placement
 
-AppRef = App | str | int
+AppRef = App | str | AppKey
 """An app, its name, or the id of its reservation."""
 Names = str | Sequence[str]
 """One value of a flag that can be repeated, or several."""
@@ -70,7 +72,7 @@ class Client:
 
     def get(self, app: AppRef) -> App:
         """Return one of her apps as it is now, also if it is over."""
-        return self._context.find_app(_as_text(app))
+        return self._context.find_app(self._identify(app))
 
     def draft_transfer(self, farm: str | int, amount: str = "") -> Transfer:
         """Return how she pays into her balance at a farm, as ``balance add`` shows it."""
@@ -186,7 +188,7 @@ class Client:
         """Plan to move an app with backups to another node, or to go on with that. Its old reservation is stopped."""
         context = self._begin()
         home = NewHome.read(context, Placement(node=node, farm=farm, gateway=gateway, duration=duration), backup)
-        return _move.plan_move(context, _as_text(app), home, _as_list(hide_data))
+        return _move.plan_move(context, self.get(app), home, _as_list(hide_data))
 
     def plan_restore(
         self,
@@ -206,8 +208,10 @@ class Client:
         delete_data: Names = (),
     ) -> Plan[App]:
         """Plan to restore a snapshot: in place, as a new app with a ``name``, or on another ``node`` or ``farm``."""
+        if isinstance(app, str) and isinstance(source, str) and is_repository_of(source, app):
+            app = AppName(app)  # a new server does not know that a number was its name
         options = _restore.RestoreOptions(
-            source=_as_text(source or app),
+            source=self._identify_backups(source or app),
             at=at,
             new_name=name,
             placement=Placement(node=node, farm=farm, gateway=gateway, duration=duration),
@@ -216,7 +220,7 @@ class Client:
             data_only=data_only,
             discard_present=discard_present,
         )
-        return _restore.plan_restore(self._begin(), _as_text(app), options)
+        return _restore.plan_restore(self._begin(), self._identify(app), options)
 
     def plan_backup_store(
         self,
@@ -236,7 +240,7 @@ class Client:
 
     def plan_backup_delete(self, app: AppRef) -> Plan[str]:
         """Plan to delete the snapshots of an app that takes no more, or those at a URL. The result is their URL."""
-        return _backups.plan_deletion(self._begin(), _as_text(app))
+        return _backups.plan_deletion(self._begin(), self._identify_backups(app))
 
     def restart(self, app: AppRef, services: Names = ()) -> list[str]:
         """Restart some services at their node, or all that run, and return their global ids. Nothing is signed."""
@@ -248,11 +252,11 @@ class Client:
 
     def list_snapshots(self, app: AppRef) -> list[drafts.Point]:
         """Return the snapshots of an app, or those at a URL. The last has the newest data."""
-        return _backups.list_snapshots(self._context, _as_text(app))
+        return _backups.list_snapshots(self._context, self._identify_backups(app))
 
     def find_repository(self, app: AppRef) -> drafts.Repository:
         """Return the ``url`` of an app's repository, and the ``variables`` with which restic opens it."""
-        return _backups.find_repository(self._context, _as_text(app))
+        return _backups.find_repository(self._context, self._identify_backups(app))
 
     def make_access_file(self, app: App) -> str:
         """Return the text for wg-quick that connects her computer to an app's network; empty if it is not in it."""
@@ -269,11 +273,20 @@ class Client:
             raise Conflict("this has no plan, so a client for dry runs cannot do it")
         return self._begin()
 
+    def _identify(self, app: AppRef) -> AppKey:
+        if isinstance(app, App):
+            return app.id
+        return identify_app(self._context.manager, self._context.customer.tid, app)
+
+    def _identify_backups(self, app: AppRef) -> _backups.AppOrUrl:
+        if isinstance(app, str) and drafts.is_url(app):
+            return app
+        return self._identify(app)
+
     def _find_id(self, app: AppRef) -> int:
-        text = _as_text(app).strip()
-        if text.isdecimal():
-            return int(text)
-        return self.get(text).id
+        """Return the id of an app. Given by its id, it can be that of another customer, for whom she signs."""
+        meant = self._identify(app)
+        return meant if isinstance(meant, int) else self.get(meant).id
 
 
 def _find_holder(manager: Manager, key: Key) -> int:
@@ -283,12 +296,6 @@ def _find_holder(manager: Manager, key: Key) -> int:
     if len(holders) > 1:
         raise InputError(f"is needed, as the users {', '.join(map(str, holders))} share this key", path="tid")
     return holders[0]
-
-
-def _as_text(app: AppRef) -> str:
-    if isinstance(app, App):
-        return str(app.id)
-    return str(app)
 
 
 def _as_list(names: Names) -> list[str]:

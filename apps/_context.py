@@ -5,6 +5,7 @@ from dataclasses import dataclass, field
 from time import time
 
 from .. import drafts
+from ..drafts.backups._app_names import AppKey
 from ..errors import PermissionDenied
 from ..models.manager import Manager
 from ..models.replies import ReservationWithStatus
@@ -57,9 +58,9 @@ class Context:
         if tid != self.customer.tid:
             raise PermissionDenied(f"this is not the key of the customer, threebot {tid}", path="--key")
 
-    def find_app(self, name: str) -> App:
+    def find_app(self, app: AppKey) -> App:
         """Return one of her apps by its name or its id, also if it is over."""
-        return as_app(drafts.find_app(self.manager, self.customer.tid, name))
+        return as_app(drafts.find_app(self.manager, self.customer.tid, app))
 
     def read_base(self, reservation_id: int) -> drafts.RevisionBase:
         """Return what the next revision of one of her apps builds on."""

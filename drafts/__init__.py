@@ -34,6 +34,7 @@ from ._identity import read_deployed as read_deployed
 from ._new_order import NewOrder
 from ._register import Order
 from ._up import App, check_order_file
+from .backups._app_names import find_app as find_app
 from .backups._checks import check_apart as check_apart
 from .backups._checks import compare_folders as compare_folders
 from .backups._checks import describe_replaced as describe_replaced
@@ -78,7 +79,6 @@ from .backups._revisions import restore_in_place as restore_in_place
 from .backups._revisions import set_backups as set_backups
 from .backups._snapshots import Point as Point
 from .backups._snapshots import choose_point as choose_point
-from .backups._snapshots import find_app as find_app
 from .backups._snapshots import list_points as list_points
 from .backups._source import RestoreSource as RestoreSource
 from .backups._store import BackupStore as BackupStore

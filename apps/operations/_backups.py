@@ -2,6 +2,7 @@
 
 from ... import drafts, rules
 from ...amounts import size_in
+from ...drafts.backups._app_names import AppKey, AppName
 from ...errors import Conflict, InputError
 from .._app import App
 from .._context import Context
@@ -14,6 +15,9 @@ from .._waiting import poll_while_live
 from ..local._sources import open_repository
 from ._ordering import Placement, check_placement, make_order_plan
 from ._renewing import include_renewal, sign_included_renewal
+
+AppOrUrl = AppKey | str
+"""An app, or the URL of a repository."""
 
 _STORE_SIZE = 50  # GiB
 _REPORT_TIMEOUT = 60  # seconds
@@ -67,24 +71,24 @@ def back_up(context: Context, app: App) -> rules.Snapshot:
     return snapshot
 
 
-def find_repository(context: Context, app_or_url: str) -> drafts.Repository:
+def find_repository(context: Context, app_or_url: AppOrUrl) -> drafts.Repository:
     """Return the repository of an app, or the one at a URL, with its password."""
-    if drafts.is_url(app_or_url):
+    if isinstance(app_or_url, str):
         return open_repository(app_or_url, context.keys[-1], context.variables)
     return drafts.find_repository(context.manager, context.keys, context.find_app(app_or_url).id)
 
 
-def list_snapshots(context: Context, app_or_url: str) -> list[drafts.Point]:
+def list_snapshots(context: Context, app_or_url: AppOrUrl) -> list[drafts.Point]:
     """Return the snapshots that the server knows of an app, or those in the repository at a URL."""
-    if drafts.is_url(app_or_url):
+    if isinstance(app_or_url, str):
         return drafts.fetch_points(context.manager, find_repository(context, app_or_url))
     return drafts.list_points(context.manager, context.find_app(app_or_url))
 
 
-def plan_deletion(context: Context, app_or_url: str) -> Plan[str]:
+def plan_deletion(context: Context, app_or_url: AppOrUrl) -> Plan[str]:
     """Plan to delete all snapshots in a repository. The result is its URL."""
     manager = context.manager
-    if not app_or_url.strip():
+    if app_or_url == AppName(""):
         raise InputError("name the app whose backups are deleted")
     repository = find_repository(context, app_or_url)
     _refuse_if_used(context, repository.url)
@@ -92,7 +96,7 @@ def plan_deletion(context: Context, app_or_url: str) -> Plan[str]:
     if store := drafts.find_store_of(manager, context.customer.tid, repository.url):
         eviction = drafts.evict(manager, context.read_base(store.reservation.id), repository.name, context.now)
     warnings = [f"All snapshots in {repository.url} are deleted for good."]
-    if not drafts.is_url(app_or_url):
+    if not isinstance(app_or_url, str):
         other_urls = {point.url for point in list_snapshots(context, app_or_url)} - {repository.url}
         warnings += [f"Its other snapshots stay, until: backup delete {url}" for url in sorted(other_urls)]
 

@@ -31,11 +31,10 @@ _MAX_PRELOADS = 3
 _QUICK_PRELOAD = 60  # seconds; after a longer one, much has changed again
 
 
-def plan_move(context: Context, name: str, home: NewHome, hide_data: Sequence[str]) -> Plan[App]:
+def plan_move(context: Context, app: App, home: NewHome, hide_data: Sequence[str]) -> Plan[App]:
     """Plan a move, or the rest of one that has begun."""
     if not home.is_named:
         raise InputError("name where it moves to, with --node or --farm", next_step="node list")
-    app = context.find_app(name)
     copy = _find_copy(context.manager, app, home)
     old_id = copy.status.replaces if copy else app.id
     move = _Move(context, old_id, hide_data, home.requirements.gateway)

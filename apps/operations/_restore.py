@@ -4,6 +4,7 @@ from contextlib import suppress
 from dataclasses import dataclass
 
 from ... import drafts, rules
+from ...drafts.backups._app_names import AppKey, AppName
 from ...errors import Conflict, InputError, NotFound
 from ...models.manager import Manager
 from ...models.replies import ReservationWithStatus
@@ -13,6 +14,7 @@ from .._guards import refuse_restore_on_dead_node
 from .._planner import Consent, make_planner
 from .._plans import Plan, attach_steps
 from ..local._sources import open_repository
+from ._backups import AppOrUrl
 from ._copying import CopyOrder, NewHome, await_data, await_names, name_copy
 from ._ordering import Placement, is_placed
 from ._renewing import inherit_renewal, withdraw_renewal
@@ -22,7 +24,7 @@ from ._renewing import inherit_renewal, withdraw_renewal
 class RestoreOptions:
     """Which snapshot a customer asks for, and where it goes."""
 
-    source: str  # an app, or the URL of a repository
+    source: AppOrUrl
     at: str
     new_name: str
     placement: Placement
@@ -32,12 +34,12 @@ class RestoreOptions:
     discard_present: bool
 
 
-def plan_restore(context: Context, name: str, options: RestoreOptions) -> Plan[App]:
+def plan_restore(context: Context, meant: AppKey, options: RestoreOptions) -> Plan[App]:
     """Plan a restore, or the rest of one that has begun."""
     home = NewHome.read(context, options.placement, options.backup)
     app = None
     with suppress(NotFound):  # then the choice of the snapshot says so, unless it comes from elsewhere
-        app = context.find_app(name)
+        app = context.find_app(meant)
     if app and is_live(app) and not options.new_name and not home.is_named:
         return _plan_in_place(context, app, options)
     if options.data_only or options.consent.hide_data:
@@ -49,7 +51,8 @@ def plan_restore(context: Context, name: str, options: RestoreOptions) -> Plan[A
     if options.new_name:
         return _plan_copy(context, options.new_name.strip().lower(), _choose_source(context, options), home)
     if app is None:
-        return _plan_replacement(context, name.strip().lower(), None, _choose_source(context, options), home)
+        name = meant.name if isinstance(meant, AppName) else str(meant)
+        return _plan_replacement(context, name, None, _choose_source(context, options), home)
     if ordered := _find_ordered(context.manager, app, home):
         return _plan_rest(context, ordered, options)
     return _plan_replacement(context, name_copy(app), app, _choose_source(context, options), home)
@@ -58,7 +61,7 @@ def plan_restore(context: Context, name: str, options: RestoreOptions) -> Plan[A
 def _choose_source(context: Context, options: RestoreOptions) -> drafts.RestoreSource:
     manager = context.manager
     tid = context.customer.tid
-    if drafts.is_url(options.source):
+    if isinstance(options.source, str):
         repository = open_repository(options.source, context.keys[-1], context.variables)
         return drafts.RestoreSource.from_repository(manager, tid, context.keys, repository, options.at, context.now)
     return drafts.RestoreSource.from_app(manager, tid, context.keys, options.source, options.at, context.now)

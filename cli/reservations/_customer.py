@@ -26,11 +26,8 @@ def find_signer(session: Session, key: str, user: str | int = "") -> drafts.Cust
     """
     if not key and os.environ.get(KEY_VARIABLE) == "":
         raise InputError(f"{KEY_VARIABLE} is empty; check that this job gets the secret, or unset the variable")
-    role, _, logged_in = (session.option("role") or "").partition(":")
-    if not (key or user) and role == "user":
-        user = logged_in
-    if user:
-        tid = drafts.user_of(session.manager, str(user))
+    if named := _name_user(session, key, user):
+        tid = drafts.user_of(session.manager, named)
         return drafts.Customer(tid, session.key(key or _find_key(session, tid)))
     name = key or _find_only_key(session)
     return drafts.Customer(_find_holder(session, name), session.key(name))
@@ -50,7 +47,7 @@ def find_reservation_id(session: Session, key: str, name: str, user: str = "") -
     """Return the id of a reservation, given as that or by the signer's name for it. A live one wins over others."""
     name = name.strip()
     if name.removeprefix("+").isdecimal():
-        return int(name)
+        return find_numeric_name(session, key, name, user) or int(name)
     tid = find_signer(session, key, user).tid
     ids = list_reservation_ids(session, tid)
     if name.lower() not in ids:
@@ -58,6 +55,38 @@ def find_reservation_id(session: Session, key: str, name: str, user: str = "") -
         message = f'{session.name_of(tid)} has no reservation "{printable(name)}"{listed}'
         raise NotFound(message, next_step="reservation list")
     return ids[name.lower()]
+
+
+def find_numeric_name(session: Session, key: str, text: str, user: str = "") -> int | None:
+    """Return the id of her app with a name such as ``7``, if she has one. This opens no key, as an id needs none."""
+    for tid in _list_possible_signers(session, key, user):
+        from ...drafts.backups import _app_names  # slow to load
+
+        if named_id := _app_names.find_numeric_name(session.manager, tid, text):
+            return named_id
+    return None
+
+
+def _list_possible_signers(session: Session, key: str, user: str) -> list[int]:
+    """Return the users among whom `find_signer` chooses. What is wrong with their keys, it tells when one is needed."""
+    with suppress(InputError, NotFound, PermissionDenied):
+        if named := _name_user(session, key, user):
+            return [drafts.user_of(session.manager, named)]
+        if key or session.has_key_variable:
+            public_keys = {session.key_file(key or KEY_VARIABLE).public_key}
+        else:
+            public_keys = set(_list_local_keys(session))
+        if public_keys:
+            return [holder.id for holder in session.manager.phonebook.list() if holder.pubkey in public_keys]
+    return []
+
+
+def _name_user(session: Session, key: str, user: str | int) -> str:
+    """Return the signer that a command names, or without ``--key``, the user of the login; else an empty text."""
+    role, _, logged_in = (session.option("role") or "").partition(":")
+    if not (key or user) and role == "user":
+        return logged_in
+    return str(user or "")
 
 
 def list_reservation_ids(session: Session, tid: int) -> dict[str, int]:
@@ -108,15 +137,20 @@ def _find_only_key(session: Session) -> str:
     """Return the name of the only local key that belongs to a user. Keys of nodes do not count."""
     if session.has_key_variable:
         return KEY_VARIABLE
-    keyring = session.keyring()
     users = {user.pubkey for user in session.manager.phonebook.list()}
-    names = dict[str, str]()
-    for name in keyring.names():
-        with suppress(WorkloadManagerError):  # one bad file hides no other
-            if (public_key := keyring.get(name).public_key) in users:
-                names.setdefault(public_key, name)
+    names = {public_key: name for public_key, name in _list_local_keys(session).items() if public_key in users}
     if not names:
         raise NotFound("you have no key of a user yet", next_step="user add NAME")
     if len(names) > 1:
         raise InputError(f"is needed, as you have the keys of several users: {', '.join(names.values())}", path="--key")
     return next(iter(names.values()))
+
+
+def _list_local_keys(session: Session) -> dict[str, str]:
+    """Return the first name of each key on this computer, by its public key."""
+    keyring = session.keyring()
+    names = dict[str, str]()
+    for name in keyring.names():
+        with suppress(WorkloadManagerError):  # one bad file hides no other
+            names.setdefault(keyring.get(name).public_key, name)
+    return names

@@ -6,6 +6,7 @@
     _choice      what ``up --backup`` and ``x-workloadmanager`` ask for
     _checks      what backups refuse, leave out, or warn of
     _revisions   `set_backups` and `restore_in_place`
+    _app_names   which app a name or a number means
     _line        the reservations of one app, of which one runs at a time
     _snapshots   the snapshots that the server knows; `_restic` asks the repository itself
     _originals   the signed text that belongs to a snapshot

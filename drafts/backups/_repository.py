@@ -129,6 +129,11 @@ def name_repository(app: str) -> str:
     return f"{label_from(app)[:_MAX_STEM] or 'app'}-{secrets.token_hex(4)}"
 
 
+def is_repository_of(url: str, app: str) -> bool:
+    """Return whether a URL ends with a name that `name_repository` gives for an app."""
+    return bool(re.search(f"/{re.escape(app)}-[0-9a-f]{{8}}/*$", url))
+
+
 def derive_credentials(key: Key, name: str) -> Credentials:
     """Return the secrets of the repository with a name. The dashboard's script derives the same."""
     seed = bytes.fromhex(key.seed_hex())

@@ -6,11 +6,10 @@ from datetime import UTC, datetime
 from typing import NamedTuple
 
 from ...amounts import duration_in, moment_in
-from ...errors import InputError, NotFound, PermissionDenied, printable
+from ...errors import InputError, NotFound, printable
 from ...models.manager import Manager
 from ...models.replies import ReservationWithStatus, StatusSnapshot
 from ...words import DAY, moment
-from .._identity import rank_namesake
 from ._line import list_line
 from ._store import list_stores
 
@@ -21,22 +20,6 @@ class Point(NamedTuple):
     snapshot: StatusSnapshot
     url: str  # of its repository
     reservation_id: int  # 0 if the repository itself has listed it
-
-
-def find_app(manager: Manager, tid: int, name: str) -> ReservationWithStatus:
-    """Return a customer's reservation by its id or its name, also if it is over."""
-    name = name.strip().lower()
-    if name.isdecimal():
-        reply = manager.reservation_get(reservation_id=int(name), status=True, current=True)
-        if reply.reservation.customer_tid != tid:
-            raise PermissionDenied(f"reservation {name} belongs to another customer")
-        return reply
-    listed = manager.reservation_list(customer_tid=tid, name=name, status=True)
-    named = [entry for entry in zip(listed.reservations, listed.statuses, strict=True) if entry[0].customer_signature]
-    if not (name and named):
-        raise NotFound(f'you have no app "{printable(name)}"', next_step="reservation list")
-    reservation, _ = max(named, key=lambda entry: rank_namesake(*entry))
-    return manager.reservation_get(reservation_id=reservation.id, status=True, current=True)
 
 
 def list_points(manager: Manager, app: ReservationWithStatus) -> list[Point]:

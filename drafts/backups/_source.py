@@ -12,11 +12,12 @@ from ...models.replies import ReservationWithStatus
 from ...rules import Restore, with_fields
 from ...signing import Key
 from ...words import moment, time_left
+from ._app_names import AppKey, find_app, identify_app
 from ._line import list_ancestors
 from ._originals import Original, find_repository, read_manifest, read_original
 from ._repository import Repository
 from ._restic import fetch_manifest, fetch_points
-from ._snapshots import Point, choose_point, find_app, list_points
+from ._snapshots import Point, choose_point, list_points
 from ._store import find_store_of
 
 _OPTIONAL_TIMEOUT = 20  # seconds for a repository, if the restore can go on without its answer
@@ -42,10 +43,11 @@ class RestoreSource:
         return cls(manager, tid, keys, point, opened=repository)
 
     @classmethod
-    def from_app(cls, manager: Manager, tid: int, keys: Sequence[Key], name: str, at: str, now: int) -> Self:
+    def from_app(cls, manager: Manager, tid: int, keys: Sequence[Key], name: str | AppKey, at: str, now: int) -> Self:
         """Choose among the snapshots of an app. An id in place of its name leaves later reservations out."""
-        app = find_app(manager, tid, name)
-        points, warnings = _list_known_points(manager, app, is_by_id=name.strip().isdecimal())
+        meant = identify_app(manager, tid, name)
+        app = find_app(manager, tid, meant)
+        points, warnings = _list_known_points(manager, app, is_by_id=isinstance(meant, int))
         owner, url = _find_latest_repository(app, points)
         repository = None
         silent = None  # the repository, if it has not answered

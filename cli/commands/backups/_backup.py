@@ -46,13 +46,13 @@ COLUMNS: Sequence[Column[Row]] = (
 )
 
 
-def name_app(owner: Owner, typed: str) -> str:
-    """Return the name or id of the app that an argument means."""
+def name_app(owner: Owner, typed: str) -> str | apps.AppName:
+    """Return an argument that means an app, or without one, the name of this folder's app."""
     if typed:
         return typed.strip().lower()
     app = open_app(owner.session, owner, "", "")
     app.find(owner.find_customer().tid)  # it refuses the app of another project with this folder's name
-    return app.name
+    return apps.AppName(app.name)
 
 
 @command("backup list", "", "choir", "vault")
@@ -161,9 +161,8 @@ def delete_repository(
 
 def _find_repository(owner: Owner, typed: str, old_key: str) -> drafts.Repository:
     session = owner.session
-    if not drafts.is_url(typed):
-        typed = name_app(owner, typed)
-    elif old_key or owner.key:  # so it needs no server
+    is_url = drafts.is_url(typed)
+    if is_url and (old_key or owner.key):  # so it needs no server
         return apps.open_repository(typed, session.key(old_key or owner.key), os.environ)
     with Run(session, owner.find_customer()).open_client(old_key) as client:
-        return client.find_repository(typed)
+        return client.find_repository(typed if is_url else name_app(owner, typed))

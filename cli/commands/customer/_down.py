@@ -49,7 +49,7 @@ def down(
             raise InputError("to delete a service or a volume, take it out of the file, and run up --delete-data NAME")
         session.note("This stops services, until start. To remove one, take it out of the file, and run up.")
         _, reservation_id = _find_target(owner, "", "", name)
-        stop(session, [f"{reservation_id}/{word}" for word in words], yes=yes, dry_run=dry_run, key=key)
+        stop(session, [f"+{reservation_id}/{word}" for word in words], yes=yes, dry_run=dry_run, key=key)
         return
     signer, reservation_id = _find_target(owner, file, "".join(words), name)
     run = Run(session, signer, yes, dry_run)
@@ -72,7 +72,7 @@ def _are_services(owner: Owner, words: list[str], name: str) -> bool:
     if len(words) != 1:
         return bool(words)
     word = words[0].strip().lower()
-    if word.isdecimal():
+    if word.removeprefix("+").isdecimal():
         return False
     return bool(name or get_files(owner.session)) or word in list_services_here(owner, profiles=["*"])
 

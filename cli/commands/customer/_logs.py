@@ -62,7 +62,7 @@ def print_logs(
     if len(selection.workloads) == 1:
         with ExitStack() as stack:
             with session.handle_or_client:  # closed before the logs, which can take days
-                read = stack.enter_context(_open_logs(Target(session, selection.workloads[0], key), request))
+                read = stack.enter_context(_open_logs(Target(session, selection.find_gwid(session), key), request))
             read(write)
         return
     _, found = read_services(session, selection)

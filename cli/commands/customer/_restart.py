@@ -20,7 +20,7 @@ def restart(session: Session, services: Services = None, *, key: OwnKey = "", na
     """
     selection = select_services(Owner(session, key), services or (), name)
     if len(selection.workloads) == 1:
-        with open_connection(session, selection.workloads[0], key) as connection:
+        with open_connection(session, selection.find_gwid(session), key) as connection:
             run_tool(connection, client.ssh_protocol.Restart())
         session.say({"workload_id": connection.gwid}, f"{connection.gwid} runs again.")
         return

@@ -12,7 +12,7 @@ from ....errors import InputError, NotFound, printable
 from ..._file_option import get_files
 from ..._lazy import drafts, rules
 from ..._session import Session
-from ...reservations._customer import find_reservation_id
+from ...reservations._customer import find_numeric_name, find_reservation_id
 from ._up_files import Owner, find_reservation, list_services_here, open_app
 
 if TYPE_CHECKING:
@@ -36,6 +36,10 @@ class Selection(NamedTuple):
         """The named services, as ``7/web``."""
         return [f"{self.reservation_id}/{service}" for service in self.services]
 
+    def find_gwid(self, session: Session) -> str:
+        """Return the global id of the first named service."""
+        return drafts.gwid_of(session.manager, self.workloads[0])
+
 
 class Service(NamedTuple):
     """A container of the current revision, with its status."""
@@ -55,8 +59,10 @@ def select_services(owner: Owner, typed: Sequence[str], name: str, *, needs_serv
     With ``needs_service``, a single word is never an app.
     """
     session = owner.session
-    words = [re.sub(r"^([0-9]+)-([0-9]+)$", r"\1/\2", word.strip()) for word in typed]
-    if session.parent and session.parent.info_name == "workload":
+    is_old_name = bool(session.parent and session.parent.info_name == "workload")
+    may_be_app = len(typed) == 1 and not (needs_service or is_old_name)
+    words = [_respell_gwid(owner, word.strip(), may_be_app=may_be_app) for word in typed]
+    if is_old_name:
         _require_one_workload(session, words)
     for word in words:
         if not all(word.split("/")):  # as from a variable that is not set
@@ -75,8 +81,8 @@ def select_services(owner: Owner, typed: Sequence[str], name: str, *, needs_serv
 
 
 def select_service(owner: Owner, typed: str, name: str) -> str:
-    """Return the one service that an argument and ``--name`` mean, as ``7/web``."""
-    return select_services(owner, [typed], name, needs_service=True).workloads[0]
+    """Return the global id of the one service that an argument and ``--name`` mean."""
+    return select_services(owner, [typed], name, needs_service=True).find_gwid(owner.session)
 
 
 def read_services(session: Session, selection: Selection) -> tuple[ReservationWithStatus, list[Service]]:
@@ -99,6 +105,14 @@ def read_services(session: Session, selection: Selection) -> tuple[ReservationWi
     return reply, [service for gwid, service in services.items() if gwid in named or not named]
 
 
+def _respell_gwid(owner: Owner, word: str, *, may_be_app: bool) -> str:
+    """Return ``+7/2`` for ``7-2``, unless that is the name of an app. Other words stay as they are."""
+    gwid = re.fullmatch(r"\+?([0-9]+)-([0-9]+)", word)
+    if gwid is None or (may_be_app and find_numeric_name(owner.session, owner.key, word)):
+        return word
+    return f"+{gwid[1]}/{gwid[2]}"
+
+
 def _require_one_workload(session: Session, words: Sequence[str]) -> None:
     """Refuse all but one workload under an old name. A script with an empty variable must not restart a whole app."""
     if len(words) != 1:
@@ -109,10 +123,10 @@ def _require_one_workload(session: Session, words: Sequence[str]) -> None:
 
 def _select_in_app(owner: Owner, words: Sequence[str], name: str) -> Selection:
     apps = {word.partition("/")[0].lower() for word in words}
-    if name or len(apps) > 1:
+    if name or len({app.removeprefix("+") for app in apps}) > 1:
         raise InputError("name one app, and in one way: choir/web choir/db, or --name choir web db")
     services = [word.partition("/")[2] for word in words]
-    reservation_id = find_reservation_id(owner.session, owner.key, words[0].partition("/")[0])
+    reservation_id = find_reservation_id(owner.session, owner.key, min(apps, key=len))  # 7 can be a name, unlike +7
     return Selection(reservation_id, services if all(services) else ())
 
 

@@ -44,7 +44,7 @@ class Target:
     def gwid(self) -> str:
         """Its global id."""
         name, slash, rest = self.text.strip().partition("/")
-        if slash and name and not name.isdecimal():
+        if slash and name:
             name = str(find_reservation_id(self.session, self.key, name))
         return drafts.gwid_of(self.session.manager, f"{name}{slash}{rest}")
 
