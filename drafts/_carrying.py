@@ -58,7 +58,8 @@ def carry_over_options(made: Plan, present: RevisionBase, project: Project, *, p
         fields = container.get_fields(made.data)
         number = fields["workload_id"]
         options = listed[number]
-        if stays_stopped(present, number):
+        service = options.get("name", "")
+        if stays_stopped(present, number) and service.lower() not in project.selected:
             options["stopped"] = True
         if (latest := made.earlier.get(container.index)) is None:
             continue
@@ -69,7 +70,6 @@ def carry_over_options(made: Plan, present: RevisionBase, project: Project, *, p
         if "cpu" not in container.stated:
             options.pop("millicores", None)
             kept["millicores"] = latest.options.get("millicores")
-        service = options.get("name", "")
         is_selected = project.is_selected(service)
         if pull and is_selected and number in current and image_form(fields["flist"]) == "docker":
             kept["pull"] = old.options.get("pull", 0) + 1

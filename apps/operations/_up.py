@@ -152,6 +152,7 @@ class _Up:
         )
         if self.project:
             _refuse_other_services(change, self.project)
+        self._check_start(context, change)
         planner = replace(make_planner(context, change.present, options.consent), uploading=built.names or ())
         plan = planner.plan(drafts.add_review(manager, change))
         plan.built = built.names
@@ -161,6 +162,7 @@ class _Up:
             include_renewal(plan, change.present.reply.status)
 
         def carry_out(context: Context) -> App:
+            self._check_start(context, change)  # another copy may have started since the plan was made
             admit(context, admission)
             app = sign_included_renewal(context, plan, context.sign_planned(plan.change))
             upload_images(context, app, built.uploads)
@@ -169,6 +171,12 @@ class _Up:
             return context.wait(app)
 
         return attach_steps(plan, context, carry_out)
+
+    def _check_start(self, context: Context, change: drafts.Change) -> None:
+        """Refuse to start named services while another copy of their app runs."""
+        base = change.present
+        if self.project and self.project.named and (base.current.stopped or base.newest.stopped):
+            drafts.check_sole_writer(context.manager, base)
 
     def _delete_volumes(self, context: Context, app: App) -> App:
         """Wait for the revision that unmounts some volumes, and then delete them by a second one."""

@@ -33,6 +33,13 @@ def test_the_name_restores_the_data_of_a_deleted_successor_though_the_stopped_ap
     assert moved.has_all_rows(2)
 
 
+def test_up_starts_no_service_beside_another_copy_of_its_app(moved):
+    moved.sign("stop 3")
+    moved.sign("start 2")
+    moved.follow(moved.sign("up web db", status=1))
+    assert "it starts" in moved.sign("up web db")
+
+
 def test_the_old_reservation_has_the_newest_data_again_once_she_has_gone_back_to_it(moved):
     stop_with_snapshot(moved, 3)
     moved.sign("start 2")

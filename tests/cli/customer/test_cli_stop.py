@@ -1,4 +1,4 @@
-"""`stop` and `start` act on the app or the services that were meant, and no other command starts what is stopped."""
+"""`stop` and `start` act on the app or the services that were meant, and nothing starts what is stopped unasked."""
 
 import time
 
@@ -60,6 +60,16 @@ def test_an_app_stops_in_the_reverse_order_of_its_start(shop):
 def test_a_word_means_a_service_of_this_folder_or_else_an_app(shop, words, meant):
     sign(shop, f"stop {words}")
     assert stopped(shop) == meant
+
+
+def test_up_starts_the_service_that_it_names_and_what_that_depends_on(shop):
+    shop.run("down web db --yes --key alice")
+    assert "change container db: it starts" in sign(shop, "up -d DB").out
+    assert stopped(shop) == {"web"}
+    sign(shop, "stop db")
+    shop.edit("nginx:1.27", "nginx:1.28")
+    assert sign(shop, "up web").out.count("it starts") == 2
+    assert stopped(shop) == set()
 
 
 def test_an_app_or_a_container_is_named_in_any_folder(shop, monkeypatch):
