@@ -172,7 +172,8 @@ def describe_mismatch(file: Outline, reserved: Outline) -> str:
 
 def _has_other_programs(file: Outline, reserved: Outline) -> bool:
     """Return whether the programs differ by more than an edit of one project would explain."""
-    gone = reserved.programs - file.programs
+    built = {name for name, service in file.services.items() if not service.program}  # these may run any program
+    gone = {service.program for name, service in reserved.services.items() if name not in built} - file.programs - {""}
     new = file.programs - reserved.programs
     if not (gone and new) or (file.programs & reserved.programs) - _COMMON_PROGRAMS:
         return False

@@ -60,6 +60,13 @@ def test_another_clone_of_the_same_code_changes_nothing_and_needs_no_flag(shop, 
     assert [list(plan(shop, flag)) for flag in ("", "--build", "--pull")] == [[], ["web"], ["web"]]
 
 
+def test_a_built_app_that_gets_a_second_service_is_the_same_project(shop):
+    shop.write("services: {web: {build: ., volumes: ['/data']}}")
+    run_as_built(shop)
+    shop.edit("]}}", "], environment: {SEARCH: search}}, search: {image: example/search}}")
+    assert shop.up("--dry-run --json").document["reservation_id"] == 1
+
+
 def test_all_that_goes_into_an_image_makes_a_new_one(shop):
     page = shop.folder / "index.html"
     offer = {"kinds": ["container", "network"], "images": ["docker"], "features": ["options"]}
