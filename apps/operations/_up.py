@@ -6,6 +6,7 @@ from functools import partial
 from typing import TypeVar
 
 from ... import drafts, rules
+from ...drafts.building._key_files import KeyDetector, withhold_copied_keys
 from ...errors import Conflict, InputError, Unavailable
 from ...models.documents import Reservation
 from .._app import App
@@ -51,6 +52,9 @@ def plan_up(context: Context, file: File, options: UpOptions) -> Plan[App]:
     placement = options.placement.with_defaults(project.defaults if project else {})
     requirements = placement.read_requirements(manager)
     sources = make_sources(file.folder, context.variables, requirements, options.logins)
+    sources = replace(sources, key_detector=KeyDetector(manager))
+    if project:
+        withhold_copied_keys(project, sources.key_detector)
     draft = draft_file(manager, file, project, sources, options.choices.name, context.now)
     if draft.customer_tid:
         context.require_customer(draft.customer_tid)

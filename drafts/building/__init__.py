@@ -4,7 +4,7 @@ See ``docs/reference/builds.md``.
 
 _choice       which services are built, and where their images go; begin here
 _context      the files of a build: their fingerprint, by which unchanged code is known, and their copy for the builder
-_key_files    which of these files have keys
+_key_files    which of these files, and of those in copied folders, have keys
 _dockerfile   what a Dockerfile copies, and where to
 _jobs         builds and checks an image, and pushes or saves it
 _saved        reads a saved image, for its upload; _code_volume orders the space for that

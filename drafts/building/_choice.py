@@ -27,6 +27,7 @@ from ..placement._nodes import find_node
 from ..revisions._base import RevisionBase
 from ._builder import Builder, Job
 from ._context import Context
+from ._key_files import KeyDetector
 from ._names import SCHEME, find_repository, read_fingerprint
 
 UPLOAD_FEATURES = frozenset({UPLOAD_FEATURE, "ssh"})
@@ -164,7 +165,7 @@ class BuildPlan:
             raise build.part.error(f"{reason}; name a registry on the internet with --registry")
         record = self._host.records.get(service.name.lower(), BuildRecord())
         _require_variables(build, record)
-        context = Context(build, self._folder, self._project.secret_files)
+        context = Context(build, self._folder, self._project.secret_files, self._sources.key_detector)
         fingerprint = context.compute_fingerprint(node.architecture)
         is_unchanged = (find_repository(running), read_fingerprint(running)) == (repository, fingerprint)
         is_signed = is_unchanged and self._host.is_signed and not self._builds_unchanged
@@ -194,7 +195,7 @@ def check_builds(project: Project, folder: Path, *, build: bool) -> list[Problem
     for service in project.services.values():
         if service.build and (build or service.build.is_required or not find_repository(service.image)):
             try:
-                notes += _list_notes(Context(service.build, folder, project.secret_files), project)
+                notes += _list_notes(Context(service.build, folder, project.secret_files, KeyDetector()), project)
             except InputError as error:
                 problems += error.problems
     InputError.raise_if_any(dict.fromkeys(problems))

@@ -17,7 +17,7 @@ from ...schema import brief
 from ..compose import Build
 from ._dockerfile import DOCKERFILES, Dockerfile
 from ._ignore_file import IGNORE_FILES, IgnoreFile
-from ._key_files import is_key_file
+from ._key_files import KeyDetector
 from ._names import FINGERPRINT_DIGITS
 
 _GIT = ".git"
@@ -41,11 +41,12 @@ class Context:
         InputError: the build is invalid, or its folder or Dockerfile is missing or outside the repository.
     """
 
-    def __init__(self, build: Build, project: Path, secret_files: Collection[str]) -> None:
+    def __init__(self, build: Build, project: Path, secret_files: Collection[str], detector: KeyDetector) -> None:
         InputError.raise_if_any(build.problems)
         self.build = build
         self._project = project
         self._secret_files = secret_files
+        self._detector = detector
         try:
             self._top = _find_top(project.resolve())
             self.folder = self._resolve(project, build.context)
@@ -79,7 +80,7 @@ class Context:
     def omitted(self) -> set[str]:
         """The files with secrets that the builder does not get, as neither Dockerfile nor ignore file names them."""
         secrets = set(self._find_inside(self._secret_files))
-        secrets.update(name for name in self._walk({_GIT}) if is_key_file(self.folder, name))
+        secrets.update(name for name in self._walk({_GIT}) if self._detector.is_key_file(self.folder / name))
         return {name for name in secrets if not self._is_asked_for(name)}
 
     def list_exposed(self, files: Iterable[str]) -> list[str]:

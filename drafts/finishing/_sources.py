@@ -3,6 +3,7 @@
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field
 
+from ..building._key_files import KeyDetector
 from ..building._saved import SavedImage
 from ..inputs._options import ReadFile, no_files
 from ..inputs._requirements import Requirements
@@ -20,4 +21,5 @@ class Sources:
     saved: Mapping[str, SavedImage] = field(default_factory=dict)  # the images to upload, by address
     customer: Callable[[], int] = lambda: 0  # returns the customer, if the file names none
     requirements: Requirements = field(default_factory=Requirements)  # node, gateway and network, if the file has none
+    key_detector: KeyDetector = field(default_factory=KeyDetector)
     digest_key: bytes = field(default=b"", repr=False)  # from her browser, for the digests of sealed values

@@ -67,6 +67,31 @@ def test_a_built_app_that_gets_a_second_service_is_the_same_project(shop):
     assert shop.up("--dry-run --json").document["reservation_id"] == 1
 
 
+def test_exported_keys_stay_out_of_an_image_under_any_name_and_a_checksum_goes_in(shop):
+    before = plan(shop)
+    shop.run("key export alice alice.key --plain")
+    shop.run("key export farmer notes.txt --plain")
+    shop.run("key export alice spare")
+    (shop.folder / "north").write_text(f"{NODE.seed_hex()}\r\n", encoding="utf-16")  # as PowerShell redirects
+    assert plan(shop) == before
+    assert "stay out of the image: alice.key, north, notes.txt, spare;" in shop.up(f"{REGISTRY} --dry-run").out
+    shop.write("5f" * 32, "cache.key")
+    assert plan(shop) != before
+
+
+def test_a_key_in_a_copied_folder_reaches_the_node_only_if_it_is_mounted_by_name(shop):
+    shop.write("services: {web: {image: nginx, volumes: ['./site:/srv:ro']}}")
+    (shop.folder / "site").mkdir()
+    shop.run("key export alice site/mine --plain")
+    assert "/srv/mine is not copied" in shop.up().out
+    shop.write("hello", "site/index.html")
+    shop.up()
+    assert set(shop.options("web").files) == {"/srv/index.html"}
+    shop.edit("]", ", './site/mine:/srv/mine']")
+    shop.up()
+    assert set(shop.options("web").files) == {"/srv/index.html", "/srv/mine"}
+
+
 def test_all_that_goes_into_an_image_makes_a_new_one(shop):
     page = shop.folder / "index.html"
     offer = {"kinds": ["container", "network"], "images": ["docker"], "features": ["options"]}
