@@ -133,6 +133,7 @@ class Planner:
         """Plan to make the app match a pasted Compose file. ``digest_key`` is as in `drafts.Sources`."""
         draft = self._draft_project(project, digest_key)
         draft.find(self.base.reply.reservation.customer_tid)  # for the public names of her other apps
+        draft.refuse_unprotected()
         change = draft.revise(self.customer, self.base.id)
         if self.base.current.backup:
             change = drafts.add_review(self.manager, change)

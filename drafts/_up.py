@@ -154,6 +154,11 @@ class App:
             self.refuse_other_project(reservation, status)
         return reservation
 
+    def refuse_unprotected(self) -> None:
+        """After `find`, raise `InputError` if it newly publishes a service without the protection of its file."""
+        if self._project:
+            self._project.refuse_unprotected(self._published)
+
     def refuse_other_project(self, reservation: Reservation, status: Status) -> None:
         """Raise `Conflict` if services, images or volumes say that a reservation is another project."""
         named = [container for container in self._spec.select("containers") if container.names]

@@ -66,6 +66,7 @@ def plan_up(context: Context, file: File, options: UpOptions) -> Plan[App]:
     seconds = placement.read_seconds()
 
     existing = draft.find(tid)
+    draft.refuse_unprotected()
     context.warn(map(describe_note, draft.notes))
     if existing is not None and existing.next_action in rules.LIVE:
         check_placement(context, existing, requirements, has_duration=bool(options.placement.duration))

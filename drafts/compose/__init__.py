@@ -19,7 +19,7 @@ Shared by these
     _selection      which Compose files a folder has; ``COMPOSE_FILE``
     _project        the result: `Project`, `Service`, `Volume`
     _spec           what a project orders
-    _pitfalls       notes on heaps, on ports that cannot be public, and on the folder of PostgreSQL
+    _pitfalls       notes on heaps, ports that cannot be public, the folder of PostgreSQL, and labels for proxies
     _checks         the limits of servers and nodes, checked last
     _pasted         the entry point for the dashboard's form
 """

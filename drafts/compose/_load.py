@@ -20,7 +20,7 @@ from ._folder import COMPOSE_FILES, OVERRIDE_FILES, Folder, folder_of
 from ._image_keys import read_builds, read_image
 from ._links import read_links
 from ._mounts import Mounts
-from ._pitfalls import note_pitfalls
+from ._pitfalls import note_access_rules, note_pitfalls
 from ._project import Choices, Deployed, Project, Service, Volume
 from ._publish_key import read_names
 from ._reader import MAX_PROBLEMS, PROJECT_NAME, LimitExceeded, Reader
@@ -205,6 +205,7 @@ def _read_project(reader: Reader, choices: Choices) -> None:
     read_names(reader, top.get(_EXTENSION).get("publish"), choices.publish, left_out)
     for service in project.services.values():
         note_pitfalls(reader, service)
+    note_access_rules(reader)
     reader.problems += check_project(project)
 
 

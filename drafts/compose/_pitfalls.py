@@ -1,14 +1,17 @@
-"""Notes on what a valid service would stumble over on a node: its heap, its ports, and the folder of its database."""
+"""Notes on what a valid service would stumble over on a node: its heap, ports, database folder and missing proxy."""
 
 import re
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping
+from contextlib import suppress
 from math import ceil
 
+from ...errors import InputError
 from ...rules import find_mountpoint, list_known_folders
 from ..inputs._site_syntax import NOT_HTTP
 from ._project import Service
 from ._reader import Reader
 from ._service_keys import MAX_MEMORY
+from ._tree import Part
 
 _JAVA_HEAP = re.compile(r"(?<![\w-])-Xm[sx]([0-9]{1,12})([kKmMgG]?)\b")
 _NODE_HEAP = re.compile(r"--max[-_]old[-_]space[-_]size=([0-9]{1,12})\b")
@@ -17,6 +20,17 @@ _MEMORY_PER_HEAP = 1.5  # a runtime needs memory beside its heap
 _MAX_LISTED = 8
 _ROWS_UNTIL_17 = "/var/lib/postgresql/data"
 _ROWS_FROM_18 = "/var/lib/postgresql"
+
+_PROXY_LABEL = re.compile("traefik|caddy|swag|pangolin|tinyauth|easyhaproxy|bunkerweb|proxy|nginx|npm")
+_ACCESS_WORDS = re.compile(
+    r"(?:basic|digest|forward|client)_?auth|(?:allow|white)_?list|(?:remote|client)_ip|authori[sz]e|oidc|jwt"
+    r"|tinyauth|swag_auth|auth_basic|\.auth\.(?:basic|digest|forward|sso|password|pincode)"
+)
+_LOGIN_NAME = re.compile("auth|sso|oidc|login|(?:allow|white)[_-]?list")
+_DEFINITION = re.compile(r"traefik\.(?:http|tcp)\.middlewares\.([^.]+)\.(.*)")
+_USE = re.compile(r"traefik\.(?:http|tcp)\.routers\.[^.]+\.middlewares|caddy.*[._]import(?:_[0-9]+)?")
+_ADDRESS_MATCHER = re.compile(r"clientip\(|(?<![\w{])(?:remote|client)_ip ")
+_OPEN_TO_ALL = "here no proxy checks that, so everybody gets in if the service is published"
 
 
 def note_pitfalls(reader: Reader, service: Service) -> None:
@@ -80,3 +94,56 @@ def _note_postgres_folder(reader: Reader, service: Service) -> None:
     elif not folder and _ROWS_UNTIL_17 in service.volumes and list_known_folders(service.image) == [_ROWS_FROM_18]:
         advice = f"mount the volume at {_ROWS_FROM_18}, or name an earlier version, as postgres:17"
         reader.note(service.part.get("volumes"), f"from version 18 on, PostgreSQL refuses {_ROWS_UNTIL_17}; {advice}")
+
+
+def note_access_rules(reader: Reader) -> None:
+    """Find the labels by which a proxy such as Traefik asks for a password, or lets in only some addresses."""
+    services = reader.project.services
+    labels = {name: _read_labels(reader, service) for name, service in services.items()}
+    definitions = [found for own in labels.values() for key in own if (found := _DEFINITION.fullmatch(key))]
+    middlewares = {found[1]: False for found in definitions if not found[2].startswith(("chain.", "plugin."))}
+    middlewares |= {found[1]: True for found in definitions if _keeps_visitors_out(found[2])}
+    for name, service in services.items():
+        verdicts = [(part, _judge_label(key, part, middlewares)) for key, part in labels[name].items()]
+        if service.environment.get("NETWORK_ACCESS") == "internal":  # of nginx-proxy
+            verdicts.append((service.part.get("environment").get("NETWORK_ACCESS"), True))
+        if service.part.get("label_file").content:
+            verdicts.append((service.part.get("label_file"), None))
+        service.access_rule = next((part for part, verdict in verdicts if verdict), None)
+        if service.access_rule:
+            reader.note(service.access_rule, f"asks for a password or a listed address: {_OPEN_TO_ALL}")
+        elif doubtful := [part for part, verdict in verdicts if verdict is None]:
+            reader.note(doubtful[0], f"may ask for a password or a listed address: {_OPEN_TO_ALL}")
+
+
+def _read_labels(reader: Reader, service: Service) -> dict[str, Part]:
+    """Return the labels for proxies, by their keys in lower case. Their variables are not needed, and are not read."""
+    labels = {}
+    for listed in (service.part.get("labels"), service.part.get("deploy").get("labels")):
+        with suppress(InputError):
+            for key, part in listed.named().items():
+                if _PROXY_LABEL.match(key.lower()) and not isinstance(part.content, dict | list):
+                    reader.spend(part, len(key) + len(part.typed()))
+                    labels[key.lower()] = part
+    return labels
+
+
+def _keeps_visitors_out(key: str) -> bool:
+    """Return whether a key is about access. Those of headers have such words for other reasons."""
+    return bool(_ACCESS_WORDS.search(key)) and "header" not in key
+
+
+def _judge_label(key: str, part: Part, middlewares: Mapping[str, bool]) -> bool | None:
+    """Return whether a label keeps visitors from its service, or None if the file does not tell."""
+    value = part.typed().lower()
+    if definition := _DEFINITION.fullmatch(key):  # a router of any service, or an entry point, may use it
+        return None if middlewares.get(definition[1]) else False
+    if _USE.fullmatch(key):
+        names = {name.strip().removesuffix("@docker") for name in value.split(",")} - {""}
+        if any(middlewares.get(name, bool(_LOGIN_NAME.search(name))) for name in names):
+            return True
+        return None if names - middlewares.keys() else False
+    if _ADDRESS_MATCHER.search(value):
+        return True
+    has_free_name = key.startswith(("traefik.http.", "traefik.tcp."))  # a router can be called oidc
+    return _keeps_visitors_out(key) and not has_free_name and value not in ("false", "no")

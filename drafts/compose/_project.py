@@ -7,7 +7,7 @@ from dataclasses import dataclass, field, replace
 from math import ceil
 from typing import Any, Literal
 
-from ...errors import Problem
+from ...errors import InputError, Problem
 from ...released import with_released
 from ...rules import File
 from ..inputs._backup_syntax import BackupSettings
@@ -116,6 +116,7 @@ class Service:
     build: Build | None = None  # None also if ``--image`` takes its place
     code_folders: list[str] = field(default_factory=list)  # the writable mounts of its code, which are left out
     fixed_code: list[str] = field(default_factory=list)  # the other such mounts: files, and read-only folders
+    access_rule: Part | None = field(default=None, repr=False)  # the setting by which a proxy would keep visitors out
 
     def container(self) -> dict[str, Any]:
         """Return its fields in the model, with plaintext secrets. Empty values stay public: podman refuses them."""
@@ -192,6 +193,16 @@ class Project:
     def is_selected(self, service: str) -> bool:
         """Return whether a service may change. Unless some are named, all may."""
         return not self.selected or service.lower() in self.selected
+
+    def refuse_unprotected(self, published: Collection[str]) -> None:
+        """Refuse to publish a service that relies on a proxy to keep visitors out, unless it is ``published``."""
+        reason = "here no proxy checks passwords or addresses, so everybody would get in"
+        advice = "give the service a login of its own, and then take this out of the file; or do not publish it"
+        InputError.raise_if_any(
+            service.access_rule.problem(f"{reason}; {advice}")
+            for service in self.services.values()
+            if service.access_rule and service.publish and service.name not in published
+        )
 
     def list_built(self) -> list[str]:
         """Return the names of the services that have a build."""

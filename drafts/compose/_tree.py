@@ -12,7 +12,7 @@ _MAX_DEPTH = 32
 NOT_TEXT = re.compile("[\0\ud800-\udfff]")
 _TAGS = ("!reset", "!override")
 _REPLACED = re.compile(r"services\..+\.(command|entrypoint|healthcheck\.test)")
-_NAMED = re.compile(r"services\..+\.(environment|depends_on|networks|build\.args)")
+_NAMED = re.compile(r"services\..+\.(environment|labels|depends_on|networks|build\.args)")
 _BUILD = re.compile(r"services\.[^.]+\.build")
 _LISTED = re.compile(r"services\..+\.(env_file|tmpfs)")
 

@@ -59,6 +59,16 @@ def lose_contact(grid):
     pass_days(grid, 1)
 
 
+def write_a_password_for_a_proxy(grid):
+    grid.edit("    expose:", "    labels: {caddy.basic_auth.alice: hash}\n    expose:")
+
+
+def publish_behind_a_proxy(grid):
+    deploy(grid)
+    write_a_password_for_a_proxy(grid)
+    grid.edit("services:", "x-workloadmanager: {publish: [web]}\nservices:")
+
+
 def write_postgres_18(grid):
     grid.north.loose["db"] = [ROWS]
     deploy(grid)
@@ -189,6 +199,9 @@ GUARDS = {
     "an app does not take the visitors of another": Guard(
         write_the_name_of_another_app, "would lose its visitors", "up", apps.Client.plan_up, "2/compose", paste_file
     ),
+    "a service is not published without the password of its proxy": Guard(
+        publish_behind_a_proxy, "everybody would get in", "up", apps.Client.plan_up, "2/compose", paste_file, InputError
+    ),
     "backups do not stay on the node of their app": Guard(
         deploy_beside_the_store,
         "both would be lost together",
@@ -250,6 +263,12 @@ def test_a_restore_that_brings_an_earlier_image_back_hides_no_data_unasked(grid,
         alice.plan_restore(2, at=snapshot_id)
     assert "It takes data out of sight" in open_page("/reservations/2/backups", {"snapshot": snapshot_id})
     assert "runs as revision 3" in grid.sign(f"restore 2 --at {snapshot_id} --hide-data db")
+
+
+def test_a_service_that_is_public_already_is_deployed_with_a_note_on_the_password_of_its_proxy(grid):
+    deploy(grid, "--publish web")
+    write_a_password_for_a_proxy(grid)
+    assert "everybody gets in" in grid.sign("up --publish web")
 
 
 def test_command_program_and_page_name_the_backups_that_go_with_a_store(grid, alice, open_page):

@@ -56,3 +56,45 @@ def test_the_empty_lines_of_an_env_file_are_left_out_only_if_there_are_too_many_
 
     assert len(environment_with(200)) == 202
     assert environment_with(334) == {"URL": "x", "TOKEN": ""}
+
+
+PROXY = """
+  proxy:
+    image: traefik
+    labels:
+      traefik.http.middlewares.family.basicAuth.users: alice:$$hash
+      traefik.http.middlewares.office.ipallowlist.sourcerange: 192.0.2.0/24
+      traefik.http.middlewares.portal.forwardauth.address: http://portal
+      traefik.http.middlewares.all.chain.middlewares: zip,family
+      traefik.http.middlewares.zip.compress: true
+      traefik.http.middlewares.cors.headers.accessControlAllowOriginList: "*"
+"""
+USES = "traefik.http.routers.web.middlewares"
+
+
+@pytest.mark.parametrize(
+    ("fields", "said"),
+    [
+        (f"labels: ['{USES}=zip, family@docker']", ["asks"]),
+        (f"labels: [{USES}=office]", ["asks"]),
+        (f"deploy: {{labels: [{USES}=portal]}}", ["asks"]),
+        (f"labels: [{USES}=authelia@file]", ["asks"]),
+        ("labels: ['traefik.http.routers.web.rule=ClientIP(`192.0.2.1`)']", ["asks"]),
+        ("labels: [traefik.frontend.auth.basic.users=alice]", ["asks"]),
+        ("labels: {caddy.basic_auth.alice: '${HASH:?}'}", ["asks"]),
+        ("labels: {caddy_1.forward_auth: portal}", ["asks"]),
+        ("labels: {caddy.@outside.not: remote_ip private_ranges}", ["asks"]),
+        ("labels: [swag_auth=authelia]", ["asks"]),
+        ("environment: [NETWORK_ACCESS=internal]", ["asks"]),
+        (f"labels: [{USES}=all]", ["may ask"]),
+        (f"labels: [{USES}=secured@file]", ["may ask"]),
+        ("labels: {caddy.import: common}", ["may ask"]),
+        ("label_file: web.labels", ["may ask"]),
+        (f"labels: ['{USES}=zip,cors', traefik.http.routers.oidc.tls=true]", []),
+        ("labels: {caddy: auth.example, org.opencontainers.image.authors: alice}", []),
+        ("labels: [{not: valid}]", []),
+    ],
+)
+def test_a_service_that_relies_on_a_proxy_for_its_protection_gets_a_note(fields, said):
+    notes = [note.message for note in project_of(service_with(fields) + PROXY).notes if ".web." in note.path]
+    assert [note.partition(" for ")[0] for note in notes if "everybody gets in" in note] == said

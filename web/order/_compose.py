@@ -207,6 +207,8 @@ class ComposeForm(OrderForm):
         """Return the order with complete and sealed data."""
         if self._draft is None:
             raise InputError("correct the file first")
+        if self.project:
+            self.project.refuse_unprotected(())
         draft = self._draft.make(tid, self.requirements, more, kept=self.own_copies)
         name = self.requirements.network
         is_renamed = self.project and self.project.name != name
