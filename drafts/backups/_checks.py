@@ -89,13 +89,13 @@ def list_unreadable(version: Version, public_key: str) -> list[str]:
 
 
 def list_loose_folders(reservation: Reservation, version: Version) -> dict[str, str]:
-    """Return the ``VOLUME`` folders that have no volume, as its node has reported them, by service."""
+    """Return the paths whose data is on no volume, as its node has reported them, by service."""
     folders_by_service = {}
     for result in reservation.results:
         number = parse_gwid(result.workload_id).workload_id
         if service := version.services.get(number):
             mounted = {mount["mountpoint"] for mount in service.fields["volumes"]}
-            if folders := [folder for folder in report_of(result).image_volumes if folder not in mounted]:
+            if folders := [folder for folder in report_of(result).own_data if folder not in mounted]:
                 folders_by_service[service.name or result.workload_id] = printable(" and ".join(folders))
     return folders_by_service
 

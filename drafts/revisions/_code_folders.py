@@ -1,6 +1,7 @@
 """Protects the files that an app has written beside its code (``docs/reference/builds.md``, "Data beside the code").
 
 Under Docker, a mount such as ``.:/app`` keeps them. `up` leaves that mount out, so they go with their container.
+So do the files that an app has made in a copied folder.
 """
 
 from collections.abc import Callable, Iterable, Sequence
@@ -8,7 +9,7 @@ from dataclasses import replace
 from shlex import quote
 
 from ...errors import Conflict, WorkloadManagerError, printable
-from ...rules import DataChange, format_gwid
+from ...rules import DataChange, format_gwid, report_of
 from ...schema import brief
 from ._propose import DELETE_DATA, Change
 
@@ -54,6 +55,11 @@ def check_code_folders(change: Change, delete_data: Iterable[str]) -> None:
     flags = " ".join(f"{DELETE_DATA} {quote(label)}" for label in missing)
     message = f"what the app has written to {' and '.join(missing)} would be lost, so nothing is signed"
     error = Conflict(printable(f"{message}; to go on without it, give {flags}"))
+    reports = map(report_of, change.present.reply.reservation.results)
+    copied = tuple(f":{folder}" for report in reports for folder in report.written_folders)
+    if all(label.endswith(copied) for label in missing):
+        error.add_note("To keep a copied folder, mount a named volume in its place. Its files then move there.")
+        raise error
     error.add_note(
         "To keep a folder: save it with workload export, mount a volume there, run up with that flag, "
         "and put it back with workload import."

@@ -120,11 +120,16 @@ def environment_of(workload: LocalWorkload, image: Image, secrets: Mapping[str, 
     return {"PATH": _DEFAULT_PATH, **of_image, **workload.spec["environment"], **secrets}
 
 
+def name_copy(path: str, content: bytes) -> str:
+    """Return the name that one of a container's ``files`` has on its disk."""
+    return f"file-of-{short_hash(path, content.hex())}"
+
+
 def write_files(workload: LocalWorkload, options: WorkloadOptions, disk: Path, *, has_run: bool) -> dict[str, Path]:
     """Write the files that are bind-mounted into a container to its disk. Return the sources by mount point.
 
     podman would keep some of them in the host's /run, where a container could grow them without limit. The
-    customer's files keep what the program wrote to them, until she orders other content.
+    customer's files keep what the program wrote to them.
     """
     contents = {
         _HOSTS: _hosts(workload),
@@ -141,7 +146,7 @@ def write_files(workload: LocalWorkload, options: WorkloadOptions, disk: Path, *
             _write(source, file.content)
         else:
             numbered = source  # where releases up to 0.10 keep it
-            source = disk / f"file-of-{short_hash(path, file.content.hex())}"
+            source = disk / name_copy(path, file.content)
             if has_run and numbered.exists():
                 numbered.rename(source)
             if not source.exists():
@@ -149,7 +154,7 @@ def write_files(workload: LocalWorkload, options: WorkloadOptions, disk: Path, *
         sources[path] = source
         os.chown(source, workload.uid_base, workload.uid_base)
         source.chmod(file.mode & 0o777)
-    for stale in {*disk.glob("file-*")} - {*sources.values()}:  # of another version
+    for stale in {*disk.glob("file-[0-9]*")} - {*sources.values()}:  # of another version
         stale.unlink()
     write_hosts(workload, options, disk)
     return sources

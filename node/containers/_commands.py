@@ -8,11 +8,14 @@ import os
 import select
 import shutil
 from collections.abc import Callable, Iterator, Mapping, Sequence
-from contextlib import contextmanager, suppress
+from contextlib import AbstractContextManager, contextmanager, suppress
 from dataclasses import dataclass
+from functools import partial
 from pathlib import Path
 
 from ...rules import WorkloadOptions
+from ..files._copies import describe_copies
+from ..files._handover import Handover
 from ..system._cgroup import prepare_parent_cgroup
 from ..system._podman import SINCE_LABEL, ContainerState, Podman, PodmanHangs
 from ..system._process import short_hash
@@ -76,11 +79,17 @@ class Containers:
         mounted = {normal_path(each["mountpoint"]): volumes[each["volume_id"]] for each in workload.spec["volumes"]}
         arguments += mount_arguments({**files, **folders, **mounted}, read_only_mounts(options, mounted))
         self.create(workload, [*arguments, "--", image.id], environment_of(workload, image, secrets), log_file)
-        self._move_upper_layer(workload, workload.name)
+        layer = self._move_upper_layer(workload, workload.name)
         if record.keeps_folders:
             homes = Homes(workload, list(folders), volumes)
             homes.recover()
             self._prepare_folders(workload, options, image, homes, {} if record.is_prepared else mounted, folders)
+            handover = Handover(workload, homes, describe_copies(workload, options, layer), has_run=record.is_prepared)
+            if handover.is_needed:
+                with self._mounted(workload.name) as root:
+                    mount_root = partial(self._mounted_version, image=image)
+                    handover.move_data(root, mount_root, runs_as_root=_runs_as_root(options, image))
+            handover.finish()
             homes.switch()
 
     def initialize(self, workload: LocalWorkload, options: WorkloadOptions, disk: Path) -> ContainerState:
@@ -137,19 +146,14 @@ class Containers:
 
     def extract_anonymous_volumes(self, workload: LocalWorkload, image: Image, disk: Path) -> None:
         """Copy the ``VOLUME`` folders out of the root file system of a stopped container."""
-        name = f"{workload.name}{_IDLE_SUFFIX}"
         anonymous.remove_folders(disk)  # left by an earlier attempt; the container has run since
-        self._create_idle(name, workload, image)
         try:
-            self._move_upper_layer(workload, name)
-            with self._mounted(name) as root:
+            with self._mounted_root(workload, image) as root:
                 for mountpoint, target in anonymous.make_folders(disk, list(image.volumes)).items():
                     anonymous.populate(target, root, mountpoint, workload.uid_base)
         except RuntimeError:
             anonymous.remove_folders(disk)
             raise
-        finally:
-            self.end_preflight(workload)
 
     def unseal_secret(self, name: str, sealed: str) -> str:
         try:
@@ -178,8 +182,28 @@ class Containers:
         finally:
             self.podman("unmount", name)
 
-    def _move_upper_layer(self, workload: LocalWorkload, name: str) -> None:
-        """Replace the overlay's upper and work folders with symlinks to the disk, which ``podman rm`` leaves alone."""
+    @contextmanager
+    def _mounted_root(self, workload: LocalWorkload, image: Image) -> Iterator[Path]:
+        """Yield the root file system of a version that podman no longer has."""
+        name = f"{workload.name}{_IDLE_SUFFIX}"
+        self._create_idle(name, workload, image)
+        try:
+            self._move_upper_layer(workload, name)
+            with self._mounted(name) as root:
+                yield root
+        finally:
+            self.end_preflight(workload)
+
+    def _mounted_version(self, workload: LocalWorkload, image: Image) -> AbstractContextManager[Path]:
+        """Mount an earlier version over its own image, or over ``image`` if it has none any more."""
+        record = workload.load_record() or Record()
+        return self._mounted_root(workload, record.image or image)
+
+    def _move_upper_layer(self, workload: LocalWorkload, name: str) -> Mapping[str, str]:
+        """Replace the overlay's upper and work folders with symlinks to the disk, which ``podman rm`` leaves alone.
+
+        Return all folders of the overlay.
+        """
         layer = self.podman.state(name).layer
         for kind, folder in workload.root_folders.items():
             if not folder.exists():
@@ -188,6 +212,7 @@ class Containers:
             os.chown(folder, workload.uid_base, workload.uid_base)
             shutil.rmtree(layer[kind])
             Path(layer[kind]).symlink_to(folder)
+        return layer
 
     def _prepare_folders(
         self,
@@ -198,12 +223,12 @@ class Containers:
         volumes: Mapping[str, Path],
         folders: Mapping[str, Path],
     ) -> None:
-        """Populate empty volumes and create the working folder, as Docker does. Then move the data that has to."""
+        """Populate empty volumes and create the working folder, as Docker does."""
         empty = {mountpoint: volume for mountpoint, volume in volumes.items() if is_empty(volume)}
         new = {mountpoint: target for mountpoint, target in folders.items() if not anonymous.is_populated(target)}
-        if not empty and not new and not options.working_dir and not homes.moves:
+        if not empty and not new and not options.working_dir:
             return
-        is_root = (options.user or image.user).partition(":")[0] in ("", "0", "root")
+        is_root = _runs_as_root(options, image)
         with self._mounted(workload.name) as root:
             for mountpoint, volume in empty.items():
                 populate_volume(volume, root, mountpoint, keeps_open_for=None if is_root else workload.uid_base)
@@ -212,7 +237,10 @@ class Containers:
                 homes.note_filled(mountpoint)
             if options.working_dir:
                 make_folder(root, options.working_dir, workload.uid_base)
-            homes.move_data(root)
+
+
+def _runs_as_root(options: WorkloadOptions, image: Image) -> bool:
+    return (options.user or image.user).partition(":")[0] in ("", "0", "root")
 
 
 def end_program(podman: Podman, name: str, state: ContainerState, grace_period: float = 0) -> None:

@@ -29,7 +29,7 @@ from ._legacy import LegacyContainers
 from ._probes import healthcheck_of
 from ._versions import Versions
 from ._volume_homes import adopt_homes, list_volumes_with_data
-from ._watcher import Unhealthy, Watcher, describe_end, report_of, report_runs
+from ._watcher import Unhealthy, Watcher, describe_end, report_of, update_report
 from ._zdb import is_configured, start_zdb, zdb_result_data
 
 # How many run at once, so that no customer starves the others.
@@ -94,7 +94,7 @@ class ContainerLifecycle:
         if not state.is_running:
             state, addresses = self._start_container(task, record, found, options)
         record_start(workload, state)
-        _report_runs(task)
+        update_report(task)
         # Version 0.2 did not run health checks, and an upgrade changes nothing for a container that runs.
         image = Image("") if record.is_inherited or not record.image else record.image
         check = healthcheck_of(options.healthcheck, image.healthcheck)
@@ -121,7 +121,7 @@ class ContainerLifecycle:
         workload = task.workload
         state = self._state_after_end(workload, record)
         record_exit(workload, state, on_trial=on_trial)
-        _report_runs(task)
+        update_report(task)
         if self._is_finished_job(workload, record, state):
             return self._finish_job(task, record)
         raise RuntimeError(self._why_it_ended(workload, record, state))
@@ -262,7 +262,7 @@ class ContainerLifecycle:
         had_image = record.image is not None
         image = self._provide_image(task, record, options)
         self._end(task, record, old)
-        _report_runs(task)
+        update_report(task)
         if old.is_running:
             old = old._replace(status="exited")
         task.is_outside = True
@@ -274,6 +274,7 @@ class ContainerLifecycle:
             task.is_outside = True
         record.is_prepared = True
         task.workload.save_record(record)
+        update_report(task)
 
     def _provide_image(self, task: Task, record: Record, options: WorkloadOptions) -> Image:
         workload = task.workload
@@ -366,10 +367,6 @@ class ContainerLifecycle:
 
     def podman_of(self, record: Record) -> Podman:
         return self.farmers_podman if record.is_inherited else self.containers.podman
-
-
-def _report_runs(task: Task) -> None:
-    task.result_data = {**(task.result_data or {}), **report_runs(task.workload)}
 
 
 @contextmanager

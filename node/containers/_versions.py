@@ -13,6 +13,7 @@ import msgspec
 
 from ...private_files import replace_private_file, sync
 from ...rules import unseal_options
+from ..files._copies import describe_copies, has_record_of_copies, list_written_folders, save_copies
 from ..system._podman import Podman, PodmanHangs
 from ..system._process import run
 from ..system._tasks import Task
@@ -43,6 +44,7 @@ class Versions:
     def record_of(self, workload: LocalWorkload, earlier: Record | None = None) -> Record:
         """Return the record of a version. A new one keeps the image of ``earlier``, by default of the latest one."""
         if record := workload.load_record() or self._legacy.adopt(workload):
+            self._adopt_copies(workload, record)
             return record
         if workload.kind != "container":
             return Record()
@@ -73,6 +75,7 @@ class Versions:
             earlier.save_record(before)
         if before and before.image:
             adopt_homes(earlier, before)
+            self._adopt_copies(earlier, before)
             _remember_image(workload, before.image)
         record = self.record_of(workload, before)
         options = unseal_options(workload.options, self._unseal, workload.spec)
@@ -97,7 +100,8 @@ class Versions:
                 _take_root(task.workload, earlier)
                 continue
             total, _, free = shutil.disk_usage(disk)
-            if free < total * _MIN_FREE_SHARE and record.keeps_folders:  # a rollback then gets a new root
+            is_dispensable = record.keeps_folders and not list_written_folders(earlier)
+            if free < total * _MIN_FREE_SHARE and is_dispensable:  # a rollback then gets a new root
                 record.is_prepared = False
                 earlier.save_record(record)
                 _remove_root(earlier)
@@ -118,6 +122,16 @@ class Versions:
             raise
         except (RuntimeError, OSError) as error:  # it is retried after the next start
             logger.warning("earlier versions of workload %s could not be removed: %s", task.workload.gwid, error)
+
+    def _adopt_copies(self, workload: LocalWorkload, record: Record) -> None:
+        """Record the copied files of a container that a release up to 0.18 has started."""
+        if not (record.is_prepared and record.keeps_folders) or has_record_of_copies(workload):
+            return
+        options = unseal_options(workload.options, self._unseal, workload.spec)
+        if options.files:
+            self._images.hold_storage(workload)
+            layer = self._containers.podman.state(workload.name).layer
+            save_copies(workload, describe_copies(workload, options, layer))
 
     def _release_others(self, task: Task) -> None:
         workload = task.workload

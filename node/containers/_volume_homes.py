@@ -12,6 +12,7 @@ import msgspec
 
 from ...private_files import replace_private_file
 from ...rules import Move, Place, list_moves, merge_layouts
+from ...rules.hosting._data_layout import locate
 from ..system._process import run
 from ..system._workload import LocalWorkload, Record
 from . import _volume_anonymous as anonymous
@@ -21,6 +22,7 @@ from ._volume_populate import COPY_TIMEOUT, lock_volume, make_folder, open_folde
 
 _FILE = "homes.json"
 _MAX_COPIES = 64
+_ROOT = "/"  # the home of a copied folder that has no other: the root file system of its version
 
 
 class _Copy(msgspec.Struct, frozen=True):
@@ -65,6 +67,7 @@ class Homes:
     def __init__(self, workload: LocalWorkload, kept: list[str], volumes: Mapping[str, Path]) -> None:
         self._workload = workload
         self._volumes = volumes
+        self._root: Path | None = None  # while data moves from or to it
         self._wanted = _layout_of(workload, kept)
         self._state = _load(workload)
 
@@ -73,6 +76,31 @@ class Homes:
         """What has to move before this version starts. A volume that was deleted has nothing to give."""
         moves = list_moves(self._state.layout, self._wanted)
         return [each for each in moves if each.source.is_kept or each.source.home in self._volumes]
+
+    @property
+    def moves_from_root(self) -> list[Move]:
+        """The folders of the last root file system at which this version has a volume."""
+        moves = list_moves({_ROOT: _ROOT, **self._state.layout}, self._wanted)
+        return [move for move in moves if move.source.home == _ROOT and not move.target.is_kept]
+
+    @property
+    def moves_to_root(self) -> list[Move]:
+        """The folders of this root file system at which the last version had a volume."""
+        moves = list_moves(self._state.layout, {_ROOT: _ROOT, **self._wanted})
+        return [move for move in moves if move.target.home == _ROOT and move.source.home in self._volumes]
+
+    def is_on_volume(self, path: str) -> bool:
+        """Return whether the present home of a path is a volume."""
+        place = locate(self._state.layout, path)
+        return place is not None and not place.is_kept
+
+    def is_vacant(self, move: Move, root: Path) -> bool:
+        """Return whether the target of a move has no files but those of the image."""
+        return self._fingerprint(move.target) in (NO_DATA, _fingerprint_at(root, move.path))
+
+    def was_copied(self, move: Move) -> bool:
+        """Return whether the target of a move is as the last copy between its places has left it."""
+        return self._fingerprint(move.target) == self._fingerprint_after_copy(move, move.target)
 
     def recover(self) -> None:
         """Undo a copy that a crash interrupted, and take stale kept folders out of the way."""
@@ -84,7 +112,7 @@ class Homes:
         known = {*self._state.layout.values(), *self._state.of_image, *copied}
         for move in self.moves:
             if move.target.is_kept and move.target.home not in known:
-                anonymous.set_aside(self._root_of(move.target))
+                anonymous.set_aside(self.root_of(move.target))
 
     def note_filled(self, mountpoint: str) -> None:
         """Remember a kept folder as its image has just filled it."""
@@ -93,7 +121,20 @@ class Homes:
 
     def move_data(self, root: Path) -> None:
         """Copy the data of all `moves`. ``root`` is the version's root file system. A conflict changes nothing."""
-        needed = [move for move in self.moves if self._needs_copy(move, root)]
+        self._copy_all([move for move in self.moves if self._needs_copy(move, root)])
+
+    def move_from_root(self, move: Move, earlier_root: Path, root: Path) -> None:
+        """Copy the data of one of `moves_from_root`, as `move_data` does."""
+        self._root = earlier_root
+        if self._needs_copy(move, root):
+            self._copy_all([move])
+
+    def move_to_root(self, move: Move, root: Path) -> None:
+        """Replace a folder by what it has become on a volume, for one of `moves_to_root`."""
+        self._root = root
+        self._copy_all([move])
+
+    def _copy_all(self, needed: list[Move]) -> None:
         for done, move in enumerate(needed, 1):
             try:
                 self._copy(move, needed[:done])
@@ -130,7 +171,7 @@ class Homes:
 
     def _copy(self, move: Move, done: list[Move]) -> None:
         """Replace the target by a copy of the source. ``done`` has the moves up to this one."""
-        root = self._root_of(move.target)
+        root = self.root_of(move.target)
         with ExitStack() as stack:
             if not move.target.is_kept:
                 stack.enter_context(lock_volume(root))
@@ -175,7 +216,7 @@ class Homes:
         for place in self._state.leftovers:
             self._empty(place)
             if place.home not in self._state.layout:
-                run("rm", "-rf", "--one-file-system", self._root_of(place), timeout=COPY_TIMEOUT)
+                run("rm", "-rf", "--one-file-system", self.root_of(place), timeout=COPY_TIMEOUT)
                 self._state.of_image.pop(place.home, None)
         self._state.leftovers = []
         _save(self._workload, self._state)
@@ -196,14 +237,17 @@ class Homes:
         return False
 
     def _fingerprint(self, place: Place) -> str:
-        return _fingerprint_at(self._root_of(place), place.folder)
+        return _fingerprint_at(self.root_of(place), place.folder)
 
     @contextmanager
     def _open(self, place: Place) -> Iterator[int]:
-        with open_folder(self._root_of(place), place.folder) as folder:
+        with open_folder(self.root_of(place), place.folder) as folder:
             yield folder
 
-    def _root_of(self, place: Place) -> Path:
+    def root_of(self, place: Place) -> Path:
+        """Return the host path of the home of a place."""
+        if place.home == _ROOT and self._root:
+            return self._root
         if place.is_kept:
             return anonymous.path_of(self._workload.folder / "disk", place.home)
         return self._volumes[place.home]

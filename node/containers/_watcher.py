@@ -10,6 +10,7 @@ import msgspec
 from ...rules import ContainerReport, Healthcheck
 from ...rules.reservation._runs import KILLED, RUNS_FIELD
 from ...words import count_seconds
+from ..files._copies import list_written_copies, list_written_folders, load_copies
 from ..network._namespace import Namespace
 from ..system._exits import load_runs
 from ..system._podman import ContainerState, Podman
@@ -29,6 +30,9 @@ _PROBE_TIMEOUT = 600.0  # seconds of HTTP probing
 _UNEXPOSED_PROBE_TIMEOUT = 30.0  # the same without EXPOSE
 _PORT_TIMEOUT = 300.0  # seconds for a new version to open its published ports, unless its health check has longer
 _LATE_PORT_INTERVAL = 5.0  # seconds between looks at them after that
+_LOOK_INTERVAL = 2.0  # seconds between looks at what a program has done
+_REST_PER_LOOK = 100  # a slow look is followed by this multiple of its processor time
+_WRITTEN_FIELDS = ("written_copies", "written_folders")
 _MAX_LISTED = 32  # ports and volumes of an image in a result
 _MAX_LISTED_LENGTH = 200  # characters of each
 
@@ -55,12 +59,26 @@ def report_of(workload: LocalWorkload, record: Record, http_ports: tuple[int, ..
         mounted_image_volumes=_shorten(mounted),
         mounts=tuple(zip(mountpoints, volume_ids, strict=True)),
     )
-    return {"id": workload.gwid, "ipv4": "", "ipv6": "", **msgspec.to_builtins(report), **report_runs(workload)}
+    return {"id": workload.gwid, "ipv4": "", "ipv6": "", **msgspec.to_builtins(report), **_report_activity(workload)}
 
 
-def report_runs(workload: LocalWorkload) -> dict[str, object]:
-    """Return the part of a container's result that has its starts and exits."""
-    return {} if workload.options.backup else {RUNS_FIELD: msgspec.to_builtins(load_runs(workload))}
+def update_report(task: Task) -> None:
+    """Bring the result data of a task up to date with what its program has done."""
+    unchanged = {name: value for name, value in (task.result_data or {}).items() if name not in _WRITTEN_FIELDS}
+    task.result_data = unchanged | _report_activity(task.workload)
+
+
+def _report_activity(workload: LocalWorkload) -> dict[str, object]:
+    """Return the part of a container's result that has its starts and exits, and its writes to copies."""
+    if workload.options.backup:
+        return {}
+    written = ContainerReport()
+    if load_copies(workload).mounted:
+        written = ContainerReport(
+            written_copies=_shorten(list_written_copies(workload)),
+            written_folders=_shorten(list_written_folders(workload)),
+        )
+    return {RUNS_FIELD: msgspec.to_builtins(load_runs(workload)), **msgspec.to_builtins(written)}
 
 
 def _shorten(texts: Sequence[str]) -> tuple[str, ...]:
@@ -115,10 +133,14 @@ class Watcher:
             next_check = math.inf
         elif not check and not trial and self._task.workload.options.restart == "always":
             next_check = self._wait_for_http(pidfd, netns, until=next_check)
+        next_look = time.monotonic() + _LOOK_INTERVAL
         while pidfd is not None:
-            due = min(next_check, next_probe)
-            if self._task.sleep(None if due == math.inf else seconds_until(due), pidfd=pidfd):
+            due = min(next_check, next_probe, next_look)
+            if self._task.sleep(seconds_until(due), pidfd=pidfd):
                 return
+            if due == next_look:
+                next_look = self._look()
+                continue
             if due == next_probe:
                 next_probe = self._probe_http(netns)
                 continue
@@ -139,6 +161,12 @@ class Watcher:
     @property
     def _age(self) -> float:
         return time.monotonic() - self._started
+
+    def _look(self) -> float:
+        """Report what the program has done meanwhile, and return when to look again, by `time.monotonic`."""
+        began = time.thread_time()
+        update_report(self._task)
+        return time.monotonic() + max(_LOOK_INTERVAL, _REST_PER_LOOK * (time.thread_time() - began))
 
     def _wait_for_http(self, pidfd: int | None, netns: Namespace | None, *, until: float) -> float:
         """Return the time at which the program has answered HTTP, or else ``until``."""

@@ -10,6 +10,7 @@ from pathlib import Path, PurePosixPath
 from ...errors import Conflict, InputError, NotFound, Unavailable
 from ..containers._arguments import normal_path
 from ..containers._volume_populate import open_folder
+from ..files._copies import load_copies
 from ..system._tasks import Task
 from ..system._workload import UIDS_PER_CUSTOMER, LocalWorkload
 from . import _unpacker
@@ -36,7 +37,8 @@ class Archives:
         """Return the volume that has the whole folder, and the path within it; None if there is no such volume."""
         folders = self._inside.persistent_folders(workload)
         path = PurePosixPath(self._path)
-        if any(path in PurePosixPath(mountpoint).parents for mountpoint in folders):
+        copies = [copy.path for copy in load_copies(workload).mounted]
+        if any(path in PurePosixPath(mountpoint).parents for mountpoint in (*folders, *copies)):
             return None
         for mountpoint in map(str, (path, *path.parents)):
             if mountpoint in folders:

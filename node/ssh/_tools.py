@@ -13,6 +13,7 @@ from ...client import ssh_protocol as protocol
 from ...errors import Conflict, InputError, NotFound, PermissionDenied, Unavailable
 from ...rules import Snapshot, node_address
 from ..containers._arguments import normal_path
+from ..files._written import list_written
 from ..system._logs import FOLLOW_INTERVAL, follow
 from ..system._process import enter_netns
 from ..system._tasks import Task
@@ -28,7 +29,6 @@ from ._processes import list_processes
 from ._uploading import serve_upload
 from ._usage import usage_of
 from ._work import Work
-from ._written import list_written
 
 _SHELL = ("sh", "-c", "command -v bash >/dev/null && exec bash; exec sh")
 _CONNECT_TIMEOUT = 10.0  # seconds

@@ -17,6 +17,7 @@ from ..reservation._formats import format_gwid, read_local_id
 from ..reservation._options import ContainerReport, WorkloadOptions
 from ..reservation._reports import report_of
 from ._build_record import BuildRecord
+from ._data_copies import list_copies, plan_copies
 from ._data_layout import find_mountpoint, is_within, list_moves, locate
 from ._plan import is_replaced
 from ._registries import program_of
@@ -44,7 +45,7 @@ class DataChange(NamedTuple):
 
     It is ``unmounted`` if the revision takes its volume away, and ``abandoned`` if the new image looks elsewhere. Both
     leave it out of sight. It is ``at risk`` if it is not known where the new image looks. It is ``discarded`` if it
-    lies beside the code of a built image, where the app may or may not have written any.
+    lies beside copied files or the code of a built image, where the app may or may not have written any.
     """
 
     workload_id: int
@@ -182,7 +183,10 @@ def plan_data(revising: Revising, inspected: Inspected | None = None) -> list[Da
         declared: Collection[str] | None = container.declared
         if container.gets_new_image:
             declared = _find_folders(container.new, inspected or {})
-        changes += _plan_own_disk(revising, container, container.new, declared)
+        copied = list(_plan_copies(revising, container, container.new))
+        own_disk = _plan_own_disk(revising, container, container.new, declared)
+        changes += [change for change in own_disk if all(change.path != other.path for other in copied)]
+        changes += copied
         changes += _plan_volumes(revising, container, container.new, declared)
     return changes
 
@@ -211,9 +215,23 @@ def _plan_code_folders(container: _Container) -> Iterator[DataChange]:
             yield container.describe(path, "discarded", "is lost with its container, if the app has written any there")
 
 
+def _plan_copies(revising: Revising, container: _Container, new: WorkloadRef) -> Iterator[DataChange]:
+    """Yield what becomes of the copied files of a container, and of what it has written to and beside them."""
+    if not is_replaced(container.old, new):
+        return
+    existing = {format_gwid(revising.reservation.id, ref.workload_id) for ref in revising.before}
+    added = {}
+    for path, gwid in revising.list_mounts(new).items():
+        if not find_mountpoint(container.mounts, path):
+            caveat = ", unless that has files of its own" if gwid in existing else ""
+            added[path] = f"the volume {revising.name_volume(gwid)}{caveat}"
+    for finding in plan_copies(_get_options(container.old), _get_options(new), container.report, added):
+        yield container.describe(*finding)
+
+
 def _plan_removal(revising: Revising, container: _Container, inspected: Inspected) -> Iterator[DataChange]:
     """Yield the folders of a removed container: those on its own disk, and those that nobody sees as it did."""
-    for path in container.report.image_volumes:
+    for path in container.report.own_data:
         yield container.describe(path, "deleted", "is deleted for good with its container, as it is on no volume")
     remaining = [ref for ref in revising.after if ref.is_service]
     mounted = {gwid for ref in remaining for gwid in revising.list_mounts(ref).values()}
@@ -337,13 +355,11 @@ def _describe_image(declared: Collection[str]) -> str:
 def _describe_mount(revising: Revising, new: WorkloadRef, path: str, gwid: str) -> str:
     """Return what a container has at a path instead of a volume."""
     mounts = revising.list_mounts(new)
-    options = _get_options(new)
-    sealed = [label.removeprefix("files.") for label in options.secrets if label.startswith("files.")]
     if mounts.get(path) == gwid:
         return "the top of that volume is mounted there"
     if path in mounts:
         return f"the volume {revising.name_volume(mounts[path])} takes its place"
-    if any(is_within(file, path) for file in (*options.files, *sealed)):
+    if any(is_within(file, path) for file in list_copies(_get_options(new))):
         return "the folder becomes a copy of files"
     if elsewhere := [mountpoint for mountpoint, volume in mounts.items() if volume == gwid]:
         return f"that is mounted at {brief(elsewhere[0], 200)} instead"

@@ -300,9 +300,9 @@ def _check_removal(
     if old.kind not in (WorkloadKind.container, WorkloadKind.volume):
         yield Problem(f"lacks {old.kind.name} {gwid}; only containers and volumes can be removed", "data_reservation")
         return
-    has_data = old.kind is WorkloadKind.volume or bool(report_of(results[0]).image_volumes)
+    has_data = old.kind is WorkloadKind.volume or bool(report_of(results[0]).own_data)
     if has_data and number not in proposal.delete_data:
-        folders = brief(", ".join(report_of(results[0]).image_volumes), 200)
+        folders = brief(", ".join(report_of(results[0]).own_data), 200)
         data = f"data in {folders}" if folders else "data"
         message = f"does not name {old.kind.name} {gwid}, whose {data} this revision would delete"
         yield Problem(message, "json.delete_data")

@@ -70,7 +70,7 @@ def _describe_data_loss(case: Case, failed: list[Placement]) -> str:
     for placement, result in case.reports():
         if placement not in deleted:
             continue
-        folders = report_of(result).image_volumes
+        folders = report_of(result).own_data
         if folders:
             subject = f"container {format_gwid(case.reservation.id, placement.workload_id)}"
             if placement not in failed:

@@ -139,6 +139,19 @@ class ContainerReport(msgspec.Struct, frozen=True, omit_defaults=True):
     mounted_image_volumes: tuple[str, ...] = ()  # its other VOLUME folders: their data moves back without the volume
     mounts: tuple[tuple[str, str], ...] = ()  # each mount point with the global id of its volume
     suspended: bool = False  # whether it is stopped because the manager has suspended it
+    written_copies: tuple[str, ...] | None = None  # the ``files`` that it has written to; None if that is not known
+    written_folders: tuple[str, ...] = ()  # the copied folders in which it has made files of its own
+
+    @property
+    def written(self) -> list[str]:
+        """The copied folders and the other copies that have data of its program. No volume has that data."""
+        prefixes = tuple(f"{folder}/" for folder in self.written_folders)
+        return [*self.written_folders, *(path for path in self.written_copies or () if not path.startswith(prefixes))]
+
+    @property
+    def own_data(self) -> list[str]:
+        """The paths whose data is deleted with the container."""
+        return [*self.image_volumes, *self.written]
 
 
 class _Suspension(msgspec.Struct):

@@ -67,6 +67,8 @@ def report_of(result: Result | None) -> ContainerReport:
         reverted=report.reverted,
         stopped=report.stopped,
         suspended=report.suspended,
+        written_copies=report.written_copies and report.written_copies[:_MAX_LISTED],
+        written_folders=report.written_folders[:_MAX_LISTED],
     )
 
 

@@ -152,7 +152,7 @@ def _iter_writers(case: Case) -> Iterator[tuple[Gwid, int]]:
 
 
 def _warn_of_image_volumes(case: Case, wording: Wording) -> Iterator[str]:
-    """Yield a warning for each container whose image keeps data in a folder without a volume."""
+    """Yield a warning for each container whose image or program keeps data outside of its volumes."""
     noun = wording.noun("container")
     containers = {container.workload_id: container for container in case.reservation.data_reservation.containers}
     for placement, result in case.reports():
@@ -165,6 +165,11 @@ def _warn_of_image_volumes(case: Case, wording: Wording) -> Iterator[str]:
             yield (
                 f"{noun} {who} has no {wording.noun('volume')} at {where}, where its image keeps data: "
                 f"there is little space for it, and it is deleted with the {noun}"
+            )
+        if written := report_of(result).written:
+            yield (
+                f"{noun} {wording.label(case, placement.workload_id)} has written to {brief(', '.join(written), 200)}, "
+                f"which is a copy, and in no backup; if that is data, make its folder a {wording.noun('volume')}"
             )
 
 

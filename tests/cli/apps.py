@@ -45,6 +45,7 @@ class Shop:
             node={"node_id": NODE.node_id, "farm_id": 1, "address": "192.0.2.7", "total_resources": total}
         )
         self.offer("options", "change", "stop", "mounts", "hostname", "grace")
+        self.reports = {}  # what else the node says of each service
         self.write(COMPOSE)
 
     def offer(self, *features):
@@ -99,6 +100,7 @@ class Shop:
         report = {"image_digest": self.digests[image]} if image in self.digests else {}
         if mounts := workload.content.get("volumes"):
             report["mounts"] = [(mount["mountpoint"], mount["volume_id"]) for mount in mounts]
+        report |= self.reports.get(name, {})
         if is_stopped:
             report["stopped"] = True
             report["suspended"] = "suspended" in workload.content

@@ -228,8 +228,8 @@ FAULTS = {
         ),
         "a revision deletes a volume that it does not name": Fault(
             "rules/hosting/_plan.py",
-            "old.kind is WorkloadKind.volume or bool(report_of(results[0]).image_volumes)",
-            "bool(report_of(results[0]).image_volumes)",
+            "old.kind is WorkloadKind.volume or bool(report_of(results[0]).own_data)",
+            "bool(report_of(results[0]).own_data)",
             "test_a_volume_goes_only_if_the_revision_names_it",
             "reservation_change was not refused",
         ),

@@ -255,7 +255,7 @@ def plan_data(case: Case, proposal: Proposal, folders: Sequence[rules.DataChange
 def losses_of(case: Case, proposal: Proposal) -> list[str]:
     """Return the data that a revision deletes, a line for each workload."""
     sizes = {each.workload_id: each.size for each in case.reservation.data_reservation.volumes}
-    folders = {each.workload_id: rules.report_of(result).image_volumes for each, result in case.reports()}
+    folders = {each.workload_id: rules.report_of(result).own_data for each, result in case.reports()}
     lines = []
     for step in rules.plan_of(case, proposal):
         number = step.workload_id

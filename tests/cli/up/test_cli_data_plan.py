@@ -221,3 +221,41 @@ def test_a_volume_that_goes_together_with_the_image_is_not_promised_to_be_copied
     assert "out of sight" not in shop.up("--dry-run").out
     write_db(shop, image="notes:2")
     assert "stays on the volume rows, out of sight, if the new image keeps" in shop.up("--dry-run").out
+
+
+def copy_ledger(shop, **report):
+    """Run a service with a copied folder, of which its node reports something."""
+    (shop.folder / "data").mkdir()
+    shop.write("old", "data/ledger")
+    write_db(shop, "volumes: ['./data:/data']", "notes")
+    shop.reports["db"] = report
+    shop.up()
+
+
+def test_a_copied_folder_with_data_is_kept_from_a_redeploy_and_moves_to_a_volume(shop):
+    copy_ledger(shop, written_copies=["/data/ledger"], written_folders=["/data"])
+    assert "has written to /data, which is a copy, and in no backup" in " ".join(shop.run("ps --key alice").out.split())
+    refusal = shop.up("--image db=notes:2", 1).err
+    assert "--delete-data db:/data" in refusal
+    assert "mount a named volume in its place" in refusal
+    write_db(shop, "volumes: ['rows:/data']", "notes")
+    assert "The data of db in /data moves to the volume rows." in shop.up().out
+
+
+def test_a_written_copy_is_named_when_it_gets_other_content_or_loses_its_service(shop):
+    copy_ledger(shop, written_copies=["/data/ledger"])
+    assert "The data of" not in shop.up("--memory db=2GiB").out
+    shop.write("other", "data/ledger")
+    assert "The data of db in /data/ledger goes out of sight" in shop.up().out
+    assert "--hide-data db" in shop.run("reservation rollback 1 --yes", 1).err
+    write_db(shop, "volumes: ['./data:/data']", "notes", "store")
+    assert "--delete-data db" in shop.up(status=1).err
+
+
+def test_a_node_that_would_move_copies_as_empty_files_needs_the_flag(shop):
+    shop.folders["notes:latest"] = ["/data"]
+    copy_ledger(shop)
+    write_db(shop, "volumes: ['rows:/data']", "notes")
+    refused = shop.up(status=1)
+    assert "--hide-data db" in refused.err
+    assert "moves to the volume" not in refused.out

@@ -73,6 +73,49 @@ def test_data_moves_with_its_owners_links_and_holes_and_never_hides_other_data(h
     assert here.inside(reservation, 2, LOOK) == before
 
 
+def copies(**texts):
+    """The option ``files`` with some files in /data/rows."""
+    return {f"/data/rows/{name}": {"content": base64.b64encode(text.encode()).decode()} for name, text in texts.items()}
+
+
+@pytest.mark.parametrize("is_declared", [False, pytest.param(True, marks=pytest.mark.long)])
+def test_a_copied_folder_keeps_what_was_written_through_failed_deploys_and_on_its_volume(
+    here, order, image, is_declared
+):
+    def read():
+        return here.inside(reservation, 2, "cd /data/rows; cat ledger seed log").split()
+
+    files = copies(ledger="old\n", seed="seed\n")
+    db = service(here, "db", files=files) | ({"flist": image} if is_declared else {})
+    reservation = here.wait(order(volumes=[volume(here)], containers=[db]))
+    app = Revisions(here, reservation)
+    here.inside(reservation, 2, "cd /data/rows; echo made > log; echo new >> ledger")
+    until(lambda: here.report(reservation, 2)["written_copies"] == ["/data/rows/ledger"], "its report")
+    assert here.report(reservation, 2).get("written_folders", []) == ([] if is_declared else ["/data/rows"])
+
+    assert app.run({2: {"entrypoint": "false"}}, options={2: {"files": copies(ledger="other")}}) == "reverted"
+    assert read() == ["old", "new", "seed", "made"]
+
+    failing = {"volumes": mount("/data/rows"), "entrypoint": shell("echo trial >> /data/rows/ledger; false")}
+    assert app.run({2: failing}, options={2: {"files": {}}}) == "reverted"
+    here.inside(reservation, 2, "echo later >> /data/rows/ledger")
+    assert app.run({2: {"entrypoint": "sleep 1d"}}) == "ok"
+    assert read() == ["old", "new", "trial", "later", "seed", "made"]
+
+    assert app.run({2: {"volumes": []}}, options={2: {"files": copies(ledger="mistake")}}) == "ok"
+    assert app.run({2: {"volumes": mount("/data/rows")}}, options={2: {"files": {}}}) == "ok"
+    assert read() == ["old", "new", "trial", "later", "seed", "made"]
+
+
+@pytest.mark.long
+def test_a_user_can_write_to_the_copies_that_have_moved_to_a_volume(here, order):
+    db = service(here, "db", files=copies(ledger="old\n"), user="1000")
+    reservation = here.wait(order(volumes=[volume(here)], containers=[db]))
+    assert Revisions(here, reservation).run({2: {"volumes": mount("/data")}}, options={2: {"files": {}}}) == "ok"
+    script = "cd /data/rows; touch made ../made && id -u >> ledger; cat ledger"
+    assert here.inside(reservation, 2, script).split() == ["old", "1000"]
+
+
 @pytest.mark.long
 def test_data_that_does_not_fit_its_new_home_stays_where_it_is(here, order, image):
     db = service(here, "db", volumes=mount("/data/rows")) | {"flist": image}

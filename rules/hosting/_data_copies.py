@@ -1,0 +1,47 @@
+"""What a revision does to the files that are copied into a container, and to what its program has written there."""
+
+import posixpath
+from collections.abc import Iterator, Mapping
+from typing import Literal
+
+from ..reservation._options import ContainerReport, WorkloadOptions
+from ._data_layout import find_mountpoint
+
+_SEALED = "files."  # begins the label of a sealed file
+
+Finding = tuple[str, Literal["moved", "unmounted", "abandoned", "discarded"], str]
+"""The path, the fate and the reason of a `DataChange`."""
+
+
+def list_copies(options: WorkloadOptions) -> dict[str, object]:
+    """Return the copied files by path, each with its content or with the digest of that."""
+    secrets = options.secrets.items()
+    sealed = {label.removeprefix(_SEALED): digest for label, digest in secrets if label.startswith(_SEALED)}
+    return {**sealed, **{path: file.content for path, file in options.files.items()}}
+
+
+def plan_copies(
+    old: WorkloadOptions, new: WorkloadOptions, report: ContainerReport, added: Mapping[str, str]
+) -> Iterator[Finding]:
+    """Yield what becomes of the copies of a replaced container.
+
+    ``added`` has the mount points that were on no volume before, each with the words for its new volume.
+    """
+    before = list_copies(old)
+    after = list_copies(new)
+    written = report.written_copies or ()
+    leaving = {*before, *written} - after.keys()
+    homes = {path: home for path in sorted(leaving) if (home := find_mountpoint(added, posixpath.dirname(path)))}
+    for home in dict.fromkeys(homes.values()):
+        if report.written_copies is not None:
+            yield home, "moved", f"moves to {added[home]}"
+        elif not find_mountpoint(old.read_only, home):
+            yield home, "abandoned", "is lost: its node moves copied files only once it is upgraded"
+    for path in written:
+        if path not in homes and (path in leaving or before.get(path) != after[path]):
+            cause = "is taken away" if path in leaving else "gets other content"
+            reason = f"goes out of sight: the app has written to this copy, which {cause}"
+            yield path, "unmounted", f"{reason}; the earlier file brings it back"
+    for folder in report.written_folders:
+        if not find_mountpoint(homes.values(), folder):
+            yield folder, "discarded", "is lost with its container, if the app has written any there"
