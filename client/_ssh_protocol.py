@@ -80,6 +80,7 @@ class Import(_Request, frozen=True):
 
     path: bytes
     stop: bool = False
+    replace: bool = False  # whether the other files of the folder are deleted, once all of the input has arrived
 
 
 class Usage(_Request, frozen=True):

@@ -3,14 +3,15 @@
 import os
 import sys
 from collections.abc import Callable
-from contextlib import ExitStack
+from contextlib import ExitStack, suppress
 from dataclasses import dataclass
 from pathlib import Path, PurePosixPath
 
-from ...errors import Conflict, InputError, NotFound, Unavailable
+from ...errors import Conflict, InputError, NotFound, Unavailable, WorkloadManagerError
 from ..containers._arguments import normal_path
-from ..containers._volume_populate import open_folder
+from ..containers._volume_populate import COPY_TIMEOUT, open_folder
 from ..files._copies import load_copies
+from ..system._process import run
 from ..system._tasks import Task
 from ..system._workload import UIDS_PER_CUSTOMER, LocalWorkload
 from . import _unpacker
@@ -88,17 +89,43 @@ class Archives:
             names = ", ".join(writer.options.name or writer.gwid for writer in writers)
             raise Conflict(f"other running containers can write to {path}: {names}; stop them first, or use --live")
 
-    def unpack(self, task: Task) -> None:
-        """Unpack the input in a running or idle container."""
+    def unpack(self, task: Task, *, replaces: bool) -> None:
+        """Unpack the input in a running or idle container. If it ``replaces``, nothing changes before its end."""
         with process_of(task) as (process, is_there):
-            groups = find_cgroups(process)
-            limits = [groups[name] for name in ("memory", "cpu") if name in groups] or [groups[""]]
-            shared = f"/proc/{os.getpid()}/fd/{process.name}"
-            argv = [sys.executable, "-I", "-S", "-X", "utf8", _unpacker.__file__, shared, self._path, *map(str, limits)]
-            env = {"PATH": os.environ["PATH"]}
-            status = self._work.run(Job(0, argv, on_host=True), env, self._watch(is_there, "import"), reads=True)
+            try:
+                self._receive(process, is_there, replaces=replaces)
+            except WorkloadManagerError:
+                with suppress(RuntimeError, OSError):  # the container has ended; the next import cleans up
+                    run(*self._build_argv("discard", process), env=_unpacker_env(), timeout=COPY_TIMEOUT)
+                raise
+            if replaces:
+                self._swap(task, process)
+
+    def _receive(self, process: Path, is_there: Callable[[], bool], *, replaces: bool) -> None:
+        job = Job(0, self._build_argv("stage" if replaces else "merge", process), on_host=True)
+        status = self._work.run(job, _unpacker_env(), self._watch(is_there, "import"), reads=True)
+        if status and replaces:
+            raise Unavailable(f"nothing is imported, and {self._path} is as before: it ended with status {status}")
         if status:
             raise Unavailable(f"the import into {self._path} is incomplete: it ended with status {status}")
+
+    def _swap(self, task: Task, process: Path) -> None:
+        """Replace the files of the folder, even if the customer disconnects meanwhile. Snapshots wait for it."""
+        task.is_copying = True
+        try:
+            remarks = run(*self._build_argv("swap", process), env=_unpacker_env(), timeout=COPY_TIMEOUT)
+        except RuntimeError as error:
+            raise Unavailable(f"the import into {self._path} is incomplete: {error}") from error
+        finally:
+            task.is_copying = False
+        self._work.write(remarks.encode())
+
+    def _build_argv(self, step: _unpacker.Step, process: Path) -> list[str]:
+        groups = find_cgroups(process)
+        limits = [groups[name] for name in ("memory", "cpu") if name in groups] or [groups[""]]
+        shared = f"/proc/{os.getpid()}/fd/{process.name}"
+        python = [sys.executable, "-I", "-S", "-X", "utf8"]
+        return [*python, _unpacker.__file__, step, shared, self._path, *map(str, limits)]
 
     def _watch(self, is_there: Callable[[], bool], what: str) -> Callable[[], None]:
         """Return a check that raises to abort. An open folder would block the resize or the deletion of a volume."""
@@ -109,3 +136,7 @@ class Archives:
                 raise Conflict(f"{task.workload.gwid} was stopped during the {what}")
 
         return watch
+
+
+def _unpacker_env() -> dict[str, str]:
+    return {"PATH": os.environ["PATH"]}

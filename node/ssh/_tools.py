@@ -76,7 +76,7 @@ class Tools:
             case protocol.Export():
                 self._export(work, task, _folder_in(request.path), pauses=request.pause)
             case protocol.Import():
-                self._import(work, task, _folder_in(request.path), stops=request.stop)
+                self._import(work, task, _folder_in(request.path), stops=request.stop, replaces=request.replace)
             case _:
                 self._write_report(work, task, request)
         return 0
@@ -242,14 +242,14 @@ class Tools:
         with self._entered(work, stops=False) as entered:
             archives.export_from_container(entered, pauses=pauses)
 
-    def _import(self, work: Work, task: Task, path: str, *, stops: bool) -> None:
+    def _import(self, work: Work, task: Task, path: str, *, stops: bool, replaces: bool) -> None:
         self._require_consent()
         archives = Archives(self._inside, work, self._task, path)
         was_up = is_up(task)
         if stops:
             archives.check_quiet(task.workload)
         with self._entered(work, stops=stops) as entered:
-            archives.unpack(entered)
+            archives.unpack(entered, replaces=replaces)
         while was_up and entered.state == "pending" and not entered.is_finished:
             work.wait(POLL_INTERVAL)
         if was_up and entered.state == "failed":

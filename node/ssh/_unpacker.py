@@ -2,17 +2,35 @@
 
 The archive is untrusted. Before it reads a byte, it joins the container's cgroups, makes the container's root its own,
 and becomes the container's root user. So it reaches only what the container reaches, and needs nothing from the image.
-Its arguments are the /proc folder of the container, the target folder, and the folders of the cgroups.
+Its arguments are a `Step`, the /proc folder of the container, the target folder, and the folders of the cgroups.
 """
 
 import ctypes
 import errno
 import os
+import re
+import shutil
+import stat
 import sys
 import tarfile
-from collections.abc import Iterator
+import time
+from collections.abc import Callable, Iterable, Iterator
+from contextlib import suppress
+from functools import partial
+from itertools import islice
 from pathlib import Path, PurePosixPath
+from typing import Literal
 
+Step = Literal["merge", "stage", "swap", "discard"]
+"""An import merges, or it stages and then swaps. One that has failed discards."""
+Members = Iterator[tarfile.TarInfo]
+
+_STAGING = Path(".workloadmanager-import")  # in the target folder, and so on its file system
+_NEW = _STAGING / "new"
+_LOG_SUFFIXES = ("-wal", "-shm", "-journal")  # SQLite plays these files over whichever database has their name
+_SPARE_ROOM = 2**20  # bytes
+_MAX_NAMED = 10  # files
+_CLOCK_OF_FILES = 5  # CLOCK_REALTIME_COARSE
 _LIBC = ctypes.CDLL(None, use_errno=True)
 _CLONE_NEWUSER = 0x10000000
 _CHUNK = 2**16  # bytes
@@ -34,39 +52,217 @@ def _confine(process: Path, cgroups: list[str]) -> None:
     os.setuid(0)
 
 
-def _unpack(folder: Path) -> None:
-    folder.mkdir(parents=True, exist_ok=True)
-    os.chdir(folder)
+def _list_mountpoints(process: Path) -> set[Path]:
+    escaped = (line.split(b" ")[4] for line in (process / "mountinfo").read_bytes().split(b"\n") if line)
+    paths = (re.sub(rb"\\([0-7]{3})", lambda match: bytes([int(match[1], 8)]), path) for path in escaped)
+    return {Path(os.fsdecode(path)) for path in paths}
+
+
+def _merge() -> None:
+    """Unpack the input among the files of the working folder, and name those that stay."""
+    began = time.clock_gettime_ns(_CLOCK_OF_FILES)
+    waiting = dict[str, Path]()
+    if _unpack(partial(_merge_members, waiting)):
+        for log, staged in waiting.items():
+            _put(staged, Path(log))
+    _discard()
+    others = list(islice(_iter_older_files(began), _MAX_NAMED + 1))
+    if others:
+        names = ", ".join(others[:_MAX_NAMED])
+        more = " and more" if len(others) > _MAX_NAMED else ""
+        _remark(f"These files stay, and are not in the archive: {names}{more}. With --replace, they would be deleted.")
+
+
+def _merge_members(waiting: dict[str, Path], members: Members) -> Members:
+    """Yield the members to extract. A file takes the place of another once it is whole, and without its logs.
+
+    ``waiting`` gets the staged logs by name, as long as the earlier database may still be there.
+    """
+    own_logs = set[str]()
+    for number, member in enumerate(members):
+        name = member.name
+        is_log = name.endswith(_LOG_SUFFIXES)
+        is_replacing = not member.isdir() and Path(name.rpartition("-")[0] if is_log else name).is_file()
+        logs = [name + suffix for suffix in _LOG_SUFFIXES] if is_replacing else []
+        stale_logs = [log for log in logs if log in waiting or log not in own_logs]
+        if is_log:
+            own_logs.add(name)
+        if member.islnk() and member.linkname in waiting:
+            _put(waiting.pop(member.linkname), Path(member.linkname))
+        if not (is_replacing and _can_stage(member)):
+            _remove_logs(stale_logs)
+            _make_way(member)
+            yield member
+            continue
+        _NEW.mkdir(parents=True, exist_ok=True)
+        staged = _NEW / str(number)
+        member.name = str(staged)
+        yield member
+        if is_log:
+            waiting[name] = staged
+            continue
+        _remove_logs(stale_logs)
+        _put(staged, Path(name))
+        for log in waiting.keys() & logs:
+            _put(waiting.pop(log), Path(log))
+    if not waiting:
+        _discard()  # before the folder gets its time
+
+
+def _can_stage(member: tarfile.TarInfo) -> bool:
+    """Return whether a member is a file that has room beside the one that it replaces."""
+    is_here = Path(member.name).parent.stat().st_dev == Path().stat().st_dev
+    return member.isfile() and is_here and shutil.disk_usage(".").free > member.size + _SPARE_ROOM
+
+
+def _remove_logs(names: Iterable[str]) -> None:
+    for log in map(Path, names):
+        if not log.is_file():
+            continue
+        try:
+            log.unlink()
+        except OSError as error:
+            if error.errno != errno.EBUSY:  # a copied file, which is a mount
+                raise
+            log.write_bytes(b"")
+
+
+def _iter_older_files(moment: int) -> Iterator[str]:
+    """Yield the files in the working folder that nothing has touched since a moment. Other mounts are left out."""
+    device = Path().stat().st_dev
+    for parent, folders, files in os.walk("."):
+        with suppress(OSError):  # a running program has removed it
+            folders[:] = sorted(name for name in folders if Path(parent, name).lstat().st_dev == device)
+            paths = (Path(parent, name) for name in sorted(files))
+            yield from (str(path) for path in paths if path.lstat().st_ctime_ns < moment)
+
+
+def _stage(mounts: set[Path]) -> None:
+    """Unpack all of the input beside the files of the working folder."""
+    if folders := sorted(path for path in mounts if path.is_dir()):
+        raise ValueError(f"{folders[0].absolute()} is a mount of its own; --replace takes one volume at a time")
+    _NEW.mkdir(parents=True)
+    _copy_status(Path().stat(), _NEW)
+    os.chdir(_NEW)
+    if not _unpack(_stage_members):
+        raise tarfile.ReadError("the archive is cut off")
+    for copy in mounts:
+        if copy.is_dir() or any(parent.is_symlink() or parent.is_file() for parent in copy.parents):
+            raise ValueError(f"the archive leaves no place for {copy}, which is a copied file of the service")
+
+
+def _stage_members(members: Members) -> Members:
+    for member in members:
+        _make_way(member)  # an archive can have a name twice
+        yield member
+
+
+def _swap(mounts: set[Path]) -> None:
+    """Put what `_stage` has unpacked in the place of the earlier files. Those are deleted last."""
+    status = _NEW.stat()
+    trash = _STAGING / f"old-{time.time_ns()}"
+    _swap_folder(Path(), trash, mounts)
+    _sync_working_folder()
+    shutil.rmtree(_STAGING)
+    _copy_status(status, Path())
+
+
+def _swap_folder(folder: Path, trash: Path, mounts: set[Path]) -> None:
+    """Swap the entries of a folder. Copied files are mounts, so they and their folders stay in place."""
+    staged = _NEW / folder
+    staged.mkdir(exist_ok=True)
+    (trash / folder).mkdir()
+    for entry in sorted(folder.iterdir()):
+        if entry in mounts:
+            _swap_copy(entry)
+        elif any(entry in mount.parents for mount in mounts):
+            status = (_NEW / entry).stat() if (_NEW / entry).is_dir() else entry.stat()
+            _swap_folder(entry, trash, mounts)
+            _copy_status(status, entry)
+        elif entry != _STAGING:
+            _throw_away(entry, trash)
+    for entry in sorted(staged.iterdir()):
+        entry.rename(folder / entry.name)
+    staged.rmdir()
+
+
+def _swap_copy(copy: Path) -> None:
+    staged = _NEW / copy
+    is_writable = os.access(copy, os.W_OK)
+    if is_writable and staged.is_file():
+        _put(staged, copy)
+    elif is_writable and copy.name.endswith(_LOG_SUFFIXES):
+        copy.write_bytes(b"")
+    else:
+        staged.unlink(missing_ok=True)
+        _remark(f"{copy} stays as it is, as it is a copied file of the service.")
+
+
+def _throw_away(entry: Path, trash: Path) -> None:
+    try:
+        entry.rename(trash / entry)
+    except OSError as error:
+        if error.errno != errno.EXDEV:  # a folder of the image
+            raise
+        shutil.rmtree(entry)
+
+
+def _discard() -> None:
+    """Remove what was unpacked and is not in place. Earlier files that a crash has left in the trash stay."""
+    shutil.rmtree(_NEW, ignore_errors=True)
+    with suppress(OSError):
+        _STAGING.rmdir()
+
+
+def _put(staged: Path, target: Path) -> None:
+    """Move a file over another one; or write it there, if that is or has another mount."""
+    try:
+        staged.rename(target)
+    except OSError as error:
+        if error.errno not in (errno.EBUSY, errno.EXDEV):
+            raise
+        shutil.copyfile(staged, target)
+        _copy_status(staged.stat(), target)
+        staged.unlink()
+
+
+def _copy_status(status: os.stat_result, target: Path) -> None:
+    os.chown(target, status.st_uid, status.st_gid)
+    target.chmod(stat.S_IMODE(status.st_mode))
+    os.utime(target, ns=(status.st_atime_ns, status.st_mtime_ns))
+
+
+def _unpack(prepare: Callable[[Members], Members]) -> bool:
+    """Extract the input into the working folder, and return whether it had the end of an archive."""
     with tarfile.open(fileobj=sys.stdin.buffer, mode="r|", bufsize=_CHUNK, errorlevel=2) as archive:
         archive.extraction_filter = lambda member, _: member  # the filters of tarfile drop owners and modes
-        archive.extractall(members=_prepare_members(archive), numeric_owner=True)  # noqa: S202 - see `_confine`
+        archive.extractall(members=prepare(_read_members(archive)), numeric_owner=True)  # noqa: S202 - see `_confine`
         while rest := archive.fileobj.read(_CHUNK):  # tarfile takes a damaged header for the end
             if any(rest):
                 raise tarfile.ReadError("the archive is damaged")
+        return archive.fileobj.tell() >= archive.offset + 2 * tarfile.BLOCKSIZE
 
 
-def _sync_working_folder() -> None:
-    """Write its file system to the disk, as the customer may delete her archive once it is imported."""
-    if _LIBC.syncfs(os.open(".", os.O_DIRECTORY)):
-        raise OSError(ctypes.get_errno(), os.strerror(ctypes.get_errno()))
-
-
-def _prepare_members(archive: tarfile.TarFile) -> Iterator[tarfile.TarInfo]:
-    """Yield each member with a relative name, after removing the file that it replaces."""
+def _read_members(archive: tarfile.TarFile) -> Members:
+    """Yield each member with a relative name."""
     while member := archive.next():
         archive.members.clear()  # type: ignore[attr-defined]  # or they all stay in memory
         member.name = _make_relative(member.name)
         if member.islnk():
             member.linkname = _make_relative(member.linkname)
-        if member.islnk() and member.linkname == member.name:
-            continue
-        try:
-            Path(member.name).unlink()
-        except OSError as error:
-            is_kept = error.errno == errno.EBUSY or (error.errno == errno.EISDIR and member.isdir())  # mounted; folder
-            if error.errno != errno.ENOENT and not is_kept:
-                raise
-        yield member
+        is_own_link = member.islnk() and member.linkname == member.name
+        if not is_own_link and not Path(member.name).is_relative_to(_STAGING):
+            yield member
+
+
+def _make_way(member: tarfile.TarInfo) -> None:
+    """Remove the file that a member replaces."""
+    try:
+        Path(member.name).unlink()
+    except OSError as error:
+        is_kept = error.errno == errno.EBUSY or (error.errno == errno.EISDIR and member.isdir())  # mounted; folder
+        if error.errno != errno.ENOENT and not is_kept:
+            raise
 
 
 def _make_relative(name: str) -> str:
@@ -76,12 +272,40 @@ def _make_relative(name: str) -> str:
     return str(path)
 
 
-def main(process: str, folder: str, *cgroups: str) -> str | None:
-    """Unpack the archive, and return why that failed, if it did."""
+def _sync_working_folder() -> None:
+    """Write its file system to the disk, as the customer may delete her archive once it is imported."""
+    if _LIBC.syncfs(os.open(".", os.O_DIRECTORY)):
+        raise OSError(ctypes.get_errno(), os.strerror(ctypes.get_errno()))
+
+
+def _remark(text: str) -> None:
+    sys.stdout.write(f"{text}\n")
+
+
+def carry_out(step: str, folder: Path, mountpoints: set[Path]) -> None:
+    """Do one `Step` of an import."""
+    folder.mkdir(parents=True, exist_ok=True)
+    os.chdir(folder)
+    here = Path.cwd()
+    mounts = {path.relative_to(here) for path in mountpoints if here in path.parents}
+    if step != "swap":
+        _discard()
+    match step:
+        case "merge":
+            _merge()
+        case "stage":
+            _stage(mounts)
+        case "swap":
+            _swap(mounts)
+    _sync_working_folder()
+
+
+def main(step: str, process: str, folder: str, *cgroups: str) -> str | None:
+    """Do a step in a container, and return why that failed, if it did."""
     try:
+        mountpoints = _list_mountpoints(Path(process))
         _confine(Path(process), list(cgroups))
-        _unpack(Path(folder))
-        _sync_working_folder()
+        carry_out(step, Path(folder), mountpoints)
     except (OSError, ValueError, KeyError, OverflowError, tarfile.TarError) as error:
         return str(error)
     return None

@@ -156,4 +156,4 @@ class Archive:
             tail = (tail + data[-len(_END) :])[-len(_END) :]
             yield data
         if tail != _END:
-            raise InputError(f"{self._name} is cut off: it lacks the end of a tar archive; the import is incomplete")
+            raise InputError(f"{self._name} is cut off: it lacks the end of a tar archive; import a whole one")

@@ -86,16 +86,19 @@ def import_archive(
     file: Annotated[str, Argument(metavar="FILE", help="The tar archive; by default stdin.")] = STANDARD,
     *,
     live: Annotated[bool, Option("--live", help="Write under the running program, and do not stop it.")] = False,
+    replace: Annotated[bool, Option("--replace", help="Delete the files that the archive does not have.")] = False,
     key: OwnKey = "",
 ) -> None:
     """Unpack a tar archive into a folder of a container, with its owners, modes and holes.
 
     Its program is stopped meanwhile, and then started again. Files of the same name are replaced, and others stay.
     """
-    request = client.ssh_protocol.Import(_path_of(folder), stop=not live)
+    request = client.ssh_protocol.Import(_path_of(folder), stop=not live, replace=replace)
     with open_input(file) as stream:
         archive = Archive(stream, "the input" if file == STANDARD else file)
         advice = "--live imports under the running program"
+        if replace:
+            advice = "ask its farmer to upgrade it; or stop the service, empty the folder with run, and omit --replace"
         with apps.advising_of_older_node(advice), open_connection(session, gwid, key) as connection:
             run_tool(connection, request, stdin=archive)
     session.say(None, f"Imported it into {folder} of {connection.gwid}.")

@@ -261,6 +261,24 @@ def archive_of(**members):
     return stream.getvalue()
 
 
+def test_an_import_replaces_a_folder_with_its_copied_files_only_when_it_has_arrived(here):
+    files = {f"/data/conf/{name}": {"content": "b2xk"} for name in ("open", "shut")}  # "old"
+    options = {"files": files, "read_only": ["/data/conf/shut"], "millicores": 100}
+    order = here.wait(here.order(containers=[here.container(here.nodes[0], "10.10.1.17", options=options)]))
+    gwid = f"{order.id}-1"
+    inside(here, "cd /data; touch db db-wal other", gwid)
+    status, _, err = typed(here, "import", gwid, "/data", "--live", stdin=archive_of(db="merged"))
+    assert (status, "not in the archive: other, conf/open, conf/shut." in err) == (0, True), err
+
+    whole = archive_of(db="new", **{"conf/open": "new", "conf/shut": "new"})
+    assert typed(here, "import", gwid, "/data", "--live", "--replace", stdin=whole[:2048])[0] == 1
+    until(lambda: inside(here, "ls -A /data; cat /data/db", gwid).split() == ["conf", "db", "other", "merged"], "order")
+    status, _, err = typed(here, "import", gwid, "/data", "--replace", stdin=whole)
+    assert (status, "conf/shut stays as it is" in err) == (0, True), err
+    assert inside(here, "cd /data; ls -A; cat db conf/*", gwid).split() == ["conf", "db", "newnewold"]
+    here.delete(order)
+
+
 def test_an_imported_link_leads_only_into_the_container(here, tmp_path):
     inside(here, f"mkdir -p {tmp_path}")
     linked = archive_of(away=f"->{tmp_path}", **{"away/note": "inside"})
