@@ -28,6 +28,7 @@ Members = Iterator[tarfile.TarInfo]
 _STAGING = Path(".workloadmanager-import")  # in the target folder, and so on its file system
 _NEW = _STAGING / "new"
 _LOG_SUFFIXES = ("-wal", "-shm", "-journal")  # SQLite plays these files over whichever database has their name
+_COPY_STAYS = "{} stays as it is, as it is a copied file of the service."
 _SPARE_ROOM = 2**20  # bytes
 _MAX_NAMED = 10  # files
 _CLOCK_OF_FILES = 5  # CLOCK_REALTIME_COARSE
@@ -58,13 +59,13 @@ def _list_mountpoints(process: Path) -> set[Path]:
     return {Path(os.fsdecode(path)) for path in paths}
 
 
-def _merge() -> None:
+def _merge(mounts: set[Path]) -> None:
     """Unpack the input among the files of the working folder, and name those that stay."""
     began = time.clock_gettime_ns(_CLOCK_OF_FILES)
     waiting = dict[str, Path]()
-    if _unpack(partial(_merge_members, waiting)):
+    if _unpack(partial(_merge_members, mounts, waiting)):
         for log, staged in waiting.items():
-            _put(staged, Path(log))
+            _put(staged, Path(log), mounts)
     _discard()
     others = list(islice(_iter_older_files(began), _MAX_NAMED + 1))
     if others:
@@ -73,13 +74,13 @@ def _merge() -> None:
         _remark(f"These files stay, and are not in the archive: {names}{more}. With --replace, they would be deleted.")
 
 
-def _merge_members(waiting: dict[str, Path], members: Members) -> Members:
+def _merge_members(mounts: set[Path], waiting: dict[str, Path], members: Members) -> Members:
     """Yield the members to extract. A file takes the place of another once it is whole, and without its logs.
 
     ``waiting`` gets the staged logs by name, as long as the earlier database may still be there.
     """
     own_logs = set[str]()
-    for number, member in enumerate(members):
+    for number, member in enumerate(_skip_fixed_copies(members, mounts)):
         name = member.name
         is_log = name.endswith(_LOG_SUFFIXES)
         is_replacing = not member.isdir() and Path(name.rpartition("-")[0] if is_log else name).is_file()
@@ -88,10 +89,11 @@ def _merge_members(waiting: dict[str, Path], members: Members) -> Members:
         if is_log:
             own_logs.add(name)
         if member.islnk() and member.linkname in waiting:
-            _put(waiting.pop(member.linkname), Path(member.linkname))
-        if not (is_replacing and _can_stage(member)):
-            _remove_logs(stale_logs)
-            _make_way(member)
+            _put(waiting.pop(member.linkname), Path(member.linkname), mounts)
+        if not (is_replacing and _can_stage(member, mounts)):
+            _remove_logs(stale_logs, mounts)
+            if Path(name) not in mounts:
+                _make_way(member)
             yield member
             continue
         _NEW.mkdir(parents=True, exist_ok=True)
@@ -101,30 +103,37 @@ def _merge_members(waiting: dict[str, Path], members: Members) -> Members:
         if is_log:
             waiting[name] = staged
             continue
-        _remove_logs(stale_logs)
-        _put(staged, Path(name))
+        _remove_logs(stale_logs, mounts)
+        _put(staged, Path(name), mounts)
         for log in waiting.keys() & logs:
-            _put(waiting.pop(log), Path(log))
+            _put(waiting.pop(log), Path(log), mounts)
     if not waiting:
         _discard()  # before the folder gets its time
 
 
-def _can_stage(member: tarfile.TarInfo) -> bool:
+def _skip_fixed_copies(members: Members, mounts: set[Path]) -> Members:
+    """Leave out the members that cannot take the place of a copied file."""
+    for member in members:
+        path = Path(member.name)
+        if path in mounts and path.is_file() and not (member.isfile() and os.access(path, os.W_OK)):
+            _remark(_COPY_STAYS.format(path))
+        else:
+            yield member
+
+
+def _can_stage(member: tarfile.TarInfo, mounts: set[Path]) -> bool:
     """Return whether a member is a file that has room beside the one that it replaces."""
-    is_here = Path(member.name).parent.stat().st_dev == Path().stat().st_dev
+    path = Path(member.name)
+    is_here = mounts.isdisjoint(path.parents) and path.parent.resolve() == path.parent.absolute()
     return member.isfile() and is_here and shutil.disk_usage(".").free > member.size + _SPARE_ROOM
 
 
-def _remove_logs(names: Iterable[str]) -> None:
+def _remove_logs(names: Iterable[str], mounts: set[Path]) -> None:
     for log in map(Path, names):
-        if not log.is_file():
-            continue
-        try:
-            log.unlink()
-        except OSError as error:
-            if error.errno != errno.EBUSY:  # a copied file, which is a mount
-                raise
+        if log in mounts:
             log.write_bytes(b"")
+        elif log.is_file():
+            log.unlink()
 
 
 def _iter_older_files(moment: int) -> Iterator[str]:
@@ -174,7 +183,7 @@ def _swap_folder(folder: Path, trash: Path, mounts: set[Path]) -> None:
     (trash / folder).mkdir()
     for entry in sorted(folder.iterdir()):
         if entry in mounts:
-            _swap_copy(entry)
+            _swap_copy(entry, mounts)
         elif any(entry in mount.parents for mount in mounts):
             status = (_NEW / entry).stat() if (_NEW / entry).is_dir() else entry.stat()
             _swap_folder(entry, trash, mounts)
@@ -186,16 +195,16 @@ def _swap_folder(folder: Path, trash: Path, mounts: set[Path]) -> None:
     staged.rmdir()
 
 
-def _swap_copy(copy: Path) -> None:
+def _swap_copy(copy: Path, mounts: set[Path]) -> None:
     staged = _NEW / copy
     is_writable = os.access(copy, os.W_OK)
     if is_writable and staged.is_file():
-        _put(staged, copy)
+        _put(staged, copy, mounts)
     elif is_writable and copy.name.endswith(_LOG_SUFFIXES):
         copy.write_bytes(b"")
     else:
         staged.unlink(missing_ok=True)
-        _remark(f"{copy} stays as it is, as it is a copied file of the service.")
+        _remark(_COPY_STAYS.format(copy))
 
 
 def _throw_away(entry: Path, trash: Path) -> None:
@@ -214,16 +223,17 @@ def _discard() -> None:
         _STAGING.rmdir()
 
 
-def _put(staged: Path, target: Path) -> None:
-    """Move a file over another one; or write it there, if that is or has another mount."""
-    try:
+def _put(staged: Path, target: Path, mounts: set[Path]) -> None:
+    """Move a file over another one, or write it into a copied file.
+
+    That is a mount of another namespace. Renaming would detach it, and it would hide the new file at the next start.
+    """
+    if target not in mounts:
         staged.rename(target)
-    except OSError as error:
-        if error.errno not in (errno.EBUSY, errno.EXDEV):
-            raise
-        shutil.copyfile(staged, target)
-        _copy_status(staged.stat(), target)
-        staged.unlink()
+        return
+    shutil.copyfile(staged, target)
+    _copy_status(staged.stat(), target)
+    staged.unlink()
 
 
 def _copy_status(status: os.stat_result, target: Path) -> None:
@@ -258,10 +268,9 @@ def _read_members(archive: tarfile.TarFile) -> Members:
 def _make_way(member: tarfile.TarInfo) -> None:
     """Remove the file that a member replaces."""
     try:
-        Path(member.name).unlink()
-    except OSError as error:
-        is_kept = error.errno == errno.EBUSY or (error.errno == errno.EISDIR and member.isdir())  # mounted; folder
-        if error.errno != errno.ENOENT and not is_kept:
+        Path(member.name).unlink(missing_ok=True)
+    except IsADirectoryError:
+        if not member.isdir():
             raise
 
 
@@ -292,7 +301,7 @@ def carry_out(step: str, folder: Path, mountpoints: set[Path]) -> None:
         _discard()
     match step:
         case "merge":
-            _merge()
+            _merge(mounts)
         case "stage":
             _stage(mounts)
         case "swap":

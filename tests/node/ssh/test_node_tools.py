@@ -267,8 +267,9 @@ def test_an_import_replaces_a_folder_with_its_copied_files_only_when_it_has_arri
     order = here.wait(here.order(containers=[here.container(here.nodes[0], "10.10.1.17", options=options)]))
     gwid = f"{order.id}-1"
     inside(here, "cd /data; touch db db-wal other", gwid)
-    status, _, err = typed(here, "import", gwid, "/data", "--live", stdin=archive_of(db="merged"))
-    assert (status, "not in the archive: other, conf/open, conf/shut." in err) == (0, True), err
+    status, _, err = typed(here, "import", gwid, "/data", stdin=archive_of(db="merged", **{"conf/open": "merged"}))
+    assert (status, "not in the archive: other" in err) == (0, True), err
+    assert inside(here, "cat /data/conf/open", gwid) == "merged"
 
     whole = archive_of(db="new", **{"conf/open": "new", "conf/shut": "new"})
     assert typed(here, "import", gwid, "/data", "--live", "--replace", stdin=whole[:2048])[0] == 1
