@@ -29,7 +29,7 @@ def keep_secrets(
     key = customer.key if customer else None
     kept = list[str]()
     problems = list[Problem]()
-    were_set = variables_set([old.options for old in present.latest("containers").values()] if present else ())
+    were_set = variables_set([old.options for old in present.latest_services().values()] if present else ())
     listed = {entry.get("workload_id"): entry for entry in made.data.get("options", ())}
     for container in made.spec.select("containers"):
         fields = container.get_fields(made.data)

@@ -42,6 +42,7 @@ from .revisions._code_folders import select_workloads
 from .revisions._data import add_data_plan
 from .revisions._entries import list_revisable_ids
 from .revisions._propose import Change, ids_to_delete, json_of, propose
+from .revisions._running import add_running
 from .revisions._sites import sites_after
 
 _AS_BEFORE = Backups()
@@ -331,10 +332,7 @@ class App:
         if not self._listing.has_names:
             message = f"reservation {reservation_id} is {self.name}, and {_OLD_SERVER}: ask its operator to upgrade it"
             raise Unavailable(f"{message}, or delete the reservation and its data with down, and order it again")
-        present = read_present(manager, reservation_id, customer)
-        if not present.reply.reservation.customer_signature:  # anybody can register an unsigned one
-            message = f"reservation {reservation_id} is {self.name}, and you have not signed it; check it, then sign it"
-            raise Conflict(f"{message}, or take it back with down", next_step=f"reservation get {reservation_id}")
+        present = self._read_base(customer, reservation_id)
         tid = customer.tid if customer else present.reply.reservation.customer_tid
         public_key = customer.key.public_key if customer else manager.phonebook.get(tid).pubkey
         with self._spec.locating():
@@ -349,7 +347,7 @@ class App:
             data = made.as_revision()
             data["zdbs"] = present.current.data["zdbs"]
             data["kubernetes"] = present.current.data["kubernetes"]
-            data["kept"] = make_copies(public_key, made.plaintexts)
+            data["kept"] = {**present.running_kept, **make_copies(public_key, made.plaintexts)}
             data = write_backups(manager, present, customer, data, backups, self._now)
             staying = list_revisable_ids(data)
             with made.locating():
@@ -363,6 +361,16 @@ class App:
         added = {site.name for site in sites} - {site.name for site in present.latest_sites()}
         remarks += self._listing.check_new_names(added, take_over)
         return replace(change, remarks=remarks, sites=sites)
+
+    def _read_base(self, customer: Customer | None, reservation_id: int) -> RevisionBase:
+        """Return the reservation, with the selected services as they run."""
+        present = read_present(self._manager, reservation_id, customer)
+        if not present.reply.reservation.customer_signature:  # anybody can register an unsigned one
+            message = f"reservation {reservation_id} is {self.name}, and you have not signed it; check it, then sign it"
+            raise Conflict(f"{message}, or take it back with down", next_step=f"reservation get {reservation_id}")
+        project = self._project or Project()
+        selected = [service.id for service in present.current.services.values() if project.is_selected(service.name)]
+        return add_running(self._manager, present, customer, selected)
 
     def _refuse_overtaken(self, change: Change) -> None:
         """Refuse the first change after a build if the app has got another one meanwhile, which may have newer code."""

@@ -2,7 +2,7 @@
 
 import json
 from collections.abc import Callable, Iterator, Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from functools import cached_property, partial
 from typing import Any, NamedTuple, Self
 
@@ -161,6 +161,8 @@ class RevisionBase:
     last_id: int  # the highest workload id so far
     read_addresses: Callable[[], Iterator[tuple[str, str]]]
     is_own: bool  # whether both revisions are signed with the customer's key
+    running: Mapping[int, ContainerEntry] = field(default_factory=dict)  # from `add_running`, by id
+    running_kept: Mapping[str, str] = field(default_factory=dict)  # the customer's copies of their sealed values
 
     @cached_property
     def addresses(self) -> frozenset[tuple[str, str]]:
@@ -186,6 +188,11 @@ class RevisionBase:
         """Return the workloads of a list by id. The pending revision wins over the current one."""
         return self.current.of(kind) | self.newest.of(kind)
 
+    def latest_services(self) -> dict[int, ContainerEntry]:
+        """Return the services by id, each in the version from which the next revision takes what its file omits."""
+        waiting = self.waiting.services if self.waiting else {}
+        return {**self.current.services, **self.running, **waiting}
+
     def latest_sites(self) -> list[Site]:
         """Return the public names of the containers in `latest`."""
         if not self.waiting:
@@ -207,8 +214,8 @@ class RevisionBase:
         return ()
 
     def versions_of(self, number: int) -> list[Entry]:
-        """Return the versions of a container, the latest first."""
-        lists = [version.containers for version in (self.waiting, self.current) if version]
+        """Return the versions of a container, first that of `latest_services`."""
+        lists = [self.waiting.containers if self.waiting else {}, self.running, self.current.containers]
         return [containers[number] for containers in lists if number in containers]
 
     def unsuccessful(self) -> set[int]:
@@ -263,6 +270,12 @@ def is_signed_by(customer: Customer, reservation_id: int, revision: Revision) ->
         number=revision.number if is_change else 0,
     )
     return bool(form)
+
+
+def read_digests(revision: Revision) -> dict[int, str]:
+    """Return the digest of the image that each container ran in a revision, by workload id."""
+    parts = (image.partition("=") for image in revision.images)
+    return {int(number): digest for number, _, digest in parts}
 
 
 def _read_addresses(manager: Manager, reply: ReservationWithStatus, current: Version) -> Iterator[tuple[str, str]]:

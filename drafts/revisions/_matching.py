@@ -96,7 +96,7 @@ class Matching:
         return any(container.get("flist") not in current_images for container in self.containers)
 
     def _match_containers(self) -> dict[int, ContainerEntry]:
-        services = self._present.current.services | self._present.newest.services
+        services = self._present.latest_services()
         new = [_describe_container(self.containers[spec.index], spec.names) for spec in self._spec.select("containers")]
         old = {service.id: _describe_container(service.fields, [service.name]) for service in services.values()}
         return {index: services[workload_id] for index, workload_id in self._match("container", new, old).items()}

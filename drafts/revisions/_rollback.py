@@ -16,11 +16,12 @@ from ..finishing._kept import drop_known
 from ..finishing._sources import Sources
 from ..inputs._defaults import NO_ADDRESS
 from ..inputs._types import RevisionFields, as_written_container
-from ._base import Customer, RevisionBase, Version, complete_data, is_signed_by
+from ._base import Customer, RevisionBase, Version, complete_data, is_signed_by, read_digests
 from ._code_folders import select_workloads
 from ._data import FindFolders, add_data_plan
 from ._entries import ContainerEntry, list_revisable_ids
 from ._propose import NOT_OWN, Change, ids_to_delete, propose
+from ._running import add_running
 from ._sites import sites_after
 from ._stopping import stays_stopped
 
@@ -61,6 +62,7 @@ def roll_back_data(
         message = f"revision {number} was never applied: it is {revision.outcome}"
         raise InputError(message, path="--to", next_step=f"reservation history {present.id}")
     current = present.current
+    present = add_running(manager, present, customer, current.services)
     earlier = Version.read(manager, revision.json, number)
     services = list(_bring_back_services(present, earlier, read_digests(revision)))
     written: WrittenData = {**current.data, "containers": [service.fields for service in services]}
@@ -97,12 +99,6 @@ def add_rollback_data_plan(manager: Manager, change: Change, number: int, ask_re
         return folders
 
     return add_data_plan(manager, change, find_folders, is_from_file=False)
-
-
-def read_digests(revision: Revision) -> dict[int, str]:
-    """Return the digest of the image that each container ran in a revision, by workload id."""
-    parts = (image.partition("=") for image in revision.images)
-    return {int(number): digest for number, _, digest in parts}
 
 
 def pin_image(image: str, digest: str) -> str:
@@ -188,7 +184,8 @@ def _keep_current_state(present: RevisionBase, service: ContainerEntry) -> None:
     current_options = present.current.get_options(service.id)
     if attempt := current_options.get("attempt"):
         service.options["attempt"] = attempt
-    if pull := current_options.get("pull"):
+    running_options = present.running[service.id].options if service.id in present.running else current_options
+    if pull := running_options.get("pull"):
         service.options["pull"] = pull
 
 

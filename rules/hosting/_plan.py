@@ -191,6 +191,8 @@ def _describe_changes(fields: list[str], old: WorkloadRef, new: WorkloadRef) -> 
             parts[f"{_format_field(field, before[field])} → {_format_value(field, after[field])}"] = []
         elif field == "stopped":
             parts["it stops" if after[field] else "it starts"] = []
+        elif field == "pull" and _count_pulls(new) < _count_pulls(old):
+            parts["no new pull of its image"] = []
         elif field == "sealed":
             parts["sealed options"] = _list_changed_secrets(old, new)
         else:
@@ -199,6 +201,10 @@ def _describe_changes(fields: list[str], old: WorkloadRef, new: WorkloadRef) -> 
             if group in _BY_NAME:
                 names.append(brief(name, 60))
     return "; ".join(f"{label} {_abridge_names(names)}".strip() for label, names in parts.items())
+
+
+def _count_pulls(ref: WorkloadRef) -> int:
+    return ref.options.pull if ref.options else 0
 
 
 def _list_changed_secrets(old: WorkloadRef, new: WorkloadRef) -> list[str]:

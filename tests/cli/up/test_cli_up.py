@@ -182,6 +182,25 @@ def test_a_version_that_fails_ends_with_1_and_the_next_up_tries_again(running):
     assert "Nothing differs" in running.up().out
 
 
+@pytest.mark.parametrize("way_out", ["up", "rollback"])
+def test_a_pull_that_was_reverted_is_not_asked_for_again(running, way_out):
+    running.up("--pull")
+    for _ in range(2):
+        running.up("--pull --image web=broken", 1)
+    finished = running.up() if way_out == "up" else running.run("reservation rollback 1 --key alice --yes")
+    assert "no new pull of its image" in finished.out
+    assert (running.options("web").pull, running.options("db").pull) == (1, 3)
+
+
+def test_what_the_file_omits_comes_from_the_version_that_runs(running, monkeypatch):
+    before = running.variables("db"), running.runs["db"]["capacity"]
+    monkeypatch.setenv("PASSWORD", "a typo")
+    running.up("--image db=broken --memory db=64MiB", 1)
+    monkeypatch.delenv("PASSWORD")
+    running.up()
+    assert (running.variables("db"), running.runs["db"]["capacity"]) == before
+
+
 def test_a_typo_on_the_first_day_is_mended_in_the_same_reservation(shop):
     shop.up("--image web=broken", 1)
     assert shop.up("--json").document["reservation_id"] == 1
