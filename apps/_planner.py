@@ -79,10 +79,16 @@ class Planner:
             return
         version = drafts.Version.read(self.manager, change.text)
         checked_ids = {step.workload_id for step in change.dry_run.plan}
+        statuses = change.present.reply.status.workloads
+        workloads = {rules.parse_gwid(status.workload_id).workload_id: status for status in statuses}
+        waiting_ids = {number for number, workload in workloads.items() if workload.message == AWAITS_UPLOAD}
+        pending_ids = {number for number, workload in workloads.items() if workload.status == "pending"}
+        services = version.services.keys() | change.present.current.services.keys()
+        steps = [step for step in change.dry_run.plan if step.workload_id in services]
         if version.restore and version.restore.number == change.present.next:  # what it rolls back is in its snapshot
-            workloads = change.present.reply.status.workloads
-            waiting = [workload.workload_id for workload in workloads if workload.message == AWAITS_UPLOAD]
-            checked_ids = {rules.parse_gwid(gwid).workload_id for gwid in waiting} - checked_ids
+            checked_ids = waiting_ids - checked_ids
+        elif any(step.fields != ["stopped"] or step.workload_id in pending_ids for step in steps):
+            checked_ids |= waiting_ids  # its node changes no service before it has all images
         checked = [service for service in version.services.values() if service.id in checked_ids]
         require_uploads(change.present, [service for service in checked if service.name not in self.uploading])
 

@@ -41,7 +41,7 @@ class Inventory:
             return
         self._discarded = set()
         try:
-            is_settled = self._send(_group_by_reservation(entries))
+            is_settled = self._send(group_by_reservation(entries))
         except PermissionDenied:
             is_settled = False
         except NotFound:  # an older server lacks this call
@@ -57,7 +57,7 @@ class Inventory:
         if not self._discarded:
             return []
         schema = self._manager.registry.get("tfgrid.workloads.reservation.workload.1")
-        reservations = _group_by_reservation(entries)
+        reservations = group_by_reservation(entries)
         discarded = [entry for origin in sorted(self._discarded) for entry in reservations.get(origin, ())]
         return [schema.convert({**entry.workload, "to_delete": True}) for entry in discarded]
 
@@ -85,7 +85,7 @@ class Inventory:
         }
 
 
-def _group_by_reservation(entries: Iterable[Entry]) -> dict[Origin, list[Entry]]:
+def group_by_reservation(entries: Iterable[Entry]) -> dict[Origin, list[Entry]]:
     reservations = defaultdict[Origin, list[Entry]](list)
     for entry in entries:
         workload = entry.workload

@@ -3,8 +3,7 @@
 import math
 import re
 import threading
-import time
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Collection, Mapping
 from functools import partial
 from pathlib import Path
 
@@ -40,13 +39,12 @@ from .system._podman import Podman
 from .system._podman_storage import Storage, default_image_space
 from .system._process import short_hash
 from .system._tasks import State, Task, Tasks, Trial, seconds_until
-from .system._workload import LocalWorkload
+from .system._workload import LocalWorkload, Record
 from .traffic._mail import decide_mail
 from .traffic._recorder import Recorder
 from .traffic._suspensions import Suspensions
 from .uploads._loading import UploadedImages
 
-_RESTART_DELAY = 10.0  # seconds until a container that exited is restarted while its next image is pulled
 _SHORT_TRIAL = 1.0  # seconds, for a container that is only started after a restore, and that others wait for
 
 
@@ -73,6 +71,7 @@ class Machine:
         self._tasks = Tasks(changed, self.news)
         self._side_tasks = Tasks(changed, self.news)  # prepare a container's next version, or remove its old ones
         self._needs_cleanup: set[str] = set()  # the containers that can have old versions to remove
+        self._changing: set[str] = set()  # the global ids of the containers that have a next version
         thaw(self._folder.glob("*/disk"))  # the freezer of a backup can have been killed with the last agent
         self.apps = Apps(self._folder, self._tasks, self.news)
         self.firewall = Firewall(
@@ -137,6 +136,22 @@ class Machine:
             self.refresh(workload)
         return self._outcome(task)
 
+    def prepare(self, earlier: Workload | None, workload: Workload) -> None:
+        """Pull and validate a new version of a container. This leaves the earlier one alone, if there is one."""
+        local = self._local(workload)
+        self._changing.add(local.gwid)
+        self._needs_cleanup.add(local.name)
+        task = self._tasks.get(local.name)
+        if task and _is_for(task, local):  # it has begun, and gets its image by itself
+            if task.state == "pending" and not (local.load_record() or Record()).image:
+                raise InProgress(task.status[1])
+            return
+        side_task = self._side_tasks.get(local.name)
+        if side_task is None or not _is_for(side_task, local):
+            work = partial(self._versions.prepare, earlier=self._local(earlier) if earlier else None)
+            side_task = self._side_tasks.start(local, work)
+        self._outcome(side_task)
+
     def change(self, earlier: Workload, workload: Workload) -> Mapping[str, object]:
         """Replace a version that has run, and return the new version's result data once it has passed its trial.
 
@@ -145,11 +160,10 @@ class Machine:
         local = self._local(workload)
         if local.kind != "container":
             return self.deploy(workload)
-        self._needs_cleanup.add(local.name)
         task = self._tasks.get(local.name)
         if task is None or not _is_for(task, local):
             self.suspensions.note(local)
-            self._prepare(self._local(earlier), local, task)
+            self.prepare(earlier, workload)
             self.apps.hold_change(local)
             self._tasks.start(local, self._lifecycle.run_container, trial=self._plan_trial(self._local(earlier), local))
             raise InProgress
@@ -195,6 +209,11 @@ class Machine:
         work = {"network": self._delete_network, "container": self._set_container_aside}
         self._remove(workload, work.get(str(workload.type), self._unmount))
 
+    def note_progress(self, settled: Collection[str], changing: Mapping[str, int]) -> None:
+        """Take how far the revisions have got, as `Apps.note_progress` does. Call it after each round."""
+        self._changing = set(changing)
+        self.apps.note_progress(settled, changing)
+
     def stop_for_restores(self) -> None:
         """Stop the containers that a restore waits for. Call it after each round."""
         for app in self.apps:
@@ -229,22 +248,6 @@ class Machine:
                 return partial(self._lifecycle.run_zdb, image_name=self._options.zdb_image)
         raise RuntimeError(f"this node does not offer {workload.kind}")
 
-    def _prepare(self, earlier: LocalWorkload, workload: LocalWorkload, running: Task | None) -> None:
-        """Raise `InProgress` until a new version can start. The earlier one is kept running during the pull."""
-        side_task = self._side_tasks.get(workload.name)
-        if side_task is None or not _is_for(side_task, workload):
-            side_task = self._side_tasks.start(workload, partial(self._versions.prepare, earlier=earlier))
-        state, pulling = side_task.status
-        has_ended = running and running.is_finished and running.state == "failed"
-        is_due = running is None or (has_ended and time.monotonic() - running.finished > _RESTART_DELAY)
-        if state == "pending" and pulling and is_due:
-            self._tasks.start(earlier, self._lifecycle.run_container)
-        try:
-            self._outcome(side_task)
-        except RuntimeError as error:
-            self.apps.note_failure(workload, str(error))
-            raise
-
     def _plan_trial(self, earlier: LocalWorkload, workload: LocalWorkload) -> Trial:
         before = earlier.load_record()
         has_to_end = workload.options.restart != "always" and bool(before and before.is_done)
@@ -254,7 +257,7 @@ class Machine:
 
     def _release_others(self, workload: LocalWorkload) -> None:
         """Remove the other versions of a container. The agent calls `check` only for the last good version."""
-        if workload.name in self._needs_cleanup:
+        if workload.name in self._needs_cleanup and workload.gwid not in self._changing:
             self._needs_cleanup.remove(workload.name)
             side_task = self._side_tasks.get(workload.name)
             if (side_task and not side_task.deletes) or workload.records().keys() - {workload.since}:
@@ -371,9 +374,10 @@ def _worst_of(statuses: list[tuple[State, str]]) -> tuple[State, str]:
 
 
 def _is_for(task: Task, workload: LocalWorkload) -> bool:
-    """Return whether a task brings up this version of a workload, suspended or not."""
+    """Return whether a task brings up this version of a workload, stopped, suspended or not."""
     own = task.workload
-    return not task.deletes and own.since == workload.since and own.is_suspended == workload.is_suspended
+    is_same_version = own.since == workload.since and own.options.stopped == workload.options.stopped
+    return not task.deletes and is_same_version and own.is_suspended == workload.is_suspended
 
 
 def _is_blocked(task: Task) -> bool:

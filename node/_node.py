@@ -19,9 +19,10 @@ from ..rules import BACKUP_FEATURE, INVENTORY_FEATURE, RECOVERY_FEATURE
 from ..rules.hosting._grants import LIVE_FEATURE
 from ..rules.hosting._traffic import MAIL_FEATURE, TRAFFIC_FEATURE
 from ..rules.hosting._uploads import UPLOAD_FEATURE
-from ._inventory import Inventory
+from ._inventory import Inventory, group_by_reservation
 from ._machine import Machine
 from ._options import Options
+from ._progress import note_cancelled_restore, note_versions
 from .backups._app import App
 from .containers._images import ARCHITECTURE
 from .doctor._machine import is_disk_full, is_firewall_closed
@@ -31,7 +32,7 @@ from .network._wireguard import used_udp_ports
 from .ssh import SshServer
 from .system._layout import claim_layout
 from .system._loop_disks import GIB, parse_size
-from .system._workload import revision_in
+from .system._workload import revision_in, since_in
 from .trust._verify import Trust
 
 logger = logging.getLogger(__name__)
@@ -109,17 +110,14 @@ class Node(NodeAgent):
                 check=machine.check,
                 describe=machine.describe,
                 replace=machine.set_aside,
+                prepare=machine.prepare,
                 change=machine.change,
                 refresh=machine.refresh,
                 verify=self._verify,
                 news=machine.news,
             )
             undo.callback(super().close)
-            entries = self._journal.workloads.values()
-            self._trust.adopt(entry.workload for entry in entries if entry.is_verified and entry.state != "deleted")
-            for gwid, entry in self._journal.workloads.items():
-                self._note_text(gwid, entry.workload["user"], entry.workload["created"])
-            self._note_progress()
+            self._resume()
             _, hard_limit = resource.getrlimit(resource.RLIMIT_NOFILE)  # for containers, logs and gateway traffic
             resource.setrlimit(resource.RLIMIT_NOFILE, (hard_limit, hard_limit))
             machine.gateway.start(self._closed)
@@ -127,6 +125,14 @@ class Node(NodeAgent):
         if machine.ssh_ports.problem:
             logger.warning("%s", machine.ssh_ports.problem)
         self._start_threads()
+
+    def _resume(self) -> None:
+        """Take over the workloads that an earlier agent has left in the journal."""
+        entries = self._journal.workloads.values()
+        self._trust.adopt(entry.workload for entry in entries if entry.is_verified and entry.state != "deleted")
+        for gwid, entry in self._journal.workloads.items():
+            self._note_text(gwid, entry.workload["user"], entry.workload["created"])
+        self._note_progress()
 
     def _start_threads(self) -> None:
         machine = self._machine
@@ -248,8 +254,10 @@ class Node(NodeAgent):
 
     def _verify(self, workload: Workload) -> Workload:
         """Verify a workload, and pass the text of its reservation on. No app waits for a restore that is refused."""
+        entry = self._journal.workloads.get(workload.workload_id)
+        versions = (entry.workload, entry.wanted) if entry and entry.is_verified else ()
         try:
-            signed = self._trust.verify(workload)
+            signed = self._trust.verify(workload, [since_in(version["content"]) for version in versions if version])
         except PermissionDenied as error:
             app = self._note_text(workload.workload_id, workload.user, workload.created)
             if app and app.revision.backup_id == workload.workload_id and not app.state.overwrite:
@@ -263,11 +271,16 @@ class Node(NodeAgent):
         return self._machine.apps.note_text(*found) if found else None
 
     def _note_progress(self) -> None:
-        """Tell the backups how far the revisions have got."""
+        """Tell the machine and its backups how far the revisions have got."""
+        reservations = group_by_reservation(self._journal.workloads.values())
+        for app in self._machine.apps:
+            own = {entry.workload["workload_id"]: entry for entry in reservations.get(app.origin, ())}
+            note_versions(app, own, self._trust)
+            note_cancelled_restore(app, own)
         entries = self._journal.workloads.items()
         settled = {gwid for gwid, entry in entries if not entry.step}
         changing = {gwid: revision_in(entry.wanted["content"]) for gwid, entry in entries if entry.wanted}
-        self._machine.apps.note_progress(settled, changing)
+        self._machine.note_progress(settled, changing)
 
     def _delete(self, workload: Workload) -> None:
         """Delete a workload. Its freed port is reported before the deletion, so it can be reserved again at once."""

@@ -14,6 +14,7 @@ from ..actors import Context
 from ..bcdb import Transaction
 from ..directory import Preferences
 from ..rules import Case, NextAction, WorkloadKind, WorkloadStatus, statuses_of
+from ..rules.reservation._reports import is_interim
 from ..rules.reservation._runs import Runs, find_last_crash, read_runs
 from ..rules.status._exits import advise_on_exit, explain_exit
 from ..words import DAY, date
@@ -51,8 +52,12 @@ def _read_services(case: Case) -> dict[int, _Service]:
     for (placement, result), status in zip(case.reports(), statuses_of(case), strict=True):
         is_gone = status.ended or status.status == "lost" or placement.workload_id in case.removed
         is_stopped = status.stopped or case.is_suspended(placement.node_id)
-        if placement.kind == WorkloadKind.container and not (is_gone or is_stopped):
-            services[placement.workload_id] = _Service(status, read_runs(result) or Runs())
+        if placement.kind != WorkloadKind.container or is_gone or is_stopped:
+            continue
+        running = status
+        if result and is_interim(result, case.stamp_of(*placement.row)):
+            running = replace(status, status=str(result.state), message=result.message)
+        services[placement.workload_id] = _Service(running, read_runs(result) or Runs())
     return services
 
 

@@ -137,7 +137,9 @@ def _withdraw_unsigned(context: Context, name: str) -> None:
 
 
 def await_data(context: Context, app: App) -> App:
-    """Wait for the containers and volumes of an app."""
+    """Wait for the containers and volumes of an app. A restore comes first, as it goes on if a service fails."""
+    if app.status.backup.workload_id:
+        app = context.wait(app, only=[app.status.backup.workload_id])
     return context.wait(app, only=list_own_gwids(app))
 
 

@@ -210,8 +210,6 @@ class _Move:
     def _await_start(self, copy: App) -> App:
         """Wait for the last restore of the copy, and then for its services."""
         try:
-            if copy.status.backup.workload_id:
-                self.context.wait(copy, only=[copy.status.backup.workload_id])
             return await_data(self.context, copy)
         except Conflict as error:
             self._stop_failed_copy(copy, error)

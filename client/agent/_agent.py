@@ -54,6 +54,7 @@ class NodeAgent:
         refresh: Callable[[Workload], object] = lambda _: None,
         verify: Callable[[Workload], Workload] = lambda workload: workload,
         news: threading.Event | None = None,
+        prepare: Callable[[Workload | None, Workload], object] | None = None,
     ) -> None:
         if key is None and not node_id:
             raise InputError("give the key or the node_id of the node", path="node_id")
@@ -66,7 +67,7 @@ class NodeAgent:
         self._interval = interval
         self._clock = clock
         self._node_id = node_id or (key.node_id if key is not None else "")
-        self._callbacks = Callbacks(deploy, delete, check, replace, describe, change, refresh, verify)
+        self._callbacks = Callbacks(deploy, delete, check, replace, describe, change, refresh, verify, prepare)
         self._journal = Journal(journal, self._node_id)
         self._reports = Reports(client, key, self._node_id, self._journal, clock)
         self._reconciler = Reconciler(self._callbacks, self._reports)

@@ -17,6 +17,13 @@ _VERSION = 1
 _NEVER = 2**40  # a Unix time in the far future
 
 
+class Cancellation(msgspec.Struct, frozen=True):
+    """Why a version was never started: it, or another one of its revision, could not be prepared."""
+
+    revision: int
+    reason: str
+
+
 class Entry(msgspec.Struct):
     """A workload that the node has deployed, deleted or failed to deploy."""
 
@@ -30,12 +37,14 @@ class Entry(msgspec.Struct):
     has_run: bool = False  # whether `workload` has ever run, so that a revision can roll back to it
     is_verified: bool = True  # False for a workload that was refused at its arrival: it must not be deployed
     wanted: dict[str, Any] | None = None  # the version to which it is changing
-    step: Literal["", "waits", "changes", "returns"] = ""  # of a change; nothing is reported meanwhile
+    step: Literal["", "waits", "changes", "returns"] = ""  # of a change; it has no result meanwhile
     newest: int = 0  # the highest ``since`` that the node has taken
     asked: int = 0  # the ``since`` that the server has, and that results repeat
     reverted: str = ""  # why another version runs than that one
     is_leaving: bool = False  # whether the server wants it to be deleted: it is not started again
     is_suspended: bool = False  # whether it has expired: it stays stopped, and a change waits
+    is_spared: bool = False  # whether it is leaving, but runs on, as the revision that removes it has not begun
+    cancellation: Cancellation | None = None  # of its latest version
 
     def __repr__(self) -> str:
         """Leave out the workload, which has secrets."""

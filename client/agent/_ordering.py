@@ -1,16 +1,14 @@
 """The order in which containers start and stop (``docs/internals/node.md``, ``docs/reference/containers.md``)."""
 
 import json
-from collections.abc import Collection, Iterable, Mapping, Sequence
+from collections.abc import Collection, Iterable, Sequence
 from graphlib import CycleError, TopologicalSorter
-from typing import Any
 
 from ...rules import parse_gwid
+from ._content import is_backup, is_stopped, name_of, needs_of, volumes_of
 from ._journal import Entry
 from ._types import InProgress, Workload, revision_of
 from ._workload import Phase, TrackedWorkload
-
-Content = Mapping[str, Any]
 
 
 def in_processing_order(workloads: Sequence[Workload]) -> list[Workload]:
@@ -25,13 +23,13 @@ def in_processing_order(workloads: Sequence[Workload]) -> list[Workload]:
 def _put_dependents_first(workloads: Sequence[Workload]) -> list[Workload]:
     """Put each container before those of its ``depends_on``."""
     positions = {
-        (parse_gwid(each.workload_id).reservation_id, _name(each.content)): position
+        (parse_gwid(each.workload_id).reservation_id, name_of(each.content)): position
         for position, each in enumerate(workloads)
     }
     sorter = TopologicalSorter[int](dict.fromkeys(range(len(workloads)), ()))
     for position, workload in enumerate(workloads):
         reservation_id = parse_gwid(workload.workload_id).reservation_id
-        for name in _needs(workload.content):
+        for name in needs_of(workload.content):
             if (reservation_id, name) in positions:
                 sorter.add(positions[reservation_id, name], position)
     try:
@@ -47,13 +45,13 @@ def hold_back(
 
     ``leaving`` has the ids of the workloads that are being deleted. ``has_run`` says whether an earlier version runs.
     """
-    if _options(workload.content).get("backup"):  # the others may be waiting for its restore
+    if is_backup(workload.content):  # the others may be waiting for its restore
         return
     staying = [each for each in siblings if each.gwid not in leaving]
     if workload.content.get("suspended"):
         _wait_for_suspensions(workload, staying)
         return
-    if _is_stopped(workload.content):
+    if is_stopped(workload.content):
         _wait_for_dependents(workload, staying)
         return
     _wait_for_earlier_users(workload, siblings, leaving)
@@ -64,8 +62,8 @@ def _wait_for_dependents(workload: Workload, siblings: Iterable[TrackedWorkload]
     """Wait for the containers that are being stopped, too, and that depend on this one."""
     for other in siblings:
         latest = other.latest["content"]
-        if other.entry.wanted and _is_stopped(latest) and _name(workload.content) in _needs(latest):
-            raise InProgress(f"waiting for {_name(latest) or other.gwid} to stop")
+        if other.entry.wanted and is_stopped(latest) and name_of(workload.content) in needs_of(latest):
+            raise InProgress(f"waiting for {name_of(latest) or other.gwid} to stop")
 
 
 def _wait_for_suspensions(workload: Workload, siblings: Iterable[TrackedWorkload]) -> None:
@@ -77,37 +75,37 @@ def _wait_for_suspensions(workload: Workload, siblings: Iterable[TrackedWorkload
         entry = other.entry
         content = other.latest["content"]
         is_stopping = entry.is_suspended and entry.has_run and other.phase in (Phase.SWITCHING, Phase.RESTORING)
-        if is_stopping and not entry.reverted and _name(workload.content) in _needs(content):
-            raise InProgress(f"waiting for {_name(content) or other.gwid} to stop")
+        if is_stopping and not entry.reverted and name_of(workload.content) in needs_of(content):
+            raise InProgress(f"waiting for {name_of(content) or other.gwid} to stop")
 
 
 def _wait_for_earlier_users(workload: Workload, siblings: Iterable[TrackedWorkload], leaving: Collection[str]) -> None:
     """Wait until the containers from which a revision takes one of this one's volumes have ended."""
-    volumes = _volumes(workload.content)
+    volumes = volumes_of(workload.content)
     for other in siblings:
         content = other.entry.workload["content"]
-        if other.entry.state == "deleted" or _options(content).get("backup"):
+        if other.entry.state == "deleted" or is_backup(content):
             continue
-        released = _volumes(content) if other.gwid in leaving else _volumes_being_released(other.entry)
+        released = volumes_of(content) if other.gwid in leaving else _volumes_being_released(other.entry)
         if volumes & released:
-            raise InProgress(f"waiting for {_name(content) or other.gwid} to leave its volume")
+            raise InProgress(f"waiting for {name_of(content) or other.gwid} to leave its volume")
 
 
 def _volumes_being_released(entry: Entry) -> set[str]:
     """Return the volumes that a container's change takes away, unless that change may itself wait for others."""
     if entry.wanted is None:
         return set()
-    before = _volumes(entry.workload["content"])
-    after = _volumes(entry.wanted["content"])
-    may_wait = entry.step == "waits" and bool(_needs(entry.wanted["content"]) or after - before)
+    before = volumes_of(entry.workload["content"])
+    after = volumes_of(entry.wanted["content"])
+    may_wait = entry.step == "waits" and bool(needs_of(entry.wanted["content"]) or after - before)
     return set() if may_wait else before - after
 
 
 def _wait_for_dependencies(workload: Workload, siblings: Iterable[TrackedWorkload], *, has_run: bool) -> None:
     """Wait until the containers of ``depends_on`` have finished their own changes."""
-    needs = _needs(workload.content)
+    needs = needs_of(workload.content)
     for other in siblings:
-        name = _name(other.latest["content"])
+        name = name_of(other.latest["content"])
         if name not in needs:
             continue
         entry = other.entry
@@ -120,29 +118,9 @@ def _wait_for_dependencies(workload: Workload, siblings: Iterable[TrackedWorkloa
         if has_run and other.phase is not Phase.RUNNING:
             raise RuntimeError(f"it depends on {name}, which does not run")
         if has_run and is_job and not _is_done(entry):
-            if _is_stopped(other.latest["content"]):
+            if is_stopped(other.latest["content"]):
                 raise RuntimeError(f"it depends on {name}, which is stopped")
             raise InProgress(f"waiting for {name} to complete")
-
-
-def _options(content: Content) -> Content:
-    return content.get("options") or {}
-
-
-def _name(content: Content) -> str:
-    return str(_options(content).get("name", ""))
-
-
-def _needs(content: Content) -> Mapping[str, str]:
-    return _options(content).get("depends_on") or {}
-
-
-def _is_stopped(content: Content) -> bool:
-    return bool(_options(content).get("stopped"))
-
-
-def _volumes(content: Content) -> set[str]:
-    return {mount["volume_id"] for mount in content.get("volumes") or ()}
 
 
 def _is_done(entry: Entry) -> bool:

@@ -1,17 +1,21 @@
 """Reconciles a node's workloads with each poll: verifies them, applies revisions in dependency order, and deletes."""
 
+from collections import defaultdict
 from collections.abc import Callable, Collection
 
 from ...errors import Overloaded, Unavailable, in_words
 from ...rules import parse_gwid, with_fields
 from ...schema import to_dict
+from ._content import is_backup
 from ._journal import Entry
 from ._ordering import hold_back, in_processing_order
+from ._preparing import has_not_begun, prepare_together
 from ._reports import Reports, logger
 from ._types import Callbacks, InProgress, Workload, error_message, revision_of
 from ._workload import TrackedWorkload
 
 _OLDER_VERSION = "the node has had a later version than the server has now, and takes no older one; sign a new revision"
+_SPARED = "it stays until the node has all images of the revision that removes it"
 
 
 class Reconciler:
@@ -26,6 +30,8 @@ class Reconciler:
         self._leaving = {gwid for gwid, entry in self._journal.workloads.items() if entry.is_leaving}
         self._verified: dict[str, tuple[Workload, Workload]] = {}  # as last polled, and as its customer signed it
         self._refused: set[str] = set()  # the workloads whose latest version did not verify
+        self._postponed: set[int] = set()  # the reservations of the last poll that could not be verified yet
+        self._new_hosts: dict[str, Workload] = {}  # the verified workloads whose host names are still to be applied
 
     @property
     def has_refusals(self) -> bool:
@@ -34,9 +40,8 @@ class Reconciler:
 
     def advance_all(self) -> None:
         """Continue revisions, and restart the workloads that are down."""
-        for gwid, tracked in list(self._tracked.items()):
-            if gwid not in self._leaving and gwid in self._journal.workloads:
-                tracked.advance()
+        self._prepare_revisions()
+        self._advance_known()
 
     def reconcile(self, workloads: list[Workload], queued: Collection[str]) -> None:
         """Run one round with the workloads of a poll. The server still lacks a result for the ids in ``queued``."""
@@ -46,10 +51,13 @@ class Reconciler:
         for gwid in [gwid for gwid in self._tracked if gwid not in self._journal.workloads and gwid not in listed]:
             self._forget(gwid)
         for gwid, entry in self._journal.workloads.items():
+            entry.is_spared = gwid in self._leaving and (entry.is_spared or not entry.is_leaving)
             entry.is_leaving = gwid in self._leaving
         staying = [each for each in workloads if self._free_id(each) and not each.to_delete]
         self._apply_poll(staying, queued)
-        self.advance_all()
+        self._prepare_revisions()
+        self._release_spared(workloads)
+        self._advance_known()
         for gwid in [gwid for gwid in self._journal.workloads if gwid not in listed]:
             self._reports.send(gwid)
         for workload in in_processing_order(workloads):
@@ -62,12 +70,56 @@ class Reconciler:
                 self._tracked[gwid].advance()
             self._reports.send(gwid)
 
+    def _prepare_revisions(self) -> None:
+        """Decide which new versions may begin in this round, and give out the host names that come with them."""
+        staying = self._group_staying()
+        shrinking = {reservation_of(gwid) for gwid in self._leaving}
+        for tracked in self._tracked.values():
+            tracked.hold = None
+        for reservation_id, workloads in staying.items():
+            prepare_together(workloads, has_removals=reservation_id in shrinking)
+        for gwid, workload in list(self._new_hosts.items()):
+            if not has_not_begun(revision_of(workload.content, "current"), staying[reservation_of(gwid)]):
+                self._tracked[gwid].update_hosts(workload.content.get("hosts"))
+                del self._new_hosts[gwid]
+
+    def _group_staying(self) -> defaultdict[int, list[TrackedWorkload]]:
+        """Return the workloads that are not leaving, by reservation id."""
+        staying = defaultdict[int, list[TrackedWorkload]](list)
+        for gwid, tracked in self._tracked.items():
+            if gwid not in self._leaving:
+                staying[reservation_of(gwid)].append(tracked)
+        return staying
+
+    def _release_spared(self, workloads: list[Workload]) -> None:
+        """Let the deletions of a poll begin, but for those of a revision that has not begun itself."""
+        staying = self._group_staying()
+        for workload in workloads:
+            entry = self._journal.workloads.get(workload.workload_id)
+            if entry is None or not entry.is_spared:
+                continue
+            content = workload.content
+            reservation_id = reservation_of(workload.workload_id)
+            is_early = has_not_begun(revision_of(content, "current"), staying[reservation_id])
+            is_urgent = content.get("retried") or content.get("suspended") or self._reuses_id(workload)
+            can_stay = entry.has_run and not (is_urgent or is_backup(content))
+            entry.is_spared = can_stay and (is_early or reservation_id in self._postponed)
+        if workloads:
+            self._journal.save()
+
+    def _advance_known(self) -> None:
+        """Advance the workloads of the journal that have to run."""
+        for gwid, tracked in list(self._tracked.items()):
+            if gwid in self._journal.workloads and (gwid not in self._leaving or tracked.entry.is_spared):
+                tracked.advance()
+
     def _track(self, entry: Entry) -> TrackedWorkload:
         return TrackedWorkload(entry, self._callbacks, self._reports, self._gate)
 
     def _forget(self, gwid: str) -> None:
         self._tracked.pop(gwid, None)
         self._verified.pop(gwid, None)
+        self._new_hosts.pop(gwid, None)
         self._refused.discard(gwid)
 
     def _reuses_id(self, workload: Workload) -> bool:
@@ -90,14 +142,14 @@ class Reconciler:
     def _apply_poll(self, workloads: list[Workload], queued: Collection[str]) -> None:
         """Verify and record the workloads of a poll. Those of one revision enter the journal atomically."""
         verdicts: list[tuple[Workload, Workload | str]] = []
-        postponed = set()
+        self._postponed.clear()
         for workload in map(_without_suspension, workloads):
             try:
                 verdicts.append((workload, self._verify(workload)))
             except (Unavailable, Overloaded) as error:
                 self._reports.error = error
-                postponed.add(reservation_of(workload.workload_id))
-        verdicts = [each for each in verdicts if reservation_of(each[0].workload_id) not in postponed]
+                self._postponed.add(reservation_of(workload.workload_id))
+        verdicts = [each for each in verdicts if reservation_of(each[0].workload_id) not in self._postponed]
         for _, verdict in verdicts:
             if not isinstance(verdict, str):
                 self._take(verdict)
@@ -106,8 +158,6 @@ class Reconciler:
         for polled in workloads:
             if tracked := self._tracked.get(polled.workload_id):
                 tracked.set_suspended(is_suspended=polled.content.get("suspended") is True)
-        if workloads:
-            self._journal.save()
 
     def _verify(self, workload: Workload) -> Workload | str:
         """Return a workload as its customer signed it, or why it is refused."""
@@ -138,9 +188,9 @@ class Reconciler:
             return
         elif not entry.is_verified or (self._callbacks.change and since > entry.newest):
             self._tracked[gwid].take(workload)
-            self._tracked[gwid].update_hosts(workload.content.get("hosts"))
+            self._new_hosts[gwid] = workload
         elif self._callbacks.change and since == entry.newest:
-            self._tracked[gwid].update_hosts(workload.content.get("hosts"))
+            self._new_hosts[gwid] = workload
 
     def _answer(self, polled: Workload, refusal: str, *, is_queued: bool) -> None:
         """Report a version that is refused, and resend a result that the server has lost."""
@@ -168,6 +218,8 @@ class Reconciler:
         entry = self._journal.workloads.get(gwid)
         if entry is not None and entry.state == "deleted":  # the report was refused before
             entry.pending = True
+        elif entry is not None and entry.is_spared:
+            self._reports.send_progress(gwid, _SPARED)
         elif self._try("deleted", self._callbacks.delete, workload):
             logger.info("workload %s is deleted", gwid)
             self._forget(gwid)
@@ -193,6 +245,7 @@ class Reconciler:
         reservation_id = reservation_of(workload.workload_id)
         others = [each for each in self._tracked.values() if each.gwid != workload.workload_id]
         siblings = [each for each in others if reservation_of(each.gwid) == reservation_id]
+        siblings = [each for each in siblings if not each.is_waiting_for_image]  # that can take for ever
         hold_back(workload, siblings, self._leaving, has_run=has_run)
 
 

@@ -7,10 +7,14 @@ from contextlib import suppress
 from dataclasses import dataclass, field
 from typing import Any, Literal, cast
 
+from msgspec.structs import replace
+
 from ... import signing
 from ...errors import Conflict, InputError, NotFound, PermissionDenied, Unavailable, WorkloadManagerError
 from ...models.calls import CallMethods
 from ...rules import ResultState, WorkloadKind, embedded_text
+from ...rules.reservation._reports import INTERIM_FIELD
+from ...rules.reservation._runs import parse_runs
 from ._journal import Entry, Journal
 from ._types import MAX_MESSAGE_LENGTH, Round, one_line
 
@@ -38,11 +42,14 @@ class Reports:
     ) -> None:
         """Save the new state of a workload, with its result. That ends a change, unless the change has not begun."""
         gwid = entry.workload["workload_id"]
+        before = entry.state, parse_runs(entry.data_json)
         entry.data_json = "" if state == "deleted" else data_json_of(entry, data)
         entry.state = state
         entry.failure = failure
-        entry.pending = True
-        entry.has_run = entry.has_run or state == "runs"
+        if not entry.wanted or before != (state, parse_runs(entry.data_json)):
+            entry.pending = True
+        if state == "runs" and not entry.cancellation:  # a cancelled version is only ever suspended
+            entry.has_run = True
         entry.step = "waits" if entry.wanted else ""
         entry.result = None if state == "deleted" else self._result(entry)
         self._last_progress.pop(gwid, None)
@@ -71,8 +78,29 @@ class Reports:
     def send(self, gwid: str) -> None:
         """Report the state of a workload, unless that is done or the server was unavailable in this round."""
         entry = self.journal.workloads.get(gwid)
-        if entry is None or not entry.pending or entry.step or isinstance(self.error, Unavailable):
+        if entry is None or not entry.pending or isinstance(self.error, Unavailable):
             return
+        if entry.step == "waits" and entry.wanted:
+            self._send_interim(gwid, entry)
+        elif not entry.step:
+            self._send_result(gwid, entry)
+
+    def _send_interim(self, gwid: str, entry: Entry) -> None:
+        """Report on the version that runs while the next one waits."""
+        data = json.loads(entry.data_json or "null")
+        data = data if isinstance(data, dict) else {}
+        data.pop("since", None)  # so an older server refuses it, and does not take it for the outcome
+        data_json = embedded_text({**data, "reverted": True, INTERIM_FIELD: entry.asked})
+        result = self._result(replace(entry, data_json=data_json))
+        try:
+            with suppress(*_FINAL):
+                self.client.set_workload_result(global_workload_id=gwid, result=result, node_id=self.node_id)
+        except WorkloadManagerError as error:
+            self.error = error
+        else:
+            entry.pending = False
+
+    def _send_result(self, gwid: str, entry: Entry) -> None:
         is_final = True
         try:
             if entry.state == "deleted":

@@ -51,6 +51,7 @@ class Callbacks:
     change: Callable[[Workload, Workload], object] | None
     refresh: Callable[[Workload], object]
     verify: Callable[[Workload], Workload]
+    prepare: Callable[[Workload | None, Workload], object] | None
 
 
 def revision_of(content: Mapping[str, Any], name: str = "since") -> int:

@@ -1,7 +1,6 @@
 """The agent's state machine for one workload: first deployment, restarts with backoff, revisions and rollbacks."""
 
 from collections.abc import Callable
-from dataclasses import dataclass
 from enum import Enum, auto
 from typing import Any
 
@@ -9,17 +8,13 @@ from ...errors import in_words
 from ...rules import embedded_text, with_fields
 from ...rules.reservation._runs import Runs, parse_runs
 from ...schema import to_dict
+from ._backoff import RestartBackoff
+from ._content import as_stopped, is_stopped
 from ._journal import Entry
 from ._reports import Reports, data_json_of, logger
 from ._types import Callbacks, InProgress, Workload, error_message, one_line, revision_of, workload_from
 
 _RESTORE_TIMEOUT = 120.0  # seconds for which a workload that ran before counts as running while it starts again
-
-# Seconds between restarts, doubled by each failure. A restarted workload counts as running only after this time.
-_FIRST_BACKOFF = 10.0
-_MAX_BACKOFF = 300.0
-
-_BACKOFF_RESET = 3600.0  # seconds after which earlier failures no longer count
 
 Gate = Callable[[Workload, bool], None]
 """Raises if a new version must wait for its dependencies, or cannot start. The flag is true if an earlier one runs."""
@@ -37,33 +32,6 @@ class Phase(Enum):
     RECOVERING = auto()  # it exited and runs again, but not yet for a whole backoff
 
 
-@dataclass(slots=True)
-class RestartBackoff:
-    """The exponential backoff between attempts to start a workload."""
-
-    has_ended: bool = False  # whether the attempts follow an exit, rather than a failed start
-    _since: float = 0.0  # the Unix time of the last attempt
-    _delay: float = 0.0  # the seconds until the next one
-
-    def record_attempt(self, now: float) -> None:
-        """Double the delay, and start waiting."""
-        self._since = now
-        self._delay = min(max(2 * self._delay, _FIRST_BACKOFF), _MAX_BACKOFF)
-
-    def is_waiting(self, now: float) -> bool:
-        """Return whether it is too early for the next attempt. A clock that jumps back ends the wait."""
-        return 0 <= now - self._since < self._delay
-
-    def is_at_maximum(self) -> bool:
-        """Return whether the delay has reached its maximum. Further failures to start are then not reported."""
-        return self._delay == _MAX_BACKOFF
-
-    def reset_if_stable(self, now: float) -> None:
-        """Reset the backoff of a workload that has run for an hour."""
-        if now - self._since > _BACKOFF_RESET:
-            self._delay = 0.0
-
-
 class TrackedWorkload:
     """One workload. `take`, `refuse` and `answer` apply what the server asks for; `advance` does the work."""
 
@@ -72,12 +40,14 @@ class TrackedWorkload:
     def __init__(self, entry: Entry, callbacks: Callbacks, reports: Reports, gate: Gate) -> None:
         self.entry = entry
         self.gwid = entry.workload["workload_id"]
+        self.hold: InProgress | None = None  # what its new version waits for in this round, before it may begin
+        self._is_halted = False  # whether its last good version is stopped, in place of a stopped one that is held
         self._callbacks = callbacks
         self._reports = reports
         self._gate = gate
         self._objects: dict[str, tuple[dict[str, Any], Workload]] = {}
         self._data: object = None  # what the last attempt returned
-        entry.has_run = entry.has_run or entry.state == "runs"
+        entry.has_run = entry.has_run or (entry.state == "runs" and not entry.cancellation)
         if self.gwid not in reports.journal.workloads or (entry.step and not entry.has_run):
             self._begin(Phase.NEW)
         else:
@@ -89,6 +59,8 @@ class TrackedWorkload:
         workload = self._object("workload", self.entry.workload)
         if self.entry.is_suspended:
             return with_fields(workload, content={**workload.content, "suspended": True})
+        if self._is_halted:
+            return with_fields(workload, content=as_stopped(workload.content))
         return workload
 
     @property
@@ -100,6 +72,11 @@ class TrackedWorkload:
     def is_settled(self) -> bool:
         """Whether the outcome of its latest version is known."""
         return not self.entry.step and self.phase not in (Phase.NEW, Phase.RESTORING, Phase.SWITCHING)
+
+    @property
+    def is_waiting_for_image(self) -> bool:
+        """Whether it is held for more than a moment. Only such a hold has a message."""
+        return self.hold is not None and bool(str(self.hold))
 
     def set_suspended(self, *, is_suspended: bool) -> None:
         """Begin to stop it for its grace period, or to start it again. The caller saves the journal."""
@@ -119,6 +96,7 @@ class TrackedWorkload:
             self._begin(Phase.RESTORING)
         entry.step = "waits"
         entry.reverted = ""
+        entry.cancellation = None
         entry.is_verified = True
         if entry.has_run:
             entry.wanted = to_dict(workload)
@@ -164,12 +142,28 @@ class TrackedWorkload:
             entry.workload = workload or {}
             entry.wanted = wanted
 
+    def prepare(self) -> None:
+        """Get its new version ready to start. Raise `InProgress` until it is, and any other error if it cannot be."""
+        entry = self.entry
+        prepare = self._callbacks.prepare
+        if prepare and entry.wanted:
+            prepare(self.workload, self._object("wanted", entry.wanted))
+        elif prepare:
+            prepare(None, self.workload)
+
+    def hold_back(self, progress: InProgress) -> None:
+        """Keep its new version from beginning in this round. The caller saves the journal."""
+        self.hold = progress
+        if self.is_waiting_for_image or not self.entry.step:
+            self.entry.step = "waits"
+        self._reports.journal.workloads[self.gwid] = self.entry  # the next agent has to know of an added one, too
+
     def advance(self) -> None:
         """Do what is due: deploy it, change it, or check that it runs."""
         entry = self.entry
         if entry.state == "deleted" or not entry.is_verified:
             return
-        if entry.wanted and not entry.is_suspended and self._change(self._object("wanted", entry.wanted)):
+        if self._advance_new_version():
             return
         if self.phase in (Phase.NEW, Phase.SWITCHING) or entry.step == "returns":
             self._deploy()
@@ -184,6 +178,27 @@ class TrackedWorkload:
             self._handle_check(one_line(problem))
         elif self.phase is Phase.RESTORING:
             self.phase = Phase.RUNNING
+
+    def _advance_new_version(self) -> bool:
+        """Cancel, hold or continue a revision, if there is one. Return whether that is all for this round."""
+        entry = self.entry
+        if entry.wanted and entry.cancellation:
+            return self._abort_change(RuntimeError(entry.cancellation.reason))
+        self._halt_if_asked()
+        if self.hold:
+            self._reports.send_progress(self.gwid, str(self.hold))
+            return not (entry.has_run and self.is_waiting_for_image)
+        if entry.wanted is None or entry.is_suspended or entry.is_spared:
+            return False
+        return self._change(self._object("wanted", entry.wanted))
+
+    def _halt_if_asked(self) -> None:
+        """Obey a stop whose version is held. An image may never come, and another copy of the app may be starting."""
+        is_stopping = is_stopped(self.latest["content"]) and not is_stopped(self.entry.workload["content"])
+        is_halted = is_stopping and (self._is_halted or self.is_waiting_for_image)
+        if is_halted != self._is_halted:
+            self._is_halted = is_halted
+            self._begin(Phase.SWITCHING)
 
     def _begin(self, phase: Phase) -> None:
         self.phase = phase
@@ -219,6 +234,7 @@ class TrackedWorkload:
         logger.info("workload %s runs revision %s", self.gwid, revision_of(wanted.content, "number"))
         entry.workload = self.latest
         entry.wanted = None
+        self._is_halted = False
         self._begin(Phase.RUNNING)
         self._reports.record(entry, "runs", data)
         self._reports.round.changed.append(self.gwid)
@@ -237,6 +253,7 @@ class TrackedWorkload:
             self._reports.round.failed.append(self.gwid)
             return True
         entry.wanted = None
+        self._is_halted = False
         entry.step = "returns"
         entry.reverted = error_message(error)
         self._begin(Phase.RESTORING)
@@ -250,8 +267,7 @@ class TrackedWorkload:
         now = self._reports.clock()
         is_first = self.phase in (Phase.NEW, Phase.SWITCHING)
         try:
-            if self.entry.is_suspended or (not self.entry.has_run and self.entry.asked):
-                self._gate(workload, False)  # noqa: FBT003 - see `Gate`
+            self._check_turn(workload)
             self._data = _checked(self._callbacks.deploy(workload))
         except InProgress as progress:
             self._is_starting(str(progress))
@@ -273,8 +289,17 @@ class TrackedWorkload:
                 return
         self._backoff.record_attempt(now)
 
+    def _check_turn(self, workload: Workload) -> None:
+        """Raise if it has to wait before it is suspended or first started, or if it must not start."""
+        entry = self.entry
+        if entry.cancellation and not (entry.has_run or entry.is_suspended):
+            raise RuntimeError(entry.cancellation.reason)
+        if entry.is_suspended or (not entry.has_run and entry.asked):
+            self._gate(workload, False)  # noqa: FBT003 - see `Gate`
+
     def _is_starting(self, progress: str) -> None:
-        self._reports.send_progress(self.gwid, progress)
+        if not self.hold:
+            self._reports.send_progress(self.gwid, progress)
         if self.phase is Phase.RESTORING and progress and self._reports.clock() - self._started > _RESTORE_TIMEOUT:
             after = "its change" if self.entry.step else "a restart of its node"
             self._fail(one_line(f"it is not back after {after}: {progress}"))

@@ -1,16 +1,18 @@
 """Reads the signed text that belongs to a snapshot, and from it, the login of a repository."""
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Collection, Mapping, Sequence
+from copy import deepcopy
 from dataclasses import dataclass, field, replace
 
 from ...errors import Conflict, NotFound, PermissionDenied, Unavailable
 from ...models.manager import Manager
 from ...models.replies import Revision
 from ...rules import Manifest
+from ...rules.reservation._backups import EarlierText
 from ...signing import Key
 from ..finishing._kept import Kept, open_copy
-from ..revisions._base import Customer, Version, is_signed_by
-from ..revisions._rollback import read_digests
+from ..revisions._base import Customer, Version, is_signed_by, read_digests
+from ..revisions._entries import ContainerEntry
 from ._container import read_repository
 from ._repository import Repository
 from ._snapshots import list_own_points
@@ -55,6 +57,7 @@ def read_original(manager: Manager, tid: int, keys: Sequence[Key], reservation_i
             if numbers:
                 last_running = read_original(manager, tid, keys, reservation_id, max(numbers))
                 original = _revert_service(original, last_running, service_id)
+        return _drop_services(original, ())
     return original
 
 
@@ -62,30 +65,59 @@ def _revert_service(original: Original, earlier: Original, service_id: int) -> O
     """Return an app with the earlier version of a service, which its node ran when the signed one had failed."""
     version = original.version
     service = earlier.version.services[service_id]
-    names = {options.get("name") for options in version.options.values()}
-    dependencies = service.options.get("depends_on", {})
-    options = service.listed_options
-    options["depends_on"] = {name: condition for name, condition in dependencies.items() if name in names}
-    containers = version.containers | {service_id: service}
-    data = version.data.copy()
-    data["containers"] = [container.fields for container in containers.values()]
-    version = replace(version, data=data, options=version.options | {service_id: options})
-    images = {**original.images, service_id: earlier.images[service_id]}
+    deleted_volumes = {f"-{number}" for number in earlier.version.volumes.keys() - version.volumes.keys()}
+    if any(mount["volume_id"] in deleted_volumes for mount in service.fields["volumes"]):
+        return original  # she has removed it with its data
+    earlier_sites = {site.name: site for site in earlier.version.sites if site.workload_id == service_id}
+    sites = tuple(earlier_sites.get(site.name, site) for site in version.sites)
+    version = _with_containers(replace(version, sites=sites), version.containers | {service_id: service})
+    images = {**original.images, service_id: earlier.images.get(service_id, "")}
     return replace(original, version=version, images=images, kept=earlier.kept | original.kept)
 
 
+def _drop_services(original: Original, service_ids: Collection[int]) -> Original:
+    """Return an app without some services, and without the names and dependencies that lead to none."""
+    version = original.version
+    containers = {number: deepcopy(entry) for number, entry in version.containers.items() if number not in service_ids}
+    names = {container.name for container in containers.values()}
+    for container in containers.values():
+        if dependencies := container.options.get("depends_on"):
+            container.options["depends_on"] = {name: dependencies[name] for name in dependencies if name in names}
+    sites = tuple(site for site in version.sites if site.workload_id in containers)
+    return replace(original, version=_with_containers(replace(version, sites=sites), containers))
+
+
+def _with_containers(version: Version, containers: Mapping[int, ContainerEntry]) -> Version:
+    data = version.data.copy()
+    data["containers"] = [container.fields for container in containers.values()]
+    options = {number: volume.listed_options for number, volume in version.volumes.items()}
+    options |= {number: container.listed_options for number, container in containers.items()}
+    return replace(version, data=data, options=options)
+
+
 def read_manifest(manager: Manager, keys: Sequence[Key], manifest: Manifest) -> Original:
-    """Return the app that a snapshot describes."""
-    fields = {"number": manifest.revision, "json": manifest.json, "signature": manifest.signature}
-    revision: Revision = manager.registry.get("tfgrid.workloads.revision.1").convert(fields)
-    if not _is_own(manifest.customer_tid, keys, manifest.reservation_id, revision):
-        raise PermissionDenied(f"the app in this snapshot lacks your signature; {_OLD_KEY}")
-    version = Version.read(manager, manifest.json, manifest.revision)
+    """Return the app that a snapshot describes, with each service as it ran."""
+    original = _read_text(manager, keys, manifest, manifest)
+    for text in manifest.earlier:
+        earlier = _read_text(manager, keys, manifest, text)
+        for service_id in sorted(earlier.version.services.keys() & text.workload_ids):
+            original = _revert_service(original, earlier, service_id)
+    original = _drop_services(original, manifest.unstarted)
     try:
         known = manager.reservation_revisions(reservation_id=manifest.reservation_id, number=manifest.revision)
     except (NotFound, PermissionDenied):
-        return Original(version, manifest.images, version.kept, keys, is_from_here=False)
-    return Original(version, manifest.images, version.kept, keys, known.revisions[0].json == manifest.json)
+        return replace(original, is_from_here=False)
+    return replace(original, is_from_here=known.revisions[0].json == manifest.json)
+
+
+def _read_text(manager: Manager, keys: Sequence[Key], manifest: Manifest, text: Manifest | EarlierText) -> Original:
+    """Verify one of the texts in a manifest, and return the app that it orders."""
+    fields = {"number": text.revision, "json": text.json, "signature": text.signature}
+    revision: Revision = manager.registry.get("tfgrid.workloads.revision.1").convert(fields)
+    if not _is_own(manifest.customer_tid, keys, manifest.reservation_id, revision):
+        raise PermissionDenied(f"the app in this snapshot lacks your signature; {_OLD_KEY}")
+    version = Version.read(manager, text.json, text.revision)
+    return Original(version, manifest.images, version.kept, keys)
 
 
 def _is_own(tid: int, keys: Sequence[Key], reservation_id: int, revision: Revision) -> bool:

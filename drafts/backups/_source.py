@@ -9,7 +9,7 @@ from typing import Self
 from ...errors import Conflict, NotFound, PermissionDenied, Unavailable
 from ...models.manager import Manager
 from ...models.replies import ReservationWithStatus
-from ...rules import Restore, with_fields
+from ...rules import Manifest, Restore, with_fields
 from ...signing import Key
 from ...words import moment, time_left
 from ._app_names import AppKey, find_app, identify_app
@@ -32,7 +32,7 @@ class RestoreSource:
     keys: Sequence[Key] = field(repr=False)
     point: Point
     warnings: Sequence[str] = ()
-    opened: Repository | None = None  # the repository of the snapshot, if that is known already
+    opened: Repository | None = None  # the repository of the snapshot, if it has answered
 
     @classmethod
     def from_repository(
@@ -66,11 +66,11 @@ class RestoreSource:
             raise
         if silent and point.url == silent.url:
             _refuse_ended_store(manager, tid, silent)
-        if point.reservation_id or repository is None:
+        if silent or repository is None or point.url != url:
             return cls(manager, tid, keys, point, warnings)
         source = cls(manager, tid, keys, point, warnings, repository)
-        if source.original.is_from_here:
-            snapshot = with_fields(point.snapshot, revision=source.original.version.number)
+        if not point.reservation_id and source.original.is_from_here:
+            snapshot = with_fields(point.snapshot, revision=source._manifest.listed_revision)
             source.point = Point(snapshot, url, owner)
         return source
 
@@ -81,12 +81,22 @@ class RestoreSource:
 
     @cached_property
     def original(self) -> Original:
-        """The app as it was signed when the snapshot was taken."""
+        """The app as it ran when the snapshot was taken."""
         snapshot, _, reservation_id = self.point
-        if reservation_id:
+        if reservation_id and not self._follows_failed_deploy():
             with suppress(NotFound):  # the server does not keep all revisions
                 return read_original(self.manager, self.tid, self.keys, reservation_id, snapshot.revision)
-        return read_manifest(self.manager, self.keys, fetch_manifest(self.repository, snapshot.snapshot_id))
+        return read_manifest(self.manager, self.keys, self._manifest)
+
+    @cached_property
+    def _manifest(self) -> Manifest:
+        return fetch_manifest(self.repository, self.point.snapshot.snapshot_id)
+
+    def _follows_failed_deploy(self) -> bool:
+        """Return whether the snapshot is at hand, and says that the app did not run as it was signed."""
+        with suppress(Unavailable):
+            return bool(self.opened and (self._manifest.earlier or self._manifest.unstarted))
+        return False
 
     @property
     def first_restore(self) -> Restore:

@@ -33,6 +33,7 @@ from ..system._tasks import Task, Tasks
 from ..system._workload import LocalWorkload
 from ..trust._store import Origin, Text
 from ..uploads._volume import CodeVolume
+from ._manifest import GoodVersion, add_versions
 from ._state import History, State, thin_out
 
 
@@ -82,6 +83,8 @@ class App:
         self.state = State()
         self.settled = 0  # the latest revision of which each container has an outcome
         self.changing: Mapping[str, int] = {}  # the revision to which each container is changing
+        self.versions: Mapping[str, GoodVersion] = {}  # of its containers and volumes that have run
+        self.awaited_uploads: dict[Task, str] = {}  # the digest of the image that each task waits for
         self.requests: list[Future[Snapshot]] = []  # from SSH
         self.restorer: Task | None = None  # the task that waits for the other containers to stop
         self.paused: set[Task] | None = None  # the tasks that stop them, once the agent has started those
@@ -193,13 +196,22 @@ class App:
         return services.keys() <= {task.workload.gwid for task in users}
 
     def build_manifest(self) -> Manifest:
+        """Describe it as it runs. A new version counts once it has passed its trial."""
+        versions = self.versions
         images = {}
         for task in self._tasks:
-            digest = (task.result_data or {}).get("image_digest")
-            if digest and not task.deletes and origin_of(task.workload) == self.origin:
-                images[parse_gwid(task.workload.gwid).workload_id] = str(digest)
-        text = self.revision.text
-        return Manifest(self.origin.reservation_id, self.origin.tid, text.number, text.json, text.signature, images)
+            workload = task.workload
+            if task.deletes or origin_of(workload) != self.origin:
+                continue
+            if version := versions.get(workload.gwid):
+                workload = workload.at(version.since)
+            record = workload.load_record()
+            if record and record.image and record.image.digest:
+                images[parse_gwid(workload.gwid).workload_id] = record.image.digest
+        revision = self.revision
+        text = revision.text
+        manifest = Manifest(self.origin.reservation_id, self.origin.tid, text.number, text.json, text.signature, images)
+        return add_versions(manifest, revision.services, versions)
 
     def build_report(self, url: str) -> BackupReport:
         """Return the report about a repository. Only the agent's thread calls this, in each round."""

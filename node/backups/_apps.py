@@ -105,11 +105,6 @@ class Apps:
             return False
         return any(workload.options.name in each.depends_on for each in app.revision.services.values())
 
-    def note_failure(self, workload: LocalWorkload, reason: str) -> None:
-        """End the restore of a version that has failed, if it has one."""
-        if app := self.find(workload):
-            app.refuse(workload.options.restore, reason)
-
     def hold_change(self, workload: LocalWorkload) -> None:
         """Raise `InProgress` while a new version waits for a restore, and `RuntimeError` if they fail together."""
         app = self.find(workload)
@@ -153,6 +148,9 @@ class Apps:
 
 
 def _describe_outdated(app: App, workload: LocalWorkload) -> str:
-    """Return an obstacle for a version that a restore replaces: it could migrate the restored data."""
+    """Return an obstacle for a version that a restore replaces or removes: it could migrate the restored data."""
+    is_removed = origin_of(workload) == app.origin and workload.gwid not in app.revision.services
+    if is_removed and app.state.restored == app.revision.text.number:
+        return "waiting for its removal"
     is_outdated = workload.revision < app.changing.get(workload.gwid, 0) <= app.state.restored
     return "waiting for its new version" if is_outdated else ""

@@ -86,6 +86,7 @@ class Restoring:
         """Return whether to restore a folder. The code stays as it is, unless the snapshot has an image that it lacks.
 
         So a restore of only the data keeps the running code, and a rollback still finds the later versions.
+        Raise if a service waits for an image that neither has: its present version would get the restored data.
         """
         app = self._app
         code = app.code
@@ -97,7 +98,11 @@ class Restoring:
         if not lacking:
             return False
         saved = {entry.path for entry in _list_entries(source, snapshot, path)}
-        return any(f"{path}/{name_manifest(digest)}" in saved for digest in lacking)
+        unsaved = {digest for digest in lacking if f"{path}/{name_manifest(digest)}" not in saved}
+        if unsaved.intersection(app.awaited_uploads.copy().values()) and not (app.state.is_new or app.state.overwrite):
+            advice = "roll back or deploy with up, and then restore with --data-only"
+            raise RuntimeError(f"snapshot {snapshot[:8]} lacks an uploaded image that the app needs; {advice}")
+        return len(unsaved) < len(lacking)
 
     def _save_present(self) -> str:
         """Return the id of a new snapshot of the stopped app."""

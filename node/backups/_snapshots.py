@@ -60,7 +60,7 @@ class Snapshots:
         moment = int(time.time())
         summary = self._save(self._find_parent(), watch)
         watch()
-        return self._approve(summary, Snapshot("", moment, manifest.revision, stopped=True), watch)
+        return self._approve(summary, Snapshot("", moment, manifest.listed_revision, stopped=True), watch)
 
     def take_running(self, max_pause: float, watch: Watch) -> Snapshot:
         """Upload most data while the app runs, and the rest while its volumes are frozen."""
@@ -92,7 +92,7 @@ class Snapshots:
         with closing(freeze):
             summary = self._save(parent, watch_final, "--exclude-file", LATCH)
             pause = freeze.end()
-        return self._approve(summary, Snapshot("", moment, manifest.revision, pause=pause), watch)
+        return self._approve(summary, Snapshot("", moment, manifest.listed_revision, pause=pause), watch)
 
     def _warm_up(self, watch: Watch) -> str:
         """Make the warm pass, and return the parent for the final one."""

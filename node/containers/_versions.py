@@ -62,27 +62,34 @@ class Versions:
             self._images.keep(workload, record)
         return record
 
-    def prepare(self, task: Task, earlier: LocalWorkload) -> None:
-        """Pull and validate a new version while the earlier one still runs."""
+    def prepare(self, task: Task, earlier: LocalWorkload | None) -> None:
+        """Pull and validate a new version while the earlier one, if any, still runs."""
         workload = task.workload
-        before = earlier.load_record() or self._legacy.adopt(earlier)
         self._images.hold_storage(workload)
-        if before and not before.image_name:
-            before.image_name = image_name(earlier)
-            before.pull = earlier.options.pull
-        if before and not before.fingerprint:
-            before.fingerprint = earlier.fingerprint
-            earlier.save_record(before)
-        if before and before.image:
-            adopt_homes(earlier, before)
-            self._adopt_copies(earlier, before)
-            _remember_image(workload, before.image)
+        before = self._complete_record(earlier) if earlier else None
         record = self.record_of(workload, before)
         options = unseal_options(workload.options, self._unseal, workload.spec)
         image = self._images.provide(task, workload, record, record.image_name, options.registry_login)
-        if before and before.is_inherited and before.image:  # a rollback needs the image in the node's own storage
+        if earlier and before and before.is_inherited and before.image:  # a rollback needs it in the node's storage
             self._images.provide(task, earlier, before, before.image_name)
         self._containers.preflight(workload, options, image, is_new=not (before and before.image == image))
+
+    def _complete_record(self, earlier: LocalWorkload) -> Record | None:
+        """Return the record of a version that is about to be replaced, with all that the next one takes over."""
+        record = earlier.load_record() or self._legacy.adopt(earlier)
+        if record is None:
+            return None
+        if not record.image_name:
+            record.image_name = image_name(earlier)
+            record.pull = earlier.options.pull
+        if not record.fingerprint:
+            record.fingerprint = earlier.fingerprint
+            earlier.save_record(record)
+        if record.image:
+            adopt_homes(earlier, record)
+            self._adopt_copies(earlier, record)
+            _remember_image(earlier, record.image)
+        return record
 
     def prepare_disk(self, task: Task, own: Record, disk: Path) -> None:
         """Prepare the disk for the version with the record ``own``, after the previous one has stopped."""

@@ -5,7 +5,7 @@ It is a SQLite database, so that ``node trust`` can change it while the node run
 
 import os
 import sqlite3
-from collections.abc import Iterable, Iterator
+from collections.abc import Collection, Iterable, Iterator
 from contextlib import contextmanager
 from pathlib import Path
 from typing import Any, NamedTuple
@@ -31,6 +31,8 @@ CREATE TABLE IF NOT EXISTS first_text (
 CREATE TABLE IF NOT EXISTS signature (signature TEXT PRIMARY KEY, id INTEGER, tid INTEGER, created INTEGER);
 CREATE TABLE IF NOT EXISTS workload (gwid TEXT PRIMARY KEY, id INTEGER, tid INTEGER, created INTEGER);
 CREATE TABLE IF NOT EXISTS sealed (digest TEXT PRIMARY KEY, tid INTEGER);
+CREATE TABLE IF NOT EXISTS version (gwid TEXT, since INTEGER, signature TEXT, PRIMARY KEY (gwid, since));
+CREATE TABLE IF NOT EXISTS version_text (signature TEXT PRIMARY KEY, number INTEGER, json TEXT);
 """
 _TEXT = "SELECT number, signature, digest, issued, since, json FROM reservation"
 
@@ -44,7 +46,7 @@ class Origin(NamedTuple):
 
 
 class Text(NamedTuple):
-    """The latest signed text of a reservation."""
+    """A signed text of a reservation."""
 
     number: int
     signature: str
@@ -147,9 +149,31 @@ class TrustStore:
         if self.origin_of_workload(gwid) != origin:
             self._database.execute("REPLACE INTO workload VALUES (?, ?, ?, ?)", (gwid, *origin))
 
+    def text_of_version(self, gwid: str, since: int) -> Text | None:
+        """Return the latest text that has a version of a container."""
+        statement = "SELECT number, signature, json FROM version JOIN version_text USING (signature)"
+        row = self._row(f"{statement} WHERE gwid = ? AND since = ?", gwid, since)
+        return None if row is None else Text(row[0], row[1], json=row[2])
+
+    def keep_version(self, gwid: str, since: int, text: Text) -> None:
+        row = (gwid, since, text.signature)
+        if self._row("SELECT 1 FROM version WHERE gwid = ? AND since = ? AND signature = ?", *row):
+            return
+        self._database.execute("REPLACE INTO version VALUES (?, ?, ?)", row)
+        statement = "INSERT OR IGNORE INTO version_text VALUES (?, ?, ?)"
+        self._database.execute(statement, (text.signature, text.number, text.json))
+
+    def forget_versions(self, gwid: str, but: Collection[int] = ()) -> None:
+        """Forget the versions of a container, and erase the texts that no version needs."""
+        rows = self._database.execute("SELECT since FROM version WHERE gwid = ?", (gwid,))
+        unused = [(gwid, since) for (since,) in rows if since not in but]
+        self._database.executemany("DELETE FROM version WHERE gwid = ? AND since = ?", unused)
+        self._database.execute("DELETE FROM version_text WHERE signature NOT IN (SELECT signature FROM version)")
+
     def forget_workload(self, gwid: str) -> None:
         """Forget a workload, and erase the texts that no workload needs, as they contain environment variables."""
         self._database.execute("DELETE FROM workload WHERE gwid = ?", (gwid,))
+        self.forget_versions(gwid)
         needed = "SELECT id, tid, created FROM workload"
         self._database.execute(f"DELETE FROM first_text WHERE (id, tid, created) NOT IN ({needed})")  # noqa: S608 - no input
         self._database.execute(

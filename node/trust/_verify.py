@@ -7,7 +7,7 @@ import hashlib
 import json
 import logging
 import re
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Collection, Iterable, Iterator, Mapping
 from contextlib import closing, suppress
 from functools import lru_cache
 from pathlib import Path
@@ -51,8 +51,10 @@ class Trust:
                     origin = _origin_of(each["workload_id"], each["user"], each["created"])
                     self._note_unverified(each["workload_id"], origin, each.get("signature", ""), each["content"])
 
-    def verify(self, workload: Workload) -> Workload:
+    def verify(self, workload: Workload, in_use: Collection[int] = ()) -> Workload:
         """Return a polled workload as its customer signed it. Only its times and its ``revision`` are the server's.
+
+        ``in_use`` has the ``since`` of its versions on this node. Their texts are kept for `find_version_text`.
 
         Raises:
             PermissionDenied: it must not run; the message is for its customer.
@@ -71,7 +73,15 @@ class Trust:
         with self._store.transaction():
             self._check_owners(signed, origin)
             self._store.keep_workload(signed.workload_id, origin)
+            if str(signed.type) == "container":
+                self._store.keep_version(signed.workload_id, stamp.since, text)
+                self._store.forget_versions(signed.workload_id, but={stamp.since, *in_use})
         return signed
+
+    def find_version_text(self, gwid: str, since: int) -> Text | None:
+        """Return the latest verified text that has a version of a container, if the node has kept it."""
+        with self._store.transaction():
+            return self._store.text_of_version(gwid, since)
 
     def find_text(self, gwid: str, user: str, created: int) -> tuple[Origin, Text, Case] | None:
         """Return the reservation of a workload with its latest verified text and what that orders, if any."""

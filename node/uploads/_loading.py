@@ -22,7 +22,12 @@ class UploadedImages:
 
     def wait_for(self, task: Task, digest: str) -> None:
         """Wait until an upload or a restore has brought an image. An earlier version runs on, so this has no limit."""
-        task.wait_until(partial(_has_arrived, self._find_app(task), task, digest))
+        app = self._find_app(task)
+        app.awaited_uploads[task] = digest
+        try:
+            task.wait_until(partial(_has_arrived, app, task, digest))
+        finally:
+            del app.awaited_uploads[task]
 
     @contextmanager
     def expose(self, task: Task, digest: str, target: Path) -> Iterator[None]:

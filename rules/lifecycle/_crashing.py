@@ -4,7 +4,7 @@ from ...words import HOUR
 from ..reservation._case import Case, Step
 from ..reservation._enums import NextAction, ResultState
 from ..reservation._formats import format_gwid
-from ..reservation._reports import drop_field, report_of
+from ..reservation._reports import drop_field, is_interim, report_of
 from ..reservation._runs import RUNS_FIELD, find_last_crash, read_runs
 from . import _events as events
 
@@ -18,7 +18,9 @@ def is_repeated_run(before: Case, step: Step, event: events.Event) -> bool:
     row = (event.node_id, event.workload_id)
     placement, old = next(report for report in before.reports() if report[0].row == row)
     new = step.case.results().get((format_gwid(before.reservation.id, event.workload_id), event.node_id))
-    if old is None or new is None or old.state != new.state or before.is_pending(placement, old):
+    if old is None or new is None or old.state != new.state:
+        return False
+    if before.is_pending(placement, old) and not is_interim(new, before.stamp_of(*row)):
         return False
     if new.state == ResultState.error:
         return runs.has_exited and report_of(old).image_digest == report_of(new).image_digest

@@ -16,7 +16,7 @@ from ..reservation._case import Case, Placement, Step, with_fields
 from ..reservation._enums import CATEGORY_OF, NextAction, Purpose, ResultState, WorkloadKind
 from ..reservation._formats import format_gwid
 from ..reservation._quorum import quorum
-from ..reservation._reports import read_since
+from ..reservation._reports import is_interim, read_since
 from . import _backing_up as backups
 from . import _ending as ending
 from . import _events as events
@@ -128,6 +128,8 @@ def _is_deletion_report(case: Case, event: events.Reported) -> bool:
 def _check_version(case: Case, event: events.Reported) -> None:
     """Refuse a result that is about an earlier version of its workload: it would empty the queue."""
     stamp = case.stamp_of(event.node_id, event.workload_id)
+    if is_interim(event.result, stamp):
+        return
     if stamp.since and read_since(event.result) != stamp.since:
         gwid = format_gwid(case.reservation.id, event.workload_id)
         message = f"revision {stamp.number} has changed workload {gwid}, and this result does not repeat its since"
@@ -188,6 +190,8 @@ def record_result(case: Case, event: events.Reported, _now: int, **changes: obje
     result = with_fields(event.result, workload_id=gwid, category=category, **changes)
     results = case.results() | {(gwid, event.node_id): result}
     row = (event.node_id, event.workload_id)
+    if is_interim(result, case.stamp_of(*row)):
+        return Step(case.with_results(results))
     progress = tuple([entry for entry in case.progress if (entry.node_id, entry.workload_id) != row])
     after = with_fields(case.with_results(results), progress=progress)
     if case.terms.changes:

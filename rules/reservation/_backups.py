@@ -76,6 +76,15 @@ class BackupRecord(msgspec.Struct, frozen=True, array_like=True):
     earlier: tuple[EarlierRepository, ...] = ()  # the oldest first
 
 
+class EarlierText(msgspec.Struct, frozen=True):
+    """A signed text that some services still run, as a later revision has failed or waits."""
+
+    revision: int
+    json: str
+    signature: str
+    workload_ids: tuple[int, ...] = ()  # of those services
+
+
 class Manifest(msgspec.Struct, frozen=True):
     """The app that a snapshot belongs to. With it, a restore needs no record of the server."""
 
@@ -85,3 +94,11 @@ class Manifest(msgspec.Struct, frozen=True):
     json: str  # the signed text of that revision
     signature: str  # the customer's
     images: Mapping[int, str] = {}  # the digest of the image that each container ran, by workload id
+    earlier: tuple[EarlierText, ...] = ()
+    unstarted: tuple[int, ...] = ()  # the ids of the services in `json` that had never run
+    running_revision: int = 0  # an earlier one, if the whole app still ran as that says
+
+    @property
+    def listed_revision(self) -> int:
+        """The `Snapshot.revision` of its snapshot. A restore in place goes back to it."""
+        return self.running_revision or self.revision

@@ -17,9 +17,13 @@ from ._enums import CATEGORY_OF, ResultState, WorkloadKind
 from ._formats import is_port, read_address
 from ._options import ContainerReport
 from ._runs import RUNS_FIELD
+from ._terms import Stamp
 
 FULL = "nearly_full"
 """The field in the result of a volume that says what is nine tenths used: ``bytes`` or ``files``."""
+
+INTERIM_FIELD = "waits_for"
+"""The field in an interim result with the `Stamp.since` of the version that has not begun yet."""
 
 SKIPPED_LINES = "…"
 """Stands for the middle of a stack trace in quoted log lines. The first of those lines is then the error."""
@@ -95,17 +99,27 @@ class _Echo(msgspec.Struct):
     """The `Stamp.since` that a node repeats in the ``data_json`` of a result."""
 
     since: int = 0
+    awaited: int = msgspec.field(default=0, name=INTERIM_FIELD)
 
 
 _decode_echo = msgspec.json.Decoder(_Echo).decode
 
 
+def _read_echo(result: Result) -> _Echo:
+    try:
+        return _decode_echo(result.data_json or "{}")
+    except (ValueError, RecursionError):
+        return _Echo()
+
+
 def read_since(result: Result) -> int:
     """Return the `Stamp.since` of the version that a result is about; 0 if it names none."""
-    try:
-        return _decode_echo(result.data_json or "{}").since
-    except (ValueError, RecursionError):
-        return 0
+    return _read_echo(result).since
+
+
+def is_interim(result: Result, stamp: Stamp) -> bool:
+    """Return whether a result is about the earlier version that runs while the one with a stamp waits."""
+    return stamp.is_pending and result.state != ResultState.deleted and 0 < stamp.since == _read_echo(result).awaited
 
 
 def reverted(case: Case) -> list[Placement]:

@@ -208,6 +208,16 @@ def test_after_an_interrupted_upload_she_can_finish_it_or_roll_back(grid, alice,
     assert grid.north.apps[2]["web"]["flist"] != first
 
 
+def test_while_an_upload_is_missing_another_service_can_stop_but_not_change(grid, alice, line):
+    alice.plan_up().apply()
+    write_code(grid, "second")
+    line.is_cut = True
+    grid.sign("up", 1)
+    until(lambda: "waiting for its image" in grid.ask("ps"), "the node's report")
+    assert alice.plan_stop("choir", ["db"]).text
+    assert "the image of web is not uploaded yet" in grid.sign("up --pull db", 1)
+
+
 def test_an_app_keeps_its_registry_until_she_says_none_and_can_leave_the_volume_again(grid, alice):
     pushed = f"registry.example/alice/choir-web:build-0123456789ab-abcdef@sha256:{'5' * 64}"
     alice.plan_up(image={"web": pushed}, node="north").apply()

@@ -20,6 +20,7 @@ class Host:
         self.world, self.path = world, path
         self.runs, self.hosts, self.did = {}, {}, []
         self.broken, self.slow = set(), set()
+        self.missing, self.gone = set(), set()  # the images that `prepare` waits for, and that it cannot get
         self.forged = None
         self.polls = []
 
@@ -46,6 +47,13 @@ class Host:
             self.did.append(version)
         self.runs[workload.workload_id] = version
         return {"done": True} if version.startswith("migrate") else None
+
+    def prepare(self, _earlier, workload):
+        version = version_of(workload)
+        if version in self.gone:
+            raise RuntimeError(f"{version} cannot be pulled")
+        if version in self.missing:
+            raise InProgress(f"waiting for {version}")
 
     def change(self, _earlier, workload):
         return self.deploy(workload)
@@ -212,6 +220,127 @@ def test_an_app_changes_only_after_its_migration(app, host):
         agent.run_once()
     assert (result(app, 4)[2], "depends on db" in result(app, 4)[1]) == (True, True)
     assert host.runs[f"{app.id}-4"] == "web:2"
+
+
+def change_both(app):
+    draft = app.edited(4, **image("web:2"))
+    draft["containers"][0] |= image("db:2")
+    app.change(draft)
+
+
+def replace_web(app):
+    """Sign a revision that changes db, removes web, and adds site."""
+    draft = app.without(4)
+    draft["containers"][0] |= image("db:2")
+    draft["containers"].append(container(app.world, 5, "site:1"))
+    draft["options"].append({"workload_id": 5, "name": "site"})
+    app.change(draft)
+
+
+def stop_services(app, *numbers):
+    draft = app.draft()
+    for options in draft["options"]:
+        if options["workload_id"] in numbers:
+            options["stopped"] = True
+    app.change(draft)
+
+
+def run_round(host, **options):
+    """Run one round of a new agent that prepares its changes."""
+    with host.agent(prepare=host.prepare, **options) as agent:
+        return agent.run_once()
+
+
+def status(app, number):
+    workloads = app.world.call("reservation_get", reservation_id=app.id, status=True).status.workloads
+    return next((each.status, each.message) for each in workloads if each.workload_id == f"{app.id}-{number}")
+
+
+def test_no_service_changes_before_all_images_are_there_even_if_a_later_revision_has_the_last_one(app, host):
+    host.missing = {"web:2", "web:3"}
+    change_both(app)
+    run_round(host)
+    app.change(app.edited(4, **image("web:3")))
+    run_round(host)
+    assert (host.did, status(app, 3)) == ([], ("pending", "waiting for the image of web"))
+    host.missing.clear()
+    run_round(host)
+    assert (host.did, outcome(app)) == (["db:2", "web:3"], "ok")
+
+
+def test_one_image_that_cannot_be_pulled_reverts_all_services_without_a_restart(app, host):
+    host.gone = {"web:2"}
+    change_both(app)
+    run_round(host)
+    assert (host.did, outcome(app)) == ([], "reverted")
+    assert result(app, 3) == ("ok", "its revision is not applied, because of web: web:2 cannot be pulled", True)
+
+
+@pytest.mark.parametrize("mishap", ["missing", "gone"])
+@pytest.mark.parametrize("version", ["site:1", "db:2"])
+def test_nothing_is_added_or_removed_until_a_revision_has_all_its_images(app, host, mishap, version):
+    before = dict(host.runs)
+    getattr(host, mishap).add(version)
+    replace_web(app)
+    run_round(host)
+    host.gone.clear()
+    host.runs.clear()  # a reboot
+    run_round(host)
+    assert (host.runs, host.hosts) == (before, {})
+    draft = app.edited(5, **image("site:2"))
+    draft["containers"][0] |= image("db:3")
+    app.change(draft)
+    run_round(host)
+    assert (sorted(host.runs.values())[1:], outcome(app)) == (["db:3", "network", "site:2"], "ok")
+
+
+def test_the_next_agent_waits_for_an_added_image_while_the_server_is_away(app, host):
+    def away(**_):
+        raise Unavailable("it is away")
+
+    host.missing = {"site:1"}
+    replace_web(app)
+    run_round(host)
+    host.workloads_list = away
+    with pytest.raises(Unavailable):
+        run_round(host)
+    assert host.did == []
+
+
+def test_an_app_that_waits_for_an_image_can_be_deleted(world, app, host):
+    host.missing = {"site:1"}
+    replace_web(app)
+    run_round(host)
+    world.sign(app.reservation, "delete", world.alice)
+    run_round(host)
+    assert (host.runs, host.did) == ({}, [])
+
+
+def test_a_crash_is_reported_and_mended_while_the_next_version_waits(world, app, host):
+    host.missing = {"web:2"}
+    change_both(app)
+    with host.agent(prepare=host.prepare) as agent:
+        agent.run_once()
+        del host.runs[f"{app.id}-4"]
+        agent.run_once()
+        assert (result(app, 4)[:2], host.did) == (("error", "it does not run"), ["web:1"])
+        world.clock.now += 10
+        agent.run_once()
+        assert (result(app, 4)[0], status(app, 4)) == ("ok", ("pending", "waiting for web:2"))
+        host.missing.clear()
+        agent.run_once()
+    assert (result(app, 4), outcome(app)) == (("ok", "", False), "ok")
+
+
+def test_a_stop_does_not_wait_for_an_image(world, app, host):
+    offer = {"kinds": ["container", "volume", "network"], "features": ["options", "change", "stop"]}
+    world.manager.nodes_offer(node_id=world.north.node_id, images=["docker"], **offer)
+    host.missing = {"web:2"}
+    app.change(app.edited(4, **image("web:2")))
+    stop_services(app, 3, 4)
+    deployed = []
+    assert run_round(host, deploy=deployed.append).changed == [f"{app.id}-3"]
+    assert [(version_of(each), each.content["options"]["stopped"]) for each in deployed] == [("web:1", True)]
 
 
 def test_containers_that_are_not_touched_learn_added_and_removed_names(world, app, host):

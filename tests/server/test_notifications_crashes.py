@@ -5,7 +5,7 @@ import json
 import pytest
 from support.money import DAY
 
-from workloadmanager.client import NodeAgent
+from workloadmanager.client import InProgress, NodeAgent
 
 from .test_notifications_revisions import grid, mail, notify, running, titles
 
@@ -48,6 +48,23 @@ def test_a_revision_that_crashes_is_one_message_with_its_cause(grid, running, no
     app.work(reverted=True, runs={"exits": [out_of_memory(grid.clock.now) | {"revision": 2, "on_trial": True}]})
     (text,) = notify()
     assert "Went back: 1-4 (web)\nCause: out of memory at 64 MiB" in text
+
+
+def test_a_crash_is_named_while_the_next_version_waits_for_its_image(grid, running, notify):
+    app, program = running(), Program(grid.clock, lifetime=60)
+    callbacks = {"deploy": program.deploy, "check": program.check, "describe": program.describe, "delete": print}
+
+    def prepare(*_):
+        raise InProgress("waiting for its image")
+
+    with NodeAgent(
+        grid.manager, key=grid.north.key, clock=grid.clock, prepare=prepare, change=print, **callbacks
+    ) as agent:
+        agent.run_once()
+        app.change(app.edited(4, entrypoint="serve"))
+        grid.clock.now += 60
+        agent.run_once()
+    assert (titles(notify()), [*app.queued()]) == ([f"{WEB} failed: {CAUSE}"], [4])
 
 
 def test_a_reboot_is_no_message(grid, running, notify):

@@ -275,7 +275,7 @@ def test_a_late_result_of_an_earlier_version_does_not_count(new_world, app, stat
     first = app.change(app.edited(4, flist=NEW))
     second = app.change(app.edited(4, environment={}))
     assert second.since > first.since
-    for data in ("{}", json.dumps({"since": first.since})):
+    for data in ("{}", json.dumps({"since": first.since}), json.dumps({"waits_for": first.since})):
         with pytest.raises(Conflict):
             new_world.report(f"{app.id}-4", new_world.north, state, data_json=data)
     assert ([*app.queued()], outcomes(app)) == ([4], ["ok", "unfinished", "starting"])

@@ -84,6 +84,16 @@ def test_a_snapshot_that_is_missing_or_not_good_leaves_the_app_running_in_its_ve
     assert app.starts() == ["1:new"]
 
 
+@pytest.mark.long
+def test_a_restore_whose_image_cannot_be_pulled_touches_no_data_and_a_later_one_works(app):
+    image = app.draft()["containers"][0]["flist"]
+    assert app.run({WRITER: {"flist": f"{image}-gone"}}, app.restoring(app.first)) == "reverted"
+    assert "cannot be pulled" in app.message(BACKUP)
+    assert (app.starts(), app.inside("cat /rows/note"), app.back_up()["revision"]) == (["1:new"], "later", 1)
+    assert app.run({WRITER: {"flist": image}}, app.restoring(app.first)) == "ok"
+    assert app.starts() == ["1:new", "1:new"]
+
+
 def test_a_copy_is_preloaded_without_snapshots_and_starts_with_the_last_one(app):
     preload = {"snapshot": app.first["id"], "number": 1, "source": app.url, "preload": True}
     with Writer(app.grid, {"stopped": True}, restore=preload) as copy:

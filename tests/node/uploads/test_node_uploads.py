@@ -3,15 +3,12 @@
 import json
 import os
 import shutil
-import subprocess
 import zlib
-from contextlib import suppress
 
 import pytest
 from support.machines.clones import Clone
 from support.machines.ledger import PATIENCE
-from support.machines.node_grids import public_around
-from support.machines.repositories import LOGIN, RestServer, install_restic, push_restic_images
+from support.machines.own_server import kill_during_upload, read_status, set_up_server
 from support.saved_images import save_image
 from support.waiting import until
 
@@ -32,27 +29,8 @@ FILES = {"compose.yaml": COMPOSE, "Dockerfile": DOCKERFILE, "index.html": "first
 SIGN = f"--yes --timeout {PATIENCE}"
 
 
-def set_up_server(grid, *options):
-    """Give Alice one machine that is node and gateway, and a place for backups elsewhere."""
-    manager = grid.world.manager
-    manager.farms_edit(farm_id=manager.directory.find_farm(grid.farm).id, farmer_tid=grid.world.alice.tid)
-    grid.public = public_around(grid)
-    grid.public.add_gateway("--trial-time", "1", *options).start_agent()
-    push_restic_images(grid.registry)
-    grid.store = RestServer(grid.add_host(9))
-    grid.wait_for_offers()
-    grid.give_laptop_to_alice()
-    install_restic(grid.laptop)
-    grid.laptop.environment |= LOGIN
-    return grid
-
-
 def visit(grid):
     return until(lambda: grid.public.visitor.fetch("https://choir.gw.example", "--fail"), "an answer")
-
-
-def read_status(grid):
-    return grid.world.call("reservation_get", reservation_id=1, status=True).status
 
 
 def sign_without_upload(choir):
@@ -77,20 +55,6 @@ plan.apply(on_event=stop)
         shutil.copytree(shared, folder, dirs_exist_ok=True)
 
     return SavedImage(ExportedLayers(inspected, export))
-
-
-def kill_during_upload(choir, node):
-    """Kill `up` while the node receives a large layer."""
-
-    def is_receiving():
-        with suppress(FileNotFoundError):
-            return any(file.stat().st_size > 2**20 for file in node.path(node.folder).glob("workloads/*/disk/partial"))
-        return False
-
-    process = choir.computer.start("workloadmanager", "up", "--yes", cwd=choir.folder, stdout=subprocess.DEVNULL)
-    until(is_receiving, "the upload", PATIENCE)
-    process.kill()
-    process.wait()
 
 
 def check_bad_uploads(grid, image):

@@ -5,7 +5,7 @@ from __future__ import annotations
 import json
 import threading
 from base64 import b64encode
-from contextlib import closing
+from contextlib import closing, contextmanager
 from http.client import HTTPConnection
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from urllib.parse import urlsplit
@@ -63,6 +63,16 @@ class Registry:
                 assert self._ask("PUT", f"{upload.path}?{upload.query}&digest={digest}", blob).status == 201
         assert self._ask("PUT", f"/v2/{repository}/manifests/{tag}", image.manifest, image.media_type).status == 201
         return f"docker://{self.name}/{name}"
+
+    @contextmanager
+    def lacking(self, repository):
+        """Let it have no image of a repository during a ``with`` block."""
+        folder = self._host.home / "images/docker/registry/v2/repositories" / repository
+        hidden = folder.rename(self._host.home / "hidden")
+        try:
+            yield
+        finally:
+            hidden.rename(folder)
 
     def _ask(self, method, path, body=None, kind="application/octet-stream"):
         login = b64encode(":".join(LOGIN.values()).encode()).decode()

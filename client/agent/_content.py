@@ -1,0 +1,53 @@
+"""Reads the content of a container, as polls and the journal have it."""
+
+from collections.abc import Mapping
+from typing import Any
+
+from ._types import revision_of
+
+Content = Mapping[str, Any]
+
+
+def name_of(content: Content) -> str:
+    return str(_options_of(content).get("name", ""))
+
+
+def needs_of(content: Content) -> Mapping[str, str]:
+    return _options_of(content).get("depends_on") or {}
+
+
+def volumes_of(content: Content) -> set[str]:
+    return {mount["volume_id"] for mount in content.get("volumes") or ()}
+
+
+def is_stopped(content: Content) -> bool:
+    return bool(_options_of(content).get("stopped"))
+
+
+def as_stopped(content: Content) -> Content:
+    return {**content, "options": {**_options_of(content), "stopped": True}}
+
+
+def is_backup(content: Content) -> bool:
+    return bool(_options_of(content).get("backup"))
+
+
+def asks_for_restore(content: Content) -> bool:
+    """Return whether a version of a backup container came with a restore."""
+    restore = _options_of(content).get("restore") or {}
+    return restore.get("number") == revision_of(content, "number")
+
+
+def only_stops_or_starts(earlier: Content, later: Content) -> bool:
+    """Return whether a version does no more than to stop or to start an earlier one."""
+    return is_stopped(earlier) != is_stopped(later) and _settings_of(earlier) == _settings_of(later)
+
+
+def _settings_of(content: Content) -> tuple[Content, Content]:
+    fields = {name: value for name, value in content.items() if name not in ("revision", "hosts", "options")}
+    ignored = ("workload_id", "stopped", "attempt")
+    return fields, {name: value for name, value in _options_of(content).items() if name not in ignored}
+
+
+def _options_of(content: Content) -> Content:
+    return content.get("options") or {}

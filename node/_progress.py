@@ -1,0 +1,35 @@
+"""Tells the apps of a node what the agent's journal says of their revisions."""
+
+from collections.abc import Mapping
+
+from ..client import Entry
+from ..rules import WorkloadKind, options_in
+from .backups._app import App
+from .backups._manifest import GoodVersion
+from .system._workload import revision_in, since_in
+from .trust._verify import Trust
+
+
+def note_versions(app: App, entries: Mapping[str, Entry], trust: Trust) -> None:
+    """Give an app the versions that its snapshots describe. ``entries`` are its own, by global id."""
+    versions = {}
+    for gwid, entry in entries.items():
+        is_gone = entry.is_leaving and not entry.is_spared and gwid not in app.revision.services
+        if is_gone or not entry.has_run or WorkloadKind(entry.workload["type"]) is WorkloadKind.network:
+            continue
+        content = entry.workload["content"]
+        since = since_in(content)
+        is_behind = entry.is_spared or since != entry.asked
+        text = None
+        if is_behind and not options_in(content).backup:
+            text = trust.find_version_text(gwid, since)
+        versions[gwid] = GoodVersion(since, revision_in(content), text)
+    app.versions = versions
+
+
+def note_cancelled_restore(app: App, entries: Mapping[str, Entry]) -> None:
+    """End a restore whose revision the agent has cancelled, so that nothing waits for it."""
+    backup = entries.get(app.revision.backup_id)
+    restore = app.pending
+    if restore and backup and backup.cancellation and restore.number <= backup.cancellation.revision:
+        app.refuse(restore, backup.cancellation.reason)
