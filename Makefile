@@ -14,7 +14,7 @@ unexport PYTHONDONTWRITEBYTECODE
 
 .DEFAULT_GOAL := help
 .PHONY: help install demo demo-gedis demo-web shell test processes browsers nodes sweeps trials
-.PHONY: long long-tests explore crash data machine failover soak fuzz mutants coverage
+.PHONY: long long-tests explore crash costs data machine failover soak fuzz mutants coverage
 .PHONY: lint types lowest newest format docs stubs released bench clean
 
 help:  ## this list
@@ -62,7 +62,7 @@ trials: install  ## run the trials for a short time: crashes, random calls, data
 	$(TEST) -n $(MORE_WORKERS) -m "not long" trials $(ARGUMENTS)
 	@$(MAKE) --no-print-directory --old-file install fuzz SECONDS=$(or $(SECONDS),5) ARGUMENTS="--seed 1"
 
-long: long-tests explore crash data soak failover fuzz mutants  ## run all trials for hours, to find rare faults
+long: long-tests explore crash costs data soak failover fuzz mutants  ## run all trials for hours, to find rare faults
 
 long-tests: install  ## run the tests that take too long for CI: large applications and limits of nodes, axe on every page, each command in each state
 	$(TEST) -n $(MORE_WORKERS) -m long $(ARGUMENTS)
@@ -72,6 +72,9 @@ explore: install  ## test the properties with new random examples, and more of t
 
 crash: install  ## kill a writing process KILLS times, and open IMAGES files as a power cut could leave them
 	$(TEST) trials/crash --kills $(or $(KILLS),1000) --images $(or $(IMAGES),1000) $(ARGUMENTS)
+
+costs: install  ## send each call and form REQUESTS extreme requests of each sort, and flood a small server for SECONDS
+	$(BIN)/pytest -s trials/costs --requests $(or $(REQUESTS),20) --flood-seconds $(or $(SECONDS),60) $(ARGUMENTS)
 
 data: install  ## do STEPS ordinary things to apps on real NODES, which must lose no record; as root
 	$(TEST) -n $(or $(NODES),4) trials/data --data-steps $(or $(STEPS),1000) $(ARGUMENTS)

@@ -56,6 +56,8 @@ def split_advice(message: str) -> tuple[str, str]:
 
 def _shortened(sentence: str) -> str:
     """Make a sentence printable, and leave out its middle if it is too long. Idempotent."""
+    if len(sentence) > 2 * _MAX_MESSAGE_LENGTH:  # escaping is slow
+        sentence = sentence[:_MAX_MESSAGE_LENGTH] + sentence[-_MAX_MESSAGE_LENGTH:]
     shown = printable(sentence)
     half = _MAX_MESSAGE_LENGTH // 2
     return shown if len(shown) <= _MAX_MESSAGE_LENGTH else f"{shown[: half - 2]} … {shown[1 - half :]}"
@@ -73,7 +75,7 @@ class Problem:
 
     def __post_init__(self) -> None:
         object.__setattr__(self, "message", _shortened(self.message))
-        object.__setattr__(self, "path", printable(self.path))
+        object.__setattr__(self, "path", _shortened(self.path))
 
     @property
     def place(self) -> str:
@@ -107,7 +109,7 @@ class WorkloadManagerError(Exception):
         self.errors: tuple[Problem, ...] = tuple(errors)
         self.message = message if self.errors else _shortened(message)
         super().__init__(self.message)
-        self.path = printable(path)
+        self.path = _shortened(path)
         self.call = call
         self.next_step = printable(next_step)
         self.advice = advice

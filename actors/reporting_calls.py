@@ -205,7 +205,8 @@ class WorkloadProgress(_ReportingCall):
 
 def stored_line(message: str) -> str:
     """Return a message as one printable line of limited length."""
-    line = printable(" ".join(message.split()))
+    words = message.split(maxsplit=_MAX_LINE_LENGTH)
+    line = printable(" ".join(words)[: _MAX_LINE_LENGTH + 1])
     return line if len(line) <= _MAX_LINE_LENGTH else f"{line[: _MAX_LINE_LENGTH - 1]}…"
 
 

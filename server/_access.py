@@ -22,7 +22,6 @@ _MAX_SESSIONS = 100_000  # each node that polls over HTTP has one
 _CHALLENGE_BYTES = 32
 _CHALLENGE_LIFETIME = 60  # seconds
 _MAX_FAILED_LOGINS = 5
-_FAILURE_WINDOW = 60  # seconds
 _SIGNATURE = re.compile(r"[0-9a-fA-F]{128}")
 
 
@@ -35,8 +34,25 @@ class Challenge(NamedTuple):
     until: float  # when it expires, in seconds of a monotonic clock
 
 
-class TooManyLogins(Overloaded):
-    """Too many failed logins from one address."""
+class TooManyRequests(Overloaded):
+    """Too many failed logins, or calls without a login, from one address."""
+
+
+class MinuteCounter:
+    """Counts for each address of a client, and begins anew each minute."""
+
+    def __init__(self, monotonic: Callable[[], float]) -> None:
+        self._monotonic = monotonic
+        self._counts = Counter[str]()
+        self._minute_end = 0.0
+
+    def add(self, host: str) -> int:
+        """Count one more, and return the count of this minute."""
+        if (now := self._monotonic()) >= self._minute_end:
+            self._counts.clear()
+            self._minute_end = now + 60
+        self._counts[host] += 1
+        return self._counts[host]
 
 
 class Access:
@@ -63,8 +79,7 @@ class Access:
         self.grants = Grants(context)
         self._sessions = OrderedDict[bytes, tuple[Grant, float]]()
         self._challenges = OrderedDict[str, Challenge]()
-        self._failures: Counter[str] = Counter()  # failed logins in this window, by the client's host
-        self._window_end = 0.0
+        self._failures = MinuteCounter(monotonic)  # of logins
 
     def by_secret(self, secret: bytes, role: str = "", *, host: str = "") -> Caller:
         """Return the caller that a secret belongs to. A ``role`` that does not exist is ignored.
@@ -74,7 +89,7 @@ class Access:
 
         Raises:
             PermissionDenied: nobody has this secret, or another role has it.
-            TooManyLogins: the same, after too many wrong secrets from this host.
+            TooManyRequests: the same, after too many wrong secrets from this host.
         """
         if not self.has_secrets:
             advice = "auth.challenge, and sign it with a key"
@@ -188,15 +203,9 @@ class Access:
         return hashlib.blake2b(secret, key=self._key).digest()
 
     def _count_failure(self, host: str) -> None:
-        """Count a failed login; raise `TooManyLogins` after a few from one host in a minute."""
-        if not host:
-            return
-        if (now := self._monotonic()) >= self._window_end:
-            self._failures.clear()
-            self._window_end = now + _FAILURE_WINDOW
-        self._failures[host] += 1
-        if self._failures[host] > _MAX_FAILED_LOGINS:
-            raise TooManyLogins(f"more than {_MAX_FAILED_LOGINS} wrong logins came from your address; wait a minute")
+        """Count a failed login; raise `TooManyRequests` after a few from one host in a minute."""
+        if host and self._failures.add(host) > _MAX_FAILED_LOGINS:
+            raise TooManyRequests(f"more than {_MAX_FAILED_LOGINS} wrong logins came from your address; wait a minute")
 
 
 def remember(cache: OrderedDict[Any, Any], key: object, value: object, max_size: int = 10_000) -> None:

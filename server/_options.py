@@ -44,6 +44,7 @@ class Limits:
         idle_seconds: seconds after which an idle connection is closed; at most a minute for a stranger.
         request_seconds: seconds in which a whole command has to arrive.
         drain_seconds: seconds after which a connection is closed whose client reads no replies.
+        maximum_stranger_calls: calls in a minute from one IP address without a login, where the server is closed.
 
     Raises:
         InputError: a limit is not a whole number, or too small for any call; all errors at once.
@@ -61,6 +62,7 @@ class Limits:
     idle_seconds: int = 3600
     request_seconds: int = 30
     drain_seconds: int = 30
+    maximum_stranger_calls: int = 6000
 
     def __post_init__(self) -> None:
         problems = []

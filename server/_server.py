@@ -229,6 +229,7 @@ class Server:
         """Check the timeouts of all connections at intervals."""
         while True:
             await asyncio.sleep(self._sweep_interval)
+            self.state.large_requests.sweep()
             self.gedis.sweep(self.state.monotonic())
             if self.web is not None:
                 self.web.sweep(self.state.monotonic())

@@ -1,5 +1,6 @@
 """Runs the workload manager and its server as a service, until a signal stops it."""
 
+import ctypes
 import gc
 import logging
 import os
@@ -30,6 +31,9 @@ _SWITCH_INTERVAL = 1e-4
 releases the GIL at every read and write, and has to get it back."""
 _COLLECTION_THRESHOLD = 50_000
 """New objects before the garbage collector runs. Most objects of a request are freed without it."""
+_M_ARENA_MAX = -8  # the parameter of mallopt(3)
+_MAX_ARENAS = 2
+"""The heaps of glibc. By default, each actor's thread gets its own, which stays as large as its largest request."""
 _CATCH_UP_TIMEOUT = 60  # seconds that the service waits for its dashboard before it is ready; systemd allows 90
 
 
@@ -170,3 +174,5 @@ def _tune(stack: ExitStack) -> None:
     stack.callback(gc.unfreeze)
     sys.setswitchinterval(_SWITCH_INTERVAL)
     gc.set_threshold(_COLLECTION_THRESHOLD)
+    with suppress(AttributeError):  # other C libraries lack it
+        ctypes.CDLL(None).mallopt(_M_ARENA_MAX, _MAX_ARENAS)

@@ -10,13 +10,25 @@ from typing import Any
 
 import pykka
 
-from ..actors import CALLS, Call, CallActor, Caller, Context, Role, WaitingRequest, call_of, demote_outsider
+from ..actors import (
+    CALLS,
+    Call,
+    CallActor,
+    Caller,
+    Context,
+    Role,
+    WaitingRequest,
+    call_of,
+    check_access,
+    demote_outsider,
+)
 from ..address import Address
 from ..directory import DIRECTORY_CALLS, PHONEBOOK_CALLS
 from ..errors import NotFound
 from ..host import Calls, Health, ServerFigures
 from ..schema import brief, closest
-from ._access import Access
+from ._access import Access, MinuteCounter, TooManyRequests
+from ._large_requests import LargeRequests
 from ._options import Gedis, Http, Limits
 
 THREAD = "Gedis"
@@ -122,13 +134,30 @@ class ServerState:
     descriptions: dict[tuple[str, object], bytes] = field(default_factory=dict)  # cached replies of system.api_meta
     access: Access = field(init=False)
     limits: Limits = field(init=False)
+    large_requests: LargeRequests = field(init=False)
     started: int = field(init=False)  # in Unix time
+    _stranger_calls: MinuteCounter = field(init=False)
 
     def __post_init__(self) -> None:
         gedis = self.gedis
         self.access = Access(gedis.secrets, gedis.operator_keys, self.context, self.calls.ask_async, self.monotonic)
         self.limits = gedis.limits
+        self.large_requests = LargeRequests(self.monotonic)
         self.started = self.context.clock()
+        self._stranger_calls = MinuteCounter(self.monotonic)
+
+    @property
+    def max_values(self) -> int:
+        """The number of values that one request can have."""
+        return self.context.settings.maximum_request_values
+
+    def admit_call(self, call: Call, caller: Caller, host: str) -> None:
+        """Refuse a call that its caller may not make, or one too many of a stranger at the address ``host``."""
+        check_access(call, caller)
+        limit = self.limits.maximum_stranger_calls
+        if caller.role is Role.stranger and self._stranger_calls.add(host) > limit:
+            message = f"an address can make {limit} calls a minute without a login (maximum_stranger_calls)"
+            raise TooManyRequests(f"{message}; log in, or wait a minute")
 
     def anonymous(self, address: Address) -> Caller:
         """Return the caller for clients that are not logged in, at an address of the server."""

@@ -27,6 +27,7 @@ LAYERS = {
     "words": 0,
     "amounts": 1,
     "released": 1,
+    "request_limits": 1,
     "text_files": 1,
     "schema": 2,
     "models": 3,

@@ -13,6 +13,8 @@ AMOUNTS = {
     "steps": (5_000, "how many calls the histories make"),
     "data_steps": (6, "how many things a customer does to an app that writes"),
     "failovers": (3, "how often the primary of a database is killed"),
+    "requests": (1, "how many extreme requests of each sort a call or a form gets"),
+    "flood_seconds": (3, "for how long twenty connections send such requests"),
 }
 
 

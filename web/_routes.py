@@ -24,7 +24,8 @@ from starlette.staticfiles import StaticFiles
 from starlette.types import Scope
 
 from ..actors import Role
-from ..errors import Internal, NotFound, WorkloadManagerError
+from ..errors import InputError, Internal, NotFound, WorkloadManagerError
+from ..request_limits import read_form
 from ..schema import brief
 from ..words import date, span
 from .app._actions import delete_page, retry_page, returned_page
@@ -195,7 +196,10 @@ class _Pages:
         """Return the handler of a page. ``make`` returns the data for the template."""
 
         async def answer(request: Request) -> Response:
-            form = await _form(request) if request.method == "POST" else None
+            try:
+                form = await _form(request) if request.method == "POST" else None
+            except InputError as error:
+                return await asyncio.to_thread(self._answer, request, None, template, partial(_refuse_form, error))
             return await asyncio.to_thread(self._answer, request, form, template, make)
 
         return answer
@@ -205,8 +209,8 @@ class _Pages:
         after = _own_path(request.query_params.get("next", "/"))
         problem = ""
         if request.method == "POST":
-            secret = (await _form(request)).get("secret", "")
             try:
+                secret = (await _form(request)).get("secret", "")
                 return self._site.log_in(request, secret, RedirectResponse(after, 303, _HEADERS))
             except WorkloadManagerError as error:
                 problem = error.message
@@ -272,8 +276,13 @@ class _Pages:
 
 
 async def _form(request: Request) -> QueryParams:
-    """Return the fields of a form."""
-    return QueryParams((await request.body()).decode(errors="replace"))
+    """Return the fields of a form. Raise `InputError` if it is past a limit."""
+    return QueryParams(await asyncio.to_thread(read_form, await request.body()))
+
+
+def _refuse_form(error: InputError, _page: PageRequest) -> PageData:
+    """Stand in for a page whose form is past a limit."""
+    raise InputError(str(error))
 
 
 def _own_path(target: str) -> str:

@@ -70,6 +70,7 @@ class Inbox:
         self.answers = AnswerBatches(self.waiting)
         self.intercept: Callable[[Envelope], bool] | None = None
         self.thread_id = 0
+        self._handed_out: dict[str, object] = {}  # the last message that `get` has returned, and its reply
 
     def put(self, envelope: Any, /) -> None:  # noqa: ANN401 - the type of Pykka's envelopes is not public
         """Add a message, as a call of `Actor._handle_message`; refuse it with `Overloaded` if too many wait."""
@@ -80,20 +81,23 @@ class Inbox:
             if self.waiting() >= self.limit:
                 self.meter.refuse(Overloaded.kind)
                 raise Overloaded(f"{self.limit} messages wait for this actor already; try again after a moment")
-            call = messages.ProxyCall(("_handle_message",), (envelope.message, envelope.reply_to), {})
-            envelope = Envelope(call)
+            arguments = {"message": envelope.message, "reply": envelope.reply_to}
+            envelope = Envelope(messages.ProxyCall(("_handle_message",), (), arguments))
         self._queue.put(envelope)
         self.empty()  # after the message is in: if the actor stops now, either this thread or its own finds it
 
     def get(self) -> Any:  # noqa: ANN401 - as `put`
         """Return the next message. Before the last one, answer all others, as `on_stop` may wait for their callers."""
         self.thread_id = threading.get_ident()
+        self._handed_out.clear()  # Pykka holds the last envelope while it waits, and a message can be large
         if self._queue.empty():
             self.idle()
         envelope = self._queue.get()
         if is_stop_message(envelope.message):
             self._stopped.set()
             self.empty()
+        else:
+            self._handed_out = envelope.message.kwargs
         return envelope
 
     def empty(self) -> bool:
@@ -105,7 +109,7 @@ class Inbox:
             while True:
                 envelope = self._queue.get_nowait()
                 if not is_stop_message(envelope.message):
-                    _, reply = envelope.message.args
+                    reply = envelope.message.kwargs["reply"]
                     if reply is not None:
                         reply.set_exception((ActorStopped, ActorStopped(), None))
                 elif envelope.reply_to is not None:
@@ -161,7 +165,7 @@ class Actor(pykka.ThreadingActor):
         self.actor_inbox: Inbox = Inbox(self._inbox_limit, self.actor_stopped)
         self._meter = self.actor_inbox.meter
         self._slow_calls = RateLimit(SLOW_CALL)
-        self._request = Request({})
+        self._request = self._no_request = Request({})
         self._reference = Reference(self)
 
     @property
@@ -203,6 +207,7 @@ class Actor(pykka.ThreadingActor):
             took = perf_counter() - begun
             self._meter.handled.note(took)
             self._warn_if_slow(self._request, begun, handled=took)
+            self._request = self._no_request
 
     def _respond_to(self, message: object) -> object:
         """Return the answer to a message, as Pykka would."""

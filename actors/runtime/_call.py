@@ -16,8 +16,9 @@ from pykka.messages import ProxyCall
 
 from ...bcdb import Store
 from ...errors import InputError, Internal, Problem, WorkloadManagerError
+from ...request_limits import check_arguments
 from ...schema import NOT_SET
-from ._access import HOST, Access, Call, Caller, Request, check_access, read_call, schemas_of
+from ._access import HOST, OWN_NAMESPACE, Access, Call, Caller, Request, check_access, read_call, schemas_of
 from ._actor import Actor, Reference
 from ._admission import admit_request
 from ._context import Context, id_of
@@ -104,15 +105,19 @@ class CallActor(Actor):
         self._reference = _CallReference(self, context.store)
         self._meter = self.actor_inbox.meter = context.meters.of(self._call.name)
         self._caller: Caller = HOST
+        self._has_limits = False  # whether the limits of requests apply to the current message
         self._input, self._output = schemas_of(self._call, context.registry, namespace=context.namespace)
 
     def on_receive(self, message: object) -> object:
         """Answer a call. The message is a mapping of the arguments by name, or a `Request`."""
         arguments = message
         self._caller = HOST
+        # Other packages decide themselves how long the arguments of their calls can be.
+        self._has_limits = isinstance(message, Request) and self._context.namespace == OWN_NAMESPACE
         if isinstance(message, Request):
             check_access(self._call, message.caller)
             arguments = message.arguments
+            self._check_limits(arguments)
             self._caller = admit_request(self._context, self._call, message)
             if message.named:
                 message.named.update({name: id_of(self._context, name, each) for name, each in message.named.items()})
@@ -120,6 +125,17 @@ class CallActor(Actor):
         if not isinstance(arguments, Mapping):
             raise InputError(f"a message to {self._call.name} must be a mapping of its arguments by name")
         return getattr(self, self._call.name)(**self._read(self._prepare(dict(arguments))))
+
+    def _check_limits(self, arguments: object) -> None:
+        """Refuse arguments that would cost too much to read."""
+        if not self._has_limits or not isinstance(arguments, Mapping):
+            return
+        try:
+            check_arguments(arguments, self._context.settings.maximum_request_values)
+        except InputError as error:
+            if not error.errors:
+                raise
+            raise InputError.of(map(self._inside_subject, error.errors)) from error
 
     def _prepare(self, message: Mapping[str, Any]) -> Mapping[str, Any]:
         """Return the arguments as the schema expects them; calls that accept several forms override this."""
@@ -131,7 +147,9 @@ class CallActor(Actor):
         given = message
         problems = list[Problem]()
         try:
-            converted = self._input.convert(message, unknown=self._unknown, now=self._context.clock(), call=call.name)
+            converted = self._input.convert(
+                message, unknown=self._unknown, now=self._context.clock(), parsed=self._has_limits, call=call.name
+            )
             known = (*call.required, *call.optional)
             given = {name: getattr(converted, name) for name in known if message.get(name) is not None}
         except InputError as error:

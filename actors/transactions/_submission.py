@@ -10,6 +10,7 @@ import msgspec
 
 from ... import rules
 from ...errors import InputError, Problem
+from ...request_limits import MAX_ENTRIES, check_arguments
 from ...rules import Data, Extras, Settings
 from ...schema import Registry, Schema, brief
 from ..runtime._context import Context
@@ -58,9 +59,12 @@ def _read_json(text: str, settings: Settings) -> object:
     """Parse the signed text strictly, so that every program that verifies the signature reads the same."""
     InputError.raise_if_any([*rules.check_json(text), *rules.check_document_size(len(text), settings)])
     try:
-        return _STRICT.decode(text)
+        signed = _STRICT.decode(text)
     except (ValueError, RecursionError) as error:
         raise InputError.of([Problem("is not JSON text", path="json")]) from error
+    if len(text) > MAX_ENTRIES:  # a shorter text has no list that is too long
+        check_arguments({"json": signed}, settings.maximum_request_values)
+    return signed
 
 
 def read_submission(context: Context, sent: object, text: str) -> Submission:

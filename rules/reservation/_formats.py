@@ -11,6 +11,7 @@ import msgspec
 
 from ...errors import InputError, Problem
 from ...models.documents import Container
+from ...request_limits import MAX_TEXT_LENGTH
 from ...schema import NOT_SET, brief
 
 Address: TypeAlias = IPv4Address | IPv6Address
@@ -136,7 +137,7 @@ def read_local_id(text: str) -> int | None:
 
 
 _PRIVATE_KEY = "PRIVATE KEY-----"
-_SSH_KEY = re.compile(r"(.* )?(ssh|ecdsa|sk)-\S+ [A-Za-z0-9+/=]+( .*)?|github:[A-Za-z0-9-]+")
+_SSH_KEY = re.compile(r"(?!.*\n)(.* )?(ssh|ecdsa|sk)-\S+ [A-Za-z0-9+/=]+( .*)?|github:[A-Za-z0-9-]+")
 _NAME = r"[a-z0-9]+(?:(?:\.|__?|-+)[a-z0-9]+)*"
 IMAGE_NAME = re.compile(
     r"(?P<host>(?:localhost|\[[0-9a-fA-F:]+\]|[\w-]+(?:\.[\w-]+)+|[\w.-]+(?=:[0-9]+/))(?::[0-9]+)?/)?"
@@ -158,14 +159,16 @@ _ADDRESSES = {
         "not an address such as zdb://hub.grid.tf:9900",
     ),
 }
-_PASSWORD = re.compile(r"\w+://[^\s/]+:[^\s/]*@(?!sha\d+:)|https?://[^\s/]+@")
+_PASSWORD = re.compile(r"\w+://[^\s/][^\s/:]*:[^\s/]*@(?!sha\d+:)|https?://[^\s/]+@")
 
 
 def check_image(container: Container, path: str) -> Iterator[Problem]:
     """Check that nodes can use the addresses of an image, and that there is no password in them."""
     for field, (pattern, complaint) in _ADDRESSES.items():
         address = getattr(container, field)
-        if _PASSWORD.match(address):
+        if len(address) > MAX_TEXT_LENGTH:  # the patterns are dear for long texts
+            yield Problem(f"has {len(address)} characters; the most is {MAX_TEXT_LENGTH}", f"{path}.{field}")
+        elif _PASSWORD.match(address):
             yield Problem("has a password, which others could read; use an address without it", f"{path}.{field}")
         elif address and not pattern.fullmatch(address):
             yield Problem(f"is {complaint}", f"{path}.{field}")
@@ -179,7 +182,7 @@ def check_ssh_keys(keys: list[str], path: str) -> Iterator[Problem]:
             yield Problem(message, f"{path}[{position}]")
 
 
-_HEX = re.compile("(?:[0-9a-fA-F]{2})+")
+_HEX = re.compile("[0-9a-fA-F]+")
 _MIN_SEALED_LENGTH = 96  # the hex digits that sealing adds to a string
 
 
@@ -189,7 +192,7 @@ def is_open_secret(field: str, text: str, *, takes_filler: bool = True) -> bool:
     Clients fill unused secrets with hex such as ``00`` or ``abab``. With ``takes_filler``, strings of at most two
     different digits pass, except as a password.
     """
-    if not _HEX.fullmatch(text):
+    if len(text) % 2 or not _HEX.fullmatch(text):
         return bool(text)
     is_filler = takes_filler and field != "password" and len(set(text)) <= 2
     return len(text) < _MIN_SEALED_LENGTH and not is_filler

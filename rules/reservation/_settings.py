@@ -32,6 +32,11 @@ class Settings:
     maximum_unpaid_ports: int = 1000  # the WireGuard ports that they have together
     maximum_farms: int = 100
     maximum_nodes: int = 10_000  # in all of these farms
+    maximum_waiting_nodes: int = 100  # that have logged in, added themselves to these farms, and wait for approval
+    maximum_daily_deposits: int = 10_000  # that one farmer signs
+    # Limits of the whole grid.
+    maximum_daily_newcomers: int = 1000  # users who add themselves
+    maximum_request_values: int = 150_000  # numbers, texts, lists and objects in one request to a server
 
     def __post_init__(self) -> None:
         """Raise one `InputError` for all invalid settings, with their names as paths."""

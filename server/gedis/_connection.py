@@ -7,6 +7,7 @@ import logging
 from collections import deque
 from collections.abc import Container
 from contextlib import suppress
+from functools import partial
 from itertools import count
 from time import perf_counter
 from typing import cast
@@ -141,6 +142,8 @@ class Connection(asyncio.Protocol):
 
     def connection_lost(self, error: Exception | None) -> None:
         """Forget the connection. Later answers are dropped."""
+        for pending in self._pending:
+            self._state.large_requests.withdraw(pending)
         self._pending.clear()
         self._end_wait()
         self._all.open.discard(self)
@@ -204,6 +207,7 @@ class Connection(asyncio.Protocol):
         return not self._pending or (
             command[0] == self._command
             and self._waiting is None
+            and not self._pending[-1].is_large  # it could be overtaken while it waits for its turn
             and len(self._pending) < min(self._max_pending, self._limits.maximum_outstanding)
             and self._pending_bytes + size <= self._limits.maximum_waiting_bytes
         )
@@ -211,18 +215,23 @@ class Connection(asyncio.Protocol):
     def _start(self, command: list[bytes], size: int) -> None:
         """Answer a command, or send it to its actor."""
         pending = handle(self._session, command)
-        pending.size = size
+        pending.size = max(pending.size, size)
         pending.deliver = self.deliver
         if not self._pending:
             self._command = command[0]
             # The server's own calls run one by one: a login changes the replies to the commands after it.
             self._max_pending = _FIRST_BATCH if pending.actor == pending.call else 1
-        self._pending_bytes += size
+        self._pending_bytes += pending.size
         self._pending.append(pending)
         self._waiting = pending.message if isinstance(pending.message, WaitingRequest) else None
         if pending.reply:
             self._send()
-            return
+        elif pending.is_large:
+            self._state.large_requests.add(pending, partial(self._ask, pending))
+        else:
+            self._ask(pending)
+
+    def _ask(self, pending: Pending) -> None:
         try:
             self._state.calls.ask_into(pending.actor, pending.message, pending)
         except WorkloadManagerError:
@@ -230,6 +239,7 @@ class Connection(asyncio.Protocol):
 
     def _on_answer(self, pending: Pending, value: object, error: BaseException | None) -> None:
         """Send an actor's answer in its turn. Drop it if the connection is closed or the answer is too late."""
+        self._state.large_requests.finish(pending)
         if pending.reply or not self._pending:
             return
         pending.reply = self._session.reply(pending, value, error)

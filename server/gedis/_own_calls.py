@@ -35,7 +35,7 @@ def _own(name: str) -> Callable[[Answer], None]:
         call = read_call(name, function.__doc__, function, access=Access.anybody)
 
         def answer(session: Session, argv: list[bytes]) -> bytes | Pending:
-            payload = read_payload([name.encode(), *argv], session.content, session.response)
+            payload = read_payload([name.encode(), *argv], session.content, session.response, session.state.max_values)
             found = function(session, payload.encode, **string_arguments(payload.small(), call.required, call.optional))
             return msgspec.structs.replace(found, call=name) if isinstance(found, Pending) else found
 

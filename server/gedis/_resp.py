@@ -12,7 +12,9 @@ from typing import Any
 import msgspec
 
 from ...errors import InputError, Problem, WorkloadManagerError
+from ...request_limits import check_json, check_msgpack, estimate_memory
 from ...schema import Schema, brief, shown
+from .._large_requests import LARGE
 from .._options import Limits
 
 _ARRAY = re.compile(rb"\*([1-9][0-9]{0,9})\r\n").match
@@ -144,11 +146,12 @@ class Payload(msgspec.Struct, frozen=True):
     arguments: Mapping[str, Any]
     text: bytes  # the payload itself if it is JSON; else empty
     encode: Encode  # for the reply
+    memory: int = 0  # the bytes that the decoded arguments can take
 
     def small(self) -> Mapping[str, Any]:
         """Return the arguments for use in the event loop. Refuse large ones, which would block it."""
         if not isinstance(self.arguments, dict):
-            raise InputError(f"the arguments of this call have at most {_SMALL} bytes")
+            raise InputError(f"the arguments of this call have at most {_SMALL} bytes, and about 1000 values")
         return self.arguments
 
     def with_text(self, outer: str, inner: str, kept: type | UnionType) -> Mapping[str, Any]:
@@ -166,13 +169,13 @@ class Payload(msgspec.Struct, frozen=True):
         return LazyArguments(read) if self.text else self.arguments
 
 
-def read_payload(command: list[bytes], content: Format, response: Format) -> Payload:
+def read_payload(command: list[bytes], content: Format, response: Format, max_values: int) -> Payload:
     """Read the payload of a command. A header after it can replace the formats of the session.
 
     The header is a JSON object with ``content_type`` and ``response_type``, each auto, json or msgpack.
 
     Raises:
-        InputError: the payload is not an object in its format, or the command has too many parts. Payloads above 64 KiB
+        InputError: the payload is not an object in its format, or the command has too many parts. Large payloads
             are checked later.
     """
     payload = command[1] if len(command) > 1 else b""
@@ -189,14 +192,15 @@ def read_payload(command: list[bytes], content: Format, response: Format) -> Pay
     encode = msgpack_reply if response is Format.msgpack else json_reply
     if len(command) == 1:
         return Payload({}, b"", encode)
-    decode = partial(_decoded, payload, content)
-    arguments = decode() if len(payload) <= _SMALL else LazyArguments(decode)
-    return Payload(arguments, payload if content is Format.json else b"", encode)
+    decode = partial(_decoded, payload, content, max_values)
+    memory = estimate_memory(payload)
+    arguments = decode() if len(payload) <= _SMALL and memory <= LARGE else LazyArguments(decode)
+    return Payload(arguments, payload if content is Format.json else b"", encode, memory)
 
 
 def _example(command: list[bytes]) -> str:
     """Return the correct form of a command whose arguments were given one by one."""
-    name, *argv = (argument.decode(errors="replace") for argument in command)
+    name, *argv = (argument[:_SMALL].decode(errors="replace") for argument in command)
     pairs = zip(argv[::2], argv[1::2], strict=False)
     arguments = {
         key: int(value) if value.isdecimal() and len(value) < _MAX_NUMBER_LENGTH else value for key, value in pairs
@@ -209,7 +213,7 @@ def _read_header(header: bytes, content: Format, response: Format) -> tuple[Form
     if len(header) > _MAX_HEADER_LENGTH:
         raise InputError(f"the header after the arguments has at most {_MAX_HEADER_LENGTH} bytes", path="header")
     try:
-        fields = _decoded(header, Format.json)
+        fields = _decoded(header, Format.json, max_values=_MAX_HEADER_LENGTH)
     except InputError as error:
         raise InputError(f"the header after the arguments is invalid: {error.message}", path="header") from error
 
@@ -222,10 +226,12 @@ def _read_header(header: bytes, content: Format, response: Format) -> tuple[Form
     return chosen("content_type", content), chosen("response_type", response)
 
 
-def _decoded(payload: bytes, content: Format) -> dict[str, Any]:
+def _decoded(payload: bytes, content: Format, max_values: int) -> dict[str, Any]:
     """Decode a payload; raise `InputError` if it is not an object."""
     if not payload:
         raise InputError("the payload is empty; without arguments, send {} or nothing at all")
+    check = check_msgpack if content is Format.msgpack else check_json
+    check(payload, max_values)
     decode = msgspec.msgpack.decode if content is Format.msgpack else msgspec.json.decode
     try:
         return decode(payload, type=dict[str, Any])

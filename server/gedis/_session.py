@@ -14,11 +14,12 @@ from typing import Any
 
 import msgspec
 
-from ...actors import Caller, ErrorDetails, Request, Role, WaitingRequest, check_access, seconds_to_wait
+from ...actors import Caller, ErrorDetails, Request, Role, WaitingRequest, seconds_to_wait
 from ...directory import MAX_NODE_ID_LENGTH
 from ...errors import PermissionDenied, WorkloadManagerError
 from .._access import LOGIN, Challenge, remember
 from .._grants import Grant
+from .._large_requests import LARGE
 from .._logs import log_unexpected
 from .._state import PAGED, Route, ServerState
 from ._resp import Encode, Format, error_line, json_reply, read_payload
@@ -41,7 +42,8 @@ class Pending(msgspec.Struct, eq=False):
     message: object = None  # for the actor
     encode: Encode = json_reply  # for the reply
     call: str = ""  # the name of the command in errors
-    size: int = 0  # the bytes of the command
+    size: int = 0  # the bytes that the command takes while it waits
+    is_large: bool = False  # whether it takes turns with other large requests
     since: float = msgspec.field(default_factory=perf_counter)  # when its timeout begins: after a poll's wait
     deliver: Callable[..., None] = lambda *_: None  # takes this command, and the value or the error
 
@@ -97,8 +99,8 @@ class Session:
 
     def prepare(self, route: Route, command: list[bytes]) -> Pending:
         """Prepare the message for the actor of a call."""
-        check_access(route.call, self.caller)
-        payload = read_payload(command, self.content, self.response)
+        self.state.admit_call(route.call, self.caller, self.host)
+        payload = read_payload(command, self.content, self.response, self.state.max_values)
         arguments = payload.arguments
         caller = self.caller
         encode = payload.encode
@@ -106,6 +108,8 @@ class Session:
         if route.name in PAGED:
             arguments = self.state.one_page(payload.small())
             page_bytes = self.state.limits.maximum_page_bytes
+        elif route.name == "tools_ask":  # its ``wait`` is read below
+            arguments = payload.small()
         elif route.name == "set_workload_result":  # signatures cover every byte of these texts
             arguments = payload.with_text("result", "data_json", kept=str)
         elif route.name == "reservation_register":
@@ -121,7 +125,9 @@ class Session:
         if logger.isEnabledFor(logging.DEBUG):
             extra = {"request": request.name, "connection": self.number, "caller": str(caller)}
             logger.debug("calling %s", route.call.name, extra=extra)
-        return Pending(b"", route.name, request, encode, route.name, since=request.since + wait)
+        is_large = payload.memory > LARGE
+        size = 0 if is_large else payload.memory  # a large one waits undecoded
+        return Pending(b"", route.name, request, encode, route.name, size, is_large, since=request.since + wait)
 
     def reply(self, pending: Pending, value: object, error: BaseException | None) -> bytes:
         """Return the reply for an actor's answer: a value or an error."""

@@ -14,12 +14,12 @@ from starlette.requests import Request
 from starlette.responses import Response
 
 from ... import actors
-from ...actors import NAMED, Caller, Role, WaitingRequest, check_access, seconds_to_wait
+from ...actors import NAMED, Caller, Role, WaitingRequest, schemas_of, seconds_to_wait
 from ...errors import InputError, NotFound, Problem, WorkloadManagerError
 from ...rules import node_key
 from ...schema import brief, near_miss
 from .._state import PAGED, Route, ServerState
-from ._identity import caller_of
+from ._identity import caller_of, host_of
 from ._requests import RouteSpec, human, read_body, read_query, refusal, reply_with
 from ._table import BASE, TABLE, WITH_BODY, Endpoint
 
@@ -85,8 +85,8 @@ async def _call_by_name(state: ServerState, request: Request) -> Response:
     if route is None:
         raise NotFound(f'there is no call "{brief(name)}"{near_miss(name.rpartition(".")[2], state.names.routes)}')
     try:
-        check_access(route.call, caller)
-        arguments = await read_body(request) or {}
+        state.admit_call(route.call, caller, host_of(request))
+        arguments = await read_body(request, state.max_values) or {}
         if not isinstance(arguments, dict):
             raise InputError("send the arguments as one JSON object")
         if route.name in PAGED:
@@ -108,26 +108,29 @@ class EndpointHandler:
         self._endpoint = endpoint
         self._route = route
         self._parameters = {argument: name for _, name, argument in endpoint.parameters}
+        arguments = schemas_of(route.call, state.context.registry).input.properties
+        self._booleans = {argument.name for argument in arguments if argument.kind.annotation is bool}
 
     async def answer(self, request: Request) -> Response:
         """Make the call, and return its reply or all validation errors."""
         caller = None
         name = self._route.name
+        max_values = self._state.max_values
         has_body = request.method in WITH_BODY
         try:
             caller = caller_of(request, self._state)
-            check_access(self._route.call, caller)
-            given, problems = read_query(request, self._endpoint, self._state)
+            self._state.admit_call(self._route.call, caller, host_of(request))
+            given, problems = read_query(request, self._endpoint, self._state, self._booleans)
             if problems and request.method not in _READING:
                 raise InputError.of(problems)  # a wrong parameter prevents any change
-            body = self._arguments_in(await read_body(request, verbatim=_SIGNED), given) if has_body else {}
+            body = self._arguments_in(await read_body(request, max_values, verbatim=_SIGNED), given) if has_body else {}
         except WorkloadManagerError as error:
             self._state.context.meters.of(name).refuse(error.kind)  # no actor has counted it
             return self._refuse(request, caller, error)
         try:
             return await self._ask(request, caller, given, body, problems)
         except WorkloadManagerError as error:
-            return self._refuse(request, caller, error, await read_body(request) if has_body else None)
+            return self._refuse(request, caller, error, await read_body(request, max_values) if has_body else None)
 
     async def _ask(
         self, request: Request, caller: Caller, given: dict[str, Any], body: dict[str, Any], problems: list[Problem]

@@ -12,6 +12,7 @@ from starlette.types import ASGIApp, Receive, Scope, Send
 from ...actors import Caller, Role
 from ...address import Address, is_loopback
 from ...errors import InputError, PermissionDenied
+from ...request_limits import check_arguments
 from ...schema import brief
 from .._access import SESSION_LIFETIME
 from .._grants import Grant
@@ -22,6 +23,7 @@ from ._table import BASE
 
 _PORT = re.compile(r":[0-9]*$")
 _READING = frozenset({"GET", "HEAD", "OPTIONS"})
+_MAX_LOGIN_VALUES = 100
 
 
 class Guard:
@@ -198,7 +200,8 @@ def end_session(request: Request, state: ServerState, reply: Response) -> Respon
 
 async def _required_strings(request: Request, *names: str) -> Iterable[str]:
     """Return the required strings in the body."""
-    body = await read_body(request)
+    body = await read_body(request, _MAX_LOGIN_VALUES)
     if not isinstance(body, dict):
         raise InputError(f"send a JSON object with {', '.join(names)}")
+    check_arguments(body, _MAX_LOGIN_VALUES)
     return string_arguments(body, names).values()

@@ -40,7 +40,7 @@ _OPERATOR = Relay(Role.operator)
 """The caller for changes of users, as these clients do not sign them in the phonebook's format."""
 _BATCH = 100  # entries of a list that are read at once
 _AMOUNT = re.compile(r"[0-9]{1,15}")
-_SIGNED = re.compile(r'(\w+)="?([^",]*)')  # a field of the header, such as keyId="7" or created=1587000000
+_SIGNED = re.compile(r'\b(\w+)="?([^",]*)')  # a field of the header, such as keyId="7" or created=1587000000
 _MAX_SIGNATURE_AGE = 60  # maximum age of a signed request
 
 
@@ -96,7 +96,7 @@ class LegacyRequest(Request):
 
         Some clients send no ``Content-Type``. ``data_json`` stays as it was sent, since nodes signed it.
         """
-        value = await read_body(self, verbatim=("data_json",), any_type=True)
+        value = await read_body(self, self.server_state.max_values, verbatim=("data_json",), any_type=True)
         if value is None and kind is list:  # as Go writes an empty one
             return []
         if not isinstance(value, kind):

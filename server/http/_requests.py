@@ -4,6 +4,7 @@ import asyncio
 import hashlib
 import re
 from collections.abc import Awaitable, Callable, Collection, Iterable, Mapping, Sequence
+from functools import partial
 from typing import Any, TypeAlias
 
 import msgspec
@@ -15,9 +16,10 @@ from starlette.routing import Route
 
 from ...actors import Caller, Role
 from ...errors import InputError, Problem, WorkloadManagerError
+from ...request_limits import check_json
 from ...schema import Schema, brief, near_miss
 from ...web import NameRoute
-from .._access import TooManyLogins
+from .._access import TooManyRequests
 from .._logs import log_unexpected
 from .._state import ServerState
 from ._table import Endpoint
@@ -62,7 +64,7 @@ def status_of(error: WorkloadManagerError, caller: Caller | None) -> int:
         return 401
     if error.kind == "conflict" and error.path == "idempotency_key":
         return 422  # as the draft standard for this header wants it
-    return 429 if isinstance(error, TooManyLogins) else _KINDS[error.kind][0]
+    return 429 if isinstance(error, TooManyRequests) else _KINDS[error.kind][0]
 
 
 def refusal(error: WorkloadManagerError, caller: Caller | None, errors: Sequence[Mapping[str, str]] = ()) -> Response:
@@ -150,8 +152,13 @@ _BOOLEANS = {"true": True, "false": False}
 _NO_QUERY = QueryParams()
 
 
-def read_query(request: Request, endpoint: Endpoint, state: ServerState) -> tuple[dict[str, Any], list[Problem]]:
-    """Return the valid arguments in path, headers and query, and the validation errors."""
+def read_query(
+    request: Request, endpoint: Endpoint, state: ServerState, booleans: Collection[str] = ()
+) -> tuple[dict[str, Any], list[Problem]]:
+    """Return the valid arguments in path, headers and query, and the validation errors.
+
+    ``booleans`` are the arguments of the call that are true or false.
+    """
     problems = list[Problem]()
     arguments = {endpoint.renamed.get(name, name): value for name, value in request.path_params.items()}
     if _ID.fullmatch(arguments.get("reservation_id", "")):  # calls accept digits too, but read numbers faster
@@ -170,7 +177,8 @@ def read_query(request: Request, endpoint: Endpoint, state: ServerState) -> tupl
                 raise InputError(f"is not a parameter of this path{near_miss(name, endpoint.query)}")
             if len(query.getlist(name)) > 1:
                 raise InputError(f"is given more than once{'; use state=sign,pay' if name == 'state' else ''}")
-            arguments[endpoint.query[name]] = _value(name, text, state)
+            argument = endpoint.query[name]
+            arguments[argument] = _read_boolean(text) if argument in booleans else _value(name, text, state)
         except InputError as error:
             problems.append(Problem(error.message, name))
     return arguments, problems
@@ -189,18 +197,23 @@ def _value(name: str, text: str, state: ServerState) -> object:
         if not _SECONDS.fullmatch(text):
             raise InputError("must be a number of seconds, such as 5 or 0.5")
         return float(text)
-    if name in ("history", "dry_run", "lost", "ends", "status", "current", "first"):
-        if text not in _BOOLEANS:
-            raise InputError("must be true or false")
-        return _BOOLEANS[text]
     return text
 
 
-async def read_body(request: Request, *, verbatim: Collection[str] = (), any_type: bool = False) -> Any:  # noqa: ANN401 - JSON data
+def _read_boolean(text: str) -> bool:
+    if text not in _BOOLEANS:
+        raise InputError("must be true or false")
+    return _BOOLEANS[text]
+
+
+async def read_body(
+    request: Request, max_values: int, *, verbatim: Collection[str] = (), any_type: bool = False
+) -> Any:  # noqa: ANN401 - JSON data
     """Return the body as JSON data, or None if it is empty.
 
     Arguments:
         request: the request.
+        max_values: the number of values that the body can have.
         verbatim: fields that are returned as the exact text that was sent, even if it is an object or a list.
         any_type: accept any ``Content-Type``.
     """
@@ -210,8 +223,9 @@ async def read_body(request: Request, *, verbatim: Collection[str] = (), any_typ
     kind = request.headers.get("content-type", "").partition(";")[0].strip().lower()
     if not any_type and kind != "application/json" and not (kind.startswith("application/") and kind.endswith("+json")):
         raise HTTPException(415, "send JSON, with the header Content-Type: application/json")
+    decode = partial(_decoded, data, verbatim, max_values)
     try:
-        return _decoded(data, verbatim) if len(data) <= _SMALL else await asyncio.to_thread(_decoded, data, verbatim)
+        return decode() if len(data) <= _SMALL else await asyncio.to_thread(decode)
     except InputError as error:
         if coding := request.headers.get("content-encoding"):  # only now, as some clients name the charset there
             message = f"send the body as it is, without Content-Encoding: {brief(coding)}"
@@ -219,7 +233,8 @@ async def read_body(request: Request, *, verbatim: Collection[str] = (), any_typ
         raise
 
 
-def _decoded(data: bytes, verbatim: Collection[str]) -> Any:  # noqa: ANN401 - JSON data
+def _decoded(data: bytes, verbatim: Collection[str], max_values: int) -> Any:  # noqa: ANN401 - JSON data
+    check_json(data, max_values)
     try:
         body = msgspec.json.decode(data)
         if isinstance(body, dict):

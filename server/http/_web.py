@@ -4,18 +4,16 @@ import asyncio
 import logging
 import re
 from collections.abc import Callable, Mapping, Sequence
-from contextlib import suppress
 from typing import Any
 
 import h11
 import uvicorn
 from starlette.applications import Starlette
 from starlette.datastructures import URL, Headers, MutableHeaders
-from starlette.exceptions import HTTPException
 from starlette.middleware import Middleware
 from starlette.middleware.cors import CORSMiddleware
 from starlette.requests import Request
-from starlette.responses import JSONResponse, PlainTextResponse, Response
+from starlette.responses import JSONResponse, Response
 from starlette.routing import BaseRoute
 from starlette.types import ASGIApp, Message, Receive, Scope, Send
 from uvicorn.protocols.http.h11_impl import H11Protocol
@@ -25,24 +23,22 @@ from ...address import Address
 from ...errors import PermissionDenied
 from ...host import CONTENT_TYPE
 from ...web import Site, dashboard_routes, missing_page
-from .._options import METRICS_PATH, Limits
+from .._options import METRICS_PATH
 from .._state import STOP_TIMEOUT, THREAD, ServerState
 from ._calls import call_routes
 from ._events import Streams
 from ._identity import Guard, caller_of, command_address, end_session, log_in_browser, session_routes
 from ._legacy import legacy_routes
+from ._limits import MAX_HEADER_BYTES, LimitedApp
 from ._openapi import docs_routes
 from ._requests import EXPECTED, RouteSpec, on_error, routes
 from ._table import BASE, EVENTS
 
-logger = logging.getLogger(__name__)
 # Keep uvicorn's startup and shutdown lines out of the host's log. Other uvicorn servers are not affected.
 logging.getLogger("uvicorn.error").addFilter(
     lambda record: record.levelno > logging.INFO or record.threadName != THREAD
 )
 
-_MAX_HEADER_BYTES = 16 * 1024  # bytes of request line and headers
-_SMALL = 64 * 1024  # bytes; smaller requests are accepted even if large ones have used up the memory limit
 _IDLE_TIMEOUT = 75
 """Seconds until an idle connection is closed. Nodes poll more often, and proxies close theirs after 60."""
 
@@ -56,9 +52,9 @@ class Web:
         self._configs: dict[str, uvicorn.Config] = {}  # by the path of an address
         for path, app in {"": http_app(state), METRICS_PATH: _metrics_app(state)}.items():
             self._configs[path] = config = uvicorn.Config(
-                _Limited(app, state.limits),
+                LimitedApp(app, state),
                 http="h11",
-                h11_max_incomplete_event_size=_MAX_HEADER_BYTES,
+                h11_max_incomplete_event_size=MAX_HEADER_BYTES,
                 ws="none",
                 lifespan="off",
                 log_config=None,
@@ -125,50 +121,6 @@ class _Connection(H11Protocol):
             self.send_400_response("this address is for HTTP, not for the Redis protocol\n")
         else:
             super().data_received(data)
-
-
-class _Limited:
-    """Middleware that limits the size of requests and the time to receive them."""
-
-    def __init__(self, app: ASGIApp, limits: Limits) -> None:
-        self._app = app
-        self._limits = limits
-        self._held = 0  # bytes of all current requests
-
-    async def __call__(self, scope: Scope, receive: Receive, send: Send) -> None:
-        """Handle a request."""
-        until = asyncio.get_running_loop().time() + self._limits.request_seconds
-        size = 0
-        is_whole = False
-
-        async def receive_in_time() -> Message:
-            nonlocal size, is_whole
-            if is_whole:  # the next message is the disconnect
-                return await receive()
-            try:
-                async with asyncio.timeout_at(until):
-                    message = await receive()
-            except TimeoutError:
-                text = f"the request did not arrive within {self._limits.request_seconds} s"
-                raise HTTPException(408, text) from None
-            new = len(message.get("body", b""))
-            size = size + new
-            self._held = self._held + new
-            if size > (limit := self._limits.maximum_request_bytes):
-                raise HTTPException(413, f"the request is too large: at most {limit} bytes")
-            if size > _SMALL and self._held > self._limits.maximum_total_waiting_bytes:
-                raise HTTPException(503, "the server is handling too many large requests; try again later")
-            is_whole = not message.get("more_body", False)
-            return message
-
-        try:
-            await self._app(scope, receive_in_time, send)
-        except asyncio.CancelledError:
-            logger.warning("a request took too long and was cancelled, as the server is stopping")
-            with suppress(RuntimeError):  # the response has already begun
-                await PlainTextResponse("the server is stopping\n", 503)(scope, receive, send)
-        finally:
-            self._held -= size
 
 
 _NO_STORE = {"cache-control": "no-store"}

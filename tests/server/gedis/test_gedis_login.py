@@ -7,7 +7,7 @@ import pytest
 from workloadmanager import signing
 from workloadmanager.errors import InputError, PermissionDenied, WorkloadManagerError
 from workloadmanager.server import Gedis, read_role
-from workloadmanager.server._access import Access, TooManyLogins  # with a clock of the test
+from workloadmanager.server._access import Access, TooManyRequests  # with a clock of the test
 
 from ..hosting import SECRETS, TCP, command, say, word_of
 
@@ -216,7 +216,7 @@ def test_a_minute_after_many_wrong_logins_an_address_is_listened_to_again(second
         except WorkloadManagerError as error:
             return type(error)
 
-    assert [log_in() for _ in range(6)] == [PermissionDenied] * 5 + [TooManyLogins]
+    assert [log_in() for _ in range(6)] == [PermissionDenied] * 5 + [TooManyRequests]
     assert log_in(SECRETS["operator"].encode()) == "operator"
     seconds.now += 60
     assert log_in() is PermissionDenied
