@@ -14,6 +14,7 @@ _UNSEEN = {
 }
 """Characters that are easy to overlook in a line with an error."""
 _FORMULA = re.compile(r"^(?=[=+@-])(?!-[0-9]+(?:\.[0-9]+)?\Z)")  # a negative number is none
+_INNER_FORMULA = r"""(?=['" ]*[=+@-])"""  # after a semicolon
 
 
 def text_of(data: bytes, source: str) -> str:
@@ -44,11 +45,22 @@ def unseen_near(text: str, line: int) -> str:
 def csv_of(lines: Iterable[Iterable[str]], *, is_unicode: bool = True) -> str:
     """Return rows as CSV. A cell that a spreadsheet would run as a formula gets a leading apostrophe.
 
+    So does such a text after a semicolon, where the spreadsheets of many countries begin a new cell.
+
     With ``is_unicode``, non-ASCII output begins with a byte-order mark. Without one, Excel reads it as Latin-1.
     """
     import csv
 
-    cells = ([_FORMULA.sub("'", printable(cell)) for cell in line] for line in lines)
+    cells = ([_escape_formulas(printable(cell)) for cell in line] for line in lines)
     csv.writer(stream := io.StringIO(), lineterminator="\n").writerows(cells)
     text = stream.getvalue()
     return f"\ufeff{text}" if is_unicode and not text.isascii() else text
+
+
+def _escape_formulas(cell: str) -> str:
+    return re.sub(f";{_INNER_FORMULA}", ";'", _FORMULA.sub("'", cell))
+
+
+def unescape_semicolons(cell: str) -> str:
+    """Return a cell without the apostrophes that `csv_of` has put after its semicolons."""
+    return re.sub(f";'{_INNER_FORMULA}", ";", cell)

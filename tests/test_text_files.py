@@ -1,8 +1,14 @@
-"""Text files of an editor of Windows, wherever the command line and a server read one."""
+"""Text files of an editor of Windows, wherever the command line and a server read one, and CSV."""
+
+import csv
+
+from hypothesis import example, given
+from hypothesis import strategies as st
 
 from workloadmanager.cli import main
 from workloadmanager.server import read_configuration
 from workloadmanager.signing import Key
+from workloadmanager.text_files import csv_of, unescape_semicolons
 
 KEY = Key(bytes(range(32)))
 
@@ -28,3 +34,11 @@ def test_configurations_seeds_and_passphrases_are_read_in_utf_16(tmp_path, monke
     assert main(["key", "sign", "alice", str(seed)]) == 0
     assert capsys.readouterr().out.strip() == KEY.sign_bytes(seed.read_bytes()).hex()
     assert main(["key", "sign", str(seed), str(seed)]) == 0
+
+
+@given(st.text("a;,=+@'\" ", max_size=8))
+@example(";=2")
+def test_no_name_becomes_a_formula_in_a_spreadsheet_that_splits_at_semicolons(rest):
+    lines = csv_of([["1", f"a{rest}"]]).splitlines()
+    assert [cell for cell in next(csv.reader(lines, delimiter=";")) if cell.lstrip().startswith(("=", "+", "@"))] == []
+    assert unescape_semicolons(next(csv.reader(lines))[1]) == f"a{rest}"

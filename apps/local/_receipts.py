@@ -16,6 +16,7 @@ from ...models.replies import BalanceList
 from ...private_files import replace_private_file
 from ...rules.money._deposits import Deposit, read_deposit
 from ...rules.money._draws import BalanceKey
+from ...text_files import unescape_semicolons
 from .._balances import StatementLine, ask_for_balances
 
 
@@ -69,7 +70,9 @@ def parse_receipts(text: str, source: str) -> list[Receipt]:
         for delimiter in ",;\t":
             rows = csv.DictReader(io.StringIO(text), delimiter=delimiter, restval="")
             if {"receipt", "signature"} <= set(rows.fieldnames or ()):
-                return [Receipt(row["receipt"], row["signature"]) for row in rows if row["receipt"]]
+                return [
+                    Receipt(unescape_semicolons(row["receipt"]), row["signature"]) for row in rows if row["receipt"]
+                ]
     except csv.Error as error:
         raise InputError(f"{source} is no valid CSV: {error}") from error
     raise InputError(f"{source} lacks the columns receipt and signature, which balance NAME --csv writes")

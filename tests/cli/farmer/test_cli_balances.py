@@ -79,7 +79,7 @@ def test_a_farmer_confirms_a_prepaid_bill_only_if_he_names_the_money_that_came_f
 def test_a_restored_store_gets_its_deposits_back_from_kept_receipts_or_a_spreadsheet(type_, grid, line):
     shutil.copytree(grid / "store", grid / "backup")
     type_("farm deposit green alice 50 --source =1+1")
-    type_("""farm deposit green alice 5 --back --source 'Rück; "zahlung", \\1'""")
+    type_("""farm deposit green alice 5 --back --source 'Rück; "zahlung";=2, \\1'""")
     rows = list(csv.reader(io.StringIO(type_("balance alice --csv").lstrip("\ufeff"))))
     assert rows[1][6] == "'=1+1"
     with (grid / "saved.csv").open("w", encoding="utf-16", newline="") as file:
