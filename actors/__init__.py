@@ -88,6 +88,7 @@ from .transactions._changes import retry_waiting as retry_waiting
 from .transactions._farmer_decisions import announce_pause as announce_pause  # for the directory alone
 from .transactions._farmer_decisions import announce_refusal as announce_refusal
 from .transactions._idempotency import MAX_KEY_LENGTH as MAX_KEY_LENGTH  # for the server alone
+from .transactions._inventories import forget_inventory as forget_inventory  # for the directory alone
 from .transactions._lost_nodes import mark_node_lost as mark_node_lost  # for the directory alone
 from .transactions._lost_nodes import offline_nodes
 from .transactions._node_tasks import APPROVE as APPROVE  # for the server alone

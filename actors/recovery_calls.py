@@ -3,6 +3,7 @@
 from collections.abc import Mapping, Sequence
 from concurrent.futures import Future
 from functools import partial
+from shlex import quote
 
 from .. import rules
 from ..bcdb import Filter, Reader, Transaction, confirm_restore, read_unconfirmed_id
@@ -13,7 +14,7 @@ from .claims._forgotten import Forgotten, Inventory, group_undecided, read_inven
 from .runtime._access import Access, acting_node
 from .runtime._call import CallActor
 from .runtime._context import Context
-from .transactions._adopting import choose_latest, prepare_adoption
+from .transactions._adopting import choose_credible, choose_latest, prepare_adoption
 from .transactions._changes import ChangingCall
 from .transactions._inventories import compare_inventory, find_stored_case, is_deployed, replace_entry, store_inventory
 
@@ -106,10 +107,12 @@ class RecoveryAdopt(ChangingCall):
     Its customer's signature is verified. What it costs is on credit until its farmers confirm the payment again.
 
     Errors: ``not_found`` if no node has reported it; ``conflict`` if there is no unconfirmed restore, its customer or
-    her key is unknown, or one of its nodes has not reported; ``permission`` for everybody but the operator.
+    her key is unknown, one of its nodes has not reported, or nodes contradict each other; ``permission`` for everybody
+    but the operator.
 
     ```in
     reservation_id = (I)   # one that `recovery_get` lists
+    node_id = (S)          # the node to believe, if nodes contradict each other
     ```
 
     ```out
@@ -117,15 +120,20 @@ class RecoveryAdopt(ChangingCall):
     ```
     """
 
-    def recovery_adopt(self, *, reservation_id: int) -> Future[object]:
+    def recovery_adopt(self, *, reservation_id: int, node_id: str = "") -> Future[object]:
         context = self._context
         with context.store.read() as reader:
             reports = _find_reports(reader, reservation_id)
             if not read_unconfirmed_id(reader):
                 raise Conflict("the store is not marked as restored; mark it first", next_step="recovery begin")
-            reply = _describe(context, reader, reports)
+            credible = _select_node(reports, node_id) if node_id else choose_credible(context, reader, reports)
+            _refuse_contradiction(credible, f"recovery adopt {reservation_id}")
+            reply = _describe(context, reader, credible)
+        latest = choose_latest(credible)
+        matching = {reporter: report for reporter, report in reports.items() if report.origin == latest.origin}
+        adoption = prepare_adoption(context, matching, latest)
         cause = self._by("operator")
-        return self._submit(partial(prepare_adoption(context, reports).store, cause), lambda _: reply, cause)
+        return self._submit(partial(adoption.store, cause), lambda _: reply, cause)
 
 
 class RecoveryDiscard(CallActor):
@@ -133,12 +141,13 @@ class RecoveryDiscard(CallActor):
 
     If only a revision is forgotten, nothing is deleted: the nodes keep it until the customer signs the next one.
 
-    Errors: ``not_found`` if no node has reported it; ``conflict`` without ``delete_data``; ``permission`` for
-    everybody but the operator.
+    Errors: ``not_found`` if no node has reported it; ``conflict`` without ``delete_data``, or if nodes contradict each
+    other; ``permission`` for everybody but the operator.
 
     ```in
     reservation_id = (I)   # one that `recovery_get` lists
     delete_data = (B)      # has to be true unless only a revision is forgotten
+    node_id = (S)          # discard only what this node reports
     ```
 
     ```out
@@ -146,14 +155,19 @@ class RecoveryDiscard(CallActor):
     ```
     """
 
-    def recovery_discard(self, *, reservation_id: int, delete_data: bool = False) -> Future[object]:
+    def recovery_discard(self, *, reservation_id: int, delete_data: bool = False, node_id: str = "") -> Future[object]:
         def change(transaction: Transaction) -> object:
             reports = _find_reports(transaction, reservation_id)
-            for node_id, report in reports.items():
+            command = f"recovery discard {reservation_id}"
+            if node_id:
+                reports = _select_node(reports, node_id)
+                command += f" --node {quote(node_id)}"
+            _refuse_contradiction(reports, command)
+            for reporter, report in reports.items():
                 if not delete_data and not is_deployed(find_stored_case(self._context, transaction, report)):
                     message = f"this deletes the data of reservation {reservation_id}; agree to that, or adopt it"
-                    raise Conflict(message, next_step=f"recovery discard {reservation_id} --delete-data")
-                replace_entry(transaction, node_id, report, rules.with_fields(report, is_discarded=True))
+                    raise Conflict(message, next_step=f"{command} --delete-data")
+                replace_entry(transaction, reporter, report, rules.with_fields(report, is_discarded=True))
             return _describe(self._context, transaction, reports)
 
         return self._context.store.submit(change)
@@ -213,8 +227,22 @@ def _find_reports(reader: Reader, reservation_id: int) -> Mapping[str, Forgotten
     return reports
 
 
+def _select_node(reports: Mapping[str, Forgotten], node_id: str) -> Mapping[str, Forgotten]:
+    if node_id not in reports:
+        raise NotFound("this node does not report that reservation", path="node_id", next_step="recovery show")
+    return {node_id: reports[node_id]}
+
+
+def _refuse_contradiction(reports: Mapping[str, Forgotten], command: str) -> None:
+    """Refuse to decide for all nodes at once if they mean different reservations by one id."""
+    if len({report.origin for report in reports.values()}) > 1:
+        claims = ", ".join(f"{node_id} for customer {report.customer_tid}" for node_id, report in reports.items())
+        message = f"nodes report different reservations with this id: {claims}; name one of these nodes"
+        raise Conflict(message, next_step=f"{command} --node NODE")
+
+
 def _describe(context: Context, reader: Reader, reports: Mapping[str, Forgotten]) -> object:
-    latest = choose_latest(reports)
+    latest = choose_latest(choose_credible(context, reader, reports))
     case = find_stored_case(context, reader, latest)
     return context.registry.get("tfgrid.workloads.forgotten.1").type(
         reservation_id=latest.reservation_id,

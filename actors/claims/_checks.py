@@ -71,7 +71,7 @@ def revision_problems(
     wanted = rules.needs(revised, proposal.options)
     plan = rules.plan_of(case, proposal)
     known = msgspec.structs.replace(context.parties((), wanted.node_ids), needs=wanted)
-    refuse_outdated_base(reader, case, proposal, known)
+    refuse_outdated_base(context, reader, case, proposal, known)
     problems = [*check_users(context, reader, case, proposal), *check_free(context, reader, known, case)]
     if any(each.kind == "container" and (each.action == "add" or "volumes" in each.fields) for each in plan):
         problems += check_used(context, reader, revised, wanted, now)

@@ -10,7 +10,8 @@ import msgspec
 from ... import rules
 from ...bcdb import Reader, Transaction, read_restored_id, read_unconfirmed_id
 from ...errors import Conflict
-from ...rules import NOTHING, Case, KnownEntries, Proposal, Resources, Stamp
+from ...rules import NOTHING, Case, KnownEntries, Proposal, Resources, Stamp, Verification
+from ..runtime._context import Context
 
 # The collections with the two parts of an `Inventory`, by node id. The second is empty outside of a recovery.
 _REPORTED = "node_reported"
@@ -89,16 +90,36 @@ def group_undecided(reader: Reader) -> dict[int, dict[str, Forgotten]]:
     return dict(sorted(groups.items()))
 
 
-def refuse_forgotten_name(reader: Reader, customer_tid: int, name: str) -> None:
+def verify_reported_text(
+    context: Context, entry: Forgotten, number: int, text: str, signature: str
+) -> Verification | None:
+    """Verify the text of a revision with the present and earlier keys of its customer; None if none has signed it."""
+    tid = entry.customer_tid
+    if not text or tid not in context.keys_of([tid]):
+        return None
+    changes = getattr(context.phonebook, "key_changes", lambda _: ())(tid)  # a host's own phonebook may lack them
+    for key in (context.key_of(tid), *(bytes.fromhex(change.old_key) for change in changes)):
+        if verification := rules.verify_text(key, signature, text, entry.reservation_id, tid, number):
+            return verification
+    return None
+
+
+def is_verified(context: Context, entry: Forgotten) -> bool:
+    """Return whether its customer has signed the text that a node reports."""
+    return verify_reported_text(context, entry, entry.revision, entry.json, entry.signature) is not None
+
+
+def refuse_forgotten_name(context: Context, reader: Reader, customer_tid: int, name: str) -> None:
     """Refuse a new reservation with the name of a forgotten one. It would be a second copy, without the data."""
     if not read_unconfirmed_id(reader):
         return
     for _, entry in iter_forgotten(reader):
-        if (entry.customer_tid, entry.name) == (customer_tid, name) and not entry.is_discarded:
+        is_namesake = (entry.customer_tid, entry.name) == (customer_tid, name)
+        if is_namesake and not entry.is_discarded and is_verified(context, entry):
             raise _make_refusal(entry)
 
 
-def refuse_outdated_base(reader: Reader, case: Case, proposal: Proposal, known: KnownEntries) -> None:
+def refuse_outdated_base(context: Context, reader: Reader, case: Case, proposal: Proposal, known: KnownEntries) -> None:
     """Refuse a revision that may be built on an outdated one. It could drop a volume, or start a replaced app."""
     restored_id = read_restored_id(reader)
     if case.reservation.id > restored_id:
@@ -110,7 +131,7 @@ def refuse_outdated_base(reader: Reader, case: Case, proposal: Proposal, known: 
     if not read_unconfirmed_id(reader):
         return
     if case.terms.name:
-        refuse_forgotten_name(reader, case.reservation.customer_tid, case.terms.name)
+        refuse_forgotten_name(context, reader, case.reservation.customer_tid, case.terms.name)
     for node_id in _list_changed_nodes(case, proposal):
         offer = known.availability.get(node_id, rules.AVAILABLE)
         if rules.INVENTORY_FEATURE in offer.features and read_reported_id(reader, node_id) != restored_id:

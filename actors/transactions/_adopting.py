@@ -10,12 +10,12 @@ from typing import cast
 import msgspec
 
 from ... import rules
-from ...bcdb import Transaction, read_unconfirmed_id
+from ...bcdb import Reader, Transaction, read_unconfirmed_id
 from ...errors import Conflict, InputError
 from ...rules import Case, KnownEntries, NextAction, Purpose, Reservation, Stamp, Step, WorkloadKind, with_fields
 from ...rules.validation._known import add_private_terms
 from ..claims._capacity import forget_claims
-from ..claims._forgotten import Forgotten
+from ..claims._forgotten import Forgotten, is_verified, verify_reported_text
 from ..claims._reservation_names import find_replaced
 from ..derived._updates import update_derived
 from ..runtime._context import Context
@@ -32,10 +32,9 @@ class Adoption(msgspec.Struct, frozen=True):
 
     context: Context
     reports: Mapping[str, Forgotten]  # by node id
-    latest: Forgotten  # the report with the highest revision
+    latest: Forgotten  # the report that is believed
     submission: Submission  # its text
     known: KnownEntries  # its nodes
-    keys: tuple[bytes, ...]  # those that its customer has had
 
     def store(self, cause: Cause, transaction: Transaction) -> Case:
         """Bring the stored reservation up to date, and ask its nodes for their results again."""
@@ -100,7 +99,7 @@ class Adoption(msgspec.Struct, frozen=True):
         signature = case.reservation.customer_signature
         if not signature:
             signature = self.latest.first_signature
-            verification = _verify(self.keys, self.latest, 1, case.reservation.json, signature)
+            verification = _verify(self.context, self.latest, 1, case.reservation.json, signature)
             single_use = SingleUse(self.latest.customer_tid, verification.digest, Purpose.customer)
             if verification.form != "bound":  # it does not name the id, so a node could claim it for any
                 use_signature(self.context, transaction, case.reservation.id, single_use)
@@ -128,45 +127,62 @@ class Adoption(msgspec.Struct, frozen=True):
             raise Conflict(f"{message}; wait until it is online", next_step=f"node show {silent[0]}")
 
 
+def choose_credible(context: Context, reader: Reader, reports: Mapping[str, Forgotten]) -> Mapping[str, Forgotten]:
+    """Return the reports about one reservation id that can be true, by node id. Any farmer's node can claim any id.
+
+    The store, or a text that the customer has signed, says which nodes a reservation has. Without either, no report
+    is better than another.
+    """
+    stored = {node_id: report for node_id, report in reports.items() if find_stored_case(context, reader, report)}
+    if stored:  # `compare_inventory` has taken these only from its own nodes
+        return stored
+    proven = [report for report in reports.values() if is_verified(context, report)]
+    if not proven:
+        return reports
+    own = {(report.origin, node_id) for report in proven for node_id in _list_nodes(context, report)}
+    customers = {report.customer_tid for report in proven}
+    credible = {}
+    for node_id, report in reports.items():
+        # The text of another customer can be true although it does not verify, as the store can lack her key.
+        is_rival = report.customer_tid not in customers and node_id in _list_nodes(context, report)
+        if is_rival or (report.origin, node_id) in own:
+            credible[node_id] = report
+    return credible or reports
+
+
+def _list_nodes(context: Context, report: Forgotten) -> set[str]:
+    """Return the nodes in the text of a report; none if it has no text."""
+    data = read_submission(context, None, report.json).data
+    return {placement.node_id for placement in rules.placements_of(data)}
+
+
 def choose_latest(reports: Mapping[str, Forgotten]) -> Forgotten:
     """Return the report with the highest revision, and of those one with its texts."""
     return max(reports.values(), key=lambda report: (report.revision, bool(report.json), bool(report.first_json)))
 
 
-def prepare_adoption(context: Context, reports: Mapping[str, Forgotten]) -> Adoption:
+def prepare_adoption(context: Context, reports: Mapping[str, Forgotten], latest: Forgotten) -> Adoption:
     """Verify the latest text of a reservation, and look up its nodes. ``reports`` are by node id."""
-    latest = choose_latest(reports)
     if not latest.json:
         raise Conflict(f"its nodes have not sent the text of reservation {latest.reservation_id}; wait a minute")
-    keys = _list_keys(context, latest)
-    _verify(keys, latest, latest.revision, latest.json, latest.signature)
+    tid = latest.customer_tid
+    if tid not in context.keys_of([tid]):
+        message = f"the customer of reservation {latest.reservation_id} joined after the backup; add her again"
+        raise Conflict(message, next_step=f"user add NAME --tid {tid} --public-key {_format_key(latest)}")
+    _verify(context, latest, latest.revision, latest.json, latest.signature)
     submission = read_submission(context, None, latest.json)
     InputError.raise_if_any(submission.problems)
-    node_ids = {placement.node_id for placement in rules.placements_of(submission.data)}
-    matching = {node_id: report for node_id, report in reports.items() if report.origin == latest.origin}
-    return Adoption(context, matching, latest, submission, context.parties((), node_ids), keys)
-
-
-def _list_keys(context: Context, entry: Forgotten) -> tuple[bytes, ...]:
-    """Return the present key of a customer and her earlier ones."""
-    tid = entry.customer_tid
-    if tid not in context.keys_of([tid]):
-        message = f"the customer of reservation {entry.reservation_id} joined after the backup; add her again"
-        raise Conflict(message, next_step=f"user add NAME --tid {tid} --public-key {_format_key(entry)}")
-    changes = getattr(context.phonebook, "key_changes", lambda _: ())(tid)  # a host's own phonebook may lack them
-    return context.key_of(tid), *(bytes.fromhex(change.old_key) for change in changes)
+    return Adoption(context, reports, latest, submission, context.parties((), _list_nodes(context, latest)))
 
 
 def _format_key(entry: Forgotten) -> str:
     return entry.customer_key if _KEY.fullmatch(entry.customer_key) else "HEX"
 
 
-def _verify(keys: tuple[bytes, ...], entry: Forgotten, number: int, text: str, signature: str) -> rules.Verification:
+def _verify(context: Context, entry: Forgotten, number: int, text: str, signature: str) -> rules.Verification:
     """Verify that one of the customer's keys has signed the text of a revision."""
-    for key in keys:
-        verification = rules.verify_text(key, signature, text, entry.reservation_id, entry.customer_tid, number)
-        if verification:
-            return verification
+    if verification := verify_reported_text(context, entry, number, text, signature):
+        return verification
     message = f"no known key of its customer has signed revision {number} of reservation {entry.reservation_id}"
     advice = "if she has replaced her key or accepted an invitation since the backup, she has to do that again"
     raise Conflict(f"{message}; {advice}")

@@ -2,6 +2,8 @@
 
 from collections.abc import Iterable, Sequence
 
+import msgspec
+
 from ... import rules
 from ...bcdb import Reader, Transaction, read_restored_id, read_unconfirmed_id
 from ...models.replies import InventoryEntry
@@ -11,22 +13,29 @@ from ..claims._forgotten import Forgotten, Inventory, read_inventory, write_inve
 from ..runtime._context import Context
 from ._submission import read_submission
 
+_MAX_TEXT_BYTES = 8 * 1024**2  # that are kept for one node; the others stay wanted until these are decided
+
 
 def compare_inventory(context: Context, reader: Reader, node_id: str, reported: Sequence[InventoryEntry]) -> Inventory:
     """Return what the store lacks of a node's reservations. Texts are kept only while a restore is unconfirmed."""
     earlier = {(entry.origin, entry.revision): entry for entry in read_inventory(reader, node_id).forgotten}
     takes_texts = bool(read_unconfirmed_id(reader))
-    forgotten = []
+    has_room = sum(map(_measure_texts, earlier.values())) < _MAX_TEXT_BYTES
+    forgotten = {}  # by origin, so that a node cannot multiply a text
     for sent in reported:
         entry = Forgotten(sent.reservation_id, sent.customer_tid, sent.created, sent.revision, sent.since)
         case = find_stored_case(context, reader, entry)
         if case is not None and not _is_behind(case, node_id, entry):
             continue
         entry = earlier.get((entry.origin, entry.revision), entry)
-        if sent.json and takes_texts:
+        if sent.json and takes_texts and has_room:
             entry = _add_texts(context, node_id, entry, sent, case)
-        forgotten.append(entry)
-    return Inventory(read_restored_id(reader), tuple(forgotten))
+        forgotten[entry.origin] = entry
+    return Inventory(read_restored_id(reader), tuple(forgotten.values()))
+
+
+def _measure_texts(entry: Forgotten) -> int:
+    return len(msgspec.msgpack.encode(entry)) if entry.json else 0
 
 
 def store_inventory(transaction: Transaction, node_id: str, inventory: Inventory) -> None:
@@ -34,6 +43,12 @@ def store_inventory(transaction: Transaction, node_id: str, inventory: Inventory
     reserve_forgotten(transaction, node_id, read_inventory(transaction, node_id).forgotten, times=-1)
     reserve_forgotten(transaction, node_id, inventory.forgotten)
     write_inventory(transaction, node_id, inventory)
+
+
+def forget_inventory(transaction: Transaction, node_id: str) -> None:
+    """Drop what a node has reported as forgotten, when it is removed."""
+    if read_inventory(transaction, node_id).forgotten:
+        store_inventory(transaction, node_id, Inventory())
 
 
 def replace_entry(transaction: Transaction, node_id: str, old: Forgotten, new: Forgotten | None) -> None:

@@ -3,7 +3,7 @@
 from concurrent.futures import Future
 from shlex import quote
 
-from ...actors import accept_waiting, announce_pause, expire_due, mark_node_lost, stored_line
+from ...actors import accept_waiting, announce_pause, expire_due, forget_inventory, mark_node_lost, stored_line
 from ...bcdb import Transaction
 from ...errors import InputError
 from ...models.documents import NodeEntry, PublicInterface
@@ -164,6 +164,7 @@ class NodesRemove(EntryCall):
             for collection in (FARMS_LEFT.collection, "node_name", AVAILABILITY.collection, UNCLAIMED, "node"):
                 transaction.delete_document(collection, node_id)
             self._directory.note_former_node(transaction, node.farm_id, node_id)
+            forget_inventory(transaction, node_id)
             context.meters.polls.forget(node_id)
             return node
 

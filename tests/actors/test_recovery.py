@@ -14,6 +14,7 @@ from workloadmanager import drafts
 from workloadmanager.bcdb import mark_restored, open_store
 from workloadmanager.errors import Conflict
 from workloadmanager.rules import parse_gwid
+from workloadmanager.signing import sign
 
 
 @pytest.fixture
@@ -309,3 +310,56 @@ def test_the_snapshot_of_a_revision_that_stays_forgotten_gives_its_data_back(wor
     with pytest.raises(Conflict, match="no longer has revision 2; restore only the data"):
         drafts.restore_in_place(*arguments)
     assert snapshot.snapshot_id in drafts.restore_in_place(*arguments, data_only=True).text
+
+
+@pytest.mark.parametrize("lie", [{"json": ""}, {}, {"created": 1}, {"customer_tid": 7, "json": ""}])
+def test_what_another_farmers_node_claims_without_a_signature_keeps_no_app_from_its_adoption(world, restore, lie):
+    backup = world.content()
+    kept = remember(App(world))
+    polled = describe_polled(world)
+    restore(backup)
+    report(world, kept)
+    report(world, kept | {"revision": 2, "since": world.clock.now} | lie, machine=world.south)
+    assert [each.revision for each in world.call("recovery_get").forgotten] == [1]
+    world.call("recovery_adopt", reservation_id=1)
+    assert describe_polled(world) == polled
+    world.call("nodes_remove", node_id=world.south.node_id)
+    assert world.call("recovery_confirm").was_unconfirmed
+
+
+def test_the_operator_decides_between_two_customers_who_have_signed_for_one_id(world, restore):
+    backup = world.content()
+    kept = remember(App(world))
+    restore(backup)
+    text = json.dumps(world.order(volumes=[{"workload_id": 1, "node_id": world.south.node_id, "size": 1}]))
+    signature = sign(world.grace.key, "change", json=text, reservation_id=1, tid=world.grace.tid, number=2)
+    rival = kept | {"customer_tid": world.grace.tid, "revision": 2, "json": text, "signature": signature}
+    report(world, kept)
+    report(world, rival, machine=world.south)
+    assert world.refused("recovery_adopt", reservation_id=1).next_step == "recovery adopt 1 --node NODE"
+    refusal = world.refused("recovery_discard", reservation_id=1, delete_data=True)
+    assert refusal.next_step == "recovery discard 1 --node NODE"
+
+    world.call("recovery_discard", reservation_id=1, delete_data=True, node_id=world.south.node_id)
+    assert (report(world, kept).discarded, report(world, rival, machine=world.south).discarded) == ([], [1])
+    report(world, rival | {"created": 1}, machine=world.south)
+    assert world.call("recovery_adopt", reservation_id=1, node_id=world.north.node_id).customer_tid == world.alice.tid
+
+
+def test_a_text_that_she_has_not_signed_takes_no_name_from_a_customer(world, restore):
+    backup = world.content()
+    kept = remember(App(world))
+    restore(backup)
+    report(world, kept | {"signature": "00" * 64}, machine=world.south)
+    assert world.register(world.order(name="app")).id > 10_000
+
+
+def test_the_texts_of_one_node_are_kept_up_to_a_limit_and_the_others_stay_wanted(world, restore):
+    restore(world.content())
+    text = json.dumps(world.order(description="a" * 1_000_000))
+    entries = [{"reservation_id": number, "customer_tid": 1, "created": 1, "revision": 1} for number in range(1, 11)]
+    for entry in entries:
+        reply = report(world, *entries, entry | {"json": text})
+    assert reply.wanted == [10]
+    assert report(world, *entries[1:]).wanted == [10]
+    assert report(world, *entries[1:-1], entries[-1] | {"json": text}).wanted == []

@@ -22,6 +22,12 @@ if TYPE_CHECKING:
 AFTER_RESTORE = "New ids skip ahead, and no expired data is deleted until you confirm the recovery."
 DELETE_DATA = "Agree that its nodes delete a forgotten reservation with its data."
 Ids = Annotated[list[int] | None, Argument(metavar="ID...", help="The reservations; by default all.")]
+BelievedNode = Annotated[str, Option(metavar="NODE", help="The node to believe, if nodes contradict each other.")]
+
+
+def _choose_node(session: Session, node: str) -> dict[str, str]:
+    """Return the argument for a typed node. Without one, none is sent, as earlier servers would refuse it."""
+    return {"node_id": session.manager.nodes_resolve(name=node).node_id} if node else {}
 
 
 def _describe_loss(entry: ForgottenReservation) -> str:
@@ -69,7 +75,7 @@ def show(session: Session) -> None:
 
 
 @command("recovery adopt", "", "12 14")
-def adopt(session: Session, reservations: Ids = None) -> None:
+def adopt(session: Session, reservations: Ids = None, *, node: BelievedNode = "") -> None:
     """Store forgotten reservations and revisions again, as their nodes have them. Nothing restarts.
 
     The exit status is 1 if one of them is refused. The others are adopted all the same.
@@ -77,11 +83,12 @@ def adopt(session: Session, reservations: Ids = None) -> None:
     use_local_server(session)
     manager = session.manager
     reservation_ids = reservations or [entry.reservation_id for entry in manager.recovery_get().forgotten]
+    chosen_node = _choose_node(session, node)
     adopted = []
     refused = {}
     for reservation_id in sorted(set(reservation_ids)):  # a reservation can replace an earlier one
         try:
-            manager.recovery_adopt(reservation_id=reservation_id)
+            manager.recovery_adopt(reservation_id=reservation_id, **chosen_node)
         except (Conflict, InputError) as error:
             refused[str(reservation_id)] = str(error)
             session.note(f"Reservation {reservation_id} is not adopted: {error}")
@@ -91,6 +98,7 @@ def adopt(session: Session, reservations: Ids = None) -> None:
             adopted.append(reservation_id)
     session.say({"adopted": adopted, "refused": refused}, f"Adopted {count(len(adopted), 'reservation')}.")
     if refused:
+        session.note("If one of its nodes is wrong, name another one with --node.")
         session.note("If one cannot be adopted, end it with `recovery discard`.")
         raise typer.Exit(REFUSED)
     session.next_step("recovery show")
@@ -102,15 +110,19 @@ def discard(
     reservation: Annotated[int, Argument(metavar="ID", help="The reservation.")],
     *,
     delete_data: Annotated[bool, Option("--delete-data", help=DELETE_DATA)] = False,
+    node: Annotated[str, Option(metavar="NODE", help="Discard only what this node reports.")] = "",
 ) -> None:
     """Give up a forgotten reservation or revision.
 
     Nodes delete a reservation with its data. They keep a revision until its customer signs the next one.
     """
     use_local_server(session)
-    discarded = session.manager.recovery_discard(reservation_id=reservation, delete_data=delete_data)
+    chosen_node = _choose_node(session, node)
+    discarded = session.manager.recovery_discard(reservation_id=reservation, delete_data=delete_data, **chosen_node)
     if discarded.known_revision:
         session.say(discarded, f"The next revision of reservation {reservation} replaces the forgotten one.")
+    elif node:
+        session.say(discarded, f"Node {node} deletes what it has of reservation {reservation}, with its data.")
     else:
         session.say(discarded, f"Its nodes delete reservation {reservation} with its data.")
 

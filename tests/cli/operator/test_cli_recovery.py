@@ -27,6 +27,9 @@ def test_an_outdated_archive_keeps_its_ids_until_the_operator_marks_it(cli, fold
     refused = cli("recovery", "adopt", *store)
     assert (refused.status, "recovery discard" in refused.out) == (1, True)
     assert "recovery discard 2 --delete-data" in cli("recovery", "discard", "2", *store).err
+    node = ("--node", NODE.node_id[:8])
+    assert "have not sent the text" in cli("recovery", "adopt", "2", *node, *store).out
+    assert f"discard 2 --node {NODE.node_id} --delete-data" in cli("recovery", "discard", "2", *node, *store).err
     assert cli("recovery", "discard", "2", "--delete-data", *store).status == 0
     assert "The recovery is over" in cli("recovery", "confirm", *store).out
 
