@@ -10,7 +10,7 @@ from ..errors import Conflict, InputError, NotFound
 from ..models.documents import FarmEntry, NodeEntry, Proof
 from ..rules import Settings, node_key, with_fields
 from ..schema import Registry, brief
-from ._allowance import UNCLAIMED, add_unclaimed, check_farms, check_nodes
+from ._allowance import UNCLAIMED, add_unclaimed, check_farms, check_nodes, check_waiting_nodes, check_waiting_size
 from ._checks import checked, errors_by_argument, farm_problems, identity_problems, refuse, value_problems
 from ._entries import FARMS_LEFT, Entries, change_availability, check_farm_name, without_unset_values
 from ._lookups import NodeLookups
@@ -159,7 +159,7 @@ class Directory(NodeLookups):
             if entry.farm_id not in left:  # a node keeps reporting the farm that it was moved from
                 self.farms.existing(transaction, entry.farm_id, "node.farm_id")
             if known is None:
-                self._admit(transaction, entry, limits, unclaimed=unclaimed)
+                self._admit(transaction, entry, limits, unclaimed=unclaimed, waits=waits)
                 known = self.nodes.new(node_id=entry.node_id, farm_id=entry.farm_id, created=self._clock())
                 change_availability(transaction, entry.node_id, waits=waits)
             if known.farm_id != entry.farm_id and entry.farm_id not in left:
@@ -175,21 +175,37 @@ class Directory(NodeLookups):
                 change_availability(transaction, entry.node_id, waits=False)
             others = {"public_key_hex": key or known.public_key_hex, "approved": approved or known.approved}
             stored = with_fields(known, **reported, **others, updated=self._clock())
+            check_waiting_size(transaction, known.node_id, stored)
             return self.nodes.put(transaction, known.node_id, stored)
 
         return change
 
-    def _admit(self, transaction: Transaction, node: NodeEntry, limits: Settings | None, *, unclaimed: bool) -> None:
-        """Refuse a new node whose id is a name, or whose farmer has too many."""
+    def _admit(
+        self, transaction: Transaction, node: NodeEntry, limits: Settings | None, *, unclaimed: bool, waits: bool
+    ) -> None:
+        """Refuse a new node whose id is a name, that another farmer has lost, or whose farmer has too many."""
         if (holder := holder_of(transaction, "node_name", node.node_id)) is not None:
             message = f'node "{holder}" already has the name "{node.node_id}"; rename it first'
             raise Conflict(message, path="node.node_id")
         if limits:
             farmer = self.farms.existing(transaction, node.farm_id, "node.farm_id").threebot_id
+            self._refuse_lost_by_another(transaction, node.node_id, farmer)
+            if waits:
+                check_waiting_nodes(transaction, farmer, limits.maximum_waiting_nodes)
             if unclaimed:
                 add_unclaimed(transaction, node.node_id, node.farm_id, farmer, limits.maximum_nodes)
             else:
                 check_nodes(transaction, farmer, limits.maximum_nodes, "node.farm_id")
+
+    def _refuse_lost_by_another(self, transaction: Transaction, node_id: str, farmer_tid: int) -> None:
+        """Keep a lost node for its farmer while it has reservations. Whoever has a node can suspend its apps."""
+        farm_id = last_farm(transaction, node_id)
+        if farm_id is None:
+            return
+        farm = self.farms.read(transaction, farm_id)
+        if farm is None or farm.threebot_id != farmer_tid:
+            there = f'node "{node_id}" still has reservations from farm {farm_id}'
+            raise Conflict(f"{there}; only the operator can give it to another farmer", path="node.node_id")
 
     def _claim(self, transaction: Transaction, node: NodeEntry, limits: Settings | None, path: str) -> None:
         """If a node is unclaimed, count it towards its farmer's limit from now on."""
@@ -203,7 +219,13 @@ class Directory(NodeLookups):
         """Set one field of a node. ``path`` names the value in errors."""
         part = without_unset_values(value)
         refuse(value_problems(name, part, path))
-        return lambda transaction: self.nodes.edit(transaction, node_id, **{name: part}, updated=self._clock())
+
+        def change(transaction: Transaction) -> NodeEntry:
+            node = self.nodes.edit(transaction, node_id, **{name: part}, updated=self._clock())
+            check_waiting_size(transaction, node_id, node)
+            return node
+
+        return change
 
     def note_poll(self, node_id: str, /) -> None:
         """Store that a node polls now, if it is in the directory."""

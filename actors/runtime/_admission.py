@@ -5,7 +5,7 @@ Anybody can make a key, log in with it as a node, and add that node to a farm. S
 
 from ...bcdb import Filter
 from ...errors import PermissionDenied
-from ...rules import AVAILABLE
+from ...rules import AVAILABLE, OPEN
 from ._access import Access, Call, Caller, Request, Role
 from ._context import Context
 
@@ -25,6 +25,7 @@ _OWN_CALLS = frozenset(
         "nodes_update_used_capacity",
         "nodes_uptime_update",
         "tools_poll",
+        "workload_deleted",  # a lost node can come back after its reservations are over
         "workloads_list",
     }
 )
@@ -37,7 +38,7 @@ def needs_admission(context: Context, caller: Caller) -> bool:
 
 
 def is_outsider(context: Context, caller: Caller) -> bool:
-    """Return whether a caller needs admission, but is not approved and has never had a reservation. May block."""
+    """Return whether a caller needs admission, but is not approved and has no open reservation. May block."""
     if not needs_admission(context, caller):
         return False
     node_id = caller.node_id
@@ -45,7 +46,7 @@ def is_outsider(context: Context, caller: Caller) -> bool:
     if is_listed and not context.availability_of([node_id]).get(node_id, AVAILABLE).waits:
         return False
     with context.store.read() as reader:
-        return not any(reader.find_ids(Filter(node_id=node_id)))
+        return not any(reader.find_ids(Filter(node_id=node_id, states=OPEN)))
 
 
 def demote_outsider(context: Context, caller: Caller) -> Caller:

@@ -28,7 +28,8 @@ from ...bcdb import Filter, Reader, Transaction
 from ...errors import Conflict, InputError, NotFound, PermissionDenied
 from ...rules.money._deposits import Deposit, deposit_bytes, read_deposit, scale_amount
 from ...rules.money._draws import BalanceKey, find_draw_time, list_draws
-from ...words import date
+from ...words import count, date
+from .._allowance import count_today
 from .._currencies import digits_of
 from .._phonebook import verify_signature
 from .._terms import TERMS, tariff_of
@@ -55,7 +56,7 @@ class SignDeposit(_BalanceCall):
     Errors: ``input`` for an invalid text, or money received in a currency that the farm does not ask for;
     ``not_found`` if there is no such farmer, customer or farm; ``permission`` if the farmer has not signed it, or the
     farm is not his; ``conflict`` if the source is known with other content, the customer has another reference, or
-    money is returned from a balance that does not exist.
+    money is returned from a balance that does not exist, and beyond ``maximum_daily_deposits``.
 
     ```in
     json = (S)        # the deposit: farmer_tid, farm_id, customer_tid, reference, currency, amount and source
@@ -82,12 +83,15 @@ class SignDeposit(_BalanceCall):
         expire_due(context)
         cause = Cause(self._call.name, str(deposit.farmer_tid), context.clock(), context.deadline_time())
         may_read = self._may_read(deposit.key)
+        limits = self._limits
 
         def change(transaction: Transaction) -> object:
             is_new = _is_new(transaction, deposit)
             started = list[int]()
             if is_new:
                 self._check_farm(transaction, deposit, amount)
+                if limits:
+                    _count_deposit(transaction, deposit.farmer_tid, cause.now, limits.maximum_daily_deposits)
                 book_receipt(transaction, Receipt(json, signature.lower(), cause.now, amount))
             if is_new and amount > 0:
                 started = retry_waiting(context, transaction, deposit.farmer_tid, deposit.customer_tid, cause)
@@ -120,6 +124,12 @@ class SignDeposit(_BalanceCall):
         tariff = tariff_of(farm, TERMS.get(reader, farm.id))
         if amount > 0 and (tariff is None or tariff.currency != deposit.currency):
             raise InputError(f"farm {farm.id} has no prices in {deposit.currency}", path="currency")
+
+
+def _count_deposit(transaction: Transaction, farmer_tid: int, now: int, maximum: int) -> None:
+    if count_today(transaction, f"deposits of {farmer_tid}", now) > maximum:
+        full = f"a farmer can sign {count(maximum, 'deposit')} a day (maximum_daily_deposits)"
+        raise Conflict(f"{full}; send this one tomorrow, or ask the operator to send it")
 
 
 def _is_new(reader: Reader, deposit: Deposit) -> bool:

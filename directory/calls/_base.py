@@ -13,13 +13,14 @@ from ...actors import Access, CallActor, Caller, Documents, Role, takes_part
 from ...bcdb import Change, Filter, Reader
 from ...errors import Conflict, PermissionDenied
 from ...models.documents import NodeEntry
-from ...rules import OPEN, Settings
+from ...rules import OPEN, Case, Purpose, Settings, quorum
 from .._directory import Directory
 from .._phonebook import Phonebook
 
 T = TypeVar("T")
 
 _MAX_LISTED = 3
+_COSIGNED = (Purpose.provision, Purpose.delete, Purpose.extend, Purpose.change, Purpose.renew)
 
 UPDATED = {
     "out": """\
@@ -104,11 +105,18 @@ def reservations_of_node(reader: Reader, node_id: str) -> Iterator[int]:
 
 
 def reservations_of_user(reader: Reader, documents: Documents, tid: int, *, after: int = 0) -> Iterator[int]:
-    """Yield the open reservations with ids above ``after`` that have a user as customer, signer or farmer.
+    """Yield the open reservations with ids above ``after`` that have a user as customer or farmer, or her signature.
 
-    It reads all open reservations, as there is no index of signers. The participants of a reservation never change.
+    It reads all open reservations, as there is no index of signers.
     """
     for record in reader.find(Filter(states=OPEN, from_id=after + 1)):
         case = documents.readable(record)
-        if record.customer_tid == tid or (case is not None and takes_part(case, tid)):
+        if record.customer_tid == tid or (case is not None and _is_bound_to(case, tid)):
             yield record.id
+
+
+def _is_bound_to(case: Case, tid: int) -> bool:
+    """Return whether a user is a farmer of a reservation, or has signed it. Anybody can name her as a signer."""
+    if not takes_part(case, tid):
+        return False
+    return tid in case.farmers or any(tid in quorum(case, purpose).signed for purpose in _COSIGNED)

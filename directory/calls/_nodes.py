@@ -13,6 +13,7 @@ from ...models.documents import Amount, Interface, NodeEntry, Proof
 from ...rules import Availability, with_fields
 from ...rules.reservation._terms import Pause
 from ...rules.status._node_warnings import note_boot_id
+from .._allowance import MAX_WAITING_PROOF_BYTES, check_waiting_size, is_waiting
 from .._checks import (
     errors_by_argument,
     feature_problems,
@@ -35,8 +36,9 @@ class NodesAdd(EntryCall):
     time of creation. A logged-in node that adds itself takes no reservations until `nodes_approve`.
 
     Errors: ``input`` with all invalid fields at once; ``not_found`` if there is no such farm; ``conflict`` for a
-    node that is in another farm or has another key or name, for a name that is taken, and beyond ``maximum_nodes``;
-    ``permission`` for a node that adds another one, and for users other than the farmer.
+    node that is in another farm, was lost by another farmer, or has another key or name, for a name that is taken, and
+    beyond ``maximum_nodes`` or ``maximum_waiting_nodes``; ``permission`` for a node that adds another one, and for
+    users other than the farmer.
 
     ```in
     node = (O) !tfgrid.directory.node.2   # the node, with its id and farm, and its key unless that is the id
@@ -211,7 +213,9 @@ class NodesAddProof(_NodeCall):
             for known in kept.values():
                 if with_fields(known, created=0) == described:
                     return known
-            for number in list(kept)[: max(len(kept) - _MAX_PROOFS + 1, 0)]:
+            check_waiting_size(transaction, node_id, described, MAX_WAITING_PROOF_BYTES)
+            maximum = 1 if is_waiting(transaction, node_id) else _MAX_PROOFS
+            for number in list(kept)[: max(len(kept) - maximum + 1, 0)]:
                 transaction.delete_document("node_proof", number)
             stored = with_fields(described, created=self._context.clock())
             return proofs.put(transaction, transaction.next_number("node_proof"), stored, node_id=node_id)
@@ -284,6 +288,7 @@ class NodesOffer(_NodeCall):
             before = AVAILABILITY.get(transaction, node_id)
             after = note_boot_id(with_fields(before, **offer), boot_id)
             if after != before:
+                check_waiting_size(transaction, node_id, after)
                 AVAILABILITY.put(transaction, node_id, after)
             return node
 

@@ -1,12 +1,16 @@
 """The calls about users."""
 
 from concurrent.futures import Future
+from functools import partial
+from json import loads
 
-from ...actors import Access, Role, check_numbers, expire_due, iter_balances
-from ...bcdb import Transaction
+from ...actors import Access, Caller, Role, check_numbers, expire_due, iter_balances
+from ...bcdb import Change, Transaction
 from ...errors import Conflict, InputError, PermissionDenied
 from ...models.documents import FarmEntry, UserEntry
 from ...rules import with_fields
+from ...words import count
+from .._allowance import count_today
 from .._entries import Entries
 from .._preferences import PREFERENCES
 from ._base import EntryCall, Relay, first_few, refuse_reserved, reservations_of_user
@@ -43,8 +47,18 @@ class _UserCall(EntryCall):
             raise InputError(f"must be 1 or more, not {counter}", path="counter")
 
     def _shown(self, user: UserEntry) -> UserEntry:
-        is_own = self._caller.role is Role.user and self._caller.tid == user.id
-        return user if is_own or self._caller.role in _SEE_ADDRESSES else with_fields(user, email="")
+        return _as_seen_by(self._caller, user)
+
+    def _write_entry(self, change: Change[UserEntry], text: str) -> Future[object]:
+        """Store a signed text. Anybody can send it again, so others get back no address but the one in it."""
+        caller = self._caller
+        sent_email = loads(text).get("email")
+        return self._write(change, lambda user: user if user.email == sent_email else _as_seen_by(caller, user))
+
+
+def _as_seen_by(caller: Caller, user: UserEntry) -> UserEntry:
+    is_own = caller.role is Role.user and caller.tid == user.id
+    return user if is_own or caller.role in _SEE_ADDRESSES else with_fields(user, email="")
 
 
 class UsersRegister(_UserCall):
@@ -54,7 +68,8 @@ class UsersRegister(_UserCall):
     key again returns the same user.
 
     Errors: ``input`` with all invalid fields at once; ``permission`` for a signature that is missing or does not
-    verify, or if the operator lets nobody join; ``conflict`` if the name is taken, or looks like another one.
+    verify, or if the operator lets nobody join; ``conflict`` if the name is taken or looks like another one, and beyond
+    ``maximum_daily_newcomers``.
 
     ```in
     json = (S)        # the entry as JSON text: name and pubkey; optionally email, ipaddr and description
@@ -68,7 +83,18 @@ class UsersRegister(_UserCall):
         self._check_signed(signature)
         if not self._context.settings.newcomers and not self._is_operator:
             raise PermissionDenied("only the operator adds users here; ask for an entry")
-        return self._write(self._phonebook.register(json, signature, strict=self._is_strict))
+        register = self._phonebook.register(json, signature, strict=self._is_strict)
+        return self._write_entry(partial(self._admit_newcomer, register) if self._is_strict else register, json)
+
+    def _admit_newcomer(self, register: Change[UserEntry], transaction: Transaction) -> UserEntry:
+        """Add a user, unless too many have added themselves today."""
+        last_tid = transaction.number("user")
+        user = register(transaction)
+        maximum = self._context.settings.maximum_daily_newcomers
+        if user.id > last_tid and count_today(transaction, "newcomers", self._context.clock()) > maximum:
+            full = f"this grid takes {count(maximum, 'new user')} a day (maximum_daily_newcomers)"
+            raise Conflict(f"{full}; try again tomorrow, or ask the operator for an invitation")
+        return user
 
 
 class UsersGet(_UserCall):
@@ -143,7 +169,7 @@ class UsersUpdate(_UserCall):
     def users_update(self, *, tid: int, json: str, counter: int | None = None, signature: str = "") -> Future[object]:
         self._check_change(counter, signature)
         change = self._phonebook.update(tid, json, counter=counter, signature=signature, strict=self._is_strict)
-        return self._write(change)
+        return self._write_entry(change, json)
 
 
 class UsersEdit(_UserCall):
@@ -168,7 +194,7 @@ class UsersEdit(_UserCall):
         change = self._phonebook.update(
             tid, json, counter=counter, signature=signature, purpose="edit", strict=self._is_strict
         )
-        return self._write(change)
+        return self._write_entry(change, json)
 
 
 class UsersRemove(_UserCall):
@@ -177,8 +203,9 @@ class UsersRemove(_UserCall):
     Signature and counter are as in `users_update`, with the purpose ``remove`` and an empty string. The operator can
     leave them out.
 
-    Errors: ``conflict`` for a user who has a farm or a balance, or takes part in an open reservation;
-    ``not_found`` if there is no such user; ``permission`` for a signature that is missing or does not verify.
+    Errors: ``conflict`` for a user who has a farm or a balance, is customer or farmer of an open reservation, or has
+    signed one; ``not_found`` if there is no such user; ``permission`` for a signature that is missing or does not
+    verify.
 
     ```in
     tid = (I)         # the threebot id of the user

@@ -13,7 +13,18 @@ import msgspec
 from starlette.requests import Request
 from starlette.responses import Response, StreamingResponse
 
-from ...actors import ASSUMED, ELSEWHERE, Caller, Context, Happened, Role, id_of, is_outsider, sees_queues
+from ...actors import (
+    ASSUMED,
+    ELSEWHERE,
+    Caller,
+    Context,
+    Happened,
+    Role,
+    id_of,
+    is_outsider,
+    needs_admission,
+    sees_queues,
+)
 from ...bcdb import Reader, Record, origin_name
 from ...errors import InputError, Overloaded, PermissionDenied, Problem, WorkloadManagerError
 from ...rules import OFFLINE_AFTER, NextAction
@@ -205,7 +216,7 @@ class Streams:
         host = host_of(request)
         if caller.role is Role.stranger:
             raise PermissionDenied("log in to see events")
-        if await asyncio.to_thread(is_outsider, self._state.context, caller):
+        if await self._is_outsider(caller):
             raise PermissionDenied("the farmer of this node has to approve it before it sees events")
         given, problems = read_query(request, EVENTS, self._state)
         if not re.fullmatch(r"[0-9]{1,18}", given.setdefault("reservation_id", "0")):
@@ -226,6 +237,10 @@ class Streams:
                 self._task = asyncio.create_task(self._log.run(position))
         return StreamingResponse(self._stream(request, subscription, host), 200, headers, "text/event-stream")
 
+    async def _is_outsider(self, caller: Caller) -> bool:
+        context = self._state.context
+        return needs_admission(context, caller) and await asyncio.to_thread(is_outsider, context, caller)
+
     async def _stream(self, request: Request, subscription: Subscription, host: str) -> AsyncIterator[bytes]:
         """Yield events until the server stops or the caller's session ends."""
         log = self._log
@@ -243,6 +258,8 @@ class Streams:
                     text = b":\n" + (b"id: %b\n" % origin_name(number).encode() if number >= 0 else b"") + b"\n"
                 events = log.after(number)
                 number = log.number
+                if events and await self._is_outsider(subscription.caller):
+                    break
                 first = number - len(events) + 1
                 for sequence, each in enumerate(events, first):
                     if subscription.matches(each):

@@ -1,9 +1,13 @@
-"""How many farms and nodes one user can have."""
+"""How much users, and those whom nobody has admitted, can store in the directory."""
+
+import json
 
 import pytest
-from support.world import GUEST, HOST, OPERATOR, World, user
+from support.money import DAY, deposit, receipt, set_prices
+from support.world import GUEST, HOST, OPERATOR, STRANGER, World, key_of, user
 
 from workloadmanager.actors import Caller, Role
+from workloadmanager.signing import sign_user
 
 
 @pytest.fixture
@@ -92,3 +96,74 @@ def test_a_move_does_not_make_an_unapproved_node_the_farmers(new_world):
     assert new_world.refused("nodes_add", **adding("d")).kind == "conflict"
     new_world.call("nodes_add", **adding("d", user(new_world.grace)))
     new_world.call("nodes_add", **adding("e", farm_id=1))
+
+
+def test_few_nodes_can_wait_for_a_farmer_and_they_keep_out_no_guest_and_no_token():
+    with World({"maximum_waiting_nodes": 2}) as world:
+        for node_id in ("guest-1", "guest-2"):
+            world.call("nodes_add", **adding(node_id, GUEST))
+        for node_id in "aba":
+            world.call("nodes_add", **adding(node_id))
+        assert "maximum_waiting_nodes" in world.refused("nodes_add", **adding("c")).message
+        world.call("nodes_add", **adding("guest-3", GUEST))
+        token = world.call("farms_token", caller=user(world.grace), farm_id=2).token
+        world.call("nodes_join", caller=Caller(Role.node, node_id="d"), node_id="d", token=token)
+        world.call("nodes_approve", node_id="a")
+        world.call("nodes_add", **adding("c"))
+
+
+LONG_TEXTS = [f"{number:0250}" for number in range(600)]
+INTERFACES = [{"name": name} for name in LONG_TEXTS]
+
+
+@pytest.mark.parametrize(
+    ("call", "arguments"),
+    [
+        ("nodes_add", {"node": {"node_id": "a", "farm_id": 2, "ifaces": INTERFACES}}),
+        ("nodes_publish_interfaces", {"ifaces": INTERFACES}),
+        ("nodes_offer", {"kinds": ["volume"], "features": LONG_TEXTS}),
+        ("nodes_add_proof", {"proof": {"hypervisor": LONG_TEXTS}}),
+    ],
+)
+def test_a_node_stores_little_until_it_is_approved(new_world, call, arguments):
+    new_world.call("nodes_add", **adding("a"))
+    own = {"caller": Caller(Role.node, node_id="a"), "node_id": "a"}
+    assert new_world.refused(call, **own, **arguments).next_step == "node approve a"
+    new_world.call("nodes_approve", node_id="a")
+    new_world.call(call, **own, **arguments)
+
+
+def test_a_node_that_waits_keeps_only_its_newest_proof_which_can_have_the_full_size(new_world):
+    new_world.call("nodes_add", **adding("a"))
+    for letter in "xy":
+        part = {"text": letter * 65_000}
+        proof = {"hardware": part, "disks": part}
+        new_world.call("nodes_add_proof", caller=Caller(Role.node, node_id="a"), node_id="a", proof=proof)
+    assert [kept.hardware for kept in new_world.manager.directory.list_proofs("a")] == [part]
+
+
+def joining(name):
+    entry = json.dumps({"name": name, "pubkey": key_of(name).public_key})
+    return {"json": entry, "signature": sign_user(key_of(name), entry)}
+
+
+def test_a_grid_takes_a_limited_number_of_newcomers_a_day():
+    with World({"maximum_daily_newcomers": 1}) as world:
+        for _ in range(2):
+            world.call("users_register", caller=STRANGER, **joining("erin"))
+        assert "maximum_daily_newcomers" in world.refused("users_register", caller=STRANGER, **joining("olga")).message
+        world.call("users_register", caller=OPERATOR, **joining("peter"))
+        world.clock.now += DAY
+        assert world.call("users_register", caller=STRANGER, **joining("olga")).name == "olga"
+
+
+def test_a_farmer_signs_a_limited_number_of_deposits_a_day():
+    with World({"maximum_daily_deposits": 1}) as world:
+        set_prices(world)
+        first = receipt(world, "1")
+        second = receipt(world, "2")
+        assert [world.call("sign_deposit", caller=STRANGER, **first).counted for _ in range(2)] == [True, False]
+        assert "maximum_daily_deposits" in world.refused("sign_deposit", caller=STRANGER, **second).message
+        assert deposit(world, "3").counted
+        world.clock.now += DAY
+        assert world.call("sign_deposit", caller=STRANGER, **second).counted

@@ -145,14 +145,11 @@ def test_a_farm_stays_while_it_has_nodes(ask, node_id):
     assert ask("farms_register", {"farm": {"name": f"farm of {node_id}", "threebot_id": 5}}).farm_id > farm_id
 
 
-@pytest.mark.parametrize("part", ["customer", "signer", "farmer"])
+@pytest.mark.parametrize("part", ["customer", "farmer"])
 def test_a_user_stays_while_reservations_need_them(world, somebody, node_id, part):
-    """Whatever their part in it is."""
     order, customer = world.order(), 1
     if part == "customer":
         customer = somebody.id
-    elif part == "signer":
-        order["signing_request_delete"] = {"signers": [somebody.id], "quorum_min": 1}
     else:
         farm = world.manager.directory.add_farm(name=f"farm of {node_id}", farmer_tid=somebody.id)
         world.call("nodes_edit", node_id=node_id, farm_id=farm.id)

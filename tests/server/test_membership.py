@@ -128,3 +128,29 @@ def test_a_token_admits_a_node_and_one_with_workloads_stays_admitted():
         running = world.bring("deploy", world.order(volumes=[{"workload_id": 1, "node_id": key.node_id, "size": 1}]))
         world.manager.nodes_approve(node_id=key.node_id, approved=False)
         assert redis.reservation_revisions(reservation_id=running.id, current=True).revisions
+
+
+def test_a_removed_node_sees_nothing_once_its_reservations_are_over():
+    with (
+        World(CLOSED | {"newcomers": False}) as world,
+        log_in(world, f"node:{world.north.node_id}", world.north.key) as (redis, http),
+        http.stream("GET", "/api/v2/events") as stream,
+    ):
+        reservation = world.bring("deploy")
+        world.manager.nodes_remove(node_id=world.north.node_id, lost=True)
+        assert "/api/v2/users" in list_visible(redis, http)
+        world.sign(reservation, "delete", world.bob, world.carol)
+        assert list_visible(redis, http) == []
+        assert b"deleted" not in stream.read()
+        (left,) = redis.workloads_list().workloads
+        redis.workload_deleted(workload_id=left.workload_id)
+        assert redis.workloads_list().workloads == []
+
+
+def test_the_login_of_a_node_ends_with_its_replaced_key():
+    with World(CLOSED) as world:
+        world.manager.nodes_edit(node_id="node-1", public_key=world.named.key.public_key)
+        with log_in(world, "node:node-1", world.named.key) as clients:
+            assert clients[0].users_list().users
+            world.manager.nodes_edit(node_id="node-1", public_key=key_of("new").public_key)
+            await_logout(*clients)
