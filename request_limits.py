@@ -7,6 +7,7 @@ sees them.
 
 import re
 import string
+from collections import Counter
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from typing import Any
@@ -26,7 +27,11 @@ _JSON_FIELDS = frozenset({"json", "data_json"})
 """The fields whose text is parsed again. Its values count towards those of the request."""
 _DOCUMENT_FIELDS = _JSON_FIELDS | {"data_reservation", "metadata", "message", "reason", "answer", "hardware", "disks"}
 """The fields in which texts can be long. Their calls limit their size, and have to read them in linear time."""
-_DOCUMENT_FORM_FIELD = re.compile(r"(file|json|kept|sealed|variables|secrets|command|ssh_keys)(-\d+)?|variable\..*")
+_FORM_DOCUMENTS = {
+    **dict.fromkeys(("file", "json", "kept", "sealed", "variable", "variables", "secrets"), 1024**2),
+    **dict.fromkeys(("command", "ssh_keys"), 256 * 1024),
+}
+"""The kinds of form fields that can be long, and the characters of all fields of a kind, such as ``command-4``."""
 
 _MSGPACK_MAPS = bytes((*range(0x80, 0x90), 0xDE, 0xDF))  # the bytes with which one can begin
 _MSGPACK_ARRAYS = bytes((*range(0x90, 0xA0), 0xDC, 0xDD))
@@ -113,8 +118,8 @@ class _Walk:
             if isinstance(value, str):
                 if key in _JSON_FIELDS:
                     self._count(_count_json_values(value.encode(errors="replace"), self._max_values))
-                if len(value) > MAX_TEXT_LENGTH and not (is_document or key in _DOCUMENT_FIELDS):
-                    raise _refuse_text((*path, key), value)
+                if not (is_document or key in _DOCUMENT_FIELDS):
+                    _check_length((*path, key), len(value), MAX_TEXT_LENGTH)
             elif isinstance(value, dict | list):
                 self.check(value, (*path, key), is_document=is_document or key in _DOCUMENT_FIELDS)
 
@@ -131,18 +136,24 @@ def read_form(body: bytes) -> list[tuple[str, str]]:
     if len(body.translate(None, _UNESCAPED)) > MAX_FORM_ESCAPES:
         raise InputError(f"a form has at most {MAX_FORM_ESCAPES} bytes of punctuation and non-ASCII letters")
     fields = parse_qsl(body.decode(errors="replace"), keep_blank_values=True)
+    lengths = Counter[str]()
     for name, value in fields:
         if len(name) > MAX_TEXT_LENGTH:
             raise InputError(f"the name of a field has at most {MAX_TEXT_LENGTH} characters")
-        if len(value) > MAX_TEXT_LENGTH and not _DOCUMENT_FORM_FIELD.fullmatch(name):
-            raise _refuse_text([name], value)
+        kind = re.split("[-.]", name, maxsplit=1)[0]
+        if kind in _FORM_DOCUMENTS:
+            lengths[kind] += len(value)
+            _check_length([kind], lengths[kind], _FORM_DOCUMENTS[kind])
+        else:
+            _check_length([name], len(value), MAX_TEXT_LENGTH)
     if sum(len(value.splitlines()) for _, value in fields) > MAX_FORM_LINES:
         raise InputError(f"a form has at most {MAX_FORM_LINES} lines")
     return fields
 
 
-def _refuse_text(path: Sequence[object], text: str) -> InputError:
-    return _refuse(path, f"has {len(text)} characters; the most is {MAX_TEXT_LENGTH}")
+def _check_length(path: Sequence[object], length: int, maximum: int) -> None:
+    if length > maximum:
+        raise _refuse(path, f"has {length} characters; the most is {maximum}")
 
 
 def _refuse(path: Sequence[object], message: str) -> InputError:

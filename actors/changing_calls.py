@@ -64,6 +64,8 @@ class ReservationChange(ChangingCall):
         if not json:
             raise InputError("is empty; it is the whole text of the revision", path="json")
         submission = read_submission(context, None, json)
+        size = len(context.documents.data.encode(submission.data))  # with the defaults, which the text can leave out
+        InputError.raise_if_any(rules.check_document_size(size, context.settings, path="json"))
         cause = self._by(case.reservation.customer_tid)
         heading = rules.heading_of(submission.signed or {})
         revision = Revision(heading.revision, cause.now, json, signature)

@@ -9,6 +9,7 @@ from unicodedata import normalize
 
 from ...amounts import millicores_in, size_in
 from ...errors import InputError, Problem
+from ...request_limits import MAX_TEXT_LENGTH
 from ...rules import Settings
 from ...schema import brief, near_miss
 from ..building._names import read_registry
@@ -47,7 +48,7 @@ def is_compose(text: str, source: str) -> bool:
 
 def reservation_name(text: str) -> str:
     """Make the name of a reservation from that of a project or a folder, as Docker does. It can be empty."""
-    return re.sub("[^a-z0-9_-]", "", normalize("NFKD", text).lower()).lstrip("_-")[:63]
+    return re.sub("[^a-z0-9_-]", "", normalize("NFKD", text[:MAX_TEXT_LENGTH]).lower()).lstrip("_-")[:63]
 
 
 def read_compose(

@@ -14,7 +14,10 @@ from ._project import Choices, Deployed, Project, Reading
 from ._reader import Advice, Reader
 from ._tree import read_tree
 
+# A server reads pasted files, so they have lower limits than those on a customer's computer.
 MAX_VARIABLES = 200
+_MAX_VALUES = 4000
+_MAX_TOTAL_LENGTH = 512 * 1024  # characters of all values together
 
 _SOURCE = "the file"
 _NO_FILES = "files of your computer cannot be pasted"
@@ -47,7 +50,8 @@ def read_pasted(text: str, values: Mapping[str, str], deployed: Deployed | None 
     errors stay in the project's ``readings``. That of a password has the name of its variable as its path.
     """
     try:
-        reader = Reader(read_tree(text, _SOURCE), folder_of({}), values, may_keep=True)
+        tree = read_tree(text, _SOURCE, _MAX_VALUES)
+        reader = Reader(tree, folder_of({}), values, may_keep=True, max_length=_MAX_TOTAL_LENGTH)
     except InputError as error:
         return Pasted(None, [*error.problems], [])
     reader.advice = _FORM_ADVICE._replace(is_unset="has no value here") if deployed else _FORM_ADVICE

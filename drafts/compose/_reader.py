@@ -50,7 +50,15 @@ class Reader:
         has_env_files: whether other files take the place of ``.env``.
     """
 
-    def __init__(self, top: Part, folder: Folder, shell: Mapping[str, str], *, may_keep: bool) -> None:
+    def __init__(
+        self,
+        top: Part,
+        folder: Folder,
+        shell: Mapping[str, str],
+        *,
+        may_keep: bool,
+        max_length: int = _MAX_TOTAL_LENGTH,
+    ) -> None:
         self.top = top
         self.folder = folder
         self._shell = shell
@@ -66,6 +74,7 @@ class Reader:
         self.has_overlays = False
         self.has_env_files = False
         self._total_length = 0
+        self._max_length = max_length
 
     @contextmanager
     def at(self, part: Part) -> Iterator[None]:
@@ -96,8 +105,9 @@ class Reader:
 
     def note_unset(self) -> None:
         """Record a note for each variable that is unset, unless it has a default or an error."""
+        refused = {name for reading in self.project.readings if reading.refusal for name in reading.unset}
         for name, part in self.empty.items():
-            if not any(reading.refusal and name in reading.unset for reading in self.project.readings):
+            if name not in refused:
                 danger = ", so a password stays empty" if name in self.project.unset_passwords else ""
                 self.note(part, f"the variable {brief(name)} {self.advice.is_unset}{danger}")
 
@@ -106,9 +116,9 @@ class Reader:
         self._total_length += amount
         if len(self.problems) > MAX_PROBLEMS:
             raise LimitExceeded(part.problem("the file is not read further, as it has too many errors"))
-        if self._total_length > _MAX_TOTAL_LENGTH:
+        if self._total_length > self._max_length:
             raise LimitExceeded(
-                part.problem(f"the values up to here have more than {_MAX_TOTAL_LENGTH // 2**20} MiB together")
+                part.problem(f"the values up to here have more than {self._max_length / 2**20:g} MiB together")
             )
 
     def table(self, part: Part, keys: Keys) -> dict[str, Part]:

@@ -5,7 +5,7 @@ from dataclasses import dataclass, replace
 from typing import TypeAlias
 
 from ...errors import InputError, Problem
-from ..inputs._syntax import OrderText, read_yaml
+from ..inputs._syntax import MAX_VALUES, OrderText, read_yaml
 
 MAX_FILE_SIZE = 256 * 1024  # characters of a Compose file, and bytes of a file of variables
 _MAX_DEPTH = 32
@@ -70,13 +70,13 @@ class Part:
         return self.content or ""
 
 
-def read_tree(text: str, source: str) -> Part:
+def read_tree(text: str, source: str, max_values: int = MAX_VALUES) -> Part:
     """Read a file. One that is too large or too deep is refused at once."""
     if len(text) > MAX_FILE_SIZE:
         raise Part(None, source=source).error(
             f"is larger than {MAX_FILE_SIZE // 1024} KiB, the maximum for a Compose file"
         )
-    read = read_yaml(re.sub("\r\n?", "\n", text.removeprefix("\ufeff")), source, _TAGS)
+    read = read_yaml(re.sub("\r\n?", "\n", text.removeprefix("\ufeff")), source, _TAGS, max_values)
     return _part(read, read.data, "", 0)
 
 

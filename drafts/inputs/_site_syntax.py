@@ -93,7 +93,7 @@ def _in_ascii(label: str) -> str:
 
 def label_from(name: str) -> str:
     """Derive a DNS label from the name of a reservation. It can be empty."""
-    plain = normalize("NFKD", name).encode("ascii", "ignore").decode().lower()
+    plain = normalize("NFKD", name[:_MAX_INPUT_LENGTH]).encode("ascii", "ignore").decode().lower()
     return re.sub("[^a-z0-9]+", "-", plain).strip("-")[:_MAX_LABEL_LENGTH].rstrip("-")
 
 

@@ -22,7 +22,7 @@ _FENCED = re.compile(r"\s*```\w*[ \t]*\n(.*\n)```\s*", re.DOTALL)
 _LOOSE = re.compile(r",\s*[}\]]|^\s*(?://|/\*|#)", re.MULTILINE)
 """Syntax that JSON does not allow, but similar formats do."""
 
-_MAX_VALUES = 2**17  # the maximum number of values in YAML, where aliases can make billions out of a few lines
+MAX_VALUES = 2**17  # the maximum number of values in YAML, where aliases can make billions out of a few lines
 _MAX_CHARACTERS = 2**24  # the same for these values and their paths together
 _MAX_DEPTH = 64
 _TABS = re.compile(r"\t[ \t]*")
@@ -76,11 +76,11 @@ def _syntax_error(kind: str, reason: str, text: str, source: str, line: int) -> 
     return InputError.of([Problem(f"this is not {kind}: {reason}{unseen_near(text, line)}", source=source, line=line)])
 
 
-def read_yaml(text: str, source: str, tags: Collection[str] = ()) -> OrderText:
+def read_yaml(text: str, source: str, tags: Collection[str] = (), max_values: int = MAX_VALUES) -> OrderText:
     """Parse YAML, which includes JSON. Local tags other than ``tags`` are refused."""
     text = _unwrapped(text, source)
     try:
-        read = _YamlText(text, source, tags)
+        read = _YamlText(text, source, tags, max_values)
     except yaml.YAMLError as error:
         mark = getattr(error, "problem_mark", None) or getattr(error, "context_mark", None)
         line = mark.line + 1 if mark else text.count("\n", 0, getattr(error, "position", 0)) + 1
@@ -98,7 +98,11 @@ def read_yaml(text: str, source: str, tags: Collection[str] = ()) -> OrderText:
 class _Loader(yaml.SafeLoader):
     """Reads YAML as other programs do: an anchor can be defined again, and a tab can stand for a space."""
 
-    _depth = 0
+    def __init__(self, text: str, check_count: Callable[[int, yaml.Node], None]) -> None:
+        super().__init__(text)
+        self._check_count = check_count  # ends the parsing of too many values, which is slow
+        self._values = 0
+        self._depth = 0
 
     def compose_node(self, parent: yaml.Node | None, index: Any) -> Any:  # noqa: ANN401 - its stubs differ by version
         event = self.peek_event()  # type: ignore[no-untyped-call]
@@ -109,6 +113,9 @@ class _Loader(yaml.SafeLoader):
             raise RecursionError
         node = super().compose_node(parent, index)
         self._depth -= 1
+        if index is not None and node is not None:  # it is no key
+            self._values += 1
+            self._check_count(self._values, node)
         return node
 
     def scan_to_next_token(self) -> None:
@@ -130,13 +137,14 @@ class _Loader(yaml.SafeLoader):
 class _YamlText:
     """A YAML document as plain data, with the line of each field by its path."""
 
-    def __init__(self, text: str, source: str, known_tags: Collection[str]) -> None:
+    def __init__(self, text: str, source: str, known_tags: Collection[str], max_values: int) -> None:
+        self._max_values = max_values
         self._source = source
         self._known_tags = known_tags
         self._parts = self._characters = 0
         self.lines: dict[str, int] = {}
         self.tags: dict[str, str] = {}
-        loader: Any = _Loader(text)
+        loader: Any = _Loader(text, self._check_count)
         root = loader.get_node() if loader.check_node() else None
         if loader.check_node():
             raise yaml.MarkedYAMLError(
@@ -144,14 +152,17 @@ class _YamlText:
             )
         self.data = self._plain(root, "")
 
+    def _check_count(self, values: int, node: yaml.Node) -> None:
+        if values > self._max_values:
+            raise self._refused(f"has more than {self._max_values} values", node)
+
     def _plain(self, node: yaml.Node | None, path: str) -> Any:  # noqa: ANN401 - plain data
         """Return the data of a node, and note the line of each field in it."""
         if node is None:
             return None
         self._parts += 1
         self._characters += len(path) + len(node.value)
-        if self._parts > _MAX_VALUES:
-            raise self._refused(f"has more than {_MAX_VALUES} values", node)
+        self._check_count(self._parts, node)
         if self._characters > _MAX_CHARACTERS:
             raise self._refused(f"has more than {_MAX_CHARACTERS // 2**20} MiB of values", node)
         if node.tag in self._known_tags:

@@ -12,6 +12,7 @@ from ...errors import InputError
 _REFERENCE = re.compile(r"\$\$|\$\{(?P<name>[A-Za-z_]\w*)(?:(?P<sign>:?[-?])(?P<rest>[^${}]*))?\}|\$\{", re.ASCII)
 _QUOTED = re.compile(r"""'[^']*'|"(?:\\.|[^"\\])*"|\\.""", re.DOTALL)
 _OPERATOR = re.compile(r"&&|(?<!\S)(?:\|\|?|[12]?>>?|[<&](?!\S))|;(?!\S)")
+_MAX_COMMAND_LENGTH = 128 * 1024  # with its quotes; `shlex` takes quadratic time
 _ESCAPED = re.compile(r"(\\\\)|\\([$`])|\\\n")
 
 
@@ -56,6 +57,8 @@ def interpolate(text: str, variables: Mapping[str, str], *, is_command: bool = F
 
 def split_command(text: str) -> list[str]:
     """Split a command into arguments, as a shell does. No shell runs it, so what only a shell can do is refused."""
+    if len(text) > _MAX_COMMAND_LENGTH:
+        raise InputError(f"has {len(text)} characters; the most is {_MAX_COMMAND_LENGTH}")
     if found := _OPERATOR.search(_QUOTED.sub("x", text)):
         raise InputError(f"has {found[0]}, which only a shell understands; write it as sh -c '…'")
     try:

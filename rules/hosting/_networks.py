@@ -1,6 +1,6 @@
 """Checks networks and their addresses at registration (``docs/reference/registration.md``, "Networks")."""
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from ipaddress import ip_network
 
 import msgspec
@@ -162,7 +162,10 @@ def _check_peer(peer: Peer, path: str) -> Iterator[Problem]:
 
 def _check_addresses(data: Data) -> Iterator[Problem]:
     """Check that each address is used once, and is in its node's subnet if the network is in this reservation."""
-    networks = {network.name: network for network in data.networks}
+    networks = {
+        network.name: {resource.node_id: resource for resource in network.network_resources}
+        for network in data.networks
+    }
     taken: dict[tuple[str, Address], str] = {}
     for member in iter_network_members(data):
         if not member.network_id:
@@ -178,16 +181,13 @@ def _check_addresses(data: Data) -> Iterator[Problem]:
             yield Problem(f"{earlier} already has the address {address}", f"{member.path}.ipaddress")
 
 
-def _check_member(member: Member, address: Address, network: Network) -> Iterator[Problem]:
+def _check_member(member: Member, address: Address, resources: Mapping[str, NetworkResource]) -> Iterator[Problem]:
     """Check that a network is on the node of a member, and that the member's address is in the subnet there."""
-    subnets = [
-        read_cidr(resource.iprange) for resource in network.network_resources if resource.node_id == member.node_id
-    ]
-    if not subnets:
+    if member.node_id not in resources:
         message = f"network {member.network_id!r} is not on node {member.node_id!r}"
         yield Problem(message, f"{member.path}.network_id")
-    elif subnets[-1] is not None:
-        reason = explain_bad_address(address, subnets[-1])
+    elif (subnet := read_cidr(resources[member.node_id].iprange)) is not None:
+        reason = explain_bad_address(address, subnet)
         if reason:
             yield Problem(reason, f"{member.path}.ipaddress")
 

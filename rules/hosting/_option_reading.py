@@ -14,6 +14,7 @@ from ._option_checks import check_fields
 
 Part = TypeVar("Part", bound=msgspec.Struct)
 
+_MAX_HINTS = 100  # guessing is slow, and an error shows no more problems than these
 _EXPECTED: Mapping[object, str] = {
     str: "a string",
     int: "a whole number",
@@ -110,7 +111,7 @@ def read_part(kind: type[Part], value: object, path: str, problems: list[Problem
     for name, part in given.items():
         where = f"{path}.{brief(str(name), 40)}"
         if name not in known:
-            close = closest(str(name), known)
+            close = closest(str(name), known) if len(problems) < _MAX_HINTS else ""
             what = "a field of a name" if kind is Site else "an option"
             hint = f"; did you mean {close}?" if close else ""
             problems.append(Problem(f"is not {what}{hint}", where))

@@ -102,7 +102,7 @@ def check_revision(case: Case, proposal: Proposal, text: str, known: KnownEntrie
     for ref in changed:
         problems += check_workload(ref, by_id, known, settings)
     for ref in refs:
-        if ref.kind is WorkloadKind.container and ref not in changed:
+        if ref.kind is WorkloadKind.container and ref.workload.workload_id not in touched:
             problems += check_kept_mounts(ref, by_id)
     problems += check_options(known.needs.options, by_id)
     problems += check_backups(known.needs.options, by_id, proposal.number)

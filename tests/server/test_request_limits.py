@@ -74,12 +74,18 @@ def test_a_call_past_a_limit_is_refused_with_that_limit_and_stores_nothing(grid,
         pytest.param("time=" + "1" * 2049, "time: has 2049 characters; the most is 2048", id="text"),
         pytest.param("file=" + "%20" * 500_001, "at most 500000 bytes of punctuation", id="escapes"),
         pytest.param("variables=" + "%0A" * 20_001, "at most 20000 lines", id="lines"),
+        pytest.param(f"command-1={'a' * 2**18}&command-2=a", "command: has 262145 characters", id="commands"),
     ],
 )
 def test_a_form_past_a_limit_gets_a_page_with_that_limit(http, body, refusal):
     reply = http.post("/order", content=body)
     assert (reply.status_code, reply.headers["content-type"]) == (400, "text/html; charset=utf-8")
     assert refusal in reply.text
+
+
+def test_a_pasted_file_with_too_many_values_is_not_parsed_to_its_end(http):
+    page = http.post("/order", data={"compose": "yes", "do": "review", "file": "x-a: [" + "a," * 4001 + "]]"})
+    assert "has more than 4000 values" in page.text
 
 
 def test_a_long_url_is_refused_even_if_it_arrives_in_one_piece(http):

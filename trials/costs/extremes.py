@@ -10,6 +10,7 @@ from workloadmanager.request_limits import MAX_DEPTH, MAX_ENTRIES, MAX_TEXT_LENG
 REQUEST_BYTES = 4 * 2**20 - 2**14  # with room for the other fields
 DOCUMENT_BYTES = 480_000  # a reservation has its text twice
 
+LIST_FIELDS = ("volumes", "network_connection", "stats_aggregator", "network_resources", "peers", "versions")
 TEXTS = {
     "accents": ("a", "\u0315\u0300"),
     "letters": ("\U0001f600", "a"),  # one such character makes Python use four bytes for each
@@ -56,9 +57,11 @@ def list_collections():
         **{f"many {name}": partial(repeat, item, MAX_ENTRIES) for name, item in items.items()},
         "too many objects": partial(repeat, {}, REQUEST_BYTES // 3),
         "many addresses": lambda: [f"fd00::{number:x}/128" for number in range(MAX_ENTRIES)],
+        "many workloads": lambda: [{"workload_id": number + 5} for number in range(MAX_ENTRIES)],
+        "many lists": partial(repeat, dict.fromkeys(LIST_FIELDS, [{}] * 40), 500),
         "many fields": partial(make_object, MAX_ENTRIES),
         "too many fields": partial(make_object, 140_000),
-        "many objects with fields": partial(repeat, make_object(13), MAX_ENTRIES),
+        "many objects with fields": partial(repeat, dict.fromkeys("abcdefghijklm", 1), MAX_ENTRIES),
         "many long texts": lambda: repeat(make_text("accents", MAX_TEXT_LENGTH), 1000),
     }
 

@@ -69,14 +69,18 @@ def write_compose_file(path, make_value):
     return json.dumps(with_value({"services": {"web": {"image": "web:1"}}}, path, make_value()), ensure_ascii=False)
 
 
+def write_services(fields):
+    return "".join(f"  s{number}: {{{fields}}}\n" for number in range(250))
+
+
 def list_compose_groups(_server):
     """Extreme values for each key of a pasted Compose file, and extreme YAML."""
     paths = [(key,) for key in _keys.TOP.taken]
     paths += [("x-workloadmanager", key) for key in _keys.X_WORKLOADMANAGER.taken]
     paths += [("services", "web", key) for key in (*_keys.SERVICE.taken, "labels")]
     values = list_texts(60_000, FILE_BYTES)
-    values["many texts"] = lambda: [f"/{number}" for number in range(9000)]
-    values["many fields"] = lambda: {f"a{number}": {} for number in range(4500)}
+    values["many texts"] = lambda: [f"/{number}" for number in range(3900)]
+    values["many fields"] = lambda: {f"a{number}": {} for number in range(3900)}
     files = {
         f"{path}: {label}": partial(write_compose_file, path, make) for path in paths for label, make in values.items()
     }
@@ -85,7 +89,8 @@ def list_compose_groups(_server):
         "brackets": lambda: "[" * FILE_BYTES,
         "nestings": lambda: "x-a: [" + ("[" * 30 + "]" * 30 + ",") * 4000 + "]",
         "aliases": lambda: "x-a: &a [" + "a," * 360 + "]\nx-b: [" + "*a," * 360 + "]",
-        "services": lambda: "services:\n" + "".join(f"  s{number}: {{image: 'web:1'}}\n" for number in range(250)),
+        "commands": lambda: f"x-a: &a {'a' * 100_000}\nservices:\n" + write_services("image: a, command: *a"),
+        "services": lambda: "services:\n" + write_services("image: a"),
     }
     usual = {"compose": "yes", "do": "review"}
     for page in ("/order", "/reservations/1/compose"):

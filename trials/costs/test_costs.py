@@ -13,7 +13,8 @@ from crash.workers import chance
 
 from workloadmanager import client
 
-SOURCES = (list_call_groups, list_signed_text_groups, list_route_groups, list_form_groups, list_compose_groups)
+SOURCES = (list_signed_text_groups, list_compose_groups, list_form_groups, list_route_groups, list_call_groups)
+"""Some calls succeed, and suspend the app. So those that need it come first."""
 MAX_MIB = 150
 MAX_PROCESSOR_SECONDS = 3
 CONNECTIONS = 20
