@@ -43,6 +43,7 @@ from ..rules import (
     site_statuses,
     statuses_of,
 )
+from ..rules.lifecycle._backing_up import is_repository_damaged
 from ..rules.lifecycle._renewing import get_renewal, is_renewal_awaited
 from ..rules.money._bank import group_in_fours
 from ..rules.money._draws import BalanceKey
@@ -94,6 +95,8 @@ def task_part(context: Context, case: Case, task: Task) -> Part | None:
     purpose = PURPOSE_OF.get(task.does)
     tid = int(task.who)
     label = (FREE_TASK_LABELS if task.is_free else TASK_LABELS)[task.does][1]
+    if task.does == "check_backups" and is_repository_damaged(case):
+        label = "The repository of its backups is damaged"
     facts = _list_task_facts(case, task)
     details = list[str]()
     if task.does == "free_space":

@@ -91,7 +91,7 @@ class App:
         self.notify = notify
         self._tasks = tasks
         self._lock = threading.RLock()
-        self._listed: tuple[tuple[Snapshot, ...], tuple[Snapshot, ...]] = (), ()  # all snapshots, and thinned out
+        self._listed: tuple[History, tuple[Snapshot, ...]] = History(), ()  # a history, and what its report lists
         try:
             with suppress(FileNotFoundError):
                 self.state = msgspec.json.decode(file.read_bytes(), type=State)
@@ -216,8 +216,8 @@ class App:
     def build_report(self, url: str) -> BackupReport:
         """Return the report about a repository. Only the agent's thread calls this, in each round."""
         history = self.get_history(url)
-        if self._listed[0] is not history.snapshots:
-            self._listed = history.snapshots, thin_out(history.snapshots)
+        if self._listed[0] is not history:
+            self._listed = history, thin_out(history.list_restorable())
         failure = self.state.undo_failure or history.failure or history.damage
         return BackupReport(self.origin.reservation_id, url, self._listed[1], failure, self.state.restored)
 

@@ -6,6 +6,7 @@ from collections.abc import Mapping
 from contextlib import suppress
 
 from ...errors import InputError, in_words
+from ...rules.reservation._backups import DAMAGED
 from ...schema import brief
 
 # Exit statuses of restic.
@@ -28,8 +29,8 @@ _CAUSES = {
     r"\((507|413)\)|Insufficient Storage|[Qq]uota|minimum free": "the repository is full",
     r"dial tcp|connection reset|i/o timeout|\(50[234]\)": "the repository cannot be reached",
     r"no space left on device": "there is not enough space",
-    r"verification failed|invalid data|contains errors|not found in|<data/.*not exist": "the repository is damaged",
-    r"missing in repo|index is not complete": "the repository is damaged",
+    r"verification failed|invalid data|contains errors|not found in|<data/.*not exist": DAMAGED,
+    r"missing in repo|index is not complete": DAMAGED,
 }
 _SECRET = re.compile("PASSWORD|SECRET|TOKEN|KEY")
 _NOISE = re.compile(r"Fatal: | returned error, retrying after [^:]*|(?<=://)[^/@\s]*@")

@@ -40,7 +40,8 @@ def open_repository(app: App, restic: Restic) -> None:
         output = restic.run_within(_INIT_TIMEOUT, "init", "--json")
     found = read_message(output.replace(b"\n", b""), _Identified).id
     if found != known:
-        app.record_history(url, config_id=found, snapshots=(), last=0, settled=0, damage="", maintained=time.time())
+        app.record_history(url, damage="", repair="", broken={})
+        app.record_history(url, config_id=found, snapshots=(), last=0, settled=0, maintained=time.time())
         app.record(rest=None)
 
 
@@ -59,16 +60,21 @@ def update_list(app: App, restic: Restic, watch: Watch) -> None:
 
 
 def maintain(app: App, restic: Restic, keep_days: int, watch: Watch) -> None:
-    """Remove drafts and old snapshots, and read a part of the data: the same one again, until it passes."""
+    """Remove drafts and old snapshots, and check the repository."""
     url = restic.access.url
     if not app.get_history(url).is_append_only:
         restic.run("forget", "--quiet", "--tag", DRAFT_TAG, "--unsafe-allow-remove-all", watch=watch)
         restic.run("forget", "--quiet", "--tag", GOOD_TAG, "--group-by", "host", *_build_policy(keep_days), watch=watch)
         update_list(app, restic, watch)
         restic.run("prune", "--quiet", watch=watch)
-    checks = app.get_history(url).checks
-    restic.run("check", "--quiet", f"--read-data-subset={checks % _CHECKED_PARTS + 1}/{_CHECKED_PARTS}", watch=watch)
-    app.record_history(url, damage="", maintained=time.time(), checks=checks + 1)
+    check_part(app, restic, watch)
+    app.record_history(url, damage="", broken={}, maintained=time.time(), checks=app.get_history(url).checks + 1)
+
+
+def check_part(app: App, restic: Restic, watch: Watch) -> None:
+    """Check that no file is missing, and read a part of the data: the same one, until it passes or is repaired."""
+    part = app.get_history(restic.access.url).checks % _CHECKED_PARTS + 1
+    restic.run("check", "--json", f"--read-data-subset={part}/{_CHECKED_PARTS}", watch=watch)
 
 
 def _build_policy(keep_days: int) -> tuple[object, ...]:

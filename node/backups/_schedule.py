@@ -84,6 +84,8 @@ class Schedule:
         if self.obstacle or self._workload.is_suspended or not self.maintenance_backoff.is_over:
             return False
         history = self._app.get_history(self._backup.to)
+        if history.repair:
+            return history.repair != "snapshot"
         return bool(history.config_id) and not 0 <= time.time() - history.maintained < DAY
 
     def note_success(self) -> None:
@@ -104,7 +106,7 @@ class Schedule:
             return False
         if not (is_settled or history.last or any(task.has_started for task in app.list_users())):
             return False
-        if history.failure or (is_settled and history.settled != app.settled):
+        if history.failure or history.repair == "snapshot" or (is_settled and history.settled != app.settled):
             return True
         return not 0 <= time.time() - history.last < self._backup.every
 

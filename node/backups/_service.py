@@ -7,6 +7,7 @@ from pathlib import Path
 
 from ...errors import InputError
 from ...rules import Backup, Snapshot
+from ...rules.reservation._backups import DAMAGED
 from ..containers._lifecycle import ContainerLifecycle
 from ..system._podman import PodmanHangs
 from ..system._tasks import Task
@@ -15,12 +16,13 @@ from ._apps import Apps
 from ._container import BackupContainer
 from ._failures import Interrupted, describe_error
 from ._pausing import await_users
+from ._repair import CHECK_FAILED, reindex, survey
 from ._repository import ensure_repository, maintain, open_repository, update_list
 from ._restic import Restic
 from ._restoring import Restoring
 from ._schedule import MAX_UNPAID, Backoff, Schedule
 from ._snapshots import Snapshots, check_unchanged
-from ._state import read_access
+from ._state import History, read_access
 
 _CLOCK_INTERVAL = 2.0  # seconds between two looks at the clock
 _MAX_ACCEPTED = 8  # versions
@@ -66,6 +68,10 @@ class _Service:
                 with suppress(Interrupted):
                     work()
 
+    @property
+    def _history(self) -> History:
+        return self._app.get_history(self._backup.to)
+
     def _begin(self) -> None:
         """Start the container. A version that has never been ok has to prove itself."""
         app = self._app
@@ -81,6 +87,7 @@ class _Service:
         except _FAILURES as error:
             self._task.raise_if_cancelled()
             app.refuse(self._workload.options.restore, describe_error(error))
+            self._suspect_damage(error)
             if self._restoring.needs_undo and self._task.pid:
                 self._task.set("pending", "restoring the earlier data, as the restore has failed")
                 self._restoring.undo()
@@ -125,7 +132,7 @@ class _Service:
         if not (restore and restore.source and restore == self._app.pending):
             return False
         if restore.preload:  # the original still serves, so this is the time to find a wrong login
-            return bool(self._app.get_history(self._backup.to).config_id)
+            return bool(self._history.config_id)
         return True
 
     def _check_container(self) -> None:
@@ -137,6 +144,8 @@ class _Service:
             return self._refuse_request
         if self._restoring.needs_undo and self._undo_backoff.is_over:
             return self._undo
+        if self._history.repair == "reindex" and self._schedule.is_maintenance_due():
+            return self._maintain
         if self._schedule.is_snapshot_due():
             return self._back_up
         if self._is_list_stale:
@@ -166,6 +175,7 @@ class _Service:
             self._task.raise_if_cancelled()
             self._schedule.note_failure(rest, error)
             app.record_history(self._backup.to, failure=describe_error(error))
+            self._suspect_damage(error)
             for request in requests:
                 request.set_exception(RuntimeError(describe_error(error)))
         else:
@@ -173,8 +183,13 @@ class _Service:
             self._is_list_stale = not (rest or self._workload.is_suspended)
             app.record_history(self._backup.to, settled=settled)
             app.record(rest=rest if tasks == app.list_tasks() else None)
+            if self._history.repair == "snapshot":
+                app.record_history(self._backup.to, repair="survey")
             for request in requests:
-                request.set_result(snapshot)
+                if self._history.repair == "reindex":  # it has the new data, but may lack some of the old
+                    request.set_exception(RuntimeError(self._history.damage))
+                else:
+                    request.set_result(snapshot)
         del app.requests[: len(requests)]
 
     def _take_at_rest(self, tasks: list[Task]) -> Snapshot:
@@ -195,12 +210,36 @@ class _Service:
         return Snapshots(self._app, self._restic).take_running(self._backup.max_pause, watch)
 
     def _maintain(self) -> None:
+        """Do the daily work, or the next step of a repair."""
         try:
-            maintain(self._app, self._restic, self._backup.keep_days, self._give_way)
+            match self._history.repair:
+                case "reindex":
+                    reindex(self._app, self._restic, self._watch)
+                case "survey":
+                    survey(self._app, self._restic, self._give_way)
+                case _:
+                    maintain(self._app, self._restic, self._backup.keep_days, self._give_way)
         except _FAILURES as error:
             self._task.raise_if_cancelled()
-            self._schedule.maintenance_backoff.extend()
-            self._app.record_history(self._backup.to, damage=f"the daily check has failed: {describe_error(error)}")
+            self._note_failed_maintenance(describe_error(error))
+
+    def _note_failed_maintenance(self, reason: str) -> None:
+        url = self._backup.to
+        step = self._history.repair
+        if not step and DAMAGED in reason:
+            self._app.record_history(url, damage=f"{CHECK_FAILED}: {reason}", repair="reindex")
+            return
+        if step:
+            reason = f"{DAMAGED}; name another one, or mend it with restic repair, as the node cannot: {reason}"
+        self._schedule.maintenance_backoff.extend()
+        self._app.record_history(url, damage=f"{CHECK_FAILED}: {reason}")
+        if step == "survey":  # the next daily check begins anew
+            self._app.record_history(url, repair="", maintained=time.time())
+
+    def _suspect_damage(self, error: Exception) -> None:
+        """Bring the daily check forward if a backup or a restore has met with damage."""
+        if DAMAGED in describe_error(error):
+            self._app.record_history(self._backup.to, maintained=0)
 
     def _update_list(self) -> None:
         """Notice the snapshots that others have deleted. The next backup reports a repository that is away."""

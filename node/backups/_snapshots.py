@@ -116,8 +116,8 @@ class Snapshots:
         return summary.snapshot_id
 
     def _find_parent(self) -> str:
-        snapshots = self._app.get_history(self._restic.access.url).snapshots
-        return snapshots[-1].id if snapshots else ""
+        history = self._app.get_history(self._restic.access.url)
+        return history.snapshots[-1].id if history.snapshots and history.repair != "snapshot" else ""
 
     def _save(self, parent: str, watch: Watch, *more: object) -> _Summary:
         argv = ["backup", "--json", "--quiet", "--no-scan", "--host", "app", "--tag", DRAFT_TAG, *more]

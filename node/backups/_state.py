@@ -1,6 +1,7 @@
 """What a node records of the backups and restores of an app. It is stored as JSON: do not rename its fields."""
 
 from collections.abc import Mapping, Sequence
+from typing import Literal
 
 import msgspec
 
@@ -30,6 +31,12 @@ class History(msgspec.Struct, frozen=True, omit_defaults=True):
     checks: int = 0  # how many have passed
     settled: int = 0  # the latest revision that had settled at a snapshot
     is_append_only: bool = False  # whether its server refused to delete the draft of the latest snapshot
+    repair: Literal["", "reindex", "snapshot", "survey"] = ""  # the next step of `_repair`
+    broken: Mapping[str, int] = {}  # since when snapshots cannot be restored, by the beginnings of their ids
+
+    def list_restorable(self) -> list[Snapshot]:
+        broken = tuple(self.broken)
+        return [snapshot for snapshot in self.snapshots if not snapshot.id.startswith(broken)]
 
 
 class Overwrite(msgspec.Struct, frozen=True):

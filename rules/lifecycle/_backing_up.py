@@ -3,7 +3,7 @@
 The first lines of the docstrings of conditions and effects are printed on the page ``docs/reference/states.md``.
 """
 
-from ..reservation._backups import BackupRecord, BackupReport, EarlierRepository, Snapshot
+from ..reservation._backups import DAMAGED, BackupRecord, BackupReport, EarlierRepository, Snapshot
 from ..reservation._case import Case, Step, with_fields
 from ..reservation._enums import NextAction, ResultState
 from ..reservation._formats import format_gwid
@@ -54,6 +54,11 @@ def compute_overdue_time(case: Case) -> int:
 def is_backup_overdue(case: Case, now: int) -> bool:
     """Return whether a reservation has had no good snapshot for three periods."""
     return 0 < compute_overdue_time(case) <= now
+
+
+def is_repository_damaged(case: Case) -> bool:
+    """Return whether the node of a reservation has found that its repository has lost data."""
+    return case.terms.backups is not None and DAMAGED in case.terms.backups.failure
 
 
 def describe_long_pause(case: Case) -> str:
@@ -126,6 +131,8 @@ def is_routine_report(before: Case, after: Case, event: events.Event, now: int) 
     if (bool(old.last), bool(old.failure), old.restored) != (bool(new.last), bool(new.failure), new.restored):
         return False
     if bool(describe_long_pause(before)) != bool(describe_long_pause(after)):
+        return False
+    if is_repository_damaged(before) != is_repository_damaged(after):
         return False
     return _is_container_unchanged(before, event)
 

@@ -13,7 +13,7 @@ from ..reservation._partial_ends import has_only_gateways_left
 from ..reservation._quorum import quorum
 from ..reservation._reports import full_volumes, reverted
 from ..reservation._suspensions import is_wholly_suspended, list_expired_farmers
-from ._backing_up import compute_overdue_time, describe_long_pause
+from ._backing_up import compute_overdue_time, describe_long_pause, is_repository_damaged
 from ._renewing import is_renewal_planned
 from ._states import next_deadline, next_stop
 
@@ -75,7 +75,9 @@ def tasks_of(
         if not is_replaced and not has_only_gateways_left(case):
             tasks += _list_end_tasks(case, now)
         overdue = compute_overdue_time(case)
-        if 0 < overdue <= now:
+        if is_repository_damaged(case):
+            tasks.append(Task(customer, "check_backups", until=0, urgent_from=0))
+        elif 0 < overdue <= now:
             tasks.append(Task(customer, "check_backups", until=0, urgent_from=overdue, begins=overdue))
         if describe_long_pause(case):
             tasks.append(Task(customer, "allow_pause", until=0, urgent_from=0))

@@ -28,6 +28,9 @@ GOOD_TAG = "good"
 SOURCE_PREFIX = "FROM_"
 """What precedes the variables of the repository to restore from, as in ``FROM_RESTIC_PASSWORD``."""
 
+DAMAGED = "the repository is damaged"
+"""The words in a `BackupReport.failure` by which nodes say that snapshots may not be restorable."""
+
 MAX_LISTED_SNAPSHOTS = 64
 
 DEFAULT_KEEP_DAYS = 30

@@ -290,6 +290,19 @@ def test_she_hears_once_that_her_backup_is_overdue_and_again_only_after_a_good_o
         assert "no space at hour 3" in text
 
 
+def test_she_hears_once_that_her_repository_is_damaged_although_snapshots_go_on(grid, notify):
+    grid.subscribe(grid.alice, about=["fails"])
+    app = BackedUpApp(grid)
+    damage = "the daily check has failed: the repository is damaged"
+    texts = []
+    for failure in ("", "the repository cannot be reached", damage, f"{damage}; it is repaired now", ""):
+        grid.clock.now += 60
+        app.report(grid.clock.now, failure=failure)
+        texts += notify()
+    (text,) = texts
+    assert "The repository of its backups is damaged" in text
+
+
 def test_she_hears_once_that_the_pause_of_her_backups_nears_its_limit(grid, notify):
     grid.subscribe(grid.alice, about=["fails"])
     app = BackedUpApp(grid)

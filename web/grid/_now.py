@@ -91,7 +91,7 @@ def _otherwise(page: PageRequest, actor: AttentionActor, invalid: str) -> str:
 
 _DOES = {
     "look": ("has a {} that {}", ""),
-    "check_backups": ("has a backup that is overdue", "has overdue backups in {} reservations"),
+    "check_backups": ("has a backup that is overdue or damaged", "has overdue or damaged backups in {} reservations"),
     "allow_pause": (
         "has a backup that needs a longer pause",
         "has backups that need a longer pause in {} reservations",

@@ -6,6 +6,7 @@ from typing import NamedTuple
 from ... import rules
 from ...models.replies import AttentionActor
 from ...rules import PURPOSE_OF, SIGNING, Case, Payment, PaymentState, Purpose, WorkloadKind
+from ...rules.lifecycle._backing_up import is_repository_damaged
 from ...rules.reservation._suspensions import is_wholly_suspended, list_expired_farmers
 from ...rules.status._node_warnings import NODE_WARNINGS
 from ...words import as_sentence, span
@@ -114,7 +115,7 @@ def _apps(page: PageRequest, actor: AttentionActor, tid: int) -> Iterator[Task]:
             "look": _failure,
             "upload": _missing_upload,
             "free_space": _full_disk,
-            "check_backups": _overdue_backup,
+            "check_backups": _failing_backup,
             "allow_pause": _long_pause,
             "outage": _outage,
             "end": _end,
@@ -155,9 +156,11 @@ def _full_disk(_page: PageRequest, case: Case) -> Task:
     )
 
 
-def _overdue_backup(page: PageRequest, case: Case) -> Task:
+def _failing_backup(page: PageRequest, case: Case) -> Task:
     last = rules.describe_last_backup(rules.build_backup_status(case, page.deadline_time), page.now)
     path = f"/reservations/{case.reservation.id}/backups"
+    if is_repository_damaged(case):
+        return Task("volume", f"The backups of {line_of(case)} are damaged", as_sentence(last), "View…", path)
     return Task("volume", f"The backup of {line_of(case)} is overdue", as_sentence(last), "View…", path)
 
 

@@ -30,7 +30,7 @@ DOES = {
     "workload_deleted": "delete workloads",
     "look": "look at a workload that failed",
     "upload": "run up, to upload an image",
-    "check_backups": "find out why a backup is overdue",
+    "check_backups": "find out why a backup is overdue or damaged",
     "allow_pause": "allow backups a longer pause",
     "free_space": "enlarge a volume that is nearly full, or delete files",
     "outage": "ask the farmer about an offline node",

@@ -263,6 +263,50 @@ def test_the_daily_work_removes_drafts_and_finds_damage(app):
 
 
 @pytest.mark.long
+@pytest.mark.parametrize("mishap", ["lost", "spoiled"])
+def test_after_damage_the_next_snapshot_is_whole_and_an_incomplete_one_is_not_offered(app, mishap):
+    def check_today(days_broken=0):
+        with app.editing_record() as record:
+            history = record["histories"][app.url]
+            broken = {name: since - days_broken * 86_400 for name, since in history.get("broken", {}).items()}
+            history.update(maintained=1, checks=int(pack.name[:2], 16) % 20, broken=broken)  # the part with that pack
+
+    app.inside("head -c 1000000 /dev/urandom > /rows/kept; head -c 1000000 /dev/urandom > /rows/gone")
+    incomplete = app.back_up()["id"]
+    app.inside("rm /rows/gone")
+    pack = app.list_packs()[-1]
+    if mishap == "lost":
+        pack.unlink()
+    else:
+        pack.write_bytes(bytes(1_900_000) + pack.read_bytes()[1_900_000:])
+    check_today()
+    app.wait_for_failure("1 earlier snapshot cannot be restored")
+    listed = [snapshot["id"] for snapshot in app.report()["snapshots"]]
+    assert (app.first["id"] in listed, incomplete in listed, incomplete in app.list_good()) == (True, False, True)
+
+    check_today(days_broken=7)
+    until(lambda: incomplete not in app.list_good(), "its removal", 180)
+    app.wait_for_failure("repaired now")
+    check_today()
+    until(lambda: "failure" not in app.report(), "a check that finds all snapshots whole", 180)
+    assert len(app.list_good()) > 1
+
+
+@pytest.mark.long
+def test_a_backup_to_a_repository_that_cannot_be_repaired_has_failed(app):
+    with app.grid.store.running_with("--append-only"):
+        app.inside("head -c 1000000 /dev/urandom > /rows/kept")
+        app.back_up()
+        app.list_packs()[-1].unlink()
+        with app.editing_record() as record:
+            record["histories"][app.url]["maintained"] = 1
+        app.wait_for_failure("name another one")
+        with pytest.raises(Conflict, match="the repository is damaged"):
+            app.back_up()
+    app.wait_for_failure("repaired now")
+
+
+@pytest.mark.long
 def test_a_certificate_is_accepted_only_if_the_container_names_its_authority(app):
     host = app.grid.store.host
     names = ("-subj", "/CN=store", "-addext", f"subjectAltName=IP:{host.address}")
