@@ -173,11 +173,12 @@ def _explain(service: _Service, now: int) -> tuple[str, list[str]]:
     if crash is None:
         is_cause = False
     elif status.status == "error":
-        is_cause = runs.has_exited and crash == runs.exits[-1]
+        is_cause = runs.has_exited and crash in runs.exits[-1:]
     else:
         is_cause = now - crash.time <= DAY
     if crash and is_cause:
-        return explain_exit(crash).text, [f"It exited at {date(crash.time)}.", advise_on_exit(crash)]
+        when = f"{'That was' if crash.ran_on else 'It exited'} at {date(crash.time)}."
+        return explain_exit(crash).text, [when, advise_on_exit(crash)]
     if status.status != "error":
         return "it was down for a while", []
     found = _OWN_WORDS.match(status.message)

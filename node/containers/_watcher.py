@@ -12,7 +12,8 @@ from ...rules.reservation._runs import KILLED, RUNS_FIELD
 from ...words import count_seconds
 from ..files._copies import list_written_copies, list_written_folders, load_copies
 from ..network._namespace import Namespace
-from ..system._exits import load_runs
+from ..system._cgroup import count_memory_kills
+from ..system._exits import load_runs, record_kills
 from ..system._podman import ContainerState, Podman
 from ..system._tasks import KeyedSemaphore, Task, Trial, seconds_until
 from ..system._workload import Image, LocalWorkload, Record
@@ -120,6 +121,7 @@ class Watcher:
     _trial: Trial | None = None  # until it has passed
     _was_healthy: bool = False
     _failures: int = 0  # of its health check, in a row
+    _killed: int = 0  # processes, for memory, at the last look
 
     def watch(self, pidfd: int | None, check: Healthcheck | None, netns: Namespace | None) -> None:
         """Return when the program has ended. ``netns`` is its first network."""
@@ -165,6 +167,8 @@ class Watcher:
     def _look(self) -> float:
         """Report what the program has done meanwhile, and return when to look again, by `time.monotonic`."""
         began = time.thread_time()
+        record_kills(self._task.workload, self._killed, int(time.time()))  # only those that the program has outlived
+        self._killed = count_memory_kills(self._pid)
         update_report(self._task)
         return time.monotonic() + max(_LOOK_INTERVAL, _REST_PER_LOOK * (time.thread_time() - began))
 

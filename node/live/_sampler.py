@@ -13,7 +13,8 @@ from pathlib import Path
 
 from ...rules import container_resources
 from ..ssh._inside import runs
-from ..ssh._usage import find_cgroups, find_memory_file, read_memory, read_processor_seconds
+from ..ssh._usage import find_memory_file, read_memory, read_processor_seconds
+from ..system._cgroup import find_cgroups
 from ..system._tasks import Task
 from ._samples import Sample, append_sample
 

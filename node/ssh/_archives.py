@@ -11,13 +11,13 @@ from ...errors import Conflict, InputError, NotFound, Unavailable, WorkloadManag
 from ..containers._arguments import normal_path
 from ..containers._volume_populate import COPY_TIMEOUT, open_folder
 from ..files._copies import load_copies
+from ..system._cgroup import find_cgroups
 from ..system._process import run
 from ..system._tasks import Task
 from ..system._workload import UIDS_PER_CUSTOMER, LocalWorkload
 from . import _unpacker
 from ._inside import Inside, is_up, process_of, runs
 from ._keeper import NOT_FROZEN, Job
-from ._usage import find_cgroups
 from ._work import Work
 
 _TAR_CREATE = ("tar", "--create", "--file=-", "--numeric-owner", "--sparse", "--warning=no-file-ignored", "--anchored")

@@ -6,11 +6,11 @@ from pathlib import Path
 
 from ...client import ssh_protocol as protocol
 from ...rules import container_resources
+from ..system._cgroup import find_cgroups, read_counter
 from ..system._loop_disks import measure_fill
 from ..system._tasks import Task
 from ._inside import runs
 
-_CGROUPS = Path("/sys/fs/cgroup")
 _SAMPLE_TIME = 0.5  # seconds over which the use of the cores is measured
 
 
@@ -37,16 +37,10 @@ def usage_of(task: Task, volumes: Mapping[str, Path], wait: Callable[[float], ob
     )
 
 
-def find_cgroups(process: Path) -> dict[str, Path]:
-    """Return the cgroups of a process by their controllers, given its /proc folder. That of version 2 has none."""
-    lines = (line.split(":", 2) for line in (process / "cgroup").read_text("utf-8").splitlines())
-    return {name: _CGROUPS / name / path.lstrip("/") for _, names, path in lines for name in names.split(",")}
-
-
 def read_processor_seconds(groups: Mapping[str, Path]) -> float:
     if "cpuacct" in groups:
         return int((groups["cpuacct"] / "cpuacct.usage").read_bytes()) / 1e9
-    return _stat_value(groups[""] / "cpu.stat", "usage_usec") / 1e6
+    return read_counter(groups[""] / "cpu.stat", "usage_usec") / 1e6
 
 
 def find_memory_file(groups: Mapping[str, Path]) -> Path:
@@ -60,8 +54,4 @@ def read_memory(groups: Mapping[str, Path]) -> int:
     """Return the bytes in use, without the cache that the kernel can drop, as ``docker stats`` does."""
     file = find_memory_file(groups)
     cache = "total_inactive_file" if "memory" in groups else "inactive_file"
-    return max(int(file.read_bytes()) - _stat_value(file.with_name("memory.stat"), cache), 0)
-
-
-def _stat_value(file: Path, name: str) -> int:
-    return int(dict(map(str.split, file.read_text("ascii").splitlines()))[name])
+    return max(int(file.read_bytes()) - read_counter(file.with_name("memory.stat"), cache), 0)

@@ -1,4 +1,4 @@
-"""The parent cgroup of all containers. Its memory limit keeps them from taking what the machine needs for itself."""
+"""The cgroups of containers. The memory limit of their parent leaves the machine what it needs for itself."""
 
 import logging
 import os
@@ -56,3 +56,23 @@ def _prepare_folder(limit: int) -> str:
     limit_file.parent.mkdir(exist_ok=True)
     limit_file.write_text(str(limit), "ascii")
     return f"/{name}"
+
+
+def find_cgroups(process: Path) -> dict[str, Path]:
+    """Return the cgroups of a process by their controllers, given its /proc folder. That of version 2 has none."""
+    lines = (line.split(":", 2) for line in (process / "cgroup").read_text("utf-8").splitlines())
+    return {name: _CGROUPS / name / path.lstrip("/") for _, names, path in lines for name in names.split(",")}
+
+
+def count_memory_kills(pid: int) -> int:
+    """Return how many processes the kernel has killed for memory in the cgroup of a process; 0 if that has ended."""
+    try:
+        groups = find_cgroups(Path(f"/proc/{pid}"))
+        file = groups["memory"] / "memory.oom_control" if "memory" in groups else groups[""] / "memory.events"
+        return read_counter(file, "oom_kill")
+    except (OSError, KeyError):
+        return 0
+
+
+def read_counter(file: Path, name: str) -> int:
+    return int(dict(map(str.split, file.read_text("ascii").splitlines()))[name])

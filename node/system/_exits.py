@@ -10,7 +10,7 @@ from msgspec.structs import replace
 
 from ...errors import in_words
 from ...private_files import replace_private_file
-from ...rules.reservation._runs import MAX_EXITS, Exit, Runs
+from ...rules.reservation._runs import KILLED, MAX_EXITS, Exit, Runs
 from ._podman import ContainerState
 from ._process import spawn
 from ._workload import LocalWorkload
@@ -18,6 +18,7 @@ from ._workload import LocalWorkload
 logger = logging.getLogger(__name__)
 
 _FILE = "runs.json"
+_KILL_INTERVAL = 60  # seconds between two records of kills, as each makes a report
 
 
 def load_runs(workload: LocalWorkload) -> Runs:
@@ -34,7 +35,7 @@ def record_start(workload: LocalWorkload, state: ContainerState) -> None:
     if runs.started:
         return
     restarts = runs.restarts + 1 if runs.has_exited else runs.restarts
-    _save(workload, Runs(state.started or int(time.time()), restarts, runs.exits))
+    _save(workload, Runs(state.started or int(time.time()), restarts, runs.exits, kills=runs.kills))
 
 
 def record_stop(workload: LocalWorkload) -> None:
@@ -58,6 +59,16 @@ def record_exit(workload: LocalWorkload, state: ContainerState, *, on_trial: boo
         memory = workload.spec["capacity"]["memory"]
         ended = replace(ended, code=state.exit_code, out_of_memory=state.is_out_of_memory, memory=memory)
     _save(workload, replace(runs, started=0, exits=(*runs.exits, ended)[-MAX_EXITS:], has_exited=True))
+
+
+def record_kills(workload: LocalWorkload, total: int, now: int) -> None:
+    """Record that a running container has lost processes for memory, if the ``total`` since its start has grown."""
+    runs = load_runs(workload)
+    if total <= runs.killed or (runs.kills and 0 <= now - runs.kills[-1].time < _KILL_INTERVAL):
+        return
+    memory = workload.spec["capacity"]["memory"]
+    kill = Exit(now, KILLED, out_of_memory=True, memory=memory, revision=workload.revision, ran_on=True)
+    _save(workload, replace(runs, kills=(*runs.kills, kill)[-MAX_EXITS:], killed=total))
 
 
 def _save(workload: LocalWorkload, runs: Runs) -> None:

@@ -256,7 +256,7 @@ def hide_logs(result: Result) -> Result:
     of a container that runs again.
     """
     result = _hide_backup_report(result)
-    if f'"{RUNS_FIELD}"' in result.data_json and '"exits"' in result.data_json:
+    if f'"{RUNS_FIELD}"' in result.data_json and ('"exits"' in result.data_json or '"kills"' in result.data_json):
         result = with_fields(result, data_json=drop_field(result.data_json, RUNS_FIELD))
     if report_of(result).reverted and result.state == ResultState.ok:
         return with_fields(result, message=_FOR_PARTIES)

@@ -1,5 +1,6 @@
 """What a node reports of the starts and exits of a container (``docs/reference/containers.md``, "Exits")."""
 
+import heapq
 from typing import Annotated
 
 import msgspec
@@ -24,6 +25,7 @@ class Exit(msgspec.Struct, frozen=True, omit_defaults=True):
     memory: _Number = 0  # its limit then, in MiB
     revision: _Number = 1  # the one that had last changed the container
     on_trial: bool = False  # whether this exit made that revision fail
+    ran_on: bool = False  # whether only one of its processes ended
 
 
 class Runs(msgspec.Struct, frozen=True, omit_defaults=True):
@@ -33,6 +35,12 @@ class Runs(msgspec.Struct, frozen=True, omit_defaults=True):
     restarts: _Number = 0  # how many starts followed an exit
     exits: tuple[Exit, ...] = ()  # the last `MAX_EXITS`, oldest first
     has_exited: bool = False  # whether it has not been started since the last of them
+    kills: tuple[Exit, ...] = ()  # the last processes that were killed for memory while it ran on; one a minute
+    killed: _Number = 0  # the kernel's count of those since its start, at the last record
+
+    def list_ends(self) -> list[Exit]:
+        """Return its exits and kills, oldest first."""
+        return list(heapq.merge(self.kills, self.exits, key=lambda ended: ended.time))
 
 
 class _Data(msgspec.Struct):
@@ -48,7 +56,7 @@ def parse_runs(data_json: str) -> Runs | None:
         runs = _decode(data_json or "{}").runs
     except (ValueError, RecursionError):
         return None
-    return runs and msgspec.structs.replace(runs, exits=runs.exits[-MAX_EXITS:])
+    return runs and msgspec.structs.replace(runs, exits=runs.exits[-MAX_EXITS:], kills=runs.kills[-MAX_EXITS:])
 
 
 def read_runs(result: Result | None) -> Runs | None:
@@ -57,6 +65,6 @@ def read_runs(result: Result | None) -> Runs | None:
 
 
 def find_last_crash(runs: Runs | None) -> Exit | None:
-    """Return the latest exit that was neither a reboot nor the failure of a new revision."""
-    exits = runs.exits if runs else ()
+    """Return the latest kill, or exit that was neither a reboot nor the failure of a new revision."""
+    exits = runs.list_ends() if runs else ()
     return next((each for each in reversed(exits) if each.code is not None and not each.on_trial), None)

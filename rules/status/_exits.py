@@ -39,7 +39,8 @@ class Uptime(NamedTuple):
     started: int | None = None  # None unless it is known to run
     restarts: int | None = None  # None if its node does not say, or the reader may not know
     exits: tuple[ExplainedExit, ...] = ()  # newest first
-    advice: str = ""  # about the newest exit, unless the service was changed since
+    advice: str = ""  # about the newest exit or kill, unless the service was changed since
+    kills: tuple[ExplainedExit, ...] = ()  # of single processes, for memory; newest first
 
 
 def explain_uptime(status: WorkloadStatus | StatusWorkload, result: Result | None) -> Uptime:
@@ -49,15 +50,19 @@ def explain_uptime(status: WorkloadStatus | StatusWorkload, result: Result | Non
         return Uptime()
     is_up = runs.started and status.status == "ok" and not (status.offline or status.stopped)
     advice = ""
-    if runs.exits and not status.done and (status.reverted or runs.exits[-1].revision == status.revision):
-        advice = advise_on_exit(runs.exits[-1])
+    ends = runs.list_ends()
+    if ends and not status.done and (status.reverted or ends[-1].revision == status.revision):
+        advice = advise_on_exit(ends[-1])
     exits = tuple(map(explain_exit, reversed(runs.exits)))
-    return Uptime(runs.started if is_up else None, runs.restarts, exits, advice)
+    kills = tuple(map(explain_exit, reversed(runs.kills)))
+    return Uptime(runs.started if is_up else None, runs.restarts, exits, advice, kills)
 
 
 def explain_exit(ended: Exit) -> ExplainedExit:
     """Return an exit with its cause."""
     out_of_memory = f"out of memory at {size(ended.memory, 'MiB')}"
+    if ended.ran_on:
+        return ExplainedExit(ended.time, None, f"one of its processes was killed, {out_of_memory}")
     if ended.code is None:
         cause = "interrupted, as by a reboot of its node"
     elif ended.out_of_memory:

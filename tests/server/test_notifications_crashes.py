@@ -67,6 +67,18 @@ def test_a_crash_is_named_while_the_next_version_waits_for_its_image(grid, runni
     assert (titles(notify()), [*app.queued()]) == ([f"{WEB} failed: {CAUSE}"], [4])
 
 
+def test_workers_that_are_killed_for_memory_are_one_message(grid, running, notify):
+    running()
+    runs = {"started": grid.clock.now, "kills": []}
+    texts = []
+    for _ in range(3):
+        grid.clock.now += 60
+        runs["kills"].append(out_of_memory(grid.clock.now) | {"ran_on": True})
+        grid.report("1-4", grid.north, data_json=json.dumps({"runs": runs}))
+        texts += notify()
+    assert titles(texts) == [f"{WEB} failed: one of its processes was killed, out of memory at 64 MiB"]
+
+
 def test_a_reboot_is_no_message(grid, running, notify):
     running()
     report(grid, {"time": grid.clock.now})

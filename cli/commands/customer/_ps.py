@@ -53,7 +53,7 @@ class Event(TypedDict):
 
     time: int
     service: str
-    action: str  # start or die, as under Docker
+    action: str  # start, die or oom, as under Docker
     code: int | None
     cause: str
 
@@ -118,6 +118,10 @@ def list_events(session: Session, services: Services = None, *, key: OwnKey = ""
             Event(time=ended.time, service=service.name, action="die", code=ended.code, cause=ended.cause)
             for ended in reversed(uptime.exits)
         ]
+        events += [
+            Event(time=kill.time, service=service.name, action="oom", code=None, cause=kill.cause)
+            for kill in reversed(uptime.kills)
+        ]
         if uptime.started:
             events.append(Event(time=uptime.started, service=service.name, action="start", code=None, cause=""))
     events.sort(key=lambda event: event["time"])
@@ -147,6 +151,8 @@ def _say_exits(session: Session, name: str, uptime: Uptime, *, show_all: bool) -
         session.note(f"{name} exited at {moment(ended.time)}: {ended.text}", Style.WARNING)
     if earlier := len(uptime.exits) - len(shown):
         session.note(f"{name}: --all shows {earlier} more.")
+    for kill in uptime.kills if show_all else uptime.kills[:1]:
+        session.note(f"{name} at {moment(kill.time)}: {kill.text}", Style.WARNING)
     if uptime.advice:
         session.note(f"{name}: {uptime.advice}")
 

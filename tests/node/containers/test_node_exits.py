@@ -12,7 +12,7 @@ from support.waiting import until
 
 from workloadmanager.node.containers._commands import pidfd_of  # private: as below
 from workloadmanager.node.containers._watcher import Watcher  # private: a real node would wait for five minutes
-from workloadmanager.node.system._exits import load_runs, record_exit, record_start  # private: as above
+from workloadmanager.node.system._exits import load_runs, record_exit, record_kills, record_start  # private: as above
 from workloadmanager.node.system._log_quote import quote_log  # private: these languages have no images here
 from workloadmanager.node.system._podman import ContainerState, Podman  # private: as above
 from workloadmanager.node.system._tasks import KeyedSemaphore, Tasks, Trial  # private: as above
@@ -31,6 +31,8 @@ def test_exits_and_log_outlive_the_agent_and_a_revision(here, launch):
         return here.report(order)["runs"]
 
     assert read_runs().keys() == {"started"}
+    here.inside(order, 1, "dd if=/dev/zero of=/dev/null bs=200M count=1; true")
+    until(lambda: "kills" in read_runs(), "the report of a killed process")
     node.kill_agent()
     here.podman(order, 1, "exec --detach", "sh", "-c", "echo 'exit 3' > /next; mv /next /end")
     here.podman(order, 1, "wait")
@@ -39,6 +41,7 @@ def test_exits_and_log_outlive_the_agent_and_a_revision(here, launch):
     until(lambda: read_runs().get("restarts") == 1, "the restart")
     greedy = shell("dd if=/dev/zero of=/dev/null bs=200M count=1")
     assert Revisions(here, order).run({1: {"entrypoint": greedy}}) == "reverted"
+    assert [kill["memory"] for kill in read_runs()["kills"]] == [64]
     unwatched, trial = read_runs()["exits"]
     assert (unwatched["code"], unwatched["time"] <= ended, "on_trial" in unwatched) == (3, True, False)
     assert (trial["code"], trial["memory"], trial["revision"], trial["on_trial"]) == (137, 64, 2, True)
@@ -64,6 +67,14 @@ def test_a_node_counts_all_restarts_and_keeps_ten_exits(workload):
         record_exit(workload, ContainerState(exit_code=code))  # the next task finds the same container
     runs = load_runs(workload)
     assert (runs.restarts, [each.code for each in runs.exits]) == (11, list(range(2, 12)))
+
+
+def test_processes_that_are_killed_for_memory_are_recorded_once_a_minute_and_are_no_exits(workload):
+    record_start(workload, ContainerState())
+    for now, total in ((0, 0), (10, 1), (20, 5), (70, 5), (200, 5)):
+        record_kills(workload, total, now)
+    runs = load_runs(workload)
+    assert ([kill.time for kill in runs.kills], runs.exits) == ([10, 70], ())
 
 
 @contextmanager

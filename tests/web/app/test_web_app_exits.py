@@ -26,3 +26,11 @@ def test_only_the_parties_see_the_exits_of_a_service_that_runs_again(new_world, 
     app.change(app.edited(4, entrypoint="serve"))
     app.work(runs=runs)
     assert ("out of memory" in read(), "Give it more memory" in read()) == (True, False)
+
+
+def test_only_the_parties_see_that_a_worker_was_killed_for_memory(new_world, read):
+    App(new_world)
+    kills = [{"time": new_world.clock.now, "code": 137, "out_of_memory": True, "memory": 64, "ran_on": True}]
+    new_world.report("1-4", new_world.north, data_json=json.dumps({"runs": {"started": 1, "kills": kills}}))
+    assert "one of its processes was killed, out of memory at 64 MiB Give it more memory" in read()
+    assert "killed" not in read("mallory")
