@@ -105,7 +105,7 @@ def test_rows_beside_the_disk_move_onto_it_and_outlast_a_restart_and_a_stop(grid
     expect(warning).to_be_hidden()
     assert run_inside(grid, f"stat -c %d {ROWS}/PG_VERSION") == disk
     started = query(grid, "SELECT pg_postmaster_start_time()")
-    press(customer, "Restart…")
+    press(customer, "Recreate…")
     sign(customer)
     assert query(grid, "SELECT pg_postmaster_start_time()") != started
     press(customer, "Stop…")

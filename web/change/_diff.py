@@ -47,7 +47,7 @@ _OPTIONS = (
     "sealed",
 )
 _UNSHOWN = {
-    "attempt": ("restart", "it is started again"),
+    "attempt": ("container", "it is created anew"),
     "pull": ("image", "its tag is looked up again, and can lead to another image"),
 }
 """The label and the text for fields whose values mean nothing to a reader."""

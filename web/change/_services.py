@@ -1,4 +1,4 @@
-"""Update…, Restart…, Stop… and Start…: changes that need no form, so their link leads straight to the review."""
+"""Update…, Recreate…, Stop… and Start…: changes that need no form, so their link leads straight to the review."""
 
 from typing import NamedTuple
 
@@ -15,15 +15,16 @@ _FRESH = (
 
 class _Action(NamedTuple):
     name: apps.Action
+    label: str
     remarks: tuple[str, ...]
     why_not: str  # if it would change nothing
 
 
 _ACTIONS = {
-    "update": _Action("update", (_FRESH,), "only an image with a tag and no digest can be updated"),
-    "restart": _Action("restart", (_FRESH,), "what is stopped or done does not restart"),
-    "stop": _Action("stop", ("Its files and its addresses stay.",), "it is stopped already"),
-    "start": _Action("start", (), "it is not stopped"),
+    "update": _Action("update", "Update", (_FRESH,), "only an image with a tag and no digest can be updated"),
+    "restart": _Action("restart", "Recreate", (_FRESH,), "what is stopped or done is not recreated"),
+    "stop": _Action("stop", "Stop", ("Its files and its addresses stay.",), "it is stopped already"),
+    "start": _Action("start", "Start", (), "it is not stopped"),
 }
 
 
@@ -36,7 +37,7 @@ def services_page(page: PageRequest) -> PageData:
     """
     verb = page.request.query_params.get("do", "")
     if verb not in _ACTIONS:
-        raise NotFound("services can only be updated, restarted, stopped or started")
+        raise NotFound("services can only be updated, recreated, stopped or started")
     planner = changeable(page)
     present = planner.base
     if page.form is not None:
@@ -51,4 +52,4 @@ def services_page(page: PageRequest) -> PageData:
     remarks = action.remarks
     if verb == "stop" and page.shows_money:
         remarks = ("Its files, its addresses and its price stay.",)
-    return own_review(page, plan, verb.capitalize(), [], remarks=remarks, only=numbers if names else ())
+    return own_review(page, plan, action.label, [], remarks=remarks, only=numbers if names else ())
