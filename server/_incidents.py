@@ -152,8 +152,6 @@ def incident_part(case: Case, news: News, now: int) -> Part | None:
     if (news.kind == RECOVERED and is_down) or (news.kind == STAYS_DOWN and not is_down):
         return None
     subject = f"Order {news.reservation_id}: {status.name or status.workload_id}"
-    if case.terms.name:
-        subject += f" of {case.terms.name}"
     path = f"/reservations/{news.reservation_id}"
     facts = []
     if runs.started and not is_down:

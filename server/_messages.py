@@ -85,6 +85,18 @@ class Part(NamedTuple):
     details: Sequence[str] = ()  # lines with names, accounts or reasons
     waits: bool = True  # whether the reader has to act
     command: str = ""  # follows the details; the address of the server is appended
+    app: str = ""  # the name of what it is about, which a user wrote
+
+    @property
+    def heading(self) -> str:
+        """Its title with the name of the app, as ``Order 7 (choir): It runs``."""
+        subject, _, news = self.title.partition(": ")
+        return f"{subject} ({self.app}): {news}" if self.app else self.title
+
+
+def name_app(part: Part | None, case: Case) -> Part | None:
+    """Add the name of its app to a part about a reservation."""
+    return part and part._replace(app=case.terms.name)
 
 
 def task_part(context: Context, case: Case, task: Task) -> Part | None:
@@ -137,11 +149,10 @@ def _failure_part(case: Case) -> Part | None:
     """Return what has failed or was reverted; None if only containers have failed, which are incidents."""
     number = case.reservation.id
     path = f"/reservations/{number}"
-    app = f" in {case.terms.name}" if case.terms.name else ""
     if failed := [placement for placement in case.failed() if placement.kind != WorkloadKind.container]:
         labels = {f"{WorkloadKind(each.kind).name} {label_of(case, each.workload_id)}" for each in failed}
         details = [f"Failed: {brief(', '.join(sorted(labels)), 1000)}"]
-        return Part(f"Order {number}: {TASK_LABELS['look'][1]}{app}", [], path, details)
+        return Part(f"Order {number}: {TASK_LABELS['look'][1]}", [], path, details)
     results = dict(case.reports())
     details = []
     for placement in reverted(case)[:_MAX_STEPS]:
@@ -152,9 +163,7 @@ def _failure_part(case: Case) -> Part | None:
             details += [f"Cause: {explain_exit(each).text}" for each in runs.exits if each.revision == revision]
     if not details:
         return None
-    return Part(
-        f"Order {number}: {WENT_BACK}{app}", ["Its new revision failed. Data is not rolled back."], path, details
-    )
+    return Part(f"Order {number}: {WENT_BACK}", ["Its new revision failed. Data is not rolled back."], path, details)
 
 
 def _describe_backups(context: Context, case: Case) -> Iterator[str]:
@@ -281,10 +290,17 @@ def node_part(context: Context, task: NodeTask) -> Part:
         orders = f"Order {first} and {len(others)} more: Their" if others else f"Order {first}: Its"
         facts = [last_poll, "What runs on it may have stopped. Its data is out of reach until it is back."]
         details = [f"Node: {name}. Ask its farmer when it will be back."]
-        return Part(f"{orders} node is offline", facts, f"/reservations/{first}", details, waits=False)
+        apps = _list_names(context, task.reservations)
+        return Part(f"{orders} node is offline", facts, f"/reservations/{first}", details, waits=False, app=apps)
     return Part(
         f"Node {name}: It is offline", [last_poll, f"It should run {count(len(task.reservations), 'order')}."], path
     )
+
+
+def _list_names(context: Context, reservation_ids: Sequence[int]) -> str:
+    with context.store.read() as reader:
+        cases = map(context.documents.readable, reader.get_each(sorted(reservation_ids)[:_MAX_PARTS]))
+        return brief(", ".join(case.terms.name for case in cases if case and case.terms.name), 100)
 
 
 def news_part(context: Context, case: Case, news: News) -> Part:
@@ -374,14 +390,14 @@ def message_of(parts: Sequence[Part], url: str) -> tuple[str, str]:
     more = len(parts) - _MAX_PARTS
     texts = list[str]()
     for each in parts[:_MAX_PARTS]:
-        lines = [each.title, *each.facts, *each.details]
+        lines = [each.heading, *each.facts, *each.details]
         if each.command:
             lines.append(f"workloadmanager {each.command} --connect {base}")
         texts.append("\n".join((*lines, base + each.path)))
     if more > 0:
         texts.append(f"and {more} more\n{base}/")
     several = f"{len(parts)} things {'wait for you' if all(each.waits for each in parts) else 'that you should know'}"
-    return parts[0].title if len(parts) == 1 else several, "\n\n".join(texts)
+    return parts[0].heading if len(parts) == 1 else several, "\n\n".join(texts)
 
 
 def confirmation_request(parts: Sequence[Part], url: str, grid: str, tid: int, prefs: Preferences) -> tuple[str, str]:
@@ -397,5 +413,5 @@ def confirmation_request(parts: Sequence[Part], url: str, grid: str, tid: int, p
     )
     if not parts:
         return f"Confirm your address for {grid}", request
-    title, text = message_of([each._replace(details=(), command="") for each in parts], url)
+    title, text = message_of([each._replace(details=(), command="", app="") for each in parts], url)
     return title, f"{text}\n\n{request}"

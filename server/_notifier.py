@@ -52,6 +52,7 @@ from ._messages import (
     Part,
     confirmation_request,
     message_of,
+    name_app,
     news_part,
     node_part,
     revision_part,
@@ -291,7 +292,9 @@ class Notifier(pykka.ThreadingActor):
             tasks = tasks_of(case, now=now, is_replaced=bool(read_successor_id(context, case)))
             for task in (*tasks, *paying_tasks(tasks, case.reservation.customer_tid)):
                 if task.who == str(tid) and task.does in TASK_LABELS and _wants(prefs, task.does):
-                    current[_topic(case.reservation.id, task.does, case)] = task_part(context, case, task)
+                    current[_topic(case.reservation.id, task.does, case)] = name_app(
+                        task_part(context, case, task), case
+                    )
         return current
 
     def _render(self, news: News) -> Part | None:
@@ -301,6 +304,9 @@ class Notifier(pykka.ThreadingActor):
         case = record and self._context.documents.readable(record)
         if not case or (news.kind == RUNS and (case.state is not NextAction.deploy or reverted(case))):
             return None
+        return name_app(self._describe(case, news), case)
+
+    def _describe(self, case: Case, news: News) -> Part | None:
         if news.kind in INCIDENT_NEWS:
             return incident_part(case, news, self._context.clock())
         if news.kind in FARMER_NEWS:

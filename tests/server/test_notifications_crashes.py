@@ -11,7 +11,7 @@ from .test_notifications_revisions import grid, mail, notify, running, titles
 
 __all__ = ["grid", "mail", "notify", "running"]
 
-WEB = "Order 1: web of app"
+WEB = "Order 1 (app): web"
 CAUSE = "out of memory at 64 MiB (code 137)"
 
 
