@@ -13,6 +13,8 @@ from ._files import MEMORY as MEMORY  # only for the launcher
 from ._files import is_database, is_folder, processes_of, store_exists, without_password
 from ._lmdb_open import LAYOUT, MAP_SIZE
 from ._open import open_store
+from ._refusals import read_refusals as read_refusals
+from ._refusals import record_attempt as record_attempt
 from ._restored import confirm_restore as confirm_restore  # "as" marks what is only for the other folders
 from ._restored import mark_restored as mark_restored
 from ._restored import read_restored_id as read_restored_id

@@ -16,6 +16,7 @@ from ._files import DATA_FILE, locked, processes_of
 from ._lmdb import LmdbView, translated
 from ._lmdb_open import closed_store, known_layout, opened, read_layout
 from ._open import import_postgres
+from ._refusals import read_refusals
 from .tables._check import check_sample, check_tables
 from .tables._reader import TablesReader
 from .tables._records import Progress, Promise
@@ -61,6 +62,7 @@ class Examined:
     oldest_deadline: int = 0  # the earliest of them, in Unix time; 0 if there is none
     clock_gap: int = 0  # how many seconds the clock is ahead of the time that deadlines follow
     work: tuple[OldWork, ...] = ()  # the first row of each node's queue
+    refusals: tuple[tuple[str, int], ...] = ()  # the services that have refused their latest notification, and when
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -165,6 +167,7 @@ def _examined(
         "overdue": overdue,
         "oldest_deadline": reader.next_deadline() if overdue else 0,
         "clock_gap": gap,
+        "refusals": read_refusals(reader),
         "work": tuple(OldWork(*row, b"".join(deque(reader.history(row[1]), maxlen=1))) for row in reader.queues()),
     }
 

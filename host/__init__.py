@@ -19,6 +19,7 @@ from ._health import (
     space_check,
     usage_check,
 )
+from ._health import notification_checks as notification_checks  # for the doctor alone
 from ._manifest import folder_at, folders_of, is_package_name, read_manifest
 from ._runtime import Calls, PackageContext, Runtime, ServerFigures
 from ._start import Periodic as Periodic  # for the server alone

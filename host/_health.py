@@ -3,7 +3,7 @@
 import os
 import shutil
 import time
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass
 from enum import StrEnum
 from math import inf
@@ -13,7 +13,7 @@ from typing import Any, Self
 import msgspec
 
 from ..actors import clock_warning, describe_recovery
-from ..bcdb import Vitals, is_folder
+from ..bcdb import Vitals, is_folder, read_refusals
 from ..errors import WorkloadManagerError
 from ..rules import NextAction
 from ..words import count, moment
@@ -22,6 +22,7 @@ from ._runtime import Runtime
 _NEARLY_FULL = 0.8  # the share of a limit from which a check warns
 _ALMOST_FULL = 0.95  # the share from which the store's size is ``wrong``
 _MIN_FREE_BYTES = 16 * 1024**2  # with fewer free bytes, a disk counts as full
+_RETRIED_WITHIN = 3 * 3600  # seconds; after an older refusal, no notification waits any more
 _OVERDUE = 180  # seconds after which the sweep must have applied a deadline, even on a busy machine
 _BEHIND = 5  # seconds that the clock can be behind the last registration before the check warns
 _FAR_BEHIND = 3600  # the same before the check is ``wrong``
@@ -108,6 +109,8 @@ def _check_storage(runtime: Runtime) -> Iterator[Check]:
         vitals = runtime.context.store.vitals(runtime.context.deadline_time())
         gap = clock_warning(runtime.context)
         recovery = describe_recovery(runtime.context)
+        with runtime.context.store.read() as reader:
+            refusals = read_refusals(reader)
     except WorkloadManagerError as error:
         advice = "look at the log, and run workloadmanager doctor"
         if runtime.has_database:
@@ -133,6 +136,7 @@ def _check_storage(runtime: Runtime) -> Iterator[Check]:
         yield deadline_check("sweep", vitals.overdue, vitals.oldest_deadline, now)
         if is_folder(runtime.location):
             yield backup_check(vitals.last_backup, vitals.first_epoch, now, failed=vitals.backup_failed)
+        yield from notification_checks(refusals, now)
         if recovery:
             yield Check("recovery", State.warning, recovery, "workloadmanager recovery show")
         if gap:
@@ -255,6 +259,15 @@ def disk_check(free: int) -> Check:
         advice = "free some space; stored data is safe, and no restart is needed"
         return Check("space", State.wrong, f"the disk is full: {free:,} bytes are free", advice)
     return Check("space", State.ok, f"{free:,} bytes are free on the disk")
+
+
+def notification_checks(refusals: Iterable[tuple[str, int]], now: int) -> Iterator[Check]:
+    """Warn of each service that has refused its latest notification, given its name and the time of that."""
+    for service, refused_at in refusals:
+        if now - refused_at <= _RETRIED_WITHIN:
+            sentence = f"notifications wait: the service {service} did not take the latest, at {moment(refused_at)}"
+            advice = f"the server's log has the reason; to test it, run serve with --check-config --notify {service}"
+            yield Check("notifications", State.warning, sentence, advice)
 
 
 def deadline_check(name: str, overdue: int, oldest: int, now: int) -> Check:

@@ -1,14 +1,20 @@
-"""The notifications about what a farmer has decided: suspensions, refused customers and renewals, and paused nodes."""
+"""The notifications about nodes, and about what a farmer has decided: suspensions, refusals and pauses."""
 
-from ..actors import Context, read_successor_id
+from collections.abc import Sequence
+from urllib.parse import quote
+
+from ..actors import APPROVE, COMPARE, OUTAGE, Context, NodeTask, read_successor_id
 from ..rules import Case, NextAction, is_free
 from ..rules.lifecycle._renewing import explain_obstacle
 from ..rules.reservation._suspensions import find_retirement, is_wholly_suspended, list_open_suspensions
+from ..rules.status._node_warnings import NODE_WARNINGS
 from ..schema import brief
-from ..words import date
+from ..words import count, date
 from ._delivery import News
 from ._messages import Part, add_export
 from ._news import PAUSED, REFUSED, STOPPED
+
+_MAX_NAMED = 10  # apps on a node that is offline
 
 
 def farmer_part(context: Context, case: Case, news: News) -> Part | None:
@@ -81,3 +87,34 @@ def refusal_part(context: Context, case: Case) -> Part | None:
     facts = [f"It runs until {date(case.ends)}. The renewal is tried again every hour."]
     details = [f"Reason: {brief(obstacle, 1000)}"]
     return Part(f"Order {number}: It could not be renewed", facts, f"/reservations/{number}", details)
+
+
+def node_part(context: Context, task: NodeTask) -> Part:
+    """Return what a farmer has to do about a node, or that the node of a customer is offline."""
+    name = brief(context.names_of([task.node_id]).get(task.node_id, task.node_id), 44)
+    path = f"/nodes/{quote(task.node_id, safe='')}"
+    if task.does == APPROVE:
+        return Part(f"Node {name}: Approve it, if it is yours", ["It gets no orders until then."], f"{path}/approve")
+    if task.does == COMPARE:
+        facts = ["It has forgotten the latest payments and extensions.", "Confirm again what your account shows."]
+        facts.append("If you offer balances, send your receipts again: workloadmanager balance resend")
+        return Part("The server was restored from a backup: Compare your payments", facts, "/farm")
+    if warning := NODE_WARNINGS.get(task.does):
+        return Part(f"Node {name}: {warning.problem}", [warning.advice], path)
+    last_poll = f"Last poll: {date(task.seen)}"
+    if task.does == OUTAGE:
+        first, *others = task.reservations
+        orders = f"Order {first} and {len(others)} more: Their" if others else f"Order {first}: Its"
+        facts = [last_poll, "What runs on it may have stopped. Its data is out of reach until it is back."]
+        details = [f"Node: {name}. Ask its farmer when it will be back."]
+        apps = _list_names(context, task.reservations)
+        return Part(f"{orders} node is offline", facts, f"/reservations/{first}", details, waits=False, app=apps)
+    return Part(
+        f"Node {name}: It is offline", [last_poll, f"It should run {count(len(task.reservations), 'order')}."], path
+    )
+
+
+def _list_names(context: Context, reservation_ids: Sequence[int]) -> str:
+    with context.store.read() as reader:
+        cases = map(context.documents.readable, reader.get_each(sorted(reservation_ids)[:_MAX_NAMED]))
+        return brief(", ".join(case.terms.name for case in cases if case and case.terms.name), 100)

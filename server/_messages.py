@@ -3,15 +3,10 @@
 from collections.abc import Iterable, Iterator, Sequence
 from decimal import Decimal
 from typing import NamedTuple
-from urllib.parse import quote
 
 from ..actors import (
-    APPROVE,
-    COMPARE,
-    OUTAGE,
     Balance,
     Context,
-    NodeTask,
     payments_for,
     read_balance,
     read_relatives,
@@ -51,10 +46,9 @@ from ..rules.money._due import is_private
 from ..rules.reservation._runs import read_runs
 from ..rules.reservation._suspensions import is_wholly_suspended, list_expired_farmers
 from ..rules.status._exits import explain_exit
-from ..rules.status._node_warnings import NODE_WARNINGS
 from ..schema import brief
 from ..web import FREE_TASK_LABELS, TASK_LABELS, WENT_BACK, task_path
-from ..words import count, date
+from ..words import date
 from ._delivery import News
 from ._news import CHANGED, DECLINED, DELETED, EXPIRED, LOST, NOT_CHANGED, NOT_EXTENDED, ON_CREDIT, RUNS
 
@@ -106,9 +100,6 @@ def task_part(context: Context, case: Case, task: Task) -> Part | None:
     number = case.reservation.id
     purpose = PURPOSE_OF.get(task.does)
     tid = int(task.who)
-    label = (FREE_TASK_LABELS if task.is_free else TASK_LABELS)[task.does][1]
-    if task.does == "check_backups" and is_repository_damaged(case):
-        label = "The repository of its backups is damaged"
     facts = _list_task_facts(case, task)
     details = list[str]()
     if task.does == "free_space":
@@ -131,11 +122,18 @@ def task_part(context: Context, case: Case, task: Task) -> Part | None:
         details += _refunds(context, case, tid if task.does == "refund" else 0)
     if task.does in ("sign_extend", "sign_extend_paid"):
         details.append(f"New end: {date(case.terms.requests[-1].until)}")
-    title = f"Order {number}: {label.format(customer='the customer', farmers='the farmers')}"
+    title = f"Order {number}: {_label_task(case, task)}"
     part = Part(title, facts, task_path(case, purpose, tid) if purpose else f"/reservations/{number}", details)
     if task.does != "end":
         return part
     return None if is_wholly_suspended(case) else add_export(context, part, case)
+
+
+def _label_task(case: Case, task: Task) -> str:
+    if task.does == "check_backups" and is_repository_damaged(case):
+        return "The repository of its backups is damaged"
+    label = (FREE_TASK_LABELS if task.is_free else TASK_LABELS)[task.does][1]
+    return label.format(customer="the customer", farmers="the farmers")
 
 
 def _list_task_facts(case: Case, task: Task) -> list[str]:
@@ -270,37 +268,6 @@ def _owed(case: Case, payments: Iterable[Payment]) -> list[Payment]:
 
 def _amount(payment: Payment, amount: str) -> str:
     return f"{amount} {payment.currency}" if amount else "as agreed"
-
-
-def node_part(context: Context, task: NodeTask) -> Part:
-    """Return what a farmer has to do about a node, or that the node of a customer is offline."""
-    name = brief(context.names_of([task.node_id]).get(task.node_id, task.node_id), 44)
-    path = f"/nodes/{quote(task.node_id, safe='')}"
-    if task.does == APPROVE:
-        return Part(f"Node {name}: Approve it, if it is yours", ["It gets no orders until then."], f"{path}/approve")
-    if task.does == COMPARE:
-        facts = ["It has forgotten the latest payments and extensions.", "Confirm again what your account shows."]
-        facts.append("If you offer balances, send your receipts again: workloadmanager balance resend")
-        return Part("The server was restored from a backup: Compare your payments", facts, "/farm")
-    if warning := NODE_WARNINGS.get(task.does):
-        return Part(f"Node {name}: {warning.problem}", [warning.advice], path)
-    last_poll = f"Last poll: {date(task.seen)}"
-    if task.does == OUTAGE:
-        first, *others = task.reservations
-        orders = f"Order {first} and {len(others)} more: Their" if others else f"Order {first}: Its"
-        facts = [last_poll, "What runs on it may have stopped. Its data is out of reach until it is back."]
-        details = [f"Node: {name}. Ask its farmer when it will be back."]
-        apps = _list_names(context, task.reservations)
-        return Part(f"{orders} node is offline", facts, f"/reservations/{first}", details, waits=False, app=apps)
-    return Part(
-        f"Node {name}: It is offline", [last_poll, f"It should run {count(len(task.reservations), 'order')}."], path
-    )
-
-
-def _list_names(context: Context, reservation_ids: Sequence[int]) -> str:
-    with context.store.read() as reader:
-        cases = map(context.documents.readable, reader.get_each(sorted(reservation_ids)[:_MAX_PARTS]))
-        return brief(", ".join(case.terms.name for case in cases if case and case.terms.name), 100)
 
 
 def news_part(context: Context, case: Case, news: News) -> Part:

@@ -23,7 +23,7 @@ from ..actors import (
     paying_tasks,
     read_successor_id,
 )
-from ..bcdb import Reader, Transaction
+from ..bcdb import Transaction, record_attempt
 from ..directory import PREFERENCES, Preferences, preferences_in
 from ..errors import WorkloadManagerError
 from ..rules import Case, NextAction, reverted, tasks_of
@@ -45,7 +45,7 @@ from ._delivery import (
     return_allowance,
     use_allowance,
 )
-from ._farmer_news import farmer_part, refusal_part
+from ._farmer_news import farmer_part, node_part, refusal_part
 from ._incidents import INCIDENT_NEWS, follow_incidents, incident_part
 from ._messages import (
     OF_REVISION,
@@ -54,7 +54,6 @@ from ._messages import (
     message_of,
     name_app,
     news_part,
-    node_part,
     revision_part,
     suspension_part,
     task_part,
@@ -333,15 +332,7 @@ class Notifier(pykka.ThreadingActor):
         context = self._context
         now = self._context.deadline_time()
 
-        def claim(transaction: Transaction) -> bool:
-            if not _may_send(transaction, tid, prefs, delivery, now):
-                return False
-            if not prefs.confirmed:
-                use_allowance(transaction, prefs.address, now)
-            put_delivery(transaction, tid, replace(delivery, claimed_until=now + _CLAIM_TIMEOUT))
-            return True
-
-        if not context.store.write(claim):
+        if not context.store.write(partial(_claim, tid, prefs, delivery, now)):
             return False
         failure = (
             send(context.services[prefs.service], prefs.address, *message, grid=self._http.title) if message else ""
@@ -365,6 +356,8 @@ class Notifier(pykka.ThreadingActor):
                 waiting = tuple(each for each in latest.news if each not in news)
                 latest = DeliveryState(topics, rate_state=rate_state, news=waiting, incidents=latest.incidents)
             put_delivery(transaction, tid, latest)
+            if message:
+                record_attempt(transaction, prefs.service, context.clock() if failure else None)
             if not prefs.confirmed:
                 self._record_request(transaction, tid, prefs, is_sent=not failure)
 
@@ -386,8 +379,13 @@ class Notifier(pykka.ThreadingActor):
             logger.warning("notifications wait: %s", reason)
 
 
-def _may_send(reader: Reader, tid: int, prefs: Preferences, delivery: DeliveryState, now: int) -> bool:
-    """Return whether a user's preferences and delivery state are unchanged, and the limits allow a message."""
-    is_unchanged = PREFERENCES.get(reader, tid) == prefs and read_deliveries(reader, [tid])[tid] == delivery
-    is_allowed = prefs.confirmed or has_allowance(reader, prefs.address, now)
-    return is_unchanged and is_allowed and delivery.allows_message(prefs, now)
+def _claim(tid: int, prefs: Preferences, delivery: DeliveryState, now: int, transaction: Transaction) -> bool:
+    """Take the lease on a user's messages, if preferences and delivery state are unchanged, and the limits allow it."""
+    is_unchanged = PREFERENCES.get(transaction, tid) == prefs and read_deliveries(transaction, [tid])[tid] == delivery
+    is_allowed = prefs.confirmed or has_allowance(transaction, prefs.address, now)
+    if not (is_unchanged and is_allowed and delivery.allows_message(prefs, now)):
+        return False
+    if not prefs.confirmed:
+        use_allowance(transaction, prefs.address, now)
+    put_delivery(transaction, tid, replace(delivery, claimed_until=now + _CLAIM_TIMEOUT))
+    return True

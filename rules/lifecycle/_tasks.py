@@ -74,13 +74,7 @@ def tasks_of(
         tasks += _list_signing_tasks(case)
         if not is_replaced and not has_only_gateways_left(case):
             tasks += _list_end_tasks(case, now)
-        overdue = compute_overdue_time(case)
-        if is_repository_damaged(case):
-            tasks.append(Task(customer, "check_backups", until=0, urgent_from=0))
-        elif 0 < overdue <= now:
-            tasks.append(Task(customer, "check_backups", until=0, urgent_from=overdue, begins=overdue))
-        if describe_long_pause(case):
-            tasks.append(Task(customer, "allow_pause", until=0, urgent_from=0))
+        tasks += _list_backup_tasks(case, now)
     for refund in refunds_of(case):
         tasks.append(Task(customer, "payment_returned", until=0, urgent_from=0))
         tasks.append(Task(str(refund.farmer_tid), "refund", until=0, urgent_from=0))
@@ -103,6 +97,20 @@ def _list_end_tasks(case: Case, now: int) -> list[Task]:
     end = case.ends if case.terms.suspended else next_stop(case)  # no extension helps a suspended part
     ending = ends_soon(customer_tid, case.reservation.epoch, end)
     return [ending] if ending.begins <= now else []
+
+
+def _list_backup_tasks(case: Case, now: int) -> list[Task]:
+    """Return the customer's tasks if her backups are damaged or overdue, or are about to fail."""
+    customer = str(case.reservation.customer_tid)
+    tasks = []
+    overdue = compute_overdue_time(case)
+    if is_repository_damaged(case):
+        tasks.append(Task(customer, "check_backups", until=0, urgent_from=0))
+    elif 0 < overdue <= now:
+        tasks.append(Task(customer, "check_backups", until=0, urgent_from=overdue, begins=overdue))
+    if describe_long_pause(case):
+        tasks.append(Task(customer, "allow_pause", until=0, urgent_from=0))
+    return tasks
 
 
 def _list_node_tasks(case: Case, since: Callable[[], int]) -> list[Task]:

@@ -178,7 +178,11 @@ def test_a_message_that_is_being_sent_is_finished_before_a_stop(grid, hooks):
 
 
 def test_a_mail_server_that_is_away_delays_no_other_service(grid, mail, hooks):
-    """It gets the message later."""
+    """It gets the message later, and the health of the server has a warning until then."""
+
+    def list_warnings():
+        return [found.sentence for found in grid.manager.health().checks if found.name == "notifications"]
+
     notifier = grid.notifier(mail=mail.url, hook=hooks.url)
     grid.subscribe(grid.bob)
     grid.subscribe(grid.carol, "hook", "@carol")
@@ -189,8 +193,11 @@ def test_a_mail_server_that_is_away_delays_no_other_service(grid, mail, hooks):
     mail.is_away = False
     check(notifier)
     assert mail.is_empty()  # it has a minute to come back
+    (warning,) = list_warnings()
+    assert "the service mail did not take" in warning
     grid.clock.now += 60
     check(notifier)
+    assert list_warnings() == []
     assert mail.next()[1] == f"Order {order.id}: {AGREE}"
 
 

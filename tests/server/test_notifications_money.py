@@ -286,7 +286,7 @@ def test_she_hears_once_that_her_backup_is_overdue_and_again_only_after_a_good_o
             app.report(failure=f"no space at hour {hour}")
             texts += notify()
         (text,) = texts
-        assert "Order 1: Its backup is overdue\nLast backup: 2027-01-15" in text
+        assert "Order 1 (app): Its backup is overdue\nLast backup: 2027-01-15" in text
         assert "no space at hour 3" in text
 
 
@@ -314,7 +314,7 @@ def test_she_hears_once_that_the_pause_of_her_backups_nears_its_limit(grid, noti
         app.report(snapshots=snapshots)
         texts += notify()
     (text,) = texts
-    assert "Order 1: Allow its backups a longer pause" in text
+    assert "Order 1 (app): Allow its backups a longer pause" in text
     assert "paused writes for 21.0 s, and one that needs more than 30 s fails" in text
 
 

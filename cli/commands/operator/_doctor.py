@@ -20,7 +20,17 @@ from packaging.version import InvalidVersion, Version
 from .... import bcdb
 from ....actors import History
 from ....errors import WorkloadManagerError, printable, split_advice
-from ....host import Check, State, backup_check, clock_check, deadline_check, disk_check, space_check, usage_check
+from ....host import (
+    Check,
+    State,
+    backup_check,
+    clock_check,
+    deadline_check,
+    disk_check,
+    notification_checks,
+    space_check,
+    usage_check,
+)
 from ....schema import Registry
 from ....words import count, duration
 from ..._command import REFUSED
@@ -351,7 +361,7 @@ def _readers(found: bcdb.Examination) -> Iterator[Check]:
 
 
 def _progress(found: bcdb.Examined, *, runs: bool) -> Iterator[Check]:
-    """Check the clock, the deadlines, and the queues of the nodes."""
+    """Check the clock, the deadlines, the queues of the nodes, and the notifications."""
     now = int(time.time())
     yield clock_check(found.last_epoch, now, wrong_from=0)  # so that any difference sets the exit status
     if hours := abs(found.clock_gap) // 3600:
@@ -363,6 +373,7 @@ def _progress(found: bcdb.Examined, *, runs: bool) -> Iterator[Check]:
     else:
         yield deadline_check("deadlines", found.overdue, found.oldest_deadline, now)
     yield from _work(found, now)
+    yield from notification_checks(found.refusals, now)
 
 
 def _work(found: bcdb.Examined, now: int) -> Iterator[Check]:

@@ -2,6 +2,7 @@
 
 import pytest
 from support.receivers import serving_hooks, serving_mail
+from support.waiting import until
 
 import workloadmanager
 
@@ -78,6 +79,19 @@ def test_a_server_tells_a_user_once_also_after_a_restart(cli, registered, serve,
     assert cli("user", "notify", "carol", "--stop", *at).out.startswith("carol gets no messages.")
     assert service.stop() == 0
     assert not any("Traceback" in line or "WARNING" in line for line in service.lines())
+
+
+@pytest.mark.process
+@pytest.mark.usefixtures("registered")
+def test_the_doctor_warns_while_a_service_takes_no_message(cli, serve, hooks):
+    hooks.shutdown()
+    hooks.server_close()
+    service = serve("--config", "serve.toml")
+    at = ("--connect", service.address, "--role", "user:bob", "--login", "bob")
+    cli("user", "notify", "bob", "--service", "hook", "--address", "bob", *at)
+    warning = "the service hook did not take the latest"
+    until(lambda: warning in cli("doctor", *at).out, "the warning of the server")
+    assert warning in cli("doctor").out
 
 
 def test_attention_names_the_nodes_that_a_farmer_has_to_approve(cli, deployed):

@@ -16,15 +16,15 @@ DO = f"{APP}/services?do="
 ROWS = "/var/lib/db/rows"
 
 
-@pytest.mark.parametrize(("verb", "field"), [("update", "pull"), ("restart", "attempt")])
-def test_all_services_or_one_are_updated_or_restarted_as_often_as_she_likes(app, submit, verb, field):
+@pytest.mark.parametrize(("verb", "label", "field"), [("update", "Update", "pull"), ("restart", "Recreate", "attempt")])
+def test_all_services_or_one_are_updated_or_recreated_as_often_as_she_likes(app, submit, verb, label, field):
     assert f"{DO}{verb}" in submit(APP).links
     assert touched(sign_review(app, submit(f"{DO}{verb}"))) == [field, field]
     app.work()
     link = f"{DO}{verb}&service=4"
     assert link in submit(CHANGE).links
     review = submit(link)
-    assert f"{verb.capitalize()} web of app?" in review
+    assert f"{label} web of app?" in review
     assert "All other files start afresh" in review
     assert touched(sign_review(app, review)) == [field]
 
