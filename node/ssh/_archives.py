@@ -10,7 +10,7 @@ from pathlib import Path, PurePosixPath
 from ...errors import Conflict, InputError, NotFound, Unavailable, WorkloadManagerError
 from ..containers._arguments import normal_path
 from ..containers._volume_populate import COPY_TIMEOUT, open_folder
-from ..files._copies import load_copies
+from ..files._copies import Copy, load_copies
 from ..system._cgroup import find_cgroups
 from ..system._process import run
 from ..system._tasks import Task
@@ -38,13 +38,16 @@ class Archives:
         """Return the volume that has the whole folder, and the path within it; None if there is no such volume."""
         folders = self._inside.persistent_folders(workload)
         path = PurePosixPath(self._path)
-        copies = [copy.path for copy in load_copies(workload).mounted]
-        if any(path in PurePosixPath(mountpoint).parents for mountpoint in (*folders, *copies)):
+        if any(path in PurePosixPath(mountpoint).parents for mountpoint in folders):
             return None
         for mountpoint in map(str, (path, *path.parents)):
             if mountpoint in folders:
                 return folders[mountpoint], str(path.relative_to(mountpoint))
         return None
+
+    def list_copies(self, workload: LocalWorkload) -> list[Copy]:
+        """Return the copied files in the folder. A volume has only their empty mount points."""
+        return [copy for copy in load_copies(workload).mounted if PurePosixPath(copy.path).is_relative_to(self._path)]
 
     def export_from_volume(self, task: Task, volume: Path, inner: str) -> None:
         """Archive the folder as the node sees it. That works whatever is wrong with the container."""

@@ -7,6 +7,7 @@ from contextlib import contextmanager
 from dataclasses import dataclass, field
 from functools import partial
 from pathlib import Path
+from weakref import WeakValueDictionary
 
 import msgspec
 
@@ -47,7 +48,8 @@ class Inside:
     _news: threading.Event
     apps: Apps
     _restarts: dict[str, Restart] = field(default_factory=dict)  # by the name of the container
-    _lock: threading.RLock = field(default_factory=threading.RLock)  # for `_restarts`
+    _lock: threading.RLock = field(default_factory=threading.RLock)  # for both tables
+    _imports: WeakValueDictionary[int, threading.Semaphore] = field(default_factory=WeakValueDictionary)  # by app
 
     @property
     def logs(self) -> Logs:
@@ -131,6 +133,18 @@ class Inside:
                 restart = self._restarts.get(name)
                 if restart and restart.work is work and restart.new is None:
                     del self._restarts[name]
+
+    @contextmanager
+    def importing(self, workload: LocalWorkload, wait: Callable[[float], object]) -> Iterator[None]:
+        """Wait for the other imports of an app. Two into one folder would take each other's unfinished files."""
+        with self._lock:
+            turn = self._imports.setdefault(workload.reservation_id, threading.Semaphore())
+        while not turn.acquire(blocking=False):
+            wait(POLL_INTERVAL)
+        try:
+            yield
+        finally:
+            turn.release()
 
     def _await_hold(
         self, work: Callable[[Task], None], find_task: Callable[[], Task], wait: Callable[[float], object]

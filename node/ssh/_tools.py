@@ -4,7 +4,7 @@ import os
 import socket
 from collections.abc import Iterator
 from concurrent.futures import Future
-from contextlib import closing, contextmanager, suppress
+from contextlib import ExitStack, closing, contextmanager, suppress
 from dataclasses import dataclass
 
 import msgspec
@@ -236,11 +236,20 @@ class Tools:
     def _export(self, work: Work, task: Task, path: str, *, pauses: bool) -> None:
         archives = Archives(self._inside, work, self._task, path)
         may_write = task.state != "ok" or not task.is_finished  # unlike one that is stopped, or a job that is done
-        if not is_up(task) and not (pauses and may_write) and (volume := archives.find_volume(task.workload)):
+        volume = None if is_up(task) or (pauses and may_write) else archives.find_volume(task.workload)
+        copies = archives.list_copies(task.workload)
+        if volume and not copies:
             archives.export_from_volume(task, *volume)
             return
-        with self._entered(work, stops=False) as entered:
-            archives.export_from_container(entered, pauses=pauses)
+        with ExitStack() as stack:
+            try:
+                entered = stack.enter_context(self._entered(work, stops=False))
+            except Conflict:
+                if volume is None or any(copy.is_written(task.workload) for copy in copies):
+                    raise
+                archives.export_from_volume(task, *volume)  # it lacks only what her computer has
+            else:
+                archives.export_from_container(entered, pauses=pauses)
 
     def _import(self, work: Work, task: Task, path: str, *, stops: bool, replaces: bool) -> None:
         self._require_consent()
@@ -248,7 +257,7 @@ class Tools:
         was_up = is_up(task)
         if stops:
             archives.check_quiet(task.workload)
-        with self._entered(work, stops=stops) as entered:
+        with self._inside.importing(task.workload, work.wait), self._entered(work, stops=stops) as entered:
             archives.unpack(entered, replaces=replaces)
         while was_up and entered.state == "pending" and not entered.is_finished:
             work.wait(POLL_INTERVAL)

@@ -326,6 +326,22 @@ def test_a_stopped_container_takes_an_import_and_a_command_and_its_program_never
     here.delete(order)
 
 
+@pytest.mark.long
+@pytest.mark.parametrize(("user", "state", "content"), [("", "ok", b"old"), ("unknown", "error", None)])
+def test_a_volume_is_exported_with_its_copied_files_unless_its_container_cannot_start(here, user, state, content):
+    (node,) = here.nodes
+    options = {"files": {"/data/copy": {"content": "b2xk"}}, "stopped": not user, "user": user, "millicores": 100}
+    mount = [{"volume_id": "-1", "mountpoint": "/data"}]
+    container = here.container(node, "10.10.1.18", volumes=mount, options=options)
+    order = here.order(volumes=[{"node_id": node.node_id, "size": 1}], containers=[container])
+    until(lambda: here.status(order)["2"] == state, "its result")
+    status, out, err = typed(here, "export", f"{order.id}-2", "/data")
+    assert status == 0, err
+    with tarfile.open(fileobj=io.BytesIO(out)) as archive:
+        assert next((archive.extractfile(member).read() for member in archive if member.size), None) == content
+    here.delete(order)
+
+
 def test_an_import_is_refused_while_another_container_can_write_to_its_volume(here):
     (node,) = here.nodes
     mount = [{"volume_id": "1-2", "mountpoint": "/shared"}]
