@@ -143,6 +143,14 @@ def test_a_web_address_needs_a_port_and_must_be_free(grid, send, order):
         assert (wrong(page), "belongs to another customer" in page) == ([field], True)
 
 
+def test_a_service_gets_no_web_address_without_the_password_of_its_proxy(send):
+    file = "services: {web: {image: nginx, ports: [80], labels: {caddy.basic_auth.alice: hash}}}"
+    assert "Order this?" in send(FILE, file=file, web="")
+    page = send(FILE, file=file, web="guests")
+    assert "everybody would get in" in page
+    assert "Order this?" not in page
+
+
 def test_the_review_has_the_dns_record_of_an_own_domain(send):
     assert "DNS" not in send(PUBLIC)
     assert "www.choir.example CNAME " in send(PUBLIC, web="https://WWW.choir.example/")
