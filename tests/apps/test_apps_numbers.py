@@ -55,6 +55,11 @@ def test_a_folder_without_an_app_does_not_mean_the_app_with_its_number(choir, mo
     assert 'you have no app "2"' in choir.sign("restore", status=1)
 
 
+def test_a_repository_tells_that_a_number_was_the_name_of_its_app(choir):
+    refusal = choir.sign("restore 2 --from rest:https://old.example/2-5f0c2a9e --discard-present", status=1)
+    assert "is for a restore in place" in refusal
+
+
 def test_a_number_that_is_no_id_is_a_name(grid, alice):
     grid.sign("up --node north --name 2048")
     grid.sign("up --node north --name 2026-12")
