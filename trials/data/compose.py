@@ -6,7 +6,6 @@ from dataclasses import dataclass, replace
 import yaml
 from data.customer import FILES, PATIENCE, ROWS, SIGNED, Customer
 from support.machines.hosts import FAR
-from support.waiting import until
 
 WHOLE = ("/data", ROWS)
 """Where a volume has all records."""
@@ -27,15 +26,23 @@ class Project:
     mountpoint: str = ""  # of its one volume; empty if that is not mounted
     size: int = 1  # GiB
     registry: str = REGISTRY  # for her own image
+    mode: str = "first"  # a variable of the writer
+    copied: str = ""  # a folder of hers that is mounted in place of the volume
+    has_worker: bool = False  # a second service, with her own image
 
     def as_compose(self, witness):
         """The text of the file."""
-        service = {"image": f"example/writer:{self.image}", "environment": {"WITNESS": witness.url}, "mem_limit": "64m"}
+        variables = {"WITNESS": witness.url, "MODE": self.mode}
+        service = {"image": f"example/writer:{self.image}", "environment": variables, "mem_limit": "64m"}
         settings = {"registry": self.registry}
         file = {"name": "notes", "services": {self.service: service}, "x-workloadmanager": settings}
         if self.image == BUILT:
             del service["image"]
             service["build"] = "code"
+        if self.has_worker:
+            file["services"]["worker"] = {"build": "code", "command": "httpd -f", "mem_limit": "64m"}
+        if self.copied:
+            service["volumes"] = [f"./{self.copied}:{ROWS}"]
         if self.mountpoint:
             service["volumes"] = [f"rows:{self.mountpoint}"]
             file["volumes"] = {"rows": None}
@@ -57,10 +64,21 @@ class ComposeCustomer(Customer):
     def set_backups(self, url):
         assert self.up(self.project, "--backup", url or "none")
 
+    @property
+    def has_records_on_volume(self):
+        return self.project.mountpoint in WHOLE
+
     def put_records_on_volume(self):
-        if self.project.mountpoint not in WHOLE:
+        if not self.has_records_on_volume:
             self.change(mountpoint=self.random.choice(WHOLE), may_lose=bool(self.project.mountpoint))
-        return self.project.mountpoint in WHOLE  # a conflict can keep them off it
+
+    def deploy_again(self):
+        mode = f"mode-{self.random.randrange(10**6)}"
+        assert self.up(replace(self.project, mode=mode))
+        assert mode in self.read_version()
+
+    def fail_to_deploy(self, mode, *options):
+        return self.fail(*self.prepare_up(replace(self.project, mode=mode)), *options)
 
     def forget_revisions(self):
         self._revisions = {self.get_status().revision: self.project}
@@ -85,11 +103,10 @@ class ComposeCustomer(Customer):
         self.change(size=2, mountpoint=self.project.mountpoint or ROWS)
 
     def step_rename_service(self):
-        is_on_volume = self.project.mountpoint in WHOLE
-        self.change(service=f"writer-{self.random.randrange(1000)}", may_lose=not is_on_volume)
+        self.change(service=f"writer-{self.random.randrange(1000)}", may_lose=not self.has_records_on_volume)
 
     def step_rollback(self):
-        number = self.random.choice(sorted(self._revisions))
+        number = self.random.choice([number for number, project in self._revisions.items() if not project.copied])
         earlier = replace(self._revisions[number], size=self.project.size)
         is_moved = earlier.mountpoint and self.project.mountpoint not in ("", earlier.mountpoint)
         command = ("reservation", "rollback", "notes", "--to", number, *SIGNED, "--timeout", PATIENCE)
@@ -103,13 +120,19 @@ class ComposeCustomer(Customer):
         self._rebuild("none")
 
     def _rebuild(self, registry):
+        version = self.write_code()
+        assert self.up(replace(self.project, image=BUILT, registry=registry))
+        assert self.run_beside_records("cat /version") == version
+
+    def write_code(self, size=0):
+        """Write a new version of her code, with a file of some bytes, and return its name."""
         code = self.grid.laptop.home / "code"
         code.mkdir(exist_ok=True)
         version = str(self.random.random())
-        (code / "Dockerfile").write_text("FROM docker.io/example/writer:1\nCOPY version /version\n")
+        (code / "Dockerfile").write_text("FROM docker.io/example/writer:1\nCOPY version assets /\n")
         (code / "version").write_text(version)
-        assert self.up(replace(self.project, image=BUILT, registry=registry))
-        assert self.run_beside_records("cat /version") == version
+        (code / "assets").write_bytes(self.random.randbytes(size))
+        return version
 
     def step_kill_agent(self):
         """Kill the agent in the middle of a revision that moves data."""
@@ -117,9 +140,8 @@ class ComposeCustomer(Customer):
         mountpoint = "" if self.project.mountpoint else self.random.choice(MOUNTPOINTS)
         records = self.random.randrange(2, 12)
 
-        def kill():
-            before = len(self.witness.heard("wrote"))
-            until(lambda: len(self.witness.heard("wrote")) > before + records, "more records", PATIENCE)
+        def kill(_):
+            self.wait_for_records(records + 1)
             node.restart_agent()
 
         self.change(mountpoint=mountpoint, meanwhile=kill)
@@ -132,21 +154,24 @@ class ComposeCustomer(Customer):
 
     def up(self, project, *options, **how):
         self.project = replace(self.project, size=project.size)  # a volume grows whatever its container does
+        return self._revise(project, (*self.prepare_up(project), *options), **how)
+
+    def prepare_up(self, project):
+        """Write her file, and return the command that deploys it."""
         (self.grid.laptop.home / "compose.yaml").write_text(project.as_compose(self.witness))
-        command = ("up", *SIGNED, "--no-access", "--node", self.node.node_id, "--timeout", PATIENCE, *options)
-        return self._revise(project, command, **how)
+        return ("up", *SIGNED, "--no-access", "--node", self.node.node_id, "--timeout", PATIENCE)
 
     def _revise(self, project, command, *, may_lose=False, meanwhile=None):
         """Run a command, again with the flags that it asks for, and return whether the app is now as it should be.
 
         Records can go only in a step that ``may_lose`` them, and only from the folders that its plan has named.
         """
-        status, printed = self._run(command, meanwhile)
+        status, printed = self.run(command, meanwhile)
         while status and (flag := _FLAG.search(printed.splitlines()[-1])):
             assert flag[1] not in command, printed
             self.counts["flags asked for"] += 1
             command = (*command, *flag.groups())
-            status, printed = self._run(command)
+            status, printed = self.run(command)
         if status:
             is_conflict = "has data both" in printed
             assert project.image == "broken" or is_conflict, printed

@@ -12,7 +12,7 @@ from pathlib import Path
 from data.server import Neighbour, Operator
 from data.tree import Tree
 from support.machines.images import busybox
-from support.machines.repositories import LOGIN, RestServer, push_restic_images
+from support.machines.repositories import LOGIN, RestServer, install_restic, push_restic_images
 from support.waiting import until
 
 from workloadmanager import drafts
@@ -66,11 +66,15 @@ class Customer:
         self._excused = {file: set() for file in FILES}  # the records whose loss she has agreed to
         self._cut_off = set()  # the lives that had no time to end
         self._push_images()
+        self._take_farm()
+        grid.give_laptop_to_alice()
+        grid.laptop.environment |= LOGIN
+
+    def _take_farm(self):
+        grid = self.grid
         manager = grid.world.manager
         grid.wait_for_offers()
         manager.farms_edit(farm_id=manager.directory.find_farm(grid.farm).id, farmer_tid=grid.world.alice.tid)
-        grid.give_laptop_to_alice()
-        grid.laptop.environment |= LOGIN
 
     def _push_images(self):
         push_restic_images(self.grid.registry)
@@ -101,9 +105,15 @@ class Customer:
             self.type("reservation", "sign", "change-paid", reservation_id, *KEY)
         until(lambda: "pending" not in self.get_status().summary, "the revision", PATIENCE)
 
-    def put_records_on_volume(self):
-        """Return whether all records are on a volume now."""
+    @property
+    def has_records_on_volume(self):
         return True
+
+    def put_records_on_volume(self):
+        """Try to. A conflict can keep them off it."""
+
+    def deploy_again(self):
+        """Run an ordinary ``up`` with another ``MODE``, if she has a file."""
 
     def forget_revisions(self):
         """Take note that the earlier revisions of the app are out of reach."""
@@ -122,7 +132,7 @@ class Customer:
     # The steps
 
     def step_restart(self):
-        self.type("workload", "restart", self._get_writer().workload_id, *KEY)
+        self.type("workload", "restart", self.get_writer().workload_id, *KEY)
 
     def step_stop_and_start(self):
         self.sign("stop", self.app)
@@ -162,12 +172,12 @@ class Customer:
         self.set_backups("" if self.get_status().backup.workload_id else self._destination)
 
     def step_back_up_and_restore(self):
-        if self._back_up_all():
+        if self.back_up_all():
             with self._going_back() as snapshot:
                 self.sign("restore", self.app, "--at", snapshot)
 
     def step_restore_from_an_earlier_repository(self):
-        if self._back_up_all():
+        if self.back_up_all():
             with self._going_back() as snapshot:
                 self._destination = self.repositories.url(f"place{self.random.randrange(10**6)}")
                 self.set_backups(self._destination)
@@ -175,25 +185,23 @@ class Customer:
                 self.sign("restore", self.app, "--at", snapshot)
 
     def step_restore_from_a_full_repository(self):
-        if self._back_up_all():
+        if self.back_up_all():
             with self._going_back() as snapshot, self.repositories.running_with("--max-size", "1"):
                 restore = ("restore", self.app, "--at", snapshot)
-                status, printed = self._run((*restore, *SIGNED, "--timeout", PATIENCE))
-                assert status
-                assert "--discard-present" in printed
+                assert "--discard-present" in self.fail(*restore, *SIGNED, "--timeout", PATIENCE)
                 self.check()
                 self.sign(*restore, "--discard-present")
             self.type("backup", "now", self.app, *KEY)
 
     def step_move(self):
-        if self._back_up_all():
+        if self.back_up_all():
             old = self._reservation()
             self._go_to_other_node("move", self.app)
             self._delete(old)
 
     def step_delete_the_wrong_copy_after_a_move(self):
         """The stopped old reservation takes the latest snapshot, but the deleted one has the newest data."""
-        if not self._back_up_all():
+        if not self.back_up_all():
             return
         old = self._reservation()
         home = self.node
@@ -210,13 +218,13 @@ class Customer:
         self.forget_revisions()
 
     def step_delete_and_restore_elsewhere(self):
-        if self._back_up_all():
+        if self.back_up_all():
             app = self.app
             self._back_up_and_delete()
             self._go_to_other_node("restore", app)
 
     def step_server_forgets_a_move(self):
-        if not self._back_up_all():
+        if not self.back_up_all():
             return
         old = self._reservation()
         with self.operator.losing_all_changes():
@@ -240,27 +248,46 @@ class Customer:
     # What the steps share
 
     def _await_suspension(self):
-        until(lambda: self._get_writer().suspended, "the suspension", PATIENCE)
+        until(lambda: self.get_writer().suspended, "the suspension", PATIENCE)
         self._check_lives(running=0)
 
     def _extend(self):
         self.type("reservation", "extend", self._reservation().id, "--for", "30d", *KEY)
 
-    def _back_up_all(self):
+    def back_up_all(self):
         """Turn backups on, and return whether they have all records."""
-        is_whole = self.put_records_on_volume()
+        self.put_records_on_volume()
+        is_whole = self.has_records_on_volume
         self.set_backups(self._destination)
         self.counts["steps left out for a conflict"] += not is_whole
         return is_whole
+
+    def take_snapshot(self):
+        return json.loads(self.type("backup", "now", self.app, *KEY, "--json"))["snapshot_id"]
+
+    def lose_grid_and_restore(self):
+        """Follow ``docs/own-server.md``, "If the server is lost". Only for that, her computer has restic."""
+        status = self.get_status()
+        laptop = self.grid.laptop
+        path = laptop.environment["PATH"]
+        install_restic(laptop)
+        with self._going_back() as snapshot:
+            self.grid.start_anew()
+            self._cut_off.update(self.witness.heard("began"))
+            self._take_farm()
+            source = ("--from", status.backup.repository, "--at", snapshot)
+            self._go_to_other_node("restore", status.name or "notes", *source)
+        laptop.environment["PATH"] = path
+        self.counts["lost grids"] += 1
 
     @contextmanager
     def _going_back(self):
         """Yield a new snapshot for the block to restore. Only what was written after the backup has begun can go."""
         saved_records = set(self.witness.heard("wrote"))
         saved_tree = self.tree.expected
-        snapshot = json.loads(self.type("backup", "now", self.app, *KEY, "--json"))["snapshot_id"]
+        snapshot = self.take_snapshot()
         self.tree.change(self.random)
-        self.wait_for_writer()
+        self.wait_for_records()
         later = self.witness.heard("wrote")[-1]
         yield snapshot
         self.wait_for_writer()
@@ -279,18 +306,21 @@ class Customer:
         self.type("down", reservation.id, *SIGNED)
         until(lambda: self.grid.world.state(reservation) == "deleted", "the deletion", PATIENCE)
 
-    def _go_to_other_node(self, verb, app):
+    def _go_to_other_node(self, verb, *arguments):
         (self.node,) = (node for node in self.grid.nodes if node is not self.node)
         until(lambda: self.grid.world.manager.nodes_find(node_id=self.node.node_id).nodes[0].online, "its poll")
-        self.sign(verb, app, "--node", self.node.node_id)
+        self.sign(verb, *arguments, "--node", self.node.node_id)
         self.forget_revisions()
         self.counts[f"{verb}s to another node"] += 1
 
     # What has to hold after each step
 
     def check(self):
-        """One writer runs, all before it have had their time, and each acknowledged record and the tree are in view."""
         self.wait_for_writer()
+        self.check_data()
+
+    def check_data(self):
+        """One writer runs, all before it have had their time, and each acknowledged record and the tree are in view."""
         self._check_lives(running=1)
         for file in FILES:
             lost = self._list_lost_records(file)
@@ -298,9 +328,18 @@ class Customer:
         self.tree.check()
 
     def wait_for_writer(self):
-        before = len(self.witness.heard("wrote"))
-        until(lambda: len(self.witness.heard("wrote")) > before + 1, "a new record", PATIENCE)
+        self.wait_for_records()
         self.grid.wait(self._reservation(), timeout=PATIENCE)
+
+    def wait_for_records(self, count=2):
+        before = len(self.witness.heard("wrote"))
+        until(lambda: len(self.witness.heard("wrote")) >= before + count, "a new record", PATIENCE)
+
+    def read_version(self):
+        """The version of the writer's image, and its variable ``MODE``."""
+        return self.run_beside_records(
+            r"cat /version; echo; tr '\0' '\n' < /proc/1/environ | sed -n s/^MODE=//p"
+        ).split()
 
     def _check_lives(self, running):
         assert not self.witness.heard("second"), "two writers have written at once"
@@ -324,18 +363,25 @@ class Customer:
 
     def type(self, *command):
         """Run a command that has to succeed, and return what it prints."""
-        status, printed = self._run(command)
+        status, printed = self.run(command)
         assert not status, printed
         return printed
 
-    def _run(self, command, meanwhile=None):
+    def fail(self, *command):
+        """Run a command that has to fail, and return what it prints."""
+        status, printed = self.run(command)
+        assert status, printed
+        return printed
+
+    def run(self, command, meanwhile=None):
+        """Return the exit status of a command, and what it prints. ``meanwhile`` is called with its process."""
         pipes = {"stdout": subprocess.PIPE, "stderr": subprocess.STDOUT}
         clock = self.grid.world.clock
         clock.now = max(clock.now + 1, int(time.time()))
         program = _WITH_CLOCK.format(ahead=max(clock.now - time.time(), 0))
         with self.grid.laptop.start(sys.executable, "-c", program, *command, **pipes) as process:
             if meanwhile:
-                meanwhile()
+                meanwhile(process)
             printed = process.communicate(timeout=2 * PATIENCE)[0].decode()
         print(f"$ workloadmanager {' '.join(map(str, command))}\n{printed}")
         return process.returncode, printed
@@ -350,7 +396,12 @@ class Customer:
     def get_status(self):
         return self.grid.world.status(self._reservation())
 
-    def _get_writer(self):
+    def get_image(self):
+        number = int(self.get_writer().workload_id.partition("-")[2])
+        containers = self._reservation().data_reservation.containers
+        return next(container.flist for container in containers if container.workload_id == number)
+
+    def get_writer(self):
         reservation = self._reservation()
         status = self.get_status()
         gwids = {f"{reservation.id}-{container.workload_id}" for container in reservation.data_reservation.containers}

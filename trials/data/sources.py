@@ -1,7 +1,7 @@
 """Customers whose apps come from something else than a Compose file. Their records are on a volume from the start."""
 
 import yaml
-from data.customer import ROWS, Customer
+from data.customer import PATIENCE, ROWS, SIGNED, Customer
 
 from workloadmanager import drafts
 from workloadmanager.words import DAY
@@ -13,24 +13,33 @@ class OrderFileCustomer(Customer):
     """Her order file names neither its container nor its volume."""
 
     def order(self):
-        self._up(IMAGE)
+        self.type(*self._prepare_up())
+
+    def deploy_again(self):
+        mode = f"mode-{self.random.randrange(10**6)}"
+        self.type(*self._prepare_up(mode=mode))
+        assert mode in self.read_version()
+
+    def fail_to_deploy(self, mode, *options):
+        return self.fail(*self._prepare_up(mode=mode), *options)
 
     def step_update_and_roll_back(self):
-        self._up(IMAGE.replace(":1", ":2"))
+        self.type(*self._prepare_up(IMAGE.replace(":1", ":2")))
         self.check()
         self.sign("reservation", "rollback", self.app)
         assert self.run_beside_records("cat /version") == "1"
 
-    def _up(self, image):
+    def _prepare_up(self, image=IMAGE, mode="first"):
+        """Write her file, and return the command that deploys it."""
         container = {
             "flist": image,
             "capacity": {"cpu": 1, "memory": "64MiB"},
-            "environment": {"WITNESS": self.witness.url},
+            "environment": {"WITNESS": self.witness.url, "MODE": mode},
             "volumes": [{"mountpoint": ROWS}],
         }
         order = {"data_reservation": {"volumes": [{"size": 1}], "containers": [container]}}
         (self.grid.laptop.home / "notes.yaml").write_text(yaml.safe_dump(order))
-        self.sign("up", "notes.yaml", "--no-access", "--node", self.node.node_id)
+        return ("up", "notes.yaml", *SIGNED, "--no-access", "--node", self.node.node_id, "--timeout", PATIENCE)
 
 
 class FormCustomer(Customer):

@@ -1,7 +1,10 @@
-"""No ordinary command loses a record that a real app has acknowledged (``docs/reference/containers.md``)."""
+"""No command or mishap loses a record that a real app has acknowledged (``docs/reference/containers.md``)."""
+
+import time
 
 import pytest
 from crash.workers import chance
+from data import mishaps
 from data.compose import ComposeCustomer, Project
 from data.customer import ROWS
 from data.sources import FormCustomer, OrderFileCustomer, ProgramCustomer
@@ -15,6 +18,8 @@ CUSTOMERS = (ComposeCustomer, OrderFileCustomer, FormCustomer, ProgramCustomer, 
 """They take turns. The one with a Compose file has the most kinds of steps."""
 STEPS_OF_AN_APP = 25
 """More steps take more apps, each on its own two nodes: a volume neither shrinks nor becomes new again."""
+LOST_GRIDS = 0.3
+"""The share of mishaps after which the server and its nodes are lost."""
 
 
 def pytest_generate_tests(metafunc):
@@ -25,18 +30,24 @@ def pytest_generate_tests(metafunc):
 def test_every_acknowledged_record_stays_in_view_through_random_steps(grid, amount, seed, first_step):
     random = chance(seed, "data", first_step)
     customer_class = CUSTOMERS[first_step // STEPS_OF_AN_APP % len(CUSTOMERS)]
-    steps = [name for name in dir(customer_class) if name.startswith("step_")]
     alice = customer_class(grid(2, *NODE), random)
+    ordinary = [getattr(customer_class, name) for name in dir(customer_class) if name.startswith("step_")]
+    steps = mishaps.list_mishaps(alice) + ordinary
     alice.begin()
     deck = []
     for number in range(first_step, min(first_step + STEPS_OF_AN_APP, amount["data_steps"])):
         deck = deck or random.sample(steps, len(steps))  # so that a short run repeats no kind of step
         step = deck.pop()
-        print(f"--- {number + 1}: {step} of {customer_class.__name__}")
+        print(f"--- {number + 1}: {step.__name__} of {customer_class.__name__}")
+        began = time.monotonic()
         alice.tree.change(random)
-        getattr(alice, step)()
+        if step in ordinary:
+            step(alice)
+        else:
+            mishaps.live_through(alice, step, loses_grid=random.random() < LOST_GRIDS)
         alice.check()
-        alice.counts[step] += 1
+        alice.counts[step.__name__] += 1
+        print(f"--- {number + 1} has taken {time.monotonic() - began:.0f} s")
     alice.end()
     print(f"{len(alice.witness.heard('wrote'))} records; {dict(alice.counts)}")
 
@@ -135,3 +146,26 @@ def test_the_trial_finds_the_zeros_and_the_reused_ids_of_release_0_17(grid, tmp_
 
     with pytest.raises(AssertionError, match=finding):
         take_step()
+
+
+@pytest.mark.long
+@pytest.mark.node
+@pytest.mark.parametrize(
+    ("mishap", "loses_grid", "finding"),
+    [
+        (mishaps.make_a_volume_of_a_copied_folder, False, "ledger-[0-9]+ regular empty file"),
+        (mishaps.deploy_a_typo, True, "1/writer failed: it ended with code 3"),
+    ],
+)
+def test_the_trial_finds_the_lasting_harm_of_mishaps_in_release_0_18(grid, tmp_path, mishap, loses_grid, finding):
+    here = grid(0)
+    released = command_of_release("b86d8ad1", tmp_path)
+    for _ in range(2):
+        node = here.add_node(*NODE)
+        node.program = released
+        node.start_agent()
+    here.laptop.environment["PYTHONPATH"] = str(tmp_path)  # her commands are those of the release, too
+    alice = ComposeCustomer(here, chance("release"))
+    alice.begin()
+    with pytest.raises(AssertionError, match=finding):
+        mishaps.live_through(alice, mishap, loses_grid=loses_grid)

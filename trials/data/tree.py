@@ -15,12 +15,10 @@ echo private > owned; chown 1234:56 owned empty; chmod 4750 owned
 cd ..; mv new tree; sync -f .
 """
 _CHANGE = """
-cd tree
 dd if=/dev/urandom of=large bs=4096 count=8 seek={number} conv=notrunc 2>&1
 echo {number} | dd of=sparse conv=notrunc 2>&1
 echo {number} >> small
 if [ -e many/{number} ]; then rm many/{number}; else echo new > many/{number}; fi
-sync -f .
 """
 _DESCRIBE = """
 cd tree
@@ -51,7 +49,11 @@ class Tree:
 
     def change(self, random):
         """Change a part of its large files, and add or delete a small one."""
-        self._run(_CHANGE.format(number=random.randrange(1000)))
+        self.edit(_CHANGE.format(number=random.randrange(1000)))
+
+    def edit(self, script):
+        """Run a script in it, and expect what that leaves."""
+        self._run(f"cd tree\n{script}\nsync -f .")
         self.expected = self._describe()
 
     def check(self):

@@ -1,6 +1,9 @@
 #!/bin/sh
 # Appends numbered records to two files, and tells $WITNESS of each one that is on the disk.
 # After its stop signal, it goes on for two seconds. It tells, too, if it finds a record of another writer.
+if [ "$MODE" = typo ]; then
+    exit 3
+fi
 life=$(cat /proc/sys/kernel/random/uuid)
 mkdir -p /data/rows/part
 cd /data/rows || exit 1

@@ -5,6 +5,7 @@ from __future__ import annotations
 import itertools
 import json
 import shlex
+import shutil
 import time
 from contextlib import ExitStack, contextmanager
 from ipaddress import ip_network
@@ -162,6 +163,19 @@ class RealGrid:
         world.manager.stop()
         yield Path(world.path)
         world.manager = workloadmanager.start(world.path, clock=world.clock, packages=None, gedis=self.address)
+
+    def start_anew(self):
+        """Lose the server and all nodes with their disks, and set up empty ones at the same addresses."""
+        for node in self.nodes:
+            node.destroy()
+        lost = self.world
+        lost.manager.stop()
+        shutil.rmtree(lost.path)
+        self._names.clear()
+        self._start_manager()
+        self.world.clock.now = lost.clock.now
+        for node in self.nodes:
+            node.start_agent()
 
     def wait_for_offers(self):
         """Wait until all nodes have said what they offer."""
