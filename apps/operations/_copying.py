@@ -99,7 +99,8 @@ class CopyOrder:
             spec = replace(spec, replaces=self.replaced.id)
             if not self.replaced.status.private:  # its many years would have to be paid for elsewhere
                 seconds = max(self.replaced.status.ends - now, seconds)
-            avoided |= frozenset(list_hosts(self.replaced.reservation.data_reservation))
+            if self.replaced.reservation.next_action in rules.OPEN:  # else its node may be the only one
+                avoided |= frozenset(list_hosts(self.replaced.reservation.data_reservation))
         sources = make_sources(Path(), context.variables, replace(home.requirements, avoided=avoided))
         draft = drafts.App(manager, spec, "", now, sources, self.name, "")
         draft.find(context.customer.tid)

@@ -1,8 +1,9 @@
 """Reads the signed text that belongs to a snapshot, and from it, the login of a repository."""
 
-from collections.abc import Collection, Mapping, Sequence
+from collections.abc import Callable, Collection, Mapping, Sequence
 from copy import deepcopy
 from dataclasses import dataclass, field, replace
+from functools import partial
 
 from ...errors import Conflict, NotFound, PermissionDenied, Unavailable
 from ...models.manager import Manager
@@ -13,6 +14,7 @@ from ...signing import Key
 from ..finishing._kept import Kept, open_copy
 from ..revisions._base import Customer, Version, is_signed_by, read_digests
 from ..revisions._entries import ContainerEntry
+from ..revisions._rollback import RollbackTarget, read_target
 from ._container import read_repository
 from ._repository import Repository
 from ._snapshots import list_own_points
@@ -50,15 +52,37 @@ def read_original(manager: Manager, tid: int, keys: Sequence[Key], reservation_i
     if not versions or versions[0].orders() != wanted.orders():
         raise PermissionDenied(f"revision {number} of reservation {reservation_id} lacks your signature; {_OLD_KEY}")
     original = Original(versions[0], read_digests(revision), versions[0].kept | versions[-1].kept, keys)
-    if revision.outcome == "reverted":
-        history = manager.reservation_revisions(reservation_id=reservation_id).revisions
-        for service_id in original.version.services.keys() - original.images.keys():
-            numbers = [past.number for past in history if past.number < number and service_id in read_digests(past)]
-            if numbers:
-                last_running = read_original(manager, tid, keys, reservation_id, max(numbers))
-                original = _revert_service(original, last_running, service_id)
-        return _drop_services(original, ())
-    return original
+    if revision.outcome != "reverted":
+        return original
+    read = partial(read_original, manager, tid, keys, reservation_id)
+    return _revert_failed(manager, reservation_id, number, original, read)
+
+
+def read_as_it_ran(manager: Manager, reservation_id: int, customer: Customer | None, number: int) -> RollbackTarget:
+    """Return a revision as the target of a restore in place. Like a rollback, that only warns of another signer."""
+    targets = list[RollbackTarget]()
+
+    def read(number: int) -> Original:
+        target = read_target(manager, reservation_id, customer, number)
+        targets.append(target)
+        return Original(target.version, target.images, target.kept, keys=())
+
+    original = read(number)
+    if targets[0].is_reverted:
+        original = _revert_failed(manager, reservation_id, number, original, read)
+    return RollbackTarget(original.version, original.images, original.kept, all(target.is_own for target in targets))
+
+
+def _revert_failed(
+    manager: Manager, reservation_id: int, number: int, original: Original, read: Callable[[int], Original]
+) -> Original:
+    """Return a revision in which each service that was reverted has the version that last ran before it."""
+    history = manager.reservation_revisions(reservation_id=reservation_id).revisions
+    for service_id in original.version.services.keys() - original.images.keys():
+        numbers = [past.number for past in history if past.number < number and service_id in read_digests(past)]
+        if numbers:
+            original = _revert_service(original, read(max(numbers)), service_id)
+    return _drop_services(original, ())
 
 
 def _revert_service(original: Original, earlier: Original, service_id: int) -> Original:

@@ -21,6 +21,7 @@ from ..revisions._propose import DELETE_DATA, Change, propose
 from ..revisions._rollback import add_rollback_data_plan, has_changed_since, roll_back_data
 from ._checks import compare_folders, review_backups, warn_of_old_node
 from ._container import Backups, add_to_revision, carry_over, write_login
+from ._originals import read_as_it_ran
 from ._repository import Repository
 from ._snapshots import list_own_points
 from ._source import RestoreSource
@@ -166,7 +167,8 @@ def _roll_back(
 ) -> tuple[RevisionFields, list[str]]:
     """Return the current data with the services that a snapshot was taken of, and warnings."""
     try:
-        data, remarks = roll_back_data(manager, present, customer, snapshot.revision, now)
+        target = read_as_it_ran(manager, present.id, customer, snapshot.revision)
+        data, remarks = roll_back_data(manager, present, customer, target, now)
     except Conflict as error:  # they mount a volume that is deleted
         advice = "add a volume with that name again, and then restore only the data"
         raise Conflict(f"{error.message}; {advice}", next_step=_write_data_only(present, snapshot)) from error

@@ -4,6 +4,7 @@ from collections.abc import Collection, Iterable, Iterator, Mapping
 from copy import deepcopy
 from dataclasses import replace
 from itertools import count
+from typing import NamedTuple
 
 from ...errors import Conflict, InputError
 from ...models.fields import ContainerFields, WrittenData
@@ -12,7 +13,7 @@ from ...models.replies import Revision
 from ...rules import image_form, list_known_folders, parse_gwid
 from ..backups._container import add_to_revision, carry_over
 from ..finishing._images import ImageSettings
-from ..finishing._kept import drop_known
+from ..finishing._kept import Kept, drop_known
 from ..finishing._sources import Sources
 from ..inputs._defaults import NO_ADDRESS
 from ..inputs._types import RevisionFields, as_written_container
@@ -24,6 +25,16 @@ from ._propose import NOT_OWN, Change, ids_to_delete, propose
 from ._running import add_running
 from ._sites import sites_after
 from ._stopping import stays_stopped
+
+
+class RollbackTarget(NamedTuple):
+    """The revision whose services a rollback brings back."""
+
+    version: Version
+    images: Mapping[int, str]  # the digests that ran, by workload id
+    kept: Kept
+    is_own: bool  # whether it is signed with the customer's key
+    is_reverted: bool = False  # whether a node has rolled one of its containers back
 
 
 def rollback(
@@ -44,7 +55,8 @@ def rollback(
     if not present.runs:
         raise Conflict(f"reservation {present.id} does not run", next_step=f"reservation get {present.id}")
     number = to or _find_last_good(manager, present)
-    data, remarks = roll_back_data(manager, present, customer, number, now)
+    target = read_target(manager, present.id, customer, number)
+    data, remarks = roll_back_data(manager, present, customer, target, now)
     deleted_ids = ids_to_delete(present, select_workloads(delete_data), list_revisable_ids(data))
     sources = sources or Sources()
     images = ImageSettings(manager, sources.logins, asks=sources.asks_registries)
@@ -53,18 +65,24 @@ def rollback(
     return number, replace(change, remarks=[*change.remarks, *remarks], sites=sites_after(manager, change))
 
 
-def roll_back_data(
-    manager: Manager, present: RevisionBase, customer: Customer | None, number: int, now: int
-) -> tuple[RevisionFields, list[str]]:
-    """Return the current data with the services of an earlier revision, and warnings. Backups stay as they are."""
-    (revision,) = manager.reservation_revisions(reservation_id=present.id, number=number).revisions
+def read_target(manager: Manager, reservation_id: int, customer: Customer | None, number: int) -> RollbackTarget:
+    """Return a revision as it was signed. Raise `InputError` if it never took effect."""
+    (revision,) = manager.reservation_revisions(reservation_id=reservation_id, number=number).revisions
     if number > 1 and not revision.since:
         message = f"revision {number} was never applied: it is {revision.outcome}"
-        raise InputError(message, path="--to", next_step=f"reservation history {present.id}")
+        raise InputError(message, path="--to", next_step=f"reservation history {reservation_id}")
+    version = Version.read(manager, revision.json, number)
+    is_own = customer is None or is_signed_by(customer, reservation_id, revision)
+    return RollbackTarget(version, read_digests(revision), version.kept, is_own, revision.outcome == "reverted")
+
+
+def roll_back_data(
+    manager: Manager, present: RevisionBase, customer: Customer | None, target: RollbackTarget, now: int
+) -> tuple[RevisionFields, list[str]]:
+    """Return the current data with the services of an earlier revision, and warnings. Backups stay as they are."""
     current = present.current
     present = add_running(manager, present, customer, current.services)
-    earlier = Version.read(manager, revision.json, number)
-    services = list(_bring_back_services(present, earlier, read_digests(revision)))
+    services = list(_bring_back_services(present, target.version, target.images))
     written: WrittenData = {**current.data, "containers": [service.fields for service in services]}
     data: RevisionFields = {**complete_data(manager, present, written, now), "options": []}
     data["options"] += [service.listed_options for service in services]
@@ -72,9 +90,9 @@ def roll_back_data(
     sites = [site for service in services for site in current.sites if site.workload_id == service.id]
     if sites:
         data["publish"] = sites
-    data["kept"] = drop_known(earlier.kept, current.kept)
+    data["kept"] = drop_known(target.kept, current.kept)
     data = add_to_revision(manager, present, data, carry_over(present), now)
-    if customer and present.is_own and not is_signed_by(customer, present.id, revision):
+    if present.is_own and not target.is_own:
         return data, [NOT_OWN.format(present.id)]
     return data, []
 

@@ -34,6 +34,24 @@ def test_the_old_app_stops_if_its_node_returns_and_cannot_start_beside_the_new_o
     assert "reservation 3 replaces 2" in choir.sign("start 2", status=1)
 
 
+def test_a_restore_in_place_does_not_bring_a_failed_update_back(choir, monkeypatch):
+    monkeypatch.setenv("PASSWORD", "changed")
+    choir.sign("up --image web=broken:2", status=1)
+    snapshot = choir.await_snapshot(2)
+    choir.sign("up --image web=caddy:2")
+    choir.sign(f"restore --at {snapshot.snapshot_id[:8]}")
+    assert choir.north.apps[2]["web"]["flist"].endswith(f"nginx@{DIGEST}")
+    assert choir.north.variables(2, "db") == {"PASSWORD": "changed"}
+
+
+def test_an_app_that_is_deleted_comes_back_on_its_own_node_if_no_other_can_take_it(choir):
+    choir.south.offer([])
+    choir.sign("down")
+    choir.run("reservation watch 2 --until deleted --timeout 20")
+    choir.sign("restore choir")
+    assert choir.north.list_running(3) == ["db", "web"]
+
+
 def test_a_service_whose_update_has_failed_comes_back_as_it_ran(choir, monkeypatch):
     monkeypatch.setenv("PASSWORD", "changed")
     choir.sign("up --image web=broken:2", status=1)
