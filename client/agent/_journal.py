@@ -44,7 +44,13 @@ class Entry(msgspec.Struct):
     is_leaving: bool = False  # whether the server wants it to be deleted: it is not started again
     is_suspended: bool = False  # whether it has expired: it stays stopped, and a change waits
     is_spared: bool = False  # whether it is leaving, but runs on, as the revision that removes it has not begun
+    is_unprepared: bool = False  # whether it has never run, and was held back in its last round
     cancellation: Cancellation | None = None  # of its latest version
+
+    def note_run(self) -> None:
+        """Set `has_run` if it runs. An added container that was suspended before its first start has not run."""
+        if self.state == "runs" and not (self.is_unprepared or self.cancellation):
+            self.has_run = True
 
     def __repr__(self) -> str:
         """Leave out the workload, which has secrets."""

@@ -48,7 +48,7 @@ def _has_new_version(tracked: TrackedWorkload) -> bool:
     entry = tracked.entry
     if entry.state == "deleted" or entry.is_suspended or entry.cancellation or not entry.is_verified:
         return False
-    is_added = tracked.phase is Phase.NEW and entry.asked > 0
+    is_added = entry.is_unprepared or (tracked.phase is Phase.NEW and entry.asked > 0)
     return (entry.wanted is not None or is_added) and str(tracked.workload.type) == "container"
 
 

@@ -48,8 +48,7 @@ class Reports:
         entry.failure = failure
         if not entry.wanted or before != (state, parse_runs(entry.data_json)):
             entry.pending = True
-        if state == "runs" and not entry.cancellation:  # a cancelled version is only ever suspended
-            entry.has_run = True
+        entry.note_run()
         entry.step = "waits" if entry.wanted else ""
         entry.result = None if state == "deleted" else self._result(entry)
         self._last_progress.pop(gwid, None)

@@ -47,7 +47,7 @@ class TrackedWorkload:
         self._gate = gate
         self._objects: dict[str, tuple[dict[str, Any], Workload]] = {}
         self._data: object = None  # what the last attempt returned
-        entry.has_run = entry.has_run or (entry.state == "runs" and not entry.cancellation)
+        entry.note_run()
         if self.gwid not in reports.journal.workloads or (entry.step and not entry.has_run):
             self._begin(Phase.NEW)
         else:
@@ -154,6 +154,7 @@ class TrackedWorkload:
     def hold_back(self, progress: InProgress) -> None:
         """Keep its new version from beginning in this round. The caller saves the journal."""
         self.hold = progress
+        self.entry.is_unprepared = not self.entry.has_run
         if self.is_waiting_for_image or not self.entry.step:
             self.entry.step = "waits"
         self._reports.journal.workloads[self.gwid] = self.entry  # the next agent has to know of an added one, too
@@ -188,9 +189,10 @@ class TrackedWorkload:
         if self.hold:
             self._reports.send_progress(self.gwid, str(self.hold))
             return not (entry.has_run and self.is_waiting_for_image)
-        if entry.wanted is None or entry.is_suspended or entry.is_spared:
+        if entry.is_suspended or entry.is_spared:
             return False
-        return self._change(self._object("wanted", entry.wanted))
+        entry.is_unprepared = False
+        return entry.wanted is not None and self._change(self._object("wanted", entry.wanted))
 
     def _halt_if_asked(self) -> None:
         """Obey a stop whose version is held. An image may never come, and another copy of the app may be starting."""

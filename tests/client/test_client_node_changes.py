@@ -307,6 +307,25 @@ def test_the_next_agent_waits_for_an_added_image_while_the_server_is_away(app, h
     assert host.did == []
 
 
+def test_a_suspension_stops_what_runs_and_its_end_starts_nothing_of_a_revision_that_waits(world, app, host):
+    host.missing = {"db:2"}
+    replace_web(app)
+    run_round(host)
+    host.forged = world.manager.workloads_list(node_id=world.north.node_id)
+    for workload in host.forged.workloads:
+        if str(workload.type) == "container":
+            workload.content["suspended"] = True
+    suspended, resumed = [], []
+    run_round(host, deploy=suspended.append)
+    assert {version_of(each): each.content["suspended"] for each in suspended} == {"db:1": True, "site:1": True}
+    host.forged = None
+    run_round(host, deploy=resumed.append)
+    assert [version_of(each) for each in resumed] == ["db:1"]
+    host.missing.clear()
+    run_round(host)
+    assert (host.did, outcome(app)) == (["db:2", "site:1"], "ok")
+
+
 def test_an_app_that_waits_for_an_image_can_be_deleted(world, app, host):
     host.missing = {"site:1"}
     replace_web(app)

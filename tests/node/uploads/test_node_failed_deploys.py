@@ -9,7 +9,10 @@ from support.machines.clones import Clone
 from support.machines.ledger import PATIENCE
 from support.machines.node_grids import application
 from support.machines.own_server import kill_during_upload, read_status, set_up_server
+from support.machines.real_node import Revisions
 from support.waiting import until
+
+from workloadmanager.rules.hosting._uploads import UPLOADED
 
 pytestmark = [pytest.mark.node, pytest.mark.long]
 
@@ -132,3 +135,33 @@ def test_after_each_mishap_the_next_up_works_and_the_app_comes_back_from_its_buc
         empty.type(f"restore {app} --from {url} --at {snapshot} {SIGN}")
         assert (read_words(empty, app), query(empty, "select count(*) from rows", app)) == (words, str(rows))
         new.delete(new.world.call("reservation_get", reservation_id=rows))
+
+
+def test_a_service_outlives_a_replacement_without_an_image_and_obeys_a_stop_while_it_waits_for_one(grid):
+    here = grid(1, "--cpu", "2", "--trial-time", "1")
+    (node,) = here.nodes
+    containers = [here.container(node, options={"name": "web", "millicores": 100})]
+    volumes = [{"node_id": node.node_id, "size": 1, "options": {"name": "built.code"}}]
+    app = Revisions(here, here.wait(here.order(networks=[here.network(node)], volumes=volumes, containers=containers)))
+    image = containers[0]["flist"]
+
+    def read_message(number):
+        return next(each.message for each in app.status().workloads if each.workload_id == f"{app.id}-{number}")
+
+    def list_running():
+        return [int(name.split("-")[2]) for name in node.podman("ps", "--format", "{{.Names}}").split()]
+
+    draft = app.without(3)
+    draft["containers"].append(here.container(node, "10.10.1.4", workload_id=4, flist=f"{image}-typo"))
+    draft["options"].append({"workload_id": 4, "name": "web", "millicores": 100})
+    app.sign(draft=draft)
+    until(lambda: "cannot be pulled" in read_message(4), "the failed pull")
+    assert (read_message(3).startswith("it stays until"), list_running()) == (True, [3])
+    assert (app.run({4: {"flist": image}}), list_running()) == ("ok", [4])
+
+    app.sign({4: {"flist": f"docker://{UPLOADED}/web@sha256:{'5' * 64}"}}, {4: {"stopped": True}})
+    until(lambda: list_running() == [], "the stop")
+    app.sign(options={4: {"stopped": False}})
+    until(lambda: list_running() == [4], "the start of the earlier version")
+    here.delete(app.reservation)
+    assert here.traces() == []
