@@ -14,6 +14,7 @@ from ...errors import Conflict, InputError, PermissionDenied, Unavailable
 from ...models.manager import Manager
 from ...models.replies import ReservationWithStatus, StatusSnapshot
 from ...rules.hosting._uploads import is_uploaded, list_uploaded_digests
+from ...rules.reservation._backups import REPAIRED
 from .._app import App, as_app, describe_dead_node, is_live, select_own_workloads
 from .._context import Context
 from .._events import Progress, Question, Step
@@ -306,7 +307,8 @@ def _refuse_failing(manager: Manager, app: ReservationWithStatus) -> None:
     if reasons := describe_dead_node(manager, app):
         message = f"{reasons}, so only the last backup of reservation {reservation_id} can go elsewhere"
         raise Conflict(message, next_step=f"restore {reservation_id} --node NODE")
-    if failure := app.status.backup.failure:
+    failure = app.status.backup.failure
+    if failure and REPAIRED not in failure:
         message = f"the backup of reservation {reservation_id} has failed: {failure}"
         error = Conflict(message, next_step=f"backup now {reservation_id}")
         error.add_note("If its repository is full or gone, name another one with up --backup, and move it then.")

@@ -11,7 +11,7 @@ from pathlib import Path
 
 import msgspec
 
-from ...rules.reservation._backups import DAMAGED
+from ...rules.reservation._backups import DAMAGED, REPAIRED
 from ...words import DAY, count, date
 from ._app import App
 from ._failures import ResticError
@@ -64,7 +64,7 @@ def survey(app: App, restic: Restic, watch: Watch) -> None:
     if given_up and not history.is_append_only:
         restic.run("forget", "--quiet", *given_up, watch=watch)
         update_list(app, restic, watch)
-    outcome = "it is repaired now, and has a whole new snapshot"
+    outcome = f"{REPAIRED}, and has a whole new snapshot"
     if lost := [snapshot for snapshot in history.snapshots if snapshot.id.startswith(tuple(broken))]:
         deadline = date(min(broken.values()) + _KEEP_BROKEN)
         outcome += (

@@ -30,6 +30,8 @@ SOURCE_PREFIX = "FROM_"
 
 DAMAGED = "the repository is damaged"
 """The words in a `BackupReport.failure` by which nodes say that snapshots may not be restorable."""
+REPAIRED = "it is repaired now"
+"""The words that they add once new snapshots are whole again."""
 
 MAX_LISTED_SNAPSHOTS = 64
 

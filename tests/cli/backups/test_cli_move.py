@@ -151,6 +151,14 @@ def test_the_app_runs_again_if_its_last_snapshot_fails(choir):
     assert choir.find("choir") == 2
 
 
+@pytest.mark.parametrize(("outcome", "status"), [("the node cannot mend it", 1), ("it is repaired now", 0)])
+def test_an_app_with_a_damaged_repository_can_move_once_that_is_repaired(choir, outcome, status):
+    choir.north.failure = f"the repository is damaged; {outcome}"
+    choir.sign("stop web")
+    until(lambda: choir.status(2).backup.failure, "the report")
+    choir.sign(f"{MOVE} --dry-run", status)
+
+
 def test_the_app_runs_again_if_its_last_restore_fails_and_can_move_later(choir):
     choir.south.failure = "the repository does not answer"
     assert "Nothing has moved" in choir.sign(MOVE, status=1)
