@@ -4,6 +4,7 @@ import posixpath
 from collections.abc import Iterator, Mapping
 from typing import Literal
 
+from ...models.documents import Container
 from ..reservation._options import ContainerReport, WorkloadOptions
 from ._data_layout import find_mountpoint
 
@@ -18,6 +19,14 @@ def list_copies(options: WorkloadOptions) -> dict[str, object]:
     secrets = options.secrets.items()
     sealed = {label.removeprefix(_SEALED): digest for label, digest in secrets if label.startswith(_SEALED)}
     return {**sealed, **{path: file.content for path, file in options.files.items()}}
+
+
+def list_written_without_volume(container: Container, report: ContainerReport) -> list[str]:
+    """Return the copies that have data. The report may be of an earlier version, which lacked some volumes."""
+    if report.reverted:
+        return report.written
+    added = {posixpath.normpath(mount.mountpoint) for mount in container.volumes} - dict(report.mounts).keys()
+    return [path for path in report.written if not find_mountpoint(added, path)]
 
 
 def plan_copies(

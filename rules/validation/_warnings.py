@@ -5,6 +5,7 @@ from types import MappingProxyType
 
 from ...schema import brief
 from ...words import moment
+from ..hosting._data_copies import list_written_without_volume
 from ..hosting._data_plan import list_folders_without_volume
 from ..hosting._offers import AVAILABLE, Availability
 from ..lifecycle._backing_up import describe_long_pause
@@ -166,7 +167,7 @@ def _warn_of_image_volumes(case: Case, wording: Wording) -> Iterator[str]:
                 f"{noun} {who} has no {wording.noun('volume')} at {where}, where its image keeps data: "
                 f"there is little space for it, and it is deleted with the {noun}"
             )
-        if written := report_of(result).written:
+        if written := list_written_without_volume(containers[placement.workload_id], report_of(result)):
             yield (
                 f"{noun} {wording.label(case, placement.workload_id)} has written to {brief(', '.join(written), 200)}, "
                 f"which is a copy, and in no backup; if that is data, make its folder a {wording.noun('volume')}"

@@ -239,7 +239,10 @@ def test_a_copied_folder_with_data_is_kept_from_a_redeploy_and_moves_to_a_volume
     assert "--delete-data db:/data" in refusal
     assert "mount a named volume in its place" in refusal
     write_db(shop, "volumes: ['rows:/data']", "notes")
-    assert "The data of db in /data moves to the volume rows." in shop.up().out
+    shop.reports.clear()
+    printed = shop.up().out
+    assert "The data of db in /data moves to the volume rows." in printed
+    assert "which is a copy" not in printed
 
 
 def test_a_written_copy_is_named_when_it_gets_other_content_or_loses_its_service(shop):
