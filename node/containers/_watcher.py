@@ -32,6 +32,7 @@ _UNEXPOSED_PROBE_TIMEOUT = 30.0  # the same without EXPOSE
 _PORT_TIMEOUT = 300.0  # seconds for a new version to open its published ports, unless its health check has longer
 _LATE_PORT_INTERVAL = 5.0  # seconds between looks at them after that
 _LOOK_INTERVAL = 2.0  # seconds between looks at what a program has done
+_IDLE_LOOK_INTERVAL = 15.0  # the same while it has no copied files, and has lost no process
 _REST_PER_LOOK = 100  # a slow look is followed by this multiple of its processor time
 _WRITTEN_FIELDS = ("written_copies", "written_folders")
 _MAX_LISTED = 32  # ports and volumes of an image in a result
@@ -122,6 +123,7 @@ class Watcher:
     _was_healthy: bool = False
     _failures: int = 0  # of its health check, in a row
     _killed: int = 0  # processes, for memory, at the last look
+    _has_copies: bool = False
 
     def watch(self, pidfd: int | None, check: Healthcheck | None, netns: Namespace | None) -> None:
         """Return when the program has ended. ``netns`` is its first network."""
@@ -135,6 +137,7 @@ class Watcher:
             next_check = math.inf
         elif not check and not trial and self._task.workload.options.restart == "always":
             next_check = self._wait_for_http(pidfd, netns, until=next_check)
+        self._has_copies = bool(load_copies(self._task.workload).mounted)
         next_look = time.monotonic() + _LOOK_INTERVAL
         while pidfd is not None:
             due = min(next_check, next_probe, next_look)
@@ -167,8 +170,11 @@ class Watcher:
     def _look(self) -> float:
         """Report what the program has done meanwhile, and return when to look again, by `time.monotonic`."""
         began = time.thread_time()
-        record_kills(self._task.workload, self._killed, int(time.time()))  # only those that the program has outlived
+        outlived = self._killed  # a newer kill may be ending the program
         self._killed = count_memory_kills(self._pid)
+        if not (self._killed or self._has_copies):
+            return time.monotonic() + _IDLE_LOOK_INTERVAL
+        record_kills(self._task.workload, outlived, int(time.time()))
         update_report(self._task)
         return time.monotonic() + max(_LOOK_INTERVAL, _REST_PER_LOOK * (time.thread_time() - began))
 
