@@ -2,6 +2,7 @@
 
 import json
 
+import hiredis
 import httpx
 import msgspec
 import pytest
@@ -17,8 +18,6 @@ from workloadmanager.errors import InputError
 from workloadmanager.request_limits import check_json, check_msgpack
 from workloadmanager.server import Limits
 
-from .hosting import TCP, command
-
 TEXTS = st.text('a,[]{}"\\\x80\xdc', max_size=4)
 DATA = st.recursive(
     st.none() | st.integers(0, 300) | TEXTS,
@@ -29,7 +28,7 @@ DATA = st.recursive(
 
 @pytest.fixture(scope="module")
 def grid():
-    with World({"gedis": TCP, "http": "127.0.0.1:0"}) as world:
+    with World({"gedis": "tcp://127.0.0.1:0", "http": "127.0.0.1:0"}) as world:
         yield world
 
 
@@ -37,6 +36,10 @@ def grid():
 def http(grid):
     with httpx.Client(base_url=grid.manager.addresses[1], timeout=60) as made:
         yield made
+
+
+def command(name, payload):
+    return hiredis.pack_command((name, payload))
 
 
 def count_values(data):
