@@ -12,6 +12,7 @@ import msgspec
 
 from workloadmanager.actors import HOST, Caller, Request, Role
 from workloadmanager.errors import WorkloadManagerError
+from workloadmanager.rules import Settings
 from workloadmanager.server.gedis._resp import Format, json_reply, msgpack_reply, read_payload
 
 from .grid import ALL_CALLS, FuzzedManager
@@ -68,7 +69,7 @@ def TestOneInput(data):  # noqa: N802 - the name that fuzzers look for
 
 def make(grid, name, caller, payload):
     """Make a call as a server does, and check that its reply can be encoded in both formats."""
-    given = read_payload([name.encode(), payload], Format.auto, Format.auto)
+    given = read_payload([name.encode(), payload], Format.auto, Format.auto, Settings().maximum_request_values)
     reply = grid.ask(name, Request(given.arguments, caller))
     for encode, decode in ((json_reply, json.loads), (msgpack_reply, msgspec.msgpack.decode)):
         head, _, rest = encode(reply).partition(b"\r\n")

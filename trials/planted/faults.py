@@ -272,8 +272,8 @@ FAULTS = {
     "Nodes": {
         "a node runs what the poll says": Fault(
             "node/trust/_verify.py",
-            "signed.workload_id, origin)\n        return signed",
-            "signed.workload_id, origin)\n        return workload",
+            "*in_use})\n        return signed",
+            "*in_use})\n        return workload",
             "test_what_the_poll_says_of_image_command_mounts_and_hosts_does_not_count",
             r"AssertionError: assert ReservationWorkload\(workload_id='1-4'",
         ),
@@ -302,7 +302,7 @@ FAULTS = {
         ),
         "waiting callers get no answer from an actor that stops": Fault(
             "actors/runtime/_actor.py",
-            "_, reply = envelope.message.args",
+            'reply = envelope.message.kwargs["reply"]',
             "reply = None",
             "test_whoever_waits_when_an_actor_stops_is_answered",
             "Timeout: 10 seconds",

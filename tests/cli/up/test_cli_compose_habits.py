@@ -117,7 +117,7 @@ def test_down_only_stops_a_service_even_if_an_app_has_its_name(shop):
     assert "--delete-data" in shop.run("down -v web --yes", 1).err
     shop.run("down web --yes")
     assert list_states(shop) == {"web": "stopped", "db": "running"}
-    assert "workloadmanager start" in shop.up("web").out
+    assert "workloadmanager start" in shop.up().out
     shop.edit("nginx:1.27", "nginx:1.27\n    profiles: [rare]")
     shop.run("down web --yes")
     shop.run("down wbe --yes", 1)
