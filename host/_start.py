@@ -12,7 +12,7 @@ from typing import Any, NamedTuple, TypeVar
 
 import pykka
 
-from ..actors import Context, RateLimit, clock_warning, expire_due, upgrade_reservations
+from ..actors import FURTHER_CALLS, Context, RateLimit, clock_warning, expire_due, upgrade_reservations
 from ..actors import Directory as AnyDirectory
 from ..actors import Phonebook as AnyPhonebook
 from ..bcdb import Timekeeper, open_store, without_password
@@ -49,7 +49,11 @@ def start_host(
     """Start the store, the actors, the other packages and a server, or nothing. See `workloadmanager.start`."""
     location = _location(path)
     folders = None if packages is None else folders_of(packages)
-    extra_actors = {**(DIRECTORY_CALLS if directory is None else {}), **(PHONEBOOK_CALLS if phonebook is None else {})}
+    extra_actors = dict(FURTHER_CALLS)
+    if directory is None:
+        extra_actors |= DIRECTORY_CALLS
+    if phonebook is None:
+        extra_actors |= PHONEBOOK_CALLS
     now = partial(_whole_seconds, clock or time.time)
     loader = Loader(Registry(clock=now), extra_actors, set(dir(WorkloadManager)) - REPLACEABLE)
     chosen = read_settings(settings, _ARGUMENTS)

@@ -220,7 +220,7 @@ def test_the_manifest_and_the_metadata_require_the_same():
         ("cli/_key.py", "from ..drafts._plan import plan"),
         ("cli/_key.py", "from ..rules.money._shares import _NOTHING"),
         ("cli/_key.py", "from ..bcdb.tables._keys import document"),
-        ("actors/reading_calls.py", "from ..drafts.backups._store import admit"),
+        ("actors/reservation_get.py", "from ..drafts.backups._store import admit"),
     ],
 )
 def test_a_planted_wrong_import_is_seen(module, line):

@@ -11,7 +11,7 @@ import msgspec
 from ... import rules
 from ...errors import InputError, Problem
 from ...request_limits import MAX_ENTRIES, check_arguments
-from ...rules import Data, Extras, Settings
+from ...rules import Data, Extras, KnownEntries, Reservation, Settings
 from ...schema import Registry, Schema, brief
 from ..runtime._context import Context
 
@@ -137,3 +137,26 @@ def _known_fields(registry: Registry, model: Schema, sent: object, signed: objec
         for name, value in sent.items()
         if name in models or name not in signed
     }
+
+
+def read_metadata(value: object, settings: Settings) -> str:
+    """Return the customer's own notes on a reservation, which can be any string; null is an empty one."""
+    if value is None:
+        return ""
+    try:
+        size = len(str.encode(value))  # type: ignore[arg-type]  # a wrong type raises an error
+    except (TypeError, UnicodeEncodeError) as error:
+        raise InputError.of([Problem("must be a text", path="metadata")]) from error
+    too_large = rules.check_document_size(size, settings, what="the text", path="metadata")
+    InputError.raise_if_any([*too_large, *rules.check_private_keys(value, "metadata")])
+    return cast("str", value)
+
+
+def look_up(context: Context, reservation: Reservation, submission: Submission) -> KnownEntries:
+    """Return the entries of phonebook and directory for a reservation."""
+    wanted = rules.needs(reservation, submission.extras.options, submission.extras.sites)
+    settings = context.settings
+    # Too many users are refused anyway, so they are not looked up.
+    is_sane = len(wanted.tids) <= 1 + 2 * settings.maximum_signers + settings.maximum_workloads
+    known = context.parties(wanted.tids if is_sane else (), wanted.node_ids)
+    return msgspec.structs.replace(known, needs=wanted, keys=known.keys if is_sane else dict.fromkeys(wanted.tids, b""))
