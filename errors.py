@@ -114,6 +114,10 @@ class WorkloadManagerError(Exception):
         self.next_step = printable(next_step)
         self.advice = advice
 
+    def __reduce__(self) -> tuple[object, ...]:
+        """Copy and pickle it without its constructor, as those of subclasses take other arguments."""
+        return Exception.__new__, (type(self), *self.args), self.__getstate__()
+
     def __str__(self) -> str:
         """Return the path, if there is one, and the sentence."""
         return f"{self.path}: {self.message}" if self.path else self.message

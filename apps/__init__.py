@@ -4,7 +4,7 @@
 
 Every guard runs when the plan is made. Nothing here prints, asks or exits. Begin with `_client` and `operations`.
 
-    _client                  `Client`, which has a method for each operation
+    _client, _keywords       `Client`, which has a method for each operation
     _plans, _events, _errors what a caller gets
     _planner, _guards        plan and guard revisions; without a key, for the dashboard
     operations/              the steps of each operation
@@ -33,7 +33,7 @@ from ._balances import submit_deposit as submit_deposit
 from ._client import Client
 from ._cover import warn_of_slow_restore as warn_of_slow_restore
 from ._earlier_images import find_earlier_images as find_earlier_images
-from ._errors import Failure, NotServed, SignaturesNeeded, WorkloadsFailed
+from ._errors import Cancelled, Failure, NotServed, SignaturesNeeded, WorkloadsFailed
 from ._errors import NodeUnreachable as NodeUnreachable
 from ._events import Event, Notice, Progress, Question, Signed, Step
 from ._guards import describe_expiry as describe_expiry
@@ -80,6 +80,7 @@ from .operations._renewing import read_last_end as read_last_end
 
 __all__ = [
     "App",
+    "Cancelled",
     "ChangePlan",
     "Client",
     "ConsentNeeded",

@@ -1,7 +1,7 @@
 """`Client`: the operations on apps for one customer (``docs/apps.md``)."""
 
 import os
-from collections.abc import Mapping, Sequence
+from collections.abc import Mapping
 from dataclasses import replace
 
 from .. import drafts, rules
@@ -15,6 +15,7 @@ from ._app import App
 from ._balances import Transfer, draft_deposit, draft_transfer, submit_deposit
 from ._context import Context
 from ._events import OnEvent
+from ._keywords import Names, converts_texts, read_names, read_pairs, read_published
 from ._planner import Consent
 from ._plans import Plan
 from ._progress import Display
@@ -26,9 +27,6 @@ from .operations._ordering import Placement
 
 AppRef = App | str | AppKey
 """An app, its name, or the id of its reservation."""
-Names = str | Sequence[str]
-"""One value of a flag that can be repeated, or several."""
-_ByName = Mapping[str, object] | None
 
 
 class Client:
@@ -74,33 +72,36 @@ class Client:
         """Return one of her apps as it is now, also if it is over."""
         return self._context.find_app(self._identify(app))
 
+    @converts_texts
     def draft_transfer(self, farm: str | int, amount: str = "") -> Transfer:
         """Return how she pays into her balance at a farm, as ``balance add`` shows it."""
-        return draft_transfer(self._context.manager, self._context.customer.tid, str(farm), amount)
+        return draft_transfer(self._context.manager, self._context.customer.tid, str(farm), str(amount))
 
+    @converts_texts
     def sign_deposit(
         self, farm: str | int, customer: str | int, amount: str, *, source: str, back: bool = False
     ) -> CountedDeposit:
         """Sign as a farmer that a customer's money has arrived, or with ``back`` that it was returned."""
         context = self._context
         tid, key = context.customer
-        deposit = draft_deposit(context.manager, tid, str(farm), str(customer), amount, source=source, back=back)
+        deposit = draft_deposit(context.manager, tid, str(farm), str(customer), str(amount), source=source, back=back)
         if context.dry_run:
             raise Conflict("a client with dry_run signs nothing")
         return submit_deposit(context.manager, deposit, key)
 
+    @converts_texts
     def plan_up(
         self,
         file: Files = "",
         *,
         services: Names = (),
-        env_file: Names = (),
+        env_file: Files = (),
         name: str = "",
         node: str = "",
         farm: str = "",
         gateway: str = "",
         duration: str = "",
-        publish: Names = (),
+        publish: Names | Mapping[str, Names] = (),
         unpublish: Names = (),
         take_over: Names = (),
         profile: Names = (),
@@ -127,9 +128,9 @@ class Client:
         """Plan to order a file, or to change its app to match it. This builds its images; `Plan.apply` uploads them."""
         choices = drafts.Choices(
             name=name,
-            services=_as_list(services),
-            profiles=_as_list(profile),
-            publish=_as_list(publish),
+            services=read_names(services, "services"),
+            profiles=read_names(profile, "profile"),
+            publish=read_published(publish),
             registry=registry,
         )
         choices = _add_overrides(choices, image, cpu, memory, volume_size)
@@ -138,42 +139,47 @@ class Client:
             choices=choices,
             placement=Placement(node=node, farm=farm, gateway=gateway, duration=duration, no_access=no_access),
             backups={"to": backup, **schedule, "memory": backup_memory, "image": backup_image},
-            consent=Consent(_as_list(hide_data), _as_list(delete_data)),
-            unpublish=_as_list(unpublish),
-            take_over=_as_list(take_over),
+            consent=_read_consent(hide_data, delete_data),
+            unpublish=read_names(unpublish, "unpublish"),
+            take_over=read_names(take_over, "take_over"),
             logins=registry_login,
             build=build,
             pull=pull,
             force_recreate=force_recreate,
             renew=renew,
         )
-        return _up.plan_up(self._begin(), open_files(file, self._context.variables, _as_list(env_file)), options)
+        return _up.plan_up(self._begin(), open_files(file, self._context.variables, env_file), options)
 
     def plan_down(self, app: AppRef) -> Plan[App]:
         """Plan to delete an app with its data. A co-signer names it by its id. `Plan.apply` waits for no node."""
         return _lifetime.plan_down(self._begin(), self._find_id(app))
 
     def plan_stop(self, app: AppRef, services: Names = ()) -> Plan[App]:
-        """Plan to stop some services, or all. Files, addresses and price stay."""
-        return _services.plan_stop_or_start(self._begin(), "stop", self._find_id(app), _as_list(services))
+        """Plan to stop some services, or all if none is named. Files, addresses and price stay."""
+        return _services.plan_stop_or_start(self._begin(), "stop", self._find_id(app), read_names(services, "services"))
 
     def plan_start(self, app: AppRef, services: Names = ()) -> Plan[App]:
-        """Plan to start some services and those that they depend on, or all."""
-        return _services.plan_stop_or_start(self._begin(), "start", self._find_id(app), _as_list(services))
+        """Plan to start some services and those that they depend on, or all if none is named."""
+        return _services.plan_stop_or_start(
+            self._begin(), "start", self._find_id(app), read_names(services, "services")
+        )
 
     def plan_rollback(self, app: AppRef, *, to: int = 0, hide_data: Names = (), delete_data: Names = ()) -> Plan[App]:
         """Plan to run the containers of an earlier revision again; by default of the last that ran completely."""
-        consent = Consent(_as_list(hide_data), _as_list(delete_data))
+        consent = _read_consent(hide_data, delete_data)
         return _services.plan_rollback(self._begin(), self._find_id(app), to, consent)
 
+    @converts_texts
     def plan_extend(self, app: AppRef, *, duration: str = "", until: str = "", yes: bool = False) -> Plan[App]:
         """Plan to run an app for a further ``duration``, or ``until`` a date. A replaced app needs ``yes``."""
         return _lifetime.plan_extend(self._begin(), self._find_id(app), duration, until, keep_replaced=yes)
 
+    @converts_texts
     def plan_renew(self, app: AppRef, *, until: str = "", off: bool = False) -> Plan[App]:
         """Plan to let an app renew itself, or to turn that ``off``. A co-signer names it by its id."""
         return _renewing.plan_renew(self._begin(), self._find_id(app), until, off=off)
 
+    @converts_texts
     def plan_move(
         self,
         app: AppRef,
@@ -188,8 +194,9 @@ class Client:
         """Plan to move an app with backups to another node, or to go on with that. Its old reservation is stopped."""
         context = self._begin()
         home = NewHome.read(context, Placement(node=node, farm=farm, gateway=gateway, duration=duration), backup)
-        return _move.plan_move(context, self.get(app), home, _as_list(hide_data))
+        return _move.plan_move(context, self.get(app), home, read_names(hide_data, "hide_data"))
 
+    @converts_texts
     def plan_restore(
         self,
         app: AppRef,
@@ -216,12 +223,13 @@ class Client:
             new_name=name,
             placement=Placement(node=node, farm=farm, gateway=gateway, duration=duration),
             backup=backup,
-            consent=Consent(_as_list(hide_data), _as_list(delete_data)),
+            consent=_read_consent(hide_data, delete_data),
             data_only=data_only,
             discard_present=discard_present,
         )
         return _restore.plan_restore(self._begin(), self._identify(app), options)
 
+    @converts_texts
     def plan_backup_store(
         self,
         name: str,
@@ -244,7 +252,7 @@ class Client:
 
     def restart(self, app: AppRef, services: Names = ()) -> list[str]:
         """Restart some services at their node, or all that run, and return their global ids. Nothing is signed."""
-        return _services.restart(self._begin_without_plan(), self._find_id(app), _as_list(services))
+        return _services.restart(self._begin_without_plan(), self._find_id(app), read_names(services, "services"))
 
     def back_up(self, app: AppRef) -> rules.Snapshot:
         """Take one more snapshot, and wait for it."""
@@ -273,9 +281,11 @@ class Client:
             raise Conflict("this has no plan, so a client for dry runs cannot do it")
         return self._begin()
 
-    def _identify(self, app: AppRef) -> AppKey:
+    def _identify(self, app: object) -> AppKey:
         if isinstance(app, App):
             return app.id
+        if not isinstance(app, str | AppKey):
+            raise InputError(f"must be an App, its name or its id, not {type(app).__name__}", path="app")
         return identify_app(self._context.manager, self._context.customer.tid, app)
 
     def _identify_backups(self, app: AppRef) -> _backups.AppOrUrl:
@@ -298,22 +308,16 @@ def _find_holder(manager: Manager, key: Key) -> int:
     return holders[0]
 
 
-def _as_list(names: Names) -> list[str]:
-    if not names:
-        return []
-    if isinstance(names, str):
-        return [names]
-    return list(names)
+def _read_consent(hide_data: Names, delete_data: Names) -> Consent:
+    return Consent(read_names(hide_data, "hide_data"), read_names(delete_data, "delete_data"))
 
 
-def _add_overrides(
-    choices: drafts.Choices, image: _ByName, cpu: _ByName, memory: _ByName, size: _ByName
-) -> drafts.Choices:
+def _add_overrides(choices: drafts.Choices, image: object, cpu: object, memory: object, size: object) -> drafts.Choices:
     """Return choices with the images and sizes that replace those of the file."""
     return replace(
-        choices, images=_as_texts(image), cpus=_as_texts(cpu), memory=_as_texts(memory), volume_sizes=_as_texts(size)
+        choices,
+        images=read_pairs(image, "image"),
+        cpus=read_pairs(cpu, "cpu"),
+        memory=read_pairs(memory, "memory"),
+        volume_sizes=read_pairs(size, "volume_size"),
     )
-
-
-def _as_texts(values: _ByName) -> dict[str, str]:
-    return {name: str(value) for name, value in (values or {}).items()}

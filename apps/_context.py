@@ -1,30 +1,42 @@
 """What the steps of an operation share: who signs, who hears of them, and how they sign and wait."""
 
+from __future__ import annotations
+
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
+from inspect import iscoroutinefunction
+from threading import Event
 from time import time
 
-from .. import drafts
+from .. import client, drafts
 from ..drafts.backups._app_names import AppKey
-from ..errors import PermissionDenied
+from ..drafts.revisions._propose import RevisionText
+from ..errors import Conflict, InputError, PermissionDenied
 from ..models.manager import Manager
 from ..models.replies import ReservationWithStatus
+from ..rules import PURPOSE_OF, Purpose
 from ..signing import Key
 from ..words import as_sentence
 from ._app import App, as_app, read_app
 from ._errors import SignaturesNeeded
 from ._events import Notice, OnEvent, Question, Signed
 from ._progress import Display, report_progress
+from ._routes import RemoteWorkload
 from ._signing import sign_reservation, sign_revision
-from ._waiting import await_running, is_suspended
+from ._waiting import NOT_CANCELLED, await_running, check_cancelled, is_suspended
 
-_RESERVATION_CALLS = ("sign_provision", "sign_farmer")
-_SIGNING_CALLS = (*_RESERVATION_CALLS, "sign_change", "sign_change_paid")
+_SIGNING_CALLS = ("sign_provision", "sign_farmer", "sign_change", "sign_change_paid")
 
 
 def list_own_tasks(app: ReservationWithStatus, tid: int) -> list[str]:
     """Return the calls with which a customer can sign now, as a co-signer or a farmer."""
     return [task.does for task in app.status.tasks if task.who == str(tid) and task.does in _SIGNING_CALLS]
+
+
+def refuse_stale_plan(reservation_id: int) -> Conflict:
+    """Return the error for a plan that no longer says what would happen."""
+    message = f"reservation {reservation_id} was changed meanwhile, so nothing is signed; look at its new plan"
+    return Conflict(message, next_step=f"reservation get {reservation_id}")
 
 
 @dataclass(frozen=True, kw_only=True, repr=False)
@@ -40,11 +52,25 @@ class Context:
     timeout: float
     dry_run: bool
     warned: list[str] = field(default_factory=list)
+    cancel: Event = NOT_CANCELLED
+
+    def __post_init__(self) -> None:
+        if iscoroutinefunction(self.on_event) or iscoroutinefunction(type(self.on_event).__call__):
+            wrapper = "lambda event: asyncio.run_coroutine_threadsafe(function(event), loop).result()"
+            raise InputError(f"an async function needs its event loop; give {wrapper}", path="on_event")
 
     @property
     def now(self) -> int:
         """The Unix time."""
         return int(time())
+
+    def check_cancelled(self) -> None:
+        """Raise `Cancelled` if the caller has asked for that."""
+        check_cancelled(self.cancel)
+
+    def connect(self, gwid: str) -> client.SshConnection:
+        """Log in at the node of one of her workloads."""
+        return RemoteWorkload(self.manager, gwid).connect(self.customer, self.check_cancelled)
 
     def warn(self, warnings: Iterable[str]) -> None:
         """Tell the customer the warnings that she has not got yet."""
@@ -70,18 +96,24 @@ class Context:
 
     def sign_order(self, order: drafts.NewOrder) -> App:
         """Register a reservation, and sign it in all roles that the customer has."""
+        self.check_cancelled()
         app = self.sign_in_other_roles(order.sign(self.manager, self.customer))
         self.on_event(Signed(f"Reservation {app.id} is signed.", app))
         return app
 
     def sign_planned(self, change: drafts.Change) -> App:
         """Sign the revision that the plan has shown."""
+        if not change.text:  # the server can only compare what is signed
+            planned = change.present
+            if self.read_base(planned.id).newest.number != planned.newest.number:
+                raise refuse_stale_plan(planned.id)
         app = self.sign_change(change)
         self.on_event(Signed(f"Reservation {app.id} is signed as planned.", app))
         return app
 
     def sign_change(self, change: drafts.Change) -> App:
         """Sign a revision in all roles that the customer has."""
+        self.check_cancelled()
         if change.text:
             change.sign(self.manager, self.customer)
         return self.sign_in_other_roles(change.present.id, change.awaited)
@@ -93,20 +125,17 @@ class Context:
             self.on_event(Question("Sign this, too?"))
         return self.sign_change(change)
 
-    def sign_in_other_roles(self, reservation_id: int, revision: tuple[int, str] = (0, "")) -> App:
-        """Add the customer's signatures as a co-signer and a farmer.
-
-        ``revision`` is the number and the text of the only revision that may be signed.
-        """
+    def sign_in_other_roles(self, reservation_id: int, revision: RevisionText | None = None) -> App:
+        """Add the customer's signatures as a co-signer and a farmer, but to no other revision than the given one."""
         while True:
             app = read_app(self.manager, reservation_id)
             calls = list_own_tasks(app, self.customer.tid)
             if not calls:
                 return app
-            purpose = calls[0].removeprefix("sign_").replace("_", "-")
-            if calls[0] in _RESERVATION_CALLS:
+            purpose = PURPOSE_OF[calls[0]]
+            if purpose in (Purpose.provision, Purpose.farmer):
                 sign_reservation(self.manager, app.reservation, purpose, *self.customer)
-            elif app.status.waiting == revision[0]:
+            elif revision and app.status.waiting == revision.number:
                 sign_revision(self.manager, reservation_id, revision, purpose, self.customer)
             else:
                 return app
@@ -126,4 +155,4 @@ class Context:
                 return app
             only = [app.status.backup.workload_id]
         display = self.display or report_progress(self.on_event)
-        return await_running(self.manager, app.id, self.timeout, display, only=only)
+        return await_running(self.manager, app.id, self.timeout, display, only=only, cancel=self.cancel)

@@ -9,6 +9,10 @@ from ..models.replies import StatusSite
 from ._app import App
 
 
+class Cancelled(Exception):
+    """The caller has set ``cancel``. What is signed stays signed, and nothing is undone, as after Ctrl-C."""
+
+
 class SignaturesNeeded(WorkloadManagerError):
     """The customer has signed, and co-signers or farmers have to follow.
 

@@ -1,8 +1,9 @@
 """Plans: what an operation would do, before anything is signed."""
 
+import threading
 from collections.abc import Callable, Mapping, Sequence
-from dataclasses import dataclass, field, replace
-from typing import Generic, TypeVar
+from dataclasses import dataclass, field, fields, replace
+from typing import Any, Generic, TypeVar
 
 from .. import drafts
 from ..errors import Conflict
@@ -32,10 +33,15 @@ class Plan(Generic[Result]):
     def __repr__(self) -> str:
         return f"<{type(self).__name__}: {self.summary}>"
 
-    def apply(self, *, on_event: OnEvent | None = None, timeout: float | None = None) -> Result:
-        """Sign the plan, and wait until the nodes have carried it out. The arguments replace those of the `Client`.
+    def apply(
+        self, *, on_event: OnEvent | None = None, timeout: float | None = None, cancel: threading.Event | None = None
+    ) -> Result:
+        """Sign the plan, and wait until the nodes have carried it out.
+
+        ``on_event`` and ``timeout`` replace those of the `Client`. Any thread can set ``cancel``.
 
         Raises:
+            Cancelled: ``cancel`` is set.
             SignaturesNeeded: others have to sign. An up, a move or a restore then goes on with its next plan.
             WorkloadsFailed: a node could not run it.
             Conflict: the app has changed since the plan was made.
@@ -49,6 +55,9 @@ class Plan(Generic[Result]):
         context = replace(context, on_event=on_event or context.on_event, warned=list(self.warnings))
         if timeout is not None:
             context = replace(context, timeout=timeout)
+        if cancel is not None:
+            context = replace(context, cancel=cancel)
+        context.check_cancelled()
         return steps(context)
 
 
@@ -64,6 +73,11 @@ class ConsentNeeded(Conflict):
         self.plan = plan
         for note in getattr(objection, "__notes__", ()):
             self.add_note(note)
+
+    def __getstate__(self) -> dict[str, Any]:
+        """Pickle only what all plans have. The rest of a plan can refer to its connection."""
+        shown = {part.name: getattr(self.plan, part.name) for part in fields(Plan) if part.init}
+        return {**vars(self), "plan": Plan(**shown)}
 
 
 def attach_steps(plan: Plan[Result], context: Context, steps: Callable[[Context], Result]) -> Plan[Result]:

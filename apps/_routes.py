@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import re
 import socket
-from collections.abc import Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from contextlib import suppress
 from functools import cached_property
 from ipaddress import ip_address
@@ -39,11 +39,11 @@ class RemoteWorkload:
         self.gwid = gwid
         self.app = read_app(manager, rules.parse_gwid(gwid).reservation_id)
 
-    def connect(self, customer: drafts.Customer) -> client.SshConnection:
-        """Log in at its node. The server is not used after this."""
+    def connect(self, customer: drafts.Customer, interrupt: Callable[[], None] = lambda: None) -> client.SshConnection:
+        """Log in at its node. The server is not used after this. ``interrupt`` is as for `SshConnection`."""
         routes = self.routes
         try:
-            return client.SshConnection(customer.key, routes)
+            return client.SshConnection(customer.key, routes, interrupt)
         except PermissionDenied as error:
             error.add_note(
                 "Its node may not have it yet. If your key replaces a lost one, ask the farmer to run "

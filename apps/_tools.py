@@ -11,7 +11,7 @@ import msgspec
 
 from .. import client, drafts, rules
 from ..client import ssh_protocol
-from ..errors import InputError, Unavailable, printable
+from ..errors import Unavailable, printable
 from ..models.manager import Manager
 from ._routes import RemoteWorkload
 
@@ -22,13 +22,11 @@ _MAX_DIAGNOSTICS = 4096  # bytes
 
 @contextmanager
 def advising_of_older_node(advice: str) -> Iterator[None]:
-    """Say what to do if a node does not know a request. Released nodes send no other sign of it than this message."""
+    """Say what to do if a node does not know a request."""
     try:
         yield
-    except InputError as error:
-        if error.message.startswith("the node does not understand"):
-            raise Unavailable(f"its node has an older version, which cannot do this; {advice}") from error
-        raise
+    except ssh_protocol.NotUnderstood as error:
+        raise Unavailable(f"its node has an older version, which cannot do this; {advice}") from error
 
 
 def run_tool(connection: client.SshConnection, request: ssh_protocol.Request) -> bytes:

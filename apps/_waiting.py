@@ -2,7 +2,9 @@
 
 from collections.abc import Collection, Iterator, Sequence
 from copy import copy
-from time import monotonic, sleep
+from itertools import repeat
+from threading import Event
+from time import monotonic
 from typing import TypeGuard, TypeVar
 
 from .. import rules
@@ -13,11 +15,13 @@ from ..models.replies import ReservationWithHistory, ReservationWithStatus, Stat
 from ..rules.hosting._uploads import AWAITS_UPLOAD
 from ..words import as_sentence, is_in
 from ._app import App, describe_absent_nodes, find_absent_nodes, is_live, label_workload, read_app
-from ._errors import Failure, NotServed, WorkloadsFailed
+from ._errors import Cancelled, Failure, NotServed, WorkloadsFailed
 from ._progress import Display, Tracker
 
 RUNNING = "running"  # the goal that all workloads run, beside the states
-POLL_INTERVAL = 0.2  # seconds
+_FIRST_INTERVALS = (0.025, 0.05, 0.1)  # seconds; a node can be done at once
+POLL_INTERVAL = 0.2  # seconds, after those
+NOT_CANCELLED = Event()  # for a caller who cannot cancel
 NAME_TIMEOUT = 120  # seconds that a gateway may retry a name before a wait without a timeout fails
 DELETION_TIMEOUT = 120  # seconds, for a wait without a timeout
 
@@ -29,8 +33,31 @@ def has_status(reply: ReservationWithStatus | ReservationWithHistory) -> TypeGua
     return hasattr(reply, "status")
 
 
+def check_cancelled(cancel: Event) -> None:
+    """Raise `Cancelled` if the caller has asked for that."""
+    if cancel.is_set():
+        raise Cancelled("the operation is cancelled; what is signed stays signed")
+
+
+def pause(seconds: float, cancel: Event) -> None:
+    """Let some time pass, or raise `Cancelled` as soon as the caller asks for that."""
+    cancel.wait(seconds)
+    check_cancelled(cancel)
+
+
+def _iter_intervals() -> Iterator[float]:
+    yield from _FIRST_INTERVALS
+    yield from repeat(POLL_INTERVAL)
+
+
 def await_running(
-    manager: Manager, reservation_id: int, timeout: float, display: Display, *, only: Collection[str] = ()
+    manager: Manager,
+    reservation_id: int,
+    timeout: float,
+    display: Display,
+    *,
+    only: Collection[str] = (),
+    cancel: Event = NOT_CANCELLED,
 ) -> App:
     """Wait until everything runs, and show what the nodes do meanwhile.
 
@@ -39,7 +66,7 @@ def await_running(
     polls = _poll(manager, reservation_id)
     tracker = Tracker(only)
     with display(tracker) as refresh:
-        for app in follow(manager, polls, {RUNNING}, timeout=timeout, interval=POLL_INTERVAL, only=only):
+        for app in follow(manager, polls, {RUNNING}, timeout=timeout, only=only, cancel=cancel):
             tracker.update(app, monotonic())
             refresh()
     return app
@@ -49,12 +76,15 @@ def await_deletion(manager: Manager, reservation_id: int, timeout: float) -> Non
     """Return once a reservation is over, or the timeout has passed."""
     deadline = monotonic() + (timeout or DELETION_TIMEOUT)
     while monotonic() < deadline and manager.reservation_get(reservation_id=reservation_id).next_action in rules.OPEN:
-        sleep(POLL_INTERVAL)
+        pause(POLL_INTERVAL, NOT_CANCELLED)
 
 
-def poll_while_live(manager: Manager, reservation_id: int, timeout: float, awaited: str) -> Iterator[App]:
+def poll_while_live(
+    manager: Manager, reservation_id: int, timeout: float, awaited: str, cancel: Event
+) -> Iterator[App]:
     """Yield an app in each interval. Raise when it ends, or at the ``timeout`` for what is ``awaited``; 0 is none."""
     deadline = monotonic() + timeout
+    intervals = _iter_intervals()
     for app in _poll(manager, reservation_id):
         yield app
         hosts = {container.node_id for container in app.reservation.data_reservation.containers}
@@ -63,7 +93,7 @@ def poll_while_live(manager: Manager, reservation_id: int, timeout: float, await
             raise Conflict(message, next_step=f"reservation get {reservation_id}")
         if timeout and monotonic() > deadline:
             raise Unavailable(f"after {timeout:g} s, reservation {reservation_id} still waits for {awaited}")
-        sleep(POLL_INTERVAL)
+        pause(next(intervals), cancel)
 
 
 def _poll(manager: Manager, reservation_id: int) -> Iterator[App]:
@@ -77,12 +107,14 @@ def follow(
     goals: Collection[str],
     *,
     timeout: float,
-    interval: float,
+    interval: float | None = None,
     only: Collection[str] = (),
+    cancel: Event = NOT_CANCELLED,
 ) -> Iterator[Reply]:
     """Yield one reply of ``polls`` in each interval, until the reservation reaches a goal: a state, or `RUNNING`."""
     deadline = monotonic() + (timeout or float("inf"))
     names_deadline = monotonic() + (timeout or NAME_TIMEOUT)
+    intervals = _iter_intervals() if interval is None else repeat(interval)
     for reply in polls:
         yield reply
         reservation = reply.reservation
@@ -98,7 +130,7 @@ def follow(
         seconds_left = deadline - monotonic()
         if seconds_left <= 0:
             raise _make_timeout_error(reservation, status, timeout)
-        sleep(min(interval, seconds_left))
+        pause(min(next(intervals), seconds_left), cancel)
 
 
 def _has_reached(manager: Manager, reservation: Reservation, status: Status | None, goals: Collection[str]) -> bool:

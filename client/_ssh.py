@@ -8,6 +8,7 @@ import base64
 import os
 import threading
 from collections.abc import Callable, Coroutine, Iterable, Iterator, Sequence
+from concurrent import futures
 from contextlib import suppress
 from typing import Any, Self, TypeVar
 
@@ -24,6 +25,7 @@ LOOPBACK = "127.0.0.1"
 _LOGIN_TIMEOUT = 15.0  # seconds for each hop
 _HEAD_START = 1.0  # seconds until the next route is tried in parallel
 _KEEPALIVE_INTERVAL = 15.0  # seconds; the third unanswered keepalive ends the connection
+_INTERRUPT_INTERVAL = 0.1  # seconds
 _CHUNK = 2**18  # bytes
 _PKCS8 = bytes.fromhex("302e020100300506032b657004220420")  # what precedes the seed of an ed25519 key
 _NO_OPENSSH_DEFAULTS: dict[str, Any] = {
@@ -37,13 +39,18 @@ _NO_OPENSSH_DEFAULTS: dict[str, Any] = {
 class SshConnection:
     """A login as a workload, over the first route in ``ways`` that reaches its node. Host keys are verified.
 
+    ``interrupt`` is called often during the login and during `run`. It ends the wait by raising an exception.
+
     Raises:
         PermissionDenied: the node refuses the key.
         Overloaded: the customer has too many connections to it.
         Unavailable: no route works; the message has the reason for each.
     """
 
-    def __init__(self, key: signing.Key, ways: Sequence[Sequence[Hop]]) -> None:
+    def __init__(
+        self, key: signing.Key, ways: Sequence[Sequence[Hop]], interrupt: Callable[[], None] = lambda: None
+    ) -> None:
+        self._interrupt = interrupt
         self._key = asyncssh.import_private_key(_PKCS8 + bytes.fromhex(key.seed_hex()))
         self.gwid = ways[0][-1].user
         self._opened: list[asyncssh.SSHClientConnection | asyncio.Server] = []
@@ -52,7 +59,7 @@ class SshConnection:
         self._thread = threading.Thread(target=self._loop.run_forever, name="ssh", daemon=True)
         self._thread.start()
         try:
-            self._connection = self._call(self._connect(ways))
+            self._connection = self._wait_for(self._connect(ways))
         except BaseException:
             self.close()
             raise
@@ -88,10 +95,10 @@ class SshConnection:
         if len(command := msgspec.json.encode(request)) > MAX_REQUEST:
             raise InputError("the command is too long; pass long input on its stdin")
         output = asyncio.Queue[tuple[Callable[[bytes], object], bytes] | WorkloadManagerError | None](4)
-        self._process = process = self._call(self._start(command.decode(), terminal, size()))
+        self._process = process = self._wait_for(self._start(command.decode(), terminal, size()))
         collecting = asyncio.run_coroutine_threadsafe(_collect(process, write, write_error, output), self._loop)
         threading.Thread(target=self._feed, args=(process, iter(stdin), output), name="stdin", daemon=True).start()
-        while (item := self._call(output.get())) is not None:
+        while (item := self._wait_for(output.get())) is not None:
             if isinstance(item, WorkloadManagerError):
                 raise item
             item[0](item[1])
@@ -149,6 +156,14 @@ class SshConnection:
     def _call(self, work: Coroutine[Any, Any, T]) -> T:
         return asyncio.run_coroutine_threadsafe(work, self._loop).result()
 
+    def _wait_for(self, work: Coroutine[Any, Any, T]) -> T:
+        """Do as `_call` does, for work that waits for the node."""
+        future = asyncio.run_coroutine_threadsafe(work, self._loop)
+        self._interrupt()
+        while futures.wait([future], _INTERRUPT_INTERVAL).not_done:
+            self._interrupt()
+        return future.result()
+
     async def _connect(self, ways: Sequence[Sequence[Hop]]) -> asyncssh.SSHClientConnection:
         """Try the routes in order. A slow one gets a head start, and then the next one runs in parallel."""
         waiting = list(ways)
@@ -164,8 +179,8 @@ class SshConnection:
                         return outcome
                     reasons.append(outcome)
         finally:
-            for each in trying:
-                each.cancel()
+            for attempt in trying:
+                attempt.cancel()
         raise Unavailable(f"the node of {self.gwid} cannot be reached: {'; '.join(reasons)}")
 
     async def _try_route(self, route: Sequence[Hop]) -> asyncssh.SSHClientConnection | str:
@@ -231,8 +246,8 @@ class SshConnection:
                 self._call(output.put(error))
 
     async def _close(self) -> None:
-        for each in reversed(self._opened):
-            each.close()
+        for endpoint in reversed(self._opened):
+            endpoint.close()
         await asyncio.sleep(0)  # for the last packets
         others = asyncio.all_tasks() - {asyncio.current_task()}
         for task in others:

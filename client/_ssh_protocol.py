@@ -24,7 +24,9 @@ ALGORITHMS: dict[str, Any] = {
     "compression_algs": "none",
 }
 
-_ERRORS = {each.kind: each for each in (Conflict, InputError, NotFound, Overloaded, PermissionDenied, Unavailable)}
+NOT_UNDERSTOOD = "the node does not understand the request"
+"""How a node begins that error. Released nodes send no other sign of it."""
+_ERRORS = {error.kind: error for error in (Conflict, InputError, NotFound, Overloaded, PermissionDenied, Unavailable)}
 _SSH_KEY = b"\0\0\0\x0bssh-ed25519\0\0\0\x20"
 
 Variables = dict[
@@ -155,8 +157,14 @@ class Hop(NamedTuple):
     user: str  # the global id of a workload on that node
 
 
+class NotUnderstood(InputError):
+    """A node does not know a request, or one of its fields."""
+
+
 def error_of(kind: str, message: str) -> WorkloadManagerError:
     """Return the exception for the error that a node has sent."""
+    if kind == InputError.kind and message.startswith(NOT_UNDERSTOOD):
+        return NotUnderstood(message)
     return _ERRORS.get(kind, Unavailable)(message)
 
 

@@ -9,6 +9,7 @@ import logging
 import threading
 from collections.abc import Callable
 from concurrent import futures
+from contextlib import suppress
 from functools import partial
 from time import monotonic, sleep
 from typing import Any, Self, TypeAlias
@@ -58,6 +59,7 @@ class Subscription:
             self._commit = reader.appended_since(None).commit
         self._is_closed = False
         self._is_finishing = False
+        self._is_loop_blocked = False  # whether a coroutine waits for the end
         self._woken = threading.Event()
         self._read_warnings = RateLimit(60)
         self._thread = threading.Thread(target=self._run, name="subscription", daemon=True)
@@ -67,7 +69,13 @@ class Subscription:
         return self
 
     def __exit__(self, *_: object) -> None:
-        self.close()
+        """Give the subscriber some seconds for the remaining events, and close."""
+        from asyncio import get_running_loop
+
+        with suppress(RuntimeError):
+            self._is_loop_blocked = get_running_loop().is_running()
+        self._finish()
+        self._close_by(monotonic() + _STOP_TIMEOUT)
 
     @property
     def active(self) -> bool:
@@ -88,7 +96,7 @@ class Subscription:
 
     def _close_by(self, deadline: float) -> None:
         """Wait for the thread until a time of `monotonic`, and close."""
-        if threading.current_thread() is not self._thread:
+        if self.active and threading.current_thread() is not self._thread:
             self._thread.join(deadline - monotonic())
             if self.active:
                 logger.warning("the subscriber %r is busy, and gets no further events", self._subscriber)
@@ -166,7 +174,8 @@ class Subscription:
 
     def _wait_for_future(self, answer: futures.Future[Any]) -> None:
         while self.active and not answer.done():
-            futures.wait([answer], _INTERVAL)
+            if futures.wait([answer], _INTERVAL).not_done and self._is_loop_blocked:
+                self.close()  # the future may need that loop
         if answer.done():
             answer.result()
 

@@ -8,7 +8,7 @@ import re
 import textwrap
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import contextmanager
-from functools import partial
+from functools import lru_cache, partial
 from graphlib import CycleError, TopologicalSorter
 from pathlib import Path
 from typing import TYPE_CHECKING, NamedTuple
@@ -17,7 +17,7 @@ from ..errors import InputError, Problem, SchemaError
 from ._conversion import Refusal, brief, checked_text, near_miss
 from ._draft import Draft, read_folder, read_schemas, read_text_form
 from ._property import read_lines
-from ._schema import ObjectKind, Schema, StructMaker
+from ._schema import ObjectKind, Schema, StructMaker, schema_of
 
 if TYPE_CHECKING:
     from importlib.resources.abc import Traversable
@@ -91,7 +91,7 @@ class Registry:
 
     def __init__(self, *, clock: Callable[[], int] | None = None) -> None:
         self._clock = clock
-        self._maker = StructMaker(self.get)
+        self._maker = StructMaker(self.get, self._reduce)
         self._by_md5: dict[str, Schema] = {}
         self._by_url: dict[str, Schema] = {}
         self._references: list[Reference] = []
@@ -190,6 +190,15 @@ class Registry:
                 problems.append(Problem(_unknown(url, known), path, source, line))
         SchemaError.raise_if_any(problems or self._cycle_problems())
 
+    def _reduce(self, obj: object) -> tuple[object, ...]:
+        """Pickle an object together with the schemas that it needs, as no other process has its type."""
+        schemas = [schema_of(obj)]
+        for schema in schemas:  # which grows meanwhile
+            urls = dict.fromkeys(field.reference for field in schema.properties if field.reference)
+            schemas += [inner for inner in map(self.get, urls) if inner not in schemas]
+        texts = tuple((schema.text, schema.has_id) for schema in schemas)
+        return _unpickle, (texts, schemas[0].encode(obj))
+
     def _cycle_problems(self) -> list[Problem]:
         """Return the first property through which an object contains itself."""
         held = {
@@ -264,6 +273,19 @@ class Registry:
                 self._maker.forget()
             registered.append(known)
         return registered
+
+
+def _unpickle(texts: tuple[tuple[str, bool], ...], data: bytes) -> object:
+    return _load_first(texts).decode(data)
+
+
+@lru_cache
+def _load_first(texts: tuple[tuple[str, bool], ...]) -> Schema:
+    """Register schemas, each given with whether it has an id, and return the first."""
+    registry = Registry()
+    for text, has_id in texts:
+        registry.add_text(text, documents=has_id)
+    return next(iter(registry))
 
 
 def _unknown(url: str, known: Iterable[str]) -> str:

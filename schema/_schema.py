@@ -5,6 +5,7 @@ from __future__ import annotations
 import json
 import threading
 from collections.abc import Callable, Mapping
+from copy import deepcopy
 from dataclasses import dataclass, field
 from functools import cached_property
 from typing import Any, Literal, TypeVar
@@ -291,8 +292,9 @@ class CompiledType:
 class StructMaker:
     """Creates the type of a schema's objects on first use. The type refuses unknown fields."""
 
-    def __init__(self, lookup: Callable[[str], Schema]) -> None:
+    def __init__(self, lookup: Callable[[str], Schema], reduce: Callable[[Value], object]) -> None:
         self._lookup = lookup
+        self._reduce = reduce  # pickles an object
         self._lock = threading.RLock()
         self._made: dict[str, CompiledType] = {}
 
@@ -322,6 +324,8 @@ class StructMaker:
             "__schema__": schema,
             "__doc__": schema.help or None,
             "__setattr__": lambda made, name, value: schema.assign(made, name, value),
+            "__reduce__": lambda made: self._reduce(made),
+            "__deepcopy__": lambda made, memo: type(made)(**deepcopy(msgspec.structs.asdict(made), memo)),
         }
         made = new[schema.md5] = CompiledType(
             make_struct(schema.url, schema.properties, names, members, has_id=schema.has_id)

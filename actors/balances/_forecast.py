@@ -32,7 +32,7 @@ def forecast_balance(context: Context, reader: Reader, balance: Balance) -> Fore
     running = Filter(customer_tid=balance.key.customer_tid, states=(int(rules.NextAction.deploy),))
     cases = filter(None, map(context.documents.readable, list(reader.find(running))))
     key = balance.key
-    monthly = abs(0 * balance.amount)  # with the digits of the currency
+    monthly = Decimal(0).quantize(balance.amount)  # with the digits of the currency
     renewals = list[tuple[int, Decimal]]()
     for case in cases:
         end = case.end_of(key.farmer_tid)

@@ -1,7 +1,7 @@
 """Finds the files of an app as Docker Compose does, and reads them."""
 
 import os
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from pathlib import Path
 
@@ -38,15 +38,15 @@ Files = str | os.PathLike[str] | File | Sequence[str | os.PathLike[str] | File]
 """A file, several Compose files to merge, or a folder. Empty means this folder, or the nearest above with a file."""
 
 
-def open_files(files: Files, variables: Mapping[str, str], env_files: Sequence[str | File] = ()) -> File:
+def open_files(files: Files, variables: Mapping[str, str], env_files: Files = ()) -> File:
     """Read the files of an app. ``env_files`` take the place of its ``.env``."""
-    read = [_read_file(file) for file in env_files]
+    read = _read_files(env_files)
     if isinstance(files, File):
         opened = files
     elif not files:
         opened = _open_folder("", variables, read)
     elif not isinstance(files, str | os.PathLike):
-        first, *others = map(_read_file, files)
+        first, *others = _read_files(files)
         opened = replace(first, overlays=others)
     elif Path(files).is_dir():
         opened = _open_folder(os.fspath(files), variables, read)
@@ -77,9 +77,19 @@ def _open_folder(folder: str, variables: Mapping[str, str], env_files: Sequence[
     return replace(open_files(found.paths, variables), is_default=found.is_default, outer_env=found.outer_env)
 
 
-def _read_file(file: str | os.PathLike[str] | File) -> File:
+def _read_files(files: Files) -> list[File]:
+    if not files:
+        return []
+    if isinstance(files, str) or not isinstance(files, Iterable):
+        return [_read_file(files)]
+    return [_read_file(file) for file in files]
+
+
+def _read_file(file: object) -> File:
     if isinstance(file, File):
         return file
+    if not isinstance(file, str | os.PathLike):
+        raise InputError(f"a file is given by its path or as a File, not as {type(file).__name__}")
     name = os.fspath(file)
     try:
         content = Path(name).read_bytes()

@@ -9,7 +9,6 @@ from .._context import Context
 from .._guards import require_backups
 from .._planner import make_planner
 from .._plans import Plan, attach_steps
-from .._routes import RemoteWorkload
 from .._tools import take_snapshot
 from .._waiting import poll_while_live
 from ..local._sources import open_repository
@@ -62,10 +61,10 @@ def _finish(context: Context, plan: Plan[App], store: App) -> App:
 def back_up(context: Context, app: App) -> rules.Snapshot:
     """Take a snapshot, and return it once the server lists it. Before that, a restore would take the one before."""
     require_backups(app)
-    with RemoteWorkload(context.manager, app.status.backup.workload_id).connect(context.customer) as connection:
+    with context.connect(app.status.backup.workload_id) as connection:
         snapshot = take_snapshot(connection)
     awaited = f"the report of snapshot {snapshot.id[:8]}, which is taken"
-    for polled in poll_while_live(context.manager, app.id, _REPORT_TIMEOUT, awaited):
+    for polled in poll_while_live(context.manager, app.id, _REPORT_TIMEOUT, awaited, context.cancel):
         if any(listed.snapshot_id == snapshot.id for listed in polled.status.backup.snapshots):
             break
     return snapshot

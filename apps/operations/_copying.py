@@ -134,7 +134,7 @@ def _withdraw_unsigned(context: Context, name: str) -> None:
     """Take back a copy that was registered, and never signed. It would keep its name for a day."""
     for reservation, status in drafts.list_reservations(context.manager, context.customer.tid).find_named(name):
         if status.replaces and str(reservation.next_action) == "create":
-            sign_reservation(context.manager, reservation, "delete", *context.customer)
+            sign_reservation(context.manager, reservation, rules.Purpose.delete, *context.customer)
 
 
 def await_data(context: Context, app: App) -> App:

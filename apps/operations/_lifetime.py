@@ -10,7 +10,7 @@ from ...models.replies import SigningProgress
 from ...schema import NOT_SET
 from ...words import as_sentence, count, date, is_in
 from .._app import App, is_live, name_user, read_app
-from .._context import Context
+from .._context import Context, refuse_stale_plan
 from .._errors import SignaturesNeeded
 from .._events import Progress, Signed
 from .._guards import warn_of_deleted_backups
@@ -51,7 +51,7 @@ def _delete(app: App, context: Context) -> App:
     if read_app(context.manager, app.id).status.revision != app.status.revision:
         message = f"reservation {app.id} was changed meanwhile, so nothing is deleted; look at its new plan"
         raise Conflict(message, next_step=f"down {app.id}")
-    signatures = sign_reservation(context.manager, app.reservation, "delete", *context.customer)
+    signatures = sign_reservation(context.manager, app.reservation, rules.Purpose.delete, *context.customer)
     app = read_app(context.manager, app.id)
     context.on_event(Signed(f"The deletion of reservation {app.id} is signed.", app, signatures))
     if signatures.next_action in rules.LIVE:
@@ -106,15 +106,19 @@ def _extend(app: App, end: int, context: Context) -> App:
     number = app.status.requests + 1
     if _list_awaited_signers(app) and end == app.status.asked:
         number = app.status.requests
+    latest = read_app(context.manager, app.id).status
+    is_repeated = latest.requests == number and latest.asked == end
+    if latest.requests != app.status.requests and not is_repeated:
+        raise refuse_stale_plan(app.id)
 
-    def sign(purpose: str) -> SigningProgress:
+    def sign(purpose: rules.Purpose) -> SigningProgress:
         return sign_reservation(context.manager, app.reservation, purpose, *context.customer, number=number, until=end)
 
-    signatures = sign("extend")
+    signatures = sign(rules.Purpose.extend)
     app = read_app(context.manager, app.id)
     if any(task.does == "sign_extend_paid" and task.who == str(context.customer.tid) for task in app.status.tasks):
         context.on_event(Progress("You are its farmer, and sign for that, too."))
-        signatures = sign("extend-paid")
+        signatures = sign(rules.Purpose.extend_paid)
         app = read_app(context.manager, app.id)
     context.on_event(Signed(f"The extension of reservation {app.id} is signed.", app, signatures))
     signers = _list_awaited_signers(app)

@@ -21,7 +21,6 @@ from .._events import Progress, Question, Step
 from .._guards import require_backups, require_uploads
 from .._planner import make_planner
 from .._plans import FurtherPlan, Plan, attach_steps
-from .._routes import RemoteWorkload
 from .._tools import take_snapshot
 from .._waiting import poll_while_live
 from ._copying import CopyOrder, NewHome, await_data, await_names, name_copy
@@ -200,7 +199,7 @@ class _Move:
     def _await_snapshot(self, fits: Callable[[StatusSnapshot], bool], awaited: str) -> str:
         """Return the id of the app's latest snapshot, as soon as that fits."""
         manager = self.context.manager
-        polls = poll_while_live(manager, self.old_id, self.context.timeout, awaited)
+        polls = poll_while_live(manager, self.old_id, self.context.timeout, awaited, self.context.cancel)
         while True:
             app = next(polls)
             snapshots = app.status.backup.snapshots
@@ -268,8 +267,7 @@ class _Move:
     def _take_snapshot(self, old: drafts.RevisionBase) -> rules.Snapshot | None:
         """Return a new snapshot of the app, or None if this computer cannot reach the tools of its node."""
         try:
-            container = RemoteWorkload(self.context.manager, old.reply.status.backup.workload_id)
-            connection = container.connect(self.context.customer)
+            connection = self.context.connect(old.reply.status.backup.workload_id)
         except Unavailable:
             return None
         with connection:

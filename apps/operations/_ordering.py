@@ -7,14 +7,14 @@ from typing import Self
 
 from ... import drafts, rules
 from ...amounts import duration_in
-from ...errors import InputError, NotFound, WorkloadManagerError, printable
+from ...errors import Conflict, InputError, NotFound, WorkloadManagerError, printable
 from ...models.documents import Reservation
 from ...models.manager import Manager
 from ...models.node_lookup import look_up_nodes
 from ...models.replies import ReservationWithStatus
 from ...schema import NOT_SET
 from ...words import as_sentence, date, duration
-from .._app import list_hosts
+from .._app import App, list_hosts
 from .._context import Context
 from .._events import Progress
 from .._guards import warn_of_takeovers
@@ -148,5 +148,15 @@ def admit(context: Context, admission: drafts.Admission | None) -> None:
         return
     store, repository = admission
     context.on_event(Progress(f"The store {store.name} gets a login for {repository.name}."))
-    change = drafts.admit(context.manager, context.read_base(store.reservation.id), repository, context.now)
-    context.wait(context.sign_unseen(change))
+    context.wait(_sign_login(context, store.reservation.id, repository))
+
+
+def _sign_login(context: Context, store_id: int, repository: drafts.Repository) -> App:
+    """Add a login to a store. If another deploy adds its own first, build on that one."""
+    while True:
+        base = context.read_base(store_id)
+        try:
+            return context.sign_unseen(drafts.admit(context.manager, base, repository, context.now))
+        except Conflict:
+            if context.read_base(store_id).next == base.next:
+                raise

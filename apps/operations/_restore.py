@@ -9,7 +9,7 @@ from ...errors import Conflict, InputError, NotFound
 from ...models.manager import Manager
 from ...models.replies import ReservationWithStatus
 from .._app import App, as_app, describe_dead_node, is_live, list_hosts
-from .._context import Context
+from .._context import Context, refuse_stale_plan
 from .._guards import refuse_restore_on_dead_node
 from .._planner import Consent, make_planner
 from .._plans import Plan, attach_steps
@@ -165,7 +165,14 @@ def _plan_rest(context: Context, app: App, options: RestoreOptions) -> Plan[App]
         raise Conflict(message, next_step=f"restore {app.id}")
     summary = f"Reservation {app.id} is its restore there, so nothing more is ordered"
     plan = Plan[App](summary=summary, reservation_id=app.id, needs_confirmation=False)
-    return attach_steps(plan, context, lambda context: _take_over(context, context.sign_in_other_roles(app.id)))
+
+    def carry_out(context: Context) -> App:
+        latest = context.find_app(app.id)
+        if not is_live(latest) or latest.status.revision != app.status.revision:
+            raise refuse_stale_plan(app.id)
+        return _take_over(context, context.sign_in_other_roles(app.id))
+
+    return attach_steps(plan, context, carry_out)
 
 
 def _plan_end_of_move(context: Context, copy: App, source: drafts.RestoreSource) -> Plan[App]:

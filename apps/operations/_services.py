@@ -15,7 +15,6 @@ from .._events import Step
 from .._guards import refuse_expired
 from .._planner import Consent, make_planner
 from .._plans import Plan, attach_steps
-from .._routes import RemoteWorkload
 from .._tools import run_tool
 from ..local._sources import make_sources
 
@@ -66,7 +65,7 @@ def restart(context: Context, reservation_id: int, services: Collection[str]) ->
     errors = {}
     for workload in workloads:
         try:
-            with RemoteWorkload(context.manager, workload.workload_id).connect(context.customer) as connection:
+            with context.connect(workload.workload_id) as connection:
                 run_tool(connection, ssh_protocol.Restart())
         except WorkloadManagerError as error:  # it keeps no other service from its restart
             errors[_name(workload)] = error

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
-from time import monotonic, sleep
+from time import monotonic
 
 from ... import client
 from ...client import ssh_protocol
@@ -14,9 +14,8 @@ from .._app import App
 from .._context import Context
 from .._errors import NodeUnreachable, SignaturesNeeded
 from .._events import Progress, Step
-from .._routes import RemoteWorkload
 from .._tools import ask_node
-from .._waiting import is_upload_stalled, poll_while_live
+from .._waiting import is_upload_stalled, pause, poll_while_live
 
 CONNECT_TIMEOUT = 60  # seconds; the route through a hub works only once both nodes have set up the network
 _CONNECT_INTERVAL = 1  # seconds
@@ -45,7 +44,7 @@ def upload_images(context: Context, app: App, images: Mapping[str, SavedImage]) 
     except WorkloadManagerError as error:
         error.add_note("The upload is not complete, so what ran before goes on. Run up again, to send the rest.")
         raise
-    for latest in poll_while_live(context.manager, app.id, context.timeout, "the report of its node"):
+    for latest in poll_while_live(context.manager, app.id, context.timeout, "the report of its node", context.cancel):
         if not is_upload_stalled(latest.status) or latest.status.revision != app.status.revision:
             return
 
@@ -54,11 +53,11 @@ def _connect(context: Context, gwid: str) -> client.SshConnection:
     deadline = monotonic() + CONNECT_TIMEOUT
     while True:
         try:
-            return RemoteWorkload(context.manager, gwid).connect(context.customer)
+            return context.connect(gwid)
         except NodeUnreachable:
             if monotonic() > deadline:
                 raise
-        sleep(_CONNECT_INTERVAL)
+        pause(_CONNECT_INTERVAL, context.cancel)
 
 
 def _upload(context: Context, connection: client.SshConnection, service: str, image: SavedImage, revision: int) -> None:

@@ -18,8 +18,9 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 from ...drafts import Publication, complete, make_network
 from ...errors import Conflict
 from ...launcher import start
+from ...rules import PURPOSE_OF, Purpose
 from ...server import Gedis, Http, new_secret
-from ...signing import Key, sign, sign_result
+from ...signing import Key, sign_result
 from .._lazy import apps
 from .._simulation import Simulation, offer_everything
 
@@ -130,13 +131,10 @@ class DemoGrid:
             if task.who in keys and task.does == "sign_change_paid":
                 number = self.manager.reservation_revisions(reservation_id=made.id).next - 1
                 (waiting,) = self.manager.reservation_revisions(reservation_id=made.id, number=number).revisions
-                tid = int(task.who)
-                signature = sign(
-                    keys[task.who], "change-paid", json=waiting.json, reservation_id=made.id, tid=tid, number=number
-                )
-                self.manager.sign_change_paid(signature=signature, reservation_id=made.id, tid=tid, number=number)
+                signer = (int(task.who), keys[task.who])
+                apps.sign_revision(self.manager, made.id, (number, waiting.json), Purpose.change_paid, signer)
             elif task.who in keys and task.does in ("sign_farmer", "sign_extend_paid"):
-                purpose = task.does.removeprefix("sign_").replace("_", "-")
+                purpose = PURPOSE_OF[task.does]
                 apps.sign_reservation(self.manager, made, purpose, int(task.who), keys[task.who])
 
     def _work(self, made: Reservation, fails: str = "") -> None:
@@ -232,14 +230,14 @@ class DemoGrid:
         yield
         workloads = self.manager.reservation_get(reservation_id=made.id, status=True).status.workloads
         farmers = dict.fromkeys(self._nodes[workload.node_id][1] for workload in workloads)
-        signatures = [("customer", order.customer), *(("provision", name) for name in order.signers[:2])]
-        for purpose, name in (*signatures, *(("farmer", name) for name in farmers)):
+        signatures = [(Purpose.customer, order.customer), *((Purpose.provision, name) for name in order.signers[:2])]
+        for purpose, name in (*signatures, *((Purpose.farmer, name) for name in farmers)):
             apps.sign_reservation(self.manager, made, purpose, *self._people[name])
             yield
         self._work(made, order.fails)
         yield
         if order.gone >= 0:
-            apps.sign_reservation(self.manager, made, "delete", *self._people[order.customer])
+            apps.sign_reservation(self.manager, made, Purpose.delete, *self._people[order.customer])
             yield
             for workload in workloads[: order.gone]:
                 self.manager.workload_deleted(workload_id=workload.workload_id, node_id=workload.node_id)

@@ -28,6 +28,7 @@ from ...errors import Conflict, PermissionDenied, Unavailable, WorkloadManagerEr
 from ...launcher import start
 from ...models.manager import Manager
 from ...node import Machine, Options, problems
+from ...rules import Purpose
 from .._lazy import apps
 from .._simulation import offer_everything, simulated_report
 from .._text import Style, on_screen, paint
@@ -220,15 +221,15 @@ class Story:
             farmer.calls.nodes_approve(node_id=node.key.node_id)
             self._step(farmer.name, f"has farm {farm.id} with {node.name}, {node.key.node_id[:8]}…")
         self._customer_orders()
-        self._signs(self._customer, "customer", "signs it")
-        self._signs(self._cosigners[0], "provision", "agrees")
-        self._signs(self._cosigners[1], "provision", "agrees")
+        self._signs(self._customer, Purpose.customer, "signs it")
+        self._signs(self._cosigners[0], Purpose.provision, "agrees")
+        self._signs(self._cosigners[1], Purpose.provision, "agrees")
         for farmer in self._farmers:
-            self._signs(farmer, "farmer", "was paid, and signs")
+            self._signs(farmer, Purpose.farmer, "was paid, and signs")
         self._nodes_deploy()
         self._three_attempts_are_refused()
-        self._signs(self._customer, "delete", "wants it deleted")
-        self._signs(self._cosigners[0], "delete", "agrees")
+        self._signs(self._customer, Purpose.delete, "wants it deleted")
+        self._signs(self._cosigners[0], Purpose.delete, "agrees")
         for node in self._nodes:
             self._step(node.name, f"deletes {node.work()}")
         events = self._customer.calls.reservation_get(reservation_id=self._reservation.id, history=True).history
@@ -265,7 +266,7 @@ class Story:
         self._registered = calls.reservation_register(reservation=reservation)
         self._step("customer", f"registers reservation {self._reservation.id}: 4 workloads on 2 nodes")
 
-    def _signs(self, person: Person, purpose: str, what: str) -> None:
+    def _signs(self, person: Person, purpose: Purpose, what: str) -> None:
         reply = apps.sign_reservation(person.calls, self._reservation, purpose, person.tid, person.key)
         self._step(person.name, f"{what}: {len(reply.signed)} of {reply.needed}")
 
@@ -304,7 +305,7 @@ class Story:
         result = {"state": 1, "signature": signing.sign_result(south.key, state=1)}
 
         def forge() -> None:
-            apps.sign_reservation(outsider.calls, made, "delete", self._customer.tid, outsider.key)
+            apps.sign_reservation(outsider.calls, made, Purpose.delete, self._customer.tid, outsider.key)
 
         def reuse() -> None:
             outsider.calls.sign_delete(reservation_id=made.id, tid=agreed.tid, signature=seen)

@@ -143,18 +143,19 @@ def next_signature(session: Session, reply: ReservationWithStatus | None) -> str
     """Return the command for the next signature, if the user has the key for it; else an empty string."""
     if reply is None:
         return ""
-    tasks = [task for task in reply.status.tasks if task.does.startswith("sign_")]
+    tasks = [task for task in reply.status.tasks if task.does in rules.PURPOSE_OF]
     if session.as_json or not tasks:
         return ""
     for tid in sorted(int(task.who) for task in tasks if task.does == tasks[0].does):
         if (option := _find_key_option(session, tid)) is None:
             continue
-        purpose = tasks[0].does.removeprefix("sign_").replace("_", "-")
-        if purpose.startswith("extend"):
+        purpose = rules.PURPOSE_OF[tasks[0].does]
+        if purpose in (rules.Purpose.extend, rules.Purpose.extend_paid):
             asked = Asked(reply.status.requests, reply.status.asked, ())
-            which = _name_request(reply, asked, tid if purpose == "extend-paid" else 0)
+            which = _name_request(reply, asked, tid if purpose is rules.Purpose.extend_paid else 0)
             return f"reservation extend {reply.reservation.id}{option} {which}"
-        which = f" --revision {reply.status.waiting}" if purpose.startswith("change") else ""
+        is_revision = purpose in (rules.Purpose.change, rules.Purpose.change_paid)
+        which = f" --revision {reply.status.waiting}" if is_revision else ""
         return f"reservation sign {purpose} {reply.reservation.id}{option}{which}"
     return ""
 

@@ -15,7 +15,7 @@ from typer import Option
 
 from ...errors import Conflict, InputError, WorkloadManagerError, printable
 from ...words import date
-from .._lazy import apps, drafts, signing
+from .._lazy import apps, drafts, rules, signing
 from .._session import Session
 from .._text import INDENT, Style, paint
 from ._confirming import Asked, Expected, agrees, confirm_release, is_amount, repeat_signer
@@ -62,13 +62,18 @@ def say_plan(session: Session, heading: str, revision: Revision) -> None:
 
 
 def sign_revision(
-    session: Session, reservation_id: int, named: int, purpose: str, signer: tuple[int, signing.Key], expected: Expected
+    session: Session,
+    reservation_id: int,
+    named: int,
+    purpose: rules.Purpose,
+    signer: tuple[int, signing.Key],
+    expected: Expected,
 ) -> SigningProgress:
     """Show a co-signer or a farmer a revision, and sign it. By default it is the one that waits for her."""
     if expected.until or expected.extension:
         raise InputError("a revision moves no end: leave out --until and --extension, and give --revision")
     history = revisions_of(session, reservation_id)
-    farmer = signer[0] if purpose == "change-paid" else 0
+    farmer = signer[0] if purpose is rules.Purpose.change_paid else 0
     reply = session.manager.reservation_get(reservation_id=reservation_id, status=True)
     number = named or _awaited(reply, farmer)
     (revision,) = revisions_of(session, reservation_id, number=number).revisions
@@ -150,7 +155,7 @@ def decline_revision(
     """Decline the capacity that a revision adds, as a farmer."""
     (revision,) = revisions_of(session, reservation_id, number=number).revisions
     reply = apps.sign_revision(
-        session.manager, reservation_id, (number, revision.json), "decline", signer, reason=reason
+        session.manager, reservation_id, (number, revision.json), rules.Purpose.decline, signer, reason=reason
     )
     say_plan(session, f"Revision {number} of reservation {reservation_id}:", revision)
     session.say(reply, f"Declined; reservation {reservation_id} goes on as it is.")

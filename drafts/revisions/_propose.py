@@ -4,6 +4,7 @@ import json
 from collections.abc import Collection, Iterable, Iterator, Mapping
 from copy import deepcopy
 from dataclasses import dataclass, field, replace
+from typing import NamedTuple
 from warnings import warn
 
 import msgspec
@@ -31,6 +32,13 @@ NOT_OWN = (
 )
 
 
+class RevisionText(NamedTuple):
+    """What the signatures of a revision cover."""
+
+    number: int
+    text: str
+
+
 @dataclass(frozen=True)
 class Change:
     """The next revision of a reservation, before it is signed."""
@@ -45,14 +53,14 @@ class Change:
     unasked: list[DataChange] = field(default_factory=list)  # those of them that it hides, though no file says so
 
     @property
-    def awaited(self) -> tuple[int, str]:
-        """The number and the JSON of the revision that others may still have to sign; 0 for none."""
+    def awaited(self) -> RevisionText:
+        """The revision that others may still have to sign. Its number is 0 if there is none."""
         if self.text:
-            return self.present.next, self.text
+            return RevisionText(self.present.next, self.text)
         waiting = self.present.waiting
         if waiting and self.present.is_own:
-            return waiting.number, waiting.text
-        return 0, ""
+            return RevisionText(waiting.number, waiting.text)
+        return RevisionText(0, "")
 
     def sign(self, manager: Manager, customer: Customer) -> Revision:
         """Sign it as its customer, send it, and return the reply. Data that it hides unasked gets a `UserWarning`."""

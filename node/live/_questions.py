@@ -2,7 +2,6 @@
 
 import logging
 import math
-import socket
 import threading
 import time
 from contextlib import suppress
@@ -126,14 +125,11 @@ class Questions:
         if owner is None:
             raise NotFound(f"it has no container {gwid}")
         origin, key = owner
+        lookup = self._keys.look_up(origin)  # in any case, so that a replaced key stops working
         if is_grant_signed(question.grant, question.signature, bytes.fromhex(key)):
-            self._keys.look_up(origin)  # so that a replaced key stops working
             return origin
-        own, theirs = socket.socketpair()
-        with own, suppress(TimeoutError):
-            own.settimeout(_LOOKUP_TIMEOUT)
-            self._keys.look_up(origin, theirs)
-            own.recv(1)
+        with suppress(TimeoutError):
+            lookup.result(_LOOKUP_TIMEOUT)
         origin, key = self._keys.owner_of(gwid) or owner
         if not is_grant_signed(question.grant, question.signature, bytes.fromhex(key)):
             raise PermissionDenied(f"the customer of {gwid} has not signed the grant")

@@ -1,9 +1,9 @@
 """Decides which key can log in as a workload, and whether its signed reservation allows exec."""
 
 import logging
-import socket
 import threading
 import time
+from concurrent.futures import Future
 from contextlib import suppress
 from pathlib import Path
 
@@ -16,7 +16,7 @@ from ..trust._verify import data_in, latest_key
 logger = logging.getLogger(__name__)
 
 _LOOKUP_INTERVAL = 0.1  # seconds between key lookups at the server; anybody can trigger them
-_MAX_WAITING = 512  # logins
+_MAX_WAITING = 512  # lookups, each of which can hold a socket of a login
 
 
 class Keys:
@@ -30,7 +30,7 @@ class Keys:
         self._store = TrustStore(folder)
         self._lock = threading.Lock()
         self._followed: dict[int, tuple[str, Customer]] = {}  # by threebot id: a pinned key, and its latest rotation
-        self._wanted: dict[int, tuple[Origin, list[socket.socket]]] = {}  # with the lines of the waiting logins
+        self._wanted: dict[int, tuple[Origin, list[Future[None]]]] = {}  # with those who wait for each
         self._changed = threading.Condition()
         self._is_closed = False
         threading.Thread(target=self._follow_all, name="ssh keys", daemon=True).start()
@@ -59,14 +59,17 @@ class Keys:
         workload_id = rules.parse_gwid(gwid).workload_id
         return rules.is_shell_allowed(data, origin.tid, workload_id, predates_shells=predates_shells)
 
-    def look_up(self, origin: Origin, line: socket.socket | None = None) -> None:
-        """Queue a lookup of a customer's key rotations at the server. ``line`` is closed when it is done."""
+    def look_up(self, origin: Origin) -> Future[None]:
+        """Queue a lookup of a customer's key rotations at the server. If too many wait, the future is done at once."""
+        lookup = Future[None]()
         with self._changed:
-            is_full = sum(len(lines) for _, lines in self._wanted.values()) >= _MAX_WAITING
-            self._wanted.setdefault(origin.tid, (origin, []))[1].extend([line] if line and not is_full else [])
+            _, waiting = self._wanted.setdefault(origin.tid, (origin, []))
+            if sum(len(lookups) for _, lookups in self._wanted.values()) < _MAX_WAITING:
+                waiting.append(lookup)
+            else:
+                lookup.set_result(None)
             self._changed.notify()
-        if line and is_full:
-            line.close()
+        return lookup
 
     def _customer(self, tid: int) -> tuple[str, Customer]:
         """Return the pinned key, and the customer with the latest key."""
@@ -81,7 +84,7 @@ class Keys:
                 self._changed.wait_for(lambda: self._wanted or self._is_closed)
                 if self._is_closed:
                     return
-                origin, lines = self._wanted.pop(next(iter(self._wanted)))
+                origin, lookups = self._wanted.pop(next(iter(self._wanted)))
             try:
                 with suppress(WorkloadManagerError):  # the server is down or too old: the known key stays valid
                     history = self._manager.reservation_keys(reservation_id=origin.reservation_id)
@@ -89,6 +92,6 @@ class Keys:
                     self._followed[origin.tid] = pinned, latest_key(customer, history)
             except Exception as error:  # noqa: BLE001 - whatever the server says, this thread goes on
                 logger.warning("the keys of threebot %s cannot be read: %s", origin.tid, in_words(error))
-            for line in lines:
-                line.close()
+            for lookup in lookups:
+                lookup.set_result(None)
             time.sleep(_LOOKUP_INTERVAL)

@@ -97,7 +97,7 @@ class Logins:
         owner = self._keys.owner_of(user)
         own, theirs = messages.pair()
         if owner:
-            self._keys.look_up(owner[0], own)
+            self._keys.look_up(owner[0]).add_done_callback(lambda _: own.close())
         else:
             own.close()
         return theirs.detach()

@@ -10,6 +10,7 @@ from ...rules.hosting._uploads import AWAITS_UPLOAD, CODE_VOLUME
 from ..backups._app import App
 from ..backups._apps import Apps
 from ..system._tasks import Task
+from ._store import DamagedBlob
 
 _ADVICE = "workloadmanager up uploads it again"
 
@@ -38,7 +39,7 @@ class UploadedImages:
         with ExitStack() as stack:
             try:
                 stack.enter_context(code.store.expose(digest, target))
-            except FileNotFoundError as error:
+            except DamagedBlob as error:
                 code.refresh()
                 raise RuntimeError(f"it is damaged in the volume {CODE_VOLUME}; {_ADVICE}") from error
             yield

@@ -37,6 +37,10 @@ _SPARE = 2 * 2**20  # for the manifest, and for the last blocks of files
 _MAX_IMAGES = 512
 
 
+class DamagedBlob(Exception):
+    """A manifest or a layer is missing, is no regular file, or does not have the content that its name says."""
+
+
 def name_manifest(digest: str) -> str:
     """Return the name of the file with the manifest of an image."""
     return f"{_name_blob(digest)}{_MANIFEST_SUFFIX}"
@@ -71,7 +75,7 @@ class ImageStore:
         for digest, length in manifest.sizes.items():
             try:
                 self._open_blob(digest, length).close()
-            except FileNotFoundError:
+            except DamagedBlob:
                 missing.append(digest)
         return missing
 
@@ -88,11 +92,11 @@ class ImageStore:
         room = shutil.disk_usage(self._folder).free + self._count_stored([manifest, *needed, *unused]) - _SPARE
         if (lacking := _count_bytes([manifest, *needed]) - room) > 0:
             raise Conflict(f"the volume {CODE_VOLUME} is {size(lacking / 2**20, 'MiB')} too small for this image")
-        kept = [manifest, *needed]
+        staying = [manifest, *needed]
         for other in unused:
-            if len(kept) < max_images and _count_bytes([*kept, other]) <= room:
-                kept.append(other)
-        self._keep_only(kept)
+            if len(staying) < max_images and _count_bytes([*staying, other]) <= room:
+                staying.append(other)
+        self._keep_only(staying)
         for other in needed:
             os.utime(self._folder / name_manifest(other.digest), follow_symlinks=False)
         text = manifest.encode()
@@ -111,7 +115,7 @@ class ImageStore:
         """
         manifest = self._read_manifest(digest)
         if manifest is None:
-            raise FileNotFoundError(digest)
+            raise DamagedBlob(digest)
         with ExitStack() as stack:
             target.mkdir()
             for blob, length in manifest.sizes.items():
@@ -136,7 +140,7 @@ class ImageStore:
         return [manifest for manifest in map(self._read_manifest, digests) if manifest]
 
     def _read_manifest(self, digest: str) -> ImageManifest | None:
-        with suppress(FileNotFoundError, ValueError), self._open(name_manifest(digest)) as file:
+        with suppress(DamagedBlob, ValueError), self._open(name_manifest(digest)) as file:
             manifest = msgspec.json.decode(file.read(_MAX_MANIFEST), type=ImageManifest)
             fits = _count_bytes([manifest]) <= shutil.disk_usage(self._folder).total  # sparse files can be larger
             if fits and manifest.digest == digest:
@@ -158,27 +162,30 @@ class ImageStore:
         return False
 
     def _open(self, name: str) -> BinaryIO:
-        """Open a regular file. Anything else raises `FileNotFoundError`."""
-        handle = os.open(self._folder / name, os.O_PATH | os.O_NOFOLLOW)
+        """Open a regular file. Anything else raises `DamagedBlob`."""
+        try:
+            handle = os.open(self._folder / name, os.O_PATH | os.O_NOFOLLOW)
+        except FileNotFoundError as error:
+            raise DamagedBlob(name) from error
         try:
             if not stat.S_ISREG(os.fstat(handle).st_mode):
-                raise FileNotFoundError(name)
+                raise DamagedBlob(name)
             return Path(f"/proc/self/fd/{handle}").open("rb")
         finally:
             os.close(handle)
 
     def _open_blob(self, digest: str, length: int) -> BinaryIO:
-        """Open and verify a blob, or raise `FileNotFoundError`. A damaged one is deleted."""
+        """Open and verify a blob, or raise `DamagedBlob`. One with a wrong hash is deleted."""
         name = _name_blob(digest)
         with ExitStack() as stack:
             file = stack.enter_context(self._open(name))
             status = os.fstat(file.fileno())
             if status.st_size != length:
-                raise FileNotFoundError(name)
+                raise DamagedBlob(name)
             stamp = (status.st_ino, status.st_ctime_ns)
             if self._verified.get(name) != stamp and _compute_hash(file.read, length) != name:
-                (self._folder / name).unlink()
-                raise FileNotFoundError(name)
+                (self._folder / name).unlink(missing_ok=True)
+                raise DamagedBlob(name)
             self._verified[name] = stamp
             file.seek(0)
             stack.pop_all()
@@ -206,11 +213,11 @@ class ImageStore:
 
     def _keep_only(self, manifests: Collection[ImageManifest]) -> None:
         """Delete all other manifests and blobs, and what a crash has left."""
-        kept = {name_manifest(manifest.digest) for manifest in manifests}
-        kept.update(map(_name_blob, _merge_sizes(manifests)))
+        staying = {name_manifest(manifest.digest) for manifest in manifests}
+        staying.update(map(_name_blob, _merge_sizes(manifests)))
         for path in self._folder.iterdir():
             is_own = path.name == _PARTIAL or _BLOB_NAME.fullmatch(path.name.removesuffix(_MANIFEST_SUFFIX))
-            if is_own and path.name not in kept:
+            if is_own and path.name not in staying:
                 path.unlink(missing_ok=True)
                 self._verified.pop(path.name, None)
         sync(self._folder)  # ext4 reuses the blocks only after that

@@ -132,7 +132,6 @@ def shop_in(folder, cli, monkeypatch, **options):
     (folder / "shop").mkdir()
     monkeypatch.chdir(folder / "shop")
     monkeypatch.setenv("PASSWORD", "open sesame")
-    monkeypatch.setattr("workloadmanager.apps._waiting.POLL_INTERVAL", 0.02)
     gedis, stop = Gedis(listen="tcp://127.0.0.1:0", secrets={"operator": SECRET}), threading.Event()
     with workloadmanager.start(":memory:", gedis=gedis, packages=None, **options) as manager:
         ask_at(manager.addresses[0], monkeypatch)

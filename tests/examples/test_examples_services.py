@@ -1,19 +1,21 @@
 """The units for systemd, as systemd reads them."""
 
+import re
 import subprocess
 from pathlib import Path
 from shutil import which
 
 import pytest
 
-UNITS = sorted((Path(__file__).resolve().parents[2] / "examples").glob("*.service"))
+REPOSITORY = Path(__file__).resolve().parents[2]
+UNITS = sorted([*REPOSITORY.glob("examples/*.service"), *REPOSITORY.glob("cli/commands/setup/files/*.service")])
 
 
 @pytest.mark.process
 @pytest.mark.skipif(not which("systemd-analyze"), reason="systemd-analyze is not installed (systemd in Debian)")
 @pytest.mark.parametrize("unit", UNITS, ids=[unit.stem for unit in UNITS])
 def test_systemd_finds_no_error_in_a_unit(unit, tmp_path):
-    text = unit.read_text(encoding="utf-8").replace("/opt/workloadmanager/bin/workloadmanager", "/bin/true")
+    text = re.sub(r"ExecStart=\S+", "ExecStart=/bin/true", unit.read_text(encoding="utf-8"))
     (tmp_path / unit.name).write_text(text, encoding="utf-8")
     done = subprocess.run(
         ["systemd-analyze", "verify", tmp_path / unit.name], capture_output=True, text=True, check=False

@@ -233,11 +233,31 @@ def test_a_closed_subscription_gets_none_of_the_waiting_events(new_world):
         new_world.bring("pay")
         recorder.take()
         assert subscription.active
-    subscription.close()
+        subscription.close()
     assert not subscription.active
     recorder.gate.set()
     until(lambda: count_subscription_threads() == 0)
     assert recorder.events.empty()
+
+
+def test_the_end_of_a_with_block_delivers_the_events_that_are_stored_by_then(new_world):
+    recorder = Recorder(is_stuck=True)
+    with new_world.manager.subscribe(recorder) as subscription:
+        for _ in range(10):
+            new_world.register()
+        recorder.gate.set()
+    assert not subscription.active
+    assert recorder.events.qsize() == 10
+
+
+def test_a_coroutine_does_not_wait_for_a_subscriber_that_needs_its_loop(new_world, caplog):
+    async def main():
+        with new_world.manager.subscribe(lambda _: Future()) as subscription:
+            new_world.register()
+        return subscription
+
+    assert not asyncio.run(main()).active
+    assert caplog.messages == []
 
 
 def test_a_subscription_ends_with_its_actor(new_world, start_actor, caplog):

@@ -13,6 +13,11 @@ from typing import Any
 
 import workloadmanager
 from workloadmanager import apps, drafts, package
+from workloadmanager.actors import (
+    ReservationGet, ReservationList, ReservationRegister, SetWorkloadResult, SignCustomer, SignDelete, SignFarmer,
+    SignProvision, WorkloadDeleted, WorkloadGet, WorkloadsList,
+)
+from workloadmanager.actors.sign_farmer import SignFarmer as FromItsModule
 from workloadmanager.models.manager import Manager
 from workloadmanager.models.replies import Status
 from workloadmanager.threebot import Event, j
@@ -38,6 +43,7 @@ alice = apps.Client(client, apps.read_key("alice.key"), on_event=print)
 print(alice.plan_up("compose.yaml", name="notes", backup="vault").apply().urls)
 """
 TYPOS = {
+    "SignFarmer.sign_famer": "attr-defined",
     "alice.plan_up('compose.yaml', bakup='vault')": "call-arg",
     "alice.plan_up('compose.yaml', name=1)": "arg-type",
     "handle.subscribe(lambda event: event.to_state)": "union-attr",

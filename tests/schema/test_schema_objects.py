@@ -1,6 +1,7 @@
 """Objects: made of what somebody sent, changed, shown, stored and read again."""
 
 import copy
+import pickle
 from concurrent.futures import ThreadPoolExecutor
 
 import msgspec
@@ -8,7 +9,7 @@ import pytest
 from rich.pretty import pretty_repr
 
 from workloadmanager.errors import InputError
-from workloadmanager.schema import MASK, Registry, to_dict, to_human, to_json
+from workloadmanager.schema import MASK, Registry, schema_of, to_dict, to_human, to_json
 
 SAFE = """
 @url = example.safe.1
@@ -364,3 +365,11 @@ def test_an_error_in_a_secret_does_not_quote_it(safe, fields, expected):
     assert found.items() >= expected.items()
     assert all("1234" in found[path] for path in found.keys() - expected.keys())  # those of fields that are not secret
     assert caught.value.__cause__ is None
+
+
+def test_an_object_of_each_model_is_pickled_with_its_schemas(models):
+    for schema in models:
+        made = schema.new()
+        unpickled = pickle.loads(pickle.dumps(made))  # noqa: S301 - it was made here
+        assert (schema_of(unpickled).md5, schema_of(unpickled).has_id) == (schema.md5, schema.has_id)
+        assert schema.convert(unpickled) == made

@@ -372,6 +372,6 @@ def test_the_page_for_operators_has_every_key_and_the_unit_enough_files(reposito
     rows = "".join(line for line in section.splitlines() if line.startswith("|"))
     names = [field.name for field in fields(Configuration) if field.name != "places"]
     assert [name for name in names if f"`{name}`" not in rows and f"`[{name}]`" not in rows] == []
-    unit = (repository / "examples" / "workloadmanager.service").read_text(encoding="utf-8")
+    unit = (repository / "cli/commands/setup/files/workloadmanager.service").read_text(encoding="utf-8")
     (allowed,) = re.findall(r"^LimitNOFILE=(\d+)$", unit, re.MULTILINE)
     assert int(allowed) > Limits().maximum_connections

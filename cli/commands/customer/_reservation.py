@@ -148,7 +148,7 @@ def _show_and_sign(
     say_warnings(session, reply)
     say_costs(session, [payment for payment in list_shown_payments(reply) if is_initial(payment)])
     if key is not None and not registered.customer_signature:
-        apps.sign_reservation(session.manager, registered, Purpose.customer, registered.customer_tid, key)
+        apps.sign_reservation(session.manager, registered, rules.Purpose.customer, registered.customer_tid, key)
         registered = session.manager.reservation_get(reservation_id=registered.id)
         reply = _read_again(session, registered.id)
     session.result(_with_remarks(registered, remarks), describe_state(registered, reply))
@@ -284,13 +284,13 @@ def sign(
         message = f"the customer of reservation {reservation} is {session.name_of(wanted.customer_tid)}"
         raise InputError(f"{message}, not {session.name_of(signer)}; sign with the customer's key", path="--tid")
     if purpose.startswith("change"):
-        reply = sign_revision(session, reservation, revision, purpose, (signer, pair), expected)
+        reply = sign_revision(session, reservation, revision, rules.Purpose(purpose), (signer, pair), expected)
     elif purpose.startswith("extend"):
         before = manager.reservation_get(reservation_id=reservation, history=True, status=True)
-        reply = answer_request(session, before, purpose, (signer, pair), expected)
+        reply = answer_request(session, before, rules.Purpose(purpose), (signer, pair), expected)
     else:
         _show_what_is_signed(session, wanted, purpose, signer, expected)
-        reply = apps.sign_reservation(manager, wanted, purpose, signer, pair)
+        reply = apps.sign_reservation(manager, wanted, rules.Purpose(purpose), signer, pair)
     session.say(reply, f"{counted_signatures(session, reply)}; reservation {reservation} {is_in(reply.next_action)}.")
     after = _read_again(session, reservation)
     say_end(session, after)

@@ -109,7 +109,7 @@ def extend(
             raise InputError("nobody asked for an extension yet; give --for or --until to do so", path="--until")
         is_farmer = any(payment.farmer_tid == signer for payment in status.payments)
         agrees = ("sign_extend", str(signer)) in waiting or ("sign_extend" in dict(waiting) and not is_farmer)
-        purpose = "extend" if agrees and not extension else "extend-paid"
+        purpose = rules.Purpose.extend if agrees and not extension else rules.Purpose.extend_paid
         answer = answer_request(session, reply, purpose, (signer, pair), Expected(until, amount, extension))
     now = session.manager.reservation_get(reservation_id=reservation, status=True)
     ends = now.status.ends
@@ -144,12 +144,12 @@ def _ask_for_end(run: Run, reservation_id: int, duration: str, until: str) -> Si
 def answer_request(
     session: Session,
     reply: ReservationWithHistoryAndStatus,
-    purpose: str,
+    purpose: rules.Purpose,
     signer: tuple[int, signing.Key],
     expected: Expected,
 ) -> SigningProgress:
     """Show an extension request to a co-signer or farmer, and sign that one, even if it is replaced meanwhile."""
-    asked = checked_request(session, reply, signer[0], expected, as_farmer=purpose == "extend-paid")
+    asked = checked_request(session, reply, signer[0], expected, as_farmer=purpose is rules.Purpose.extend_paid)
     say_warnings(session, reply)
     order = reply.reservation
     return apps.sign_reservation(session.manager, order, purpose, *signer, number=asked.number, until=asked.until)
@@ -205,7 +205,7 @@ def decline(
         decline_revision(session, reservation, number, (signer, pair), reason)
         return
     order = session.manager.reservation_get(reservation_id=reservation)
-    reply = apps.sign_reservation(session.manager, order, "decline", signer, pair, reason=reason)
+    reply = apps.sign_reservation(session.manager, order, rules.Purpose.decline, signer, pair, reason=reason)
     session.say(reply, f"Declined; reservation {reservation} {is_in(reply.next_action)}.")
 
 

@@ -6,7 +6,7 @@ import sysconfig
 from contextlib import closing
 from dataclasses import replace
 from http.client import HTTPException, HTTPSConnection
-from importlib.metadata import distribution
+from importlib import resources
 from pathlib import Path
 from tempfile import TemporaryDirectory
 from typing import Any
@@ -31,7 +31,7 @@ BACKUP = "workloadmanager-backup.service"
 TIMER = "workloadmanager-backup.timer"
 
 _CERTBOT = Path("/etc/letsencrypt")
-_PROGRAM = "/opt/workloadmanager/bin/workloadmanager"  # as the units among the examples name it
+_PROGRAM = "/opt/workloadmanager/bin/workloadmanager"  # as the units name it, so that they also work if copied by hand
 
 _FIRST = """# The configuration of the grid. After a change: systemctl restart workloadmanager
 
@@ -119,7 +119,7 @@ class Installation:
         serve = self._options.setdefault("serve", {})
         live = _CERTBOT / "live" / self.host
         if certificate:
-            files = (Path(each).expanduser().absolute() for each in (certificate, key or certificate))
+            files = (Path(name).expanduser().absolute() for name in (certificate, key or certificate))
             serve["tls_certificate"], serve["tls_key"] = map(str, files)
         elif "tls_certificate" not in serve:
             if not self.path_of(live).exists():
@@ -158,7 +158,7 @@ class Installation:
         files = {
             CONFIGURATION: (tomlkit.dumps(self._options), 0o644),
             SECRETS: (tomlkit.dumps(self._secrets), 0o600),
-            **{UNITS / name: (_unit(name), 0o644) for name in (SERVICE, BACKUP, TIMER)},
+            **{UNITS / name: (_make_unit(name), 0o644) for name in (SERVICE, BACKUP, TIMER)},
             UNITS / f"{SERVICE}.d/setup.conf": (_OF_BOTH + _OF_SERVICE + self._service_settings(), 0o644),
             UNITS / f"{BACKUP}.d/setup.conf": (_OF_BOTH, 0o644),
         }
@@ -207,7 +207,7 @@ class Installation:
 
     def _service_settings(self) -> str:
         """Return the lines of the server's unit that depend on how it gets its certificate."""
-        certificate, key = (str(each).replace("%", "%%") for each in self._certificate())
+        certificate, key = (str(path).replace("%", "%%") for path in self._certificate())
         return _CREDENTIALS.format(certificate=certificate, key=key)
 
     def _write_files(self, files: dict[Path, tuple[str, int]]) -> list[Path]:
@@ -237,10 +237,14 @@ def unreachable_program() -> Path | None:
     return _program() if _program().parts[1] in ("home", "root", "tmp") else None
 
 
-def _unit(name: str) -> str:
-    """Return a unit among the installed examples, for the program of this installation."""
-    (file,) = (each for each in distribution("workloadmanager").files or () if each.name == name)
-    return file.read_text(encoding="utf-8").replace(f"ExecStart={_PROGRAM}", f'ExecStart="{_program()}"')
+def read_shipped(name: str) -> str:
+    """Return a unit or a script of the folder ``files``."""
+    return (resources.files(__package__) / "files" / name).read_text(encoding="utf-8")
+
+
+def _make_unit(name: str) -> str:
+    """Return a unit for the program of this installation."""
+    return read_shipped(name).replace(f"ExecStart={_PROGRAM}", f'ExecStart="{_program()}"')
 
 
 def _program() -> Path:

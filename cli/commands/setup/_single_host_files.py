@@ -16,7 +16,7 @@ from ..._files import CONFIGURATION
 from .._systemd import UNITS, authority_variables, format_command, format_environment, quote_value
 from ..farmer._node_options import NodeOptions
 from ..farmer._node_unit import NAME as NODE
-from ._server_files import SERVICE, SINGLE_HOST, Installation
+from ._server_files import SERVICE, SINGLE_HOST, Installation, read_shipped
 from ._single_host_options import SingleHostOptions
 
 GATEWAY = "workloadmanager-gateway.service"
@@ -31,6 +31,7 @@ LOCAL_SERVER = f"tcp://127.0.0.1:{LOCAL_PORT}"
 # On one's own server, a limit is a cap and not a reservation. Small roots leave the disk to volumes.
 _NODE_DEFAULTS = NodeOptions(**asdict(SingleHostOptions()))  # so that `argv` compares with the defaults of `node run`
 _CERTIFICATE = CONFIGURATION.with_name("tls.pem")
+_CERTIFICATE_SERVICE = "workloadmanager-certificate.service"
 _REPLACED = "# workloadmanager setup replaces this file."
 _SITE = """# workloadmanager setup replaces this file.
 {host} {{
@@ -67,51 +68,6 @@ OOMScoreAdjust=-900
 
 [Install]
 WantedBy=multi-user.target
-"""
-_CERTIFICATE_UNIT = f"""{_REPLACED}
-
-[Unit]
-Description=Copy of Caddy's certificate for the workload manager
-
-[Service]
-Type=oneshot
-ExecStart={COPY_CERTIFICATE}
-"""
-_CERTIFICATE_TIMER_UNIT = f"""{_REPLACED}
-
-[Unit]
-Description=Copy of Caddy's certificate for the workload manager, every hour
-
-[Timer]
-OnBootSec=2min
-OnCalendar=hourly
-
-[Install]
-WantedBy=timers.target
-"""
-_COPY_SCRIPT = """#!/bin/sh -e
-# workloadmanager setup replaces this file.
-# It copies the dashboard's certificate and key from Caddy to the server, which reloads them by itself.
-
-certificate=$(ls -t {home}/certificates/*/{host}/{host}.crt | head -n 1)
-copy=$(mktemp {target}.XXXXXX)
-trap 'rm -f "$copy"' EXIT
-
-# Read as Caddy's user, so that root follows none of its links.
-setpriv --reuid={uid} --regid={uid} --clear-groups \\
-    head --quiet --bytes=64K "$certificate" "${{certificate%.crt}}.key" > "$copy"
-
-# Caddy writes the two files one after the other, so they may not match yet.
-public_key=$(openssl x509 -in "$copy" -noout -pubkey)
-test "$public_key" = "$(openssl pkey -in "$copy" -pubout)"
-openssl x509 -in "$copy" -noout -checkend 0 > /dev/null
-
-if ! cmp --quiet "$copy" {target}; then
-    chgrp {group} "$copy"
-    chmod 640 "$copy"
-    sync "$copy"
-    mv "$copy" {target}
-fi
 """
 
 
@@ -169,19 +125,29 @@ class SingleHost(Installation):
             environment=format_environment(caddy.environment),
             command=format_command(caddy.command),
         )
-        script = _COPY_SCRIPT.format(
-            home=quote(str(caddy.home)), host=self.host, uid=caddy.uid, target=_CERTIFICATE, group=TLS_GROUP
-        )
         files = {
             SINGLE_HOST: (choices, 0o644),
-            COPY_CERTIFICATE: (script, 0o755),
+            COPY_CERTIFICATE: (read_shipped("copy-certificate.sh"), 0o755),
+            COPY_CERTIFICATE.with_suffix(".conf"): (self._format_copy_settings(caddy), 0o644),
             UNITS / GATEWAY: (unit, 0o644),
-            UNITS / CERTIFICATE_TIMER: (_CERTIFICATE_TIMER_UNIT, 0o644),
-            (UNITS / CERTIFICATE_TIMER).with_suffix(".service"): (_CERTIFICATE_UNIT, 0o644),
+            UNITS / CERTIFICATE_TIMER: (read_shipped(CERTIFICATE_TIMER), 0o644),
+            UNITS / _CERTIFICATE_SERVICE: (read_shipped(_CERTIFICATE_SERVICE), 0o644),
             caddy.folder / "sites/dashboard.caddy": (_SITE.format(host=self.host, port=HTTP_PORT), 0o644),
             caddy.unit_file: (f"{GATEWAY}\n", 0o644),
         }
         return self._write_files(files)
+
+    def _format_copy_settings(self, caddy: CaddyService) -> str:
+        """Return the variables that the script `COPY_CERTIFICATE` reads."""
+        variables = {
+            "HOST": self.host,
+            "CADDY_HOME": caddy.home,
+            "CADDY_UID": caddy.uid,
+            "TARGET": _CERTIFICATE,
+            "TARGET_GROUP": TLS_GROUP,
+        }
+        assignments = "".join(f"{name}={quote(str(value))}\n" for name, value in variables.items())
+        return f"{_REPLACED}\n{assignments}"
 
     def _first_options(self) -> Any:  # noqa: ANN401 - tables of any depth
         options = super()._first_options()

@@ -290,7 +290,6 @@ def grid(keys, cli, monkeypatch, clock):
     monkeypatch.setenv("PASSWORD", "open sesame")
     for name in ("AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY", "AWS_SESSION_TOKEN", "RESTIC_CACERT"):
         monkeypatch.delenv(name, raising=False)
-    monkeypatch.setattr("workloadmanager.apps._waiting.POLL_INTERVAL", 0.02)
     gedis = Gedis(listen="tcp://127.0.0.1:0", secrets={"operator": SECRET})
     with ExitStack() as stack:
         manager = stack.enter_context(workloadmanager.start(":memory:", gedis=gedis, packages=None, clock=clock))

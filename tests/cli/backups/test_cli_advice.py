@@ -143,13 +143,13 @@ def test_a_move_runs_again_if_the_app_was_changed_after_its_stop(choir, monkeypa
         change.sign(choir.manager, customer)
         choir.north.is_on = True
 
-    def sleep(seconds):
+    def pause(seconds, _cancel):
         if choir.status(2).revision == 2:  # the move waits for the last snapshot
             change_meanwhile()
         time.sleep(seconds)
 
     choir.switch_off(choir.north)
-    monkeypatch.setattr("workloadmanager.apps._waiting.sleep", sleep)
+    monkeypatch.setattr("workloadmanager.apps._waiting.pause", pause)
     refuse(choir, MOVE, "run the move again")
     choir.sign(MOVE)
     assert choir.has_all_rows(3)

@@ -138,7 +138,7 @@ def test_a_watch_prints_progress_once_and_ends_with_the_message_of_the_node(cli,
         served.set_workload_result(global_workload_id="1-1", result=result | {"signature": sign_result(NODE, **result)})
 
     steps = [lambda: progress("pulls"), lambda: None, lambda: progress("starts"), fail]
-    monkeypatch.setattr("workloadmanager.apps._waiting.sleep", lambda _: steps.pop(0)())
+    monkeypatch.setattr("workloadmanager.apps._waiting.pause", lambda *_: steps.pop(0)())
     finished = cli("reservation", "watch", "1", "--until", "running")
     assert [line.partition("1/db: ")[2] for line in finished.out.splitlines() if "1/db" in line] == ["pulls", "starts"]
     assert (finished.status, "1/db failed: it ended with code 1: first\n  second\n" in finished.err) == (1, True)

@@ -117,7 +117,7 @@ def break_web(shop, monkeypatch):
     """Replace SSH: the first service fails at its `login` or in its `tool`, and the second one answers."""
 
     def replace_ssh(step, error):
-        def connect(target, _customer):
+        def connect(target, *_):
             name = target.status.name
 
             def run(_request, write, _write_error, **_):

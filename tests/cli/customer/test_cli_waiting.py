@@ -22,12 +22,12 @@ def meanwhile(monkeypatch):
     def plan(*steps):
         left, clock = list(steps), [0.0]
 
-        def pause(seconds):
+        def pause(seconds, _cancel):
             clock[0] += seconds
             if left:
                 left.pop(0)()
 
-        monkeypatch.setattr("workloadmanager.apps._waiting.sleep", pause)
+        monkeypatch.setattr("workloadmanager.apps._waiting.pause", pause)
         monkeypatch.setattr("workloadmanager.apps._waiting.monotonic", lambda: clock[0])
         return clock
 

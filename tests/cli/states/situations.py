@@ -256,6 +256,8 @@ def inject_time(patch, situation):
         for name, replacement in replacements.items():
             if vars(module).get(name) is getattr(time, name):
                 patch.setattr(module, name, replacement)
+    for module in ("_waiting", "operations._uploading"):
+        patch.setattr(f"{apps.__name__}.{module}.pause", lambda seconds, _cancel: situation.sleep(seconds))
 
 
 def enter_new_folder(patch, keys):

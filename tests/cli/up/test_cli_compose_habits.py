@@ -8,7 +8,7 @@ from importlib import metadata
 import pytest
 import yaml
 
-from workloadmanager.errors import InputError
+from workloadmanager.client import ssh_protocol
 
 from ..apps import shop_in
 from ..customer.test_cli_services import Connection, list_states
@@ -161,7 +161,7 @@ def requests(monkeypatch):
 
     def run(request, *_, **__):
         sent.append(request)
-        raise InputError("the node does not understand the request: Object contains unknown field")
+        raise ssh_protocol.error_of("input", "the node does not understand the request: Object contains unknown field")
 
     monkeypatch.setattr("workloadmanager.apps.RemoteWorkload.routes", [])
     monkeypatch.setattr("workloadmanager.apps.RemoteWorkload.connect", lambda *_: Connection(gwid="1-2", run=run))

@@ -30,7 +30,7 @@ def report(shop, monkeypatch):
         left = list(messages)
         clock = [0]
 
-        def pause(_):
+        def pause(*_):
             clock[0] += 1
             for workload in shop.manager.workloads_list(node_id=NODE.node_id, cursor=2).workloads:
                 is_web = options_in(workload.content).name == "web"
@@ -39,7 +39,7 @@ def report(shop, monkeypatch):
                 else:
                     send_result(shop, workload.workload_id, failure if is_web else "")
 
-        monkeypatch.setattr("workloadmanager.apps._waiting.sleep", pause)
+        monkeypatch.setattr("workloadmanager.apps._waiting.pause", pause)
         monkeypatch.setattr("workloadmanager.apps._waiting.monotonic", lambda: clock[0])
 
     return plan

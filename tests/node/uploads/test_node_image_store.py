@@ -14,7 +14,7 @@ from support.saved_images import digest_of, save_image, write_archive
 
 from workloadmanager.drafts.building._saved import read_archive
 from workloadmanager.errors import Conflict, Unavailable
-from workloadmanager.node.uploads._store import ImageStore
+from workloadmanager.node.uploads._store import DamagedBlob, ImageStore
 from workloadmanager.node.uploads._volume import CodeVolume
 from workloadmanager.rules.hosting._uploads import ImageManifest
 
@@ -121,7 +121,7 @@ def test_podman_gets_no_image_unless_each_layer_is_a_sound_file_in_this_volume(d
     elif fault == "pipe":
         os.mkfifo(layer)
     store = open_store(disk)
-    with pytest.raises(FileNotFoundError), store.expose(digest, tmp_path / "refused"):
+    with pytest.raises(DamagedBlob), store.expose(digest, tmp_path / "refused"):
         pass
     assert store.list_images() == {}
 
