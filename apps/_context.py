@@ -103,11 +103,10 @@ class Context:
 
     def sign_planned(self, change: drafts.Change) -> App:
         """Sign the revision that the plan has shown."""
-        if not change.text:  # the server can only compare what is signed
-            planned = change.present
-            if self.read_base(planned.id).newest.number != planned.newest.number:
-                raise refuse_stale_plan(planned.id)
         app = self.sign_change(change)
+        newest = app.status.waiting or app.status.revision
+        if not change.text and newest != change.present.newest.number:  # the server compares only what is signed
+            raise refuse_stale_plan(app.id)
         self.on_event(Signed(f"Reservation {app.id} is signed as planned.", app))
         return app
 

@@ -12,6 +12,7 @@ from ._clock import Timekeeper, stored_clock
 from ._files import MEMORY as MEMORY  # only for the launcher
 from ._files import is_database, is_folder, processes_of, store_exists, without_password
 from ._lmdb_open import LAYOUT, MAP_SIZE
+from ._lmdb_open import find_earlier_layout as find_earlier_layout
 from ._open import open_store
 from ._refusals import read_refusals as read_refusals
 from ._refusals import record_attempt as record_attempt

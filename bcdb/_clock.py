@@ -101,8 +101,8 @@ class Timekeeper:
 
     def deadline_time(self) -> int:
         """Return the time that deadlines follow, in Unix time."""
-        now, gap = self.look()
-        return now - max(gap, 0)
+        known = self._current()
+        return known.time - max(known.difference, 0)
 
     def look(self) -> tuple[int, int]:
         """Return the current time and the sum of the gaps, which is negative if the clock was set back."""

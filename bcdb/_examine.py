@@ -3,8 +3,6 @@
 import os
 import time
 from collections import deque
-from collections.abc import Iterator
-from contextlib import contextmanager
 from dataclasses import dataclass
 from pathlib import Path
 from random import Random
@@ -12,9 +10,9 @@ from typing import Any, NamedTuple
 
 from ._backup import verify_pages
 from ._clock import stored_clock
-from ._files import DATA_FILE, locked, processes_of
-from ._lmdb import LmdbView, translated
-from ._lmdb_open import closed_store, known_layout, opened, read_layout
+from ._files import DATA_FILE, processes_of
+from ._lmdb import LmdbView
+from ._lmdb_open import known_layout, lock_shared, opened, read_layout
 from ._open import import_postgres
 from ._refusals import read_refusals
 from .tables._check import check_sample, check_tables
@@ -95,7 +93,7 @@ def recognise_store(path: str | Path, *, full: bool | None = False) -> Recognise
     If no process has it open, the pages of its file are verified first, as LMDB can crash on a damaged page. Large
     files are verified only if ``full`` is true, and none if it is None.
     """
-    with _shared(path) as directory:
+    with lock_shared(path) as directory:
         wanted = full or (full is False and (directory / DATA_FILE).stat().st_size <= _MAX_VERIFIED_SIZE)
         pages = wanted and not processes_of(directory)
         if pages:
@@ -111,7 +109,7 @@ def examine_store(
 
     In a large store, only a sample is checked unless ``full`` is set. ``now`` is Unix time, by default the system's.
     """
-    with _shared(path) as directory, opened(directory, reading=True) as tables:
+    with lock_shared(path) as directory, opened(directory, reading=True) as tables:
         known_layout(tables)
         tables.open_tables()
         environment = tables.environment
@@ -170,11 +168,3 @@ def _examined(
         "refusals": read_refusals(reader),
         "work": tuple(OldWork(*row, b"".join(deque(reader.history(row[1]), maxlen=1))) for row in reader.queues()),
     }
-
-
-@contextmanager
-def _shared(path: str | Path) -> Iterator[Path]:
-    """Hold a shared lock on the directory of a store, for a block."""
-    directory = closed_store(path)
-    with translated(str(directory)), locked(directory, timeout=0):
-        yield directory

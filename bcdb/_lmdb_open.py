@@ -7,14 +7,14 @@ import os
 import resource
 import time
 from collections.abc import Callable, Iterator
-from contextlib import ExitStack, contextmanager
+from contextlib import ExitStack, contextmanager, suppress
 from math import inf
 from pathlib import Path
 from tempfile import TemporaryDirectory
 
 import lmdb
 
-from ..errors import Conflict, InputError, NotFound, Unavailable, printable
+from ..errors import Conflict, InputError, NotFound, Unavailable, WorkloadManagerError, printable
 from . import _files as files
 from ._lmdb import LmdbTables, LmdbView, refuse_open, translated
 from .tables import _keys as keys
@@ -249,3 +249,21 @@ def _environment(directory: Path, map_size: int, **options: bool) -> lmdb.Enviro
     except UnicodeEncodeError as error:
         message = f"LMDB cannot open {printable(str(directory))}: the name is not UTF-8, or the locale is not"
         raise InputError(f"{message}; use another folder, or set LC_ALL=C.UTF-8") from error
+
+
+@contextmanager
+def lock_shared(path: str | Path) -> Iterator[Path]:
+    """Hold a shared lock on the directory of a store, for a block."""
+    directory = closed_store(path)
+    with translated(str(directory)), files.locked(directory, timeout=0):
+        yield directory
+
+
+def find_earlier_layout(path: str | Path) -> int:
+    """Return the layout of a store on disk that opening it would upgrade; 0 for any other store."""
+    # After an error, it is no folder, or `open_store` says what is wrong with it.
+    with suppress(WorkloadManagerError), lock_shared(path) as directory, opened(directory, reading=True) as tables:
+        layout = read_layout(tables)
+        if layout in UPGRADABLE:
+            return int(layout)
+    return 0

@@ -2,7 +2,7 @@
 
 import heapq
 from collections.abc import Iterable, Iterator, Sequence
-from contextlib import ExitStack, contextmanager, suppress
+from contextlib import ExitStack, contextmanager
 from dataclasses import dataclass
 from functools import partial
 from itertools import groupby, islice
@@ -11,13 +11,12 @@ from pathlib import Path
 from tempfile import TemporaryDirectory
 from typing import NamedTuple
 
-from ..errors import Conflict, InputError, NotFound, Unavailable, WorkloadManagerError
+from ..errors import Conflict, InputError, NotFound, Unavailable
 from ..private_files import new_private_file
 from ._backup import Backup, Contents, backed_up, copy_backup, read_copy, refuse_problems
-from ._examine import recognise_store
 from ._files import DATA_FILE, is_database, locked, made_beside, made_inside, require_folder
 from ._lmdb import LmdbView
-from ._lmdb_open import LAYOUT, UPGRADABLE, closed_store, open_exclusively, opened, upgrade_tables
+from ._lmdb_open import LAYOUT, closed_store, find_earlier_layout, open_exclusively, opened, upgrade_tables
 from ._open import import_postgres, open_store
 from ._restored import mark_restored
 from ._store import Store
@@ -43,7 +42,7 @@ def back_up_store(
     path: str | Path, folder: Path, *, compact: bool = False, verify: bool = True, progress: Progress | None = None
 ) -> Backup:
     """Back up a store, as `Store.backup` does. A store of an earlier layout is copied without an upgrade."""
-    if not _find_earlier_layout(path):
+    if not find_earlier_layout(path):
         with open_store(path, allow_read_only=True) as store:
             return store.backup(folder, compact=compact, verify=verify, progress=progress)
     with (
@@ -52,15 +51,6 @@ def back_up_store(
         backed_up(tables, folder, compact=compact, verify=verify, progress=progress) as made,
     ):
         return made
-
-
-def _find_earlier_layout(path: str | Path) -> int:
-    """Return the layout of a store on disk that opening it would upgrade; 0 for any other store."""
-    with suppress(WorkloadManagerError):  # it is no folder, or `open_store` says what is wrong with it
-        layout = recognise_store(path, full=None).layout
-        if layout in UPGRADABLE:
-            return int(layout)
-    return 0
 
 
 class Readable(NamedTuple):
@@ -79,7 +69,7 @@ def keeping_layout(path: str | Path) -> Iterator[Readable]:
     """
     if is_database(path):
         import_postgres().require_tables(str(path))
-    layout = _find_earlier_layout(path)
+    layout = find_earlier_layout(path)
     if not layout:
         yield Readable(path)
         return

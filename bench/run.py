@@ -26,6 +26,7 @@ sys.path[:0] = [str(REPOSITORY / "bench"), str(REPOSITORY / "tests")]
 
 from backups import measure_backups
 from calls import measure_calls
+from commands import measure_commands
 from gateway import measure_gateway
 from growth import measure_growth
 from nomad import measure_nomad
@@ -48,6 +49,7 @@ BENCHMARKS = {
     "growth": (measure_growth, 7),
     "tenfold": (measure_tenfold, 7),
     "start": (measure_start, 21),
+    "commands": (measure_commands, 7),
     "server": (measure_server, 7),
     "nomad": (measure_nomad, 7),
     "waiting": (measure_waiting, 7),

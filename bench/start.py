@@ -5,6 +5,7 @@ from __future__ import annotations
 import resource
 import subprocess
 import sys
+import time
 from collections.abc import Iterator
 from functools import partial
 from pathlib import Path
@@ -12,7 +13,7 @@ from pathlib import Path
 from measuring import take_turns
 from peer.manager import Manager
 from peer.tables import users
-from rows import Row, compared, within_budget
+from rows import Row, compared, within_budget, without_budget
 from servers import COMMAND, HERE
 from sqlalchemy import insert
 from world import World, fill
@@ -41,6 +42,9 @@ def measure_start(folder: Path, rounds: int, stored: int) -> Iterator[Row]:
             script = f"import workloadmanager; workloadmanager.start; {script}"
         yield within_budget(what, limit, [float(_run_command(sys.executable, "-c", script)) for _ in range(rounds)])
 
+    first_call = f"import workloadmanager; workloadmanager.start(path={str(store)!r}).reservation_get(reservation_id=1)"
+    yield without_budget("from a new process to its first answer", [_time_script(first_call) for _ in range(rounds)])
+
     def time_command(*arguments: str) -> float:
         before = resource.getrusage(resource.RUSAGE_CHILDREN)
         _run_command(*arguments)
@@ -51,6 +55,12 @@ def measure_start(folder: Path, rounds: int, stored: int) -> Iterator[Row]:
     theirs = (sys.executable, str(HERE / "peer/command.py"), plain)
     found = take_turns(rounds, partial(time_command, *ours), partial(time_command, *theirs))
     yield compared("`workloadmanager user list`, processor time", found, "≤ 0.50")
+
+
+def _time_script(script: str) -> float:
+    """Return the seconds from the start of a Python until a script has run."""
+    begun = time.monotonic()
+    return float(_run_command(sys.executable, "-c", f"{script}; import time; print(time.monotonic())")) - begun
 
 
 def _run_command(*command: str) -> str:

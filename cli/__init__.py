@@ -11,6 +11,8 @@ from collections.abc import Sequence
 
 __all__ = ["main"]
 
+_YOUNG_OBJECTS = 250_000  # until the first collection of garbage; imports create over 100,000, and free few
+
 
 def main(arguments: Sequence[str] | None = None) -> int:
     """Run the command line and return its exit status.
@@ -22,7 +24,7 @@ def main(arguments: Sequence[str] | None = None) -> int:
         0 if it is done, 1 if it was refused, 2 if the command line is wrong, 130 after Ctrl-C, 141 if the
         reader of the output has closed it.
     """
-    gc.set_threshold(100_000)  # startup creates more than 50,000 objects, and frees few
+    gc.set_threshold(_YOUNG_OBJECTS)
     atexit.register(gc.freeze)  # skips the last collection, which takes a fifth of the time of a short command
     from ._app import run
 

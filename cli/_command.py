@@ -18,6 +18,7 @@ from typer.main import get_command
 from ..errors import WorkloadManagerError
 from ._compose_habits import respell
 from ._file_option import READS_COMPOSE, apply_app_options, make_app_options
+from ._plain_values import skip_needless_checks
 from ._session import LOCAL, REMOTE, Session
 from ._text import Column, Style, on_screen, paint, table
 
@@ -194,6 +195,7 @@ def command(words: str, *examples: str, shared: tuple[str, ...] | None = None) -
         def make() -> Any:  # noqa: ANN401 - typer's type has no public name
             made = _typer_command(function, name=name, cls=Command, epilog=epilog)
             made.help = f"{SUMMARIES[words]}\n\n{made.help}" if words in SUMMARIES else made.help
+            skip_needless_checks(made.params, get_type_hints(function))
             if words in READS_COMPOSE:
                 made.params += make_app_options(made.params)
             made.params += [each for each in options if each.name != "as_csv" or name in LISTS]

@@ -236,6 +236,8 @@ class Session(typer.Context):
         """Return where to open a store. A command that only looks gets a copy of one with an earlier layout."""
         if self.info_name not in LOOKING and not self.params.get("dry_run"):
             return location
+        if not (bcdb.is_database(location) or bcdb.find_earlier_layout(location)):
+            return location  # without the code for copies, which is slow to load
         readable = self.with_resource(bcdb.keeping_layout(location))
         if readable.earlier_layout:
             problem = f"the store has the earlier layout {readable.earlier_layout}"

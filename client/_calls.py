@@ -4,9 +4,10 @@ import re
 import time
 from collections import Counter
 from collections.abc import Awaitable, Callable, Mapping
+from functools import cache
 from typing import Any, TypeAlias
 
-from ..actors import CALLS, CallActor, call_of, larger_reply, schemas_of
+from ..actors import CALLS, CallActor, Schemas, add_replies, call_of, larger_reply, schemas_of
 from ..directory import DIRECTORY_CALLS, PHONEBOOK_CALLS
 from ..errors import WorkloadManagerError
 from ..models import FOLDER
@@ -17,10 +18,17 @@ ALL_CALLS: Mapping[str, type[CallActor]] = {**CALLS, **DIRECTORY_CALLS, **PHONEB
 NAMES = {alias: name for name, actor in ALL_CALLS.items() for alias in (name, *call_of(actor).aliases)}
 """The names of the calls, by name and alias."""
 
+
+def _add_calls(registry: Registry) -> None:
+    for actor in ALL_CALLS.values():
+        schemas_of(call_of(actor), registry)
+
+
 REGISTRY = Registry(clock=lambda: int(time.time()))
 """The schemas of models and calls. All clients share them, so that their objects have the same types."""
 REGISTRY.add_folder(FOLDER)
-_REPLIES = {name: schemas_of(call_of(actor), REGISTRY).output for name, actor in ALL_CALLS.items()}
+REGISTRY.add_later(add_replies)
+REGISTRY.add_later(_add_calls)
 
 _OWN_READS = {"auth.whoami", "system.ping", "system.api_meta", "system.health", "system.metrics"}
 _LISTS = {"reservation_list": "reservations", "nodes_list": "nodes", "farms_list": "farms", "users_list": "users"}
@@ -43,7 +51,12 @@ def command_of(name: str) -> str:
 def reply_of(name: str, arguments: Mapping[str, Any]) -> Schema:
     """Return the schema of the reply to a call with these arguments."""
     url = larger_reply(name, arguments)
-    return REGISTRY.get(url) if url else _REPLIES[name]
+    return REGISTRY.get(url) if url else _read_schemas(name).output
+
+
+@cache
+def _read_schemas(name: str) -> Schemas:
+    return schemas_of(call_of(ALL_CALLS[name]), REGISTRY)
 
 
 def is_repeatable(name: str, arguments: Mapping[str, Any]) -> bool:
@@ -70,7 +83,7 @@ def lacking(error: WorkloadManagerError, call: str) -> str:
     """
     if error.message.startswith("there is no command"):
         return f"call {call}"
-    known = schemas_of(call_of(ALL_CALLS[call]), REGISTRY).input.properties
+    known = _read_schemas(call).input.properties
     unknown = {each.path for each in error.problems if _UNKNOWN.match(each.message)}
     names = ", ".join(each.name for each in known if each.name in unknown)
     return f"argument {names} of {call}" if names else ""

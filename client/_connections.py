@@ -63,6 +63,8 @@ class _Refusal(msgspec.Struct):
     advice: str = ""
 
 
+_WITHOUT_LIBRARY_NAME = dict.fromkeys(["driver_info"] if hasattr(redis, "DriverInfo") else ["lib_name", "lib_version"])
+"""Keeps redis-py from spending a round trip on its own name."""
 _lock = threading.RLock()
 _loops: list[tuple[threading.Thread, asyncio.AbstractEventLoop]] = []
 """The last one is in use. After a fork, the parent's loop stays here untouched, as its sockets belong to the parent."""
@@ -165,6 +167,7 @@ class Connections:
         if address.scheme == "tls":
             authority = link.certificate_authority
             options |= {"ssl_check_hostname": True, "ssl_ca_certs": str(authority) if authority else None}
+        options |= _WITHOUT_LIBRARY_NAME
         options["redis_connect_func"] = self._set_up
         if link.key is None and address.secret:
             options |= {"password": address.secret, "username": address.role or None}

@@ -26,6 +26,11 @@ class NodeLookups:
         """Return the threebot ids of the farmers of those nodes that are in the directory, by node id."""
         return self.look_up(node_ids)[0]
 
+    def farms_of(self, node_ids: Iterable[str], /) -> Mapping[Key, int]:
+        """Return the farm ids of those nodes that are in the directory, by node id."""
+        nodes = summaries_of(self._store.get_documents({"node": node_ids})["node"])
+        return {node_id: node.farm_id for node_id, node in nodes.items()}
+
     def hardware_of(self, node_ids: Iterable[str], /) -> Mapping[str, Hardware]:
         """Return the capacity of nodes: cores, and GiB of memory and disks. Nodes that did not report it are absent."""
         return self.look_up(node_ids)[1]

@@ -27,6 +27,7 @@ The names in ``__all__`` are public, and that list is frozen. Those that are imp
 
 from ..released import is_gone
 from ._from_forms import Draft, ProjectDraft, draft_of, make_draft
+from ._identity import Listing as Listing
 from ._identity import find_deployed
 from ._identity import list_reservations as list_reservations
 from ._identity import rank_namesake as rank_namesake

@@ -81,9 +81,12 @@ def list_reservations(manager: Manager, tid: int) -> Listing:
     return Listing(list(zip(reply.reservations, reply.statuses, strict=True)), has_names)
 
 
-def find_deployed(manager: Manager, tid: int, name: str) -> Deployed:
-    """Return what a customer's live reservation with some name has; nothing if there is none."""
-    named = list_reservations(manager, tid).find_named(name) if name else []
+def find_deployed(manager: Manager, tid: int, name: str, listing: Listing | None = None) -> Deployed:
+    """Return what a customer's live reservation with some name has; nothing if there is none.
+
+    ``listing`` saves a call, if the caller has just listed her reservations.
+    """
+    named = (listing or list_reservations(manager, tid)).find_named(name) if name else []
     ids = [reservation.id for reservation, _ in named if reservation.next_action in LIVE]
     if not ids:
         return Deployed()

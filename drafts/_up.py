@@ -135,15 +135,15 @@ class App:
         """The differences from Docker. After `find`, the ports of published services get no note."""
         return self._project.notes_without_ports(self._published) if self._project else []
 
-    def find(self, tid: int) -> Reservation | None:
+    def find(self, tid: int, listing: Listing | None = None) -> Reservation | None:
         """Return the customer's reservation with this name, or None. A live one wins over one that is being deleted.
 
-        A reservation without a name is found by the name of its network.
+        A reservation without a name is found by the name of its network. ``listing`` is as for `find_deployed`.
 
         Raises:
             Conflict: the name was only guessed, and services, images or volumes say that this is another project.
         """
-        self._listing = list_reservations(self._manager, tid)
+        self._listing = listing or list_reservations(self._manager, tid)
         found = self._listing.find_named(self.name, (self.name, self._network))
         live = [(reservation, status) for reservation, status in found if reservation.next_action in LIVE]
         if not live:

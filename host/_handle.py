@@ -21,11 +21,12 @@ CONTENT_TYPE = "text/plain; version=0.0.4; charset=utf-8"
 """The content type of the metrics, for HTTP."""
 REPLACEABLE = frozenset({"subscribe"})
 """The methods of the handle whose names packages may use for calls. Such a call replaces the method."""
+_ANY_ARGUMENTS = inspect.signature(lambda self, **arguments: None)  # noqa: ARG005 - as a plain actor takes them
 
 
 def call_method(name: str, actor_class: ActorClass) -> Callable[..., Any]:
     """Return a method for a call, with the signature and docstring of its actor. It uses ``_call`` of its object."""
-    signature = inspect.signature(lambda self, **arguments: None)  # noqa: ARG005 - of a plain actor, which takes anything
+    signature = _ANY_ARGUMENTS
     if issubclass(actor_class, CallActor):
         call = getattr(actor_class, call_of(actor_class).name)
         try:

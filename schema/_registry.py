@@ -6,6 +6,7 @@ import hashlib
 import inspect
 import re
 import textwrap
+import threading
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import contextmanager
 from functools import lru_cache, partial
@@ -95,17 +96,23 @@ class Registry:
         self._by_md5: dict[str, Schema] = {}
         self._by_url: dict[str, Schema] = {}
         self._references: list[Reference] = []
+        self._later: dict[Callable[[Registry], object], bool] = {}  # with whether each has run
+        self._later_lock = threading.RLock()
+        self._is_catching_up = False
 
     def __iter__(self) -> Iterator[Schema]:
         """Yield the newest schema of each url, in the order of their first registration."""
+        self._catch_up()
         return iter(tuple(self._by_url.values()))
 
     def __contains__(self, url: object) -> bool:
+        self._catch_up()
         return isinstance(url, str) and url.strip().lower() in self._by_url
 
     @contextmanager
     def all_or_nothing(self) -> Iterator[None]:
         """Undo all registrations of a ``with`` block if it fails."""
+        self._catch_up()
         before = {**self._by_md5}, {**self._by_url}, [*self._references]
         try:
             yield
@@ -153,21 +160,42 @@ class Registry:
         if len(drafts) > 1:
             problems.append(Problem("a block holds one schema", source=source, line=drafts[1].line))
         (schema,) = self._read(drafts[:1], problems)
-        known = self._by_url.get(schema.url)
-        if schema.url != url.lower() and known is not None and known.md5 != schema.md5:
-            message = f"{known.url} is another schema already; give the block a url of its own, or none"
+        if schema.url != url.lower() and schema.url in self and self.get(schema.url).md5 != schema.md5:
+            message = f"{schema.url} is another schema already; give the block a url of its own, or none"
             raise SchemaError.of([Problem(message, source=source, line=schema.line)])
         return self._register([schema], documents=False)[0]
 
+    def add_later(self, add: Callable[[Registry], object]) -> None:
+        """Let a function register schemas once, as soon as they may be needed. Short programs need few of them."""
+        with self._later_lock:
+            self._later.setdefault(add, False)
+
+    def _catch_up(self, url: str = "") -> None:
+        """Run the functions of `add_later` in their order: all, or until a url is registered."""
+        with self._later_lock:
+            if self._is_catching_up:
+                return
+            self._is_catching_up = True
+            try:
+                for add, has_run in list(self._later.items()):
+                    if not has_run and url not in self._by_url:
+                        add(self)
+                        self._later[add] = True
+            finally:
+                self._is_catching_up = False
+
     def get(self, url: str) -> Schema:
         """Return the newest schema of a url, ignoring case. Raises `InputError` for an unknown one."""
-        found = self._by_url.get(url) or self._by_url.get(url.strip().lower())
-        if found is None:
-            raise InputError(_unknown(url.strip().lower(), self._by_url))
-        return found
+        if url not in self._by_url:
+            url = url.strip().lower()
+            self._catch_up(url)
+            if url not in self._by_url:
+                raise InputError(_unknown(url, self._by_url))
+        return self._by_url[url]
 
     def by_md5(self, md5: str) -> Schema:
         """Return the schema with an md5, even if there is a newer version."""
+        self._catch_up()
         schema = self._by_md5.get(md5.strip().lower())
         if schema is None:
             raise InputError(f"there is no schema with the md5 '{md5[:40]}'")
@@ -175,7 +203,7 @@ class Registry:
 
     def urls(self) -> list[str]:
         """Return the url of every schema, sorted."""
-        return sorted(self._by_url)
+        return sorted(schema.url for schema in self)
 
     def resolve(self) -> None:
         """Check that every reference names a schema, and that no object contains itself."""
@@ -215,6 +243,7 @@ class Registry:
         return []
 
     def _add(self, texts: list[tuple[str, str]], problems: list[Problem], *, documents: bool = True) -> list[Schema]:
+        self._catch_up()  # so that the newest text of a url wins
         drafts: list[Draft] = []
         for text, source in texts:
             try:

@@ -115,7 +115,8 @@ class Schema:
         own = self.maker.of(self)
         if own.is_plain:  # msgspec is fast, and most data is valid
             try:
-                return own.convert(msgpack.packb(value, strict_types=True))
+                plain = self._without_unknown(value) if unknown == "ignore" else value
+                return own.convert(msgpack.packb(plain, strict_types=True))
             except (Refusal, *_DUMP_ERRORS):
                 pass  # the reader accepts more spellings, and finds every error
         clock = (self.clock if now is None else lambda: now) if relative_dates else None
@@ -124,6 +125,12 @@ class Schema:
         if conversion.problems:
             raise InputError.of(conversion.problems)
         return made
+
+    def _without_unknown(self, value: object) -> object:
+        """Return a value without unknown fields at its top, such as the ``options`` of a signed text."""
+        if type(value) is not dict:
+            return value
+        return {name: part for name, part in value.items() if name in self._kinds}
 
     def read_object(self, value: object, conversion: Conversion, place: str) -> Value:
         """Create an object within a conversion, which records the errors of its fields under the path ``place``."""

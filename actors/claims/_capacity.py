@@ -21,10 +21,11 @@ from ...rules import (
     WorkloadKind,
     check_capacity,
     compute_spare_resources,
-    node_resources,
     reserving,
     total_of,
 )
+from ...rules.reservation._case import WorkloadRef
+from ...rules.reservation._resources import compute_resources
 from ..derived._borrowers import BORROWERS
 from ..derived._ledger import MONTHS, POSTINGS
 from ..runtime._context import Context
@@ -74,18 +75,24 @@ _decode = msgspec.msgpack.Decoder(Reserved).decode
 
 def _count(sums: defaultdict[str, Reserved], case: Case, times: int = 1) -> None:
     """Add ``times`` times what a reservation reserves to the sums."""
-    for found in reserving(case):
-        for node_id, resources in node_resources([found]):
-            sums[node_id] = sums[node_id].plus(Reserved(resources, int(found.kind is WorkloadKind.container)), times)
+    _count_workloads(sums, reserving(case), times)
     for node_id, resources in compute_spare_resources(case).items():
         sums[node_id] = sums[node_id].plus(Reserved(resources), times)
+
+
+def _count_workloads(sums: defaultdict[str, Reserved], workloads: Iterable[WorkloadRef], times: int = 1) -> None:
+    for ref in workloads:
+        resources = compute_resources(ref)
+        if any(resources):
+            node_id = ref.workload.node_id
+            sums[node_id] = sums[node_id].plus(Reserved(resources, int(ref.kind is WorkloadKind.container)), times)
 
 
 def _own_resources(case: Case, roots: Mapping[str, Resources]) -> dict[str, Resources]:
     """Return what a reservation reserves on its nodes, with the roots of its containers."""
     sums = defaultdict[str, Reserved](Reserved)
     _count(sums, case)
-    return {node_id: each.with_roots(roots.get(node_id, NOTHING)) for node_id, each in sums.items()}
+    return {node_id: reserved.with_roots(roots.get(node_id, NOTHING)) for node_id, reserved in sums.items()}
 
 
 def update_reserved(context: Context, transaction: Transaction, before: Case | None, after: Case) -> None:
@@ -145,7 +152,9 @@ def add_new(context: Context, leave: int = 0) -> None:
 
 def needs_sums(context: Context, known: KnownEntries) -> bool:
     """Return whether `check_free` needs the sums for a new reservation."""
-    return bool(known.hardware and (context.settings.overbooking == "refuse" or known.roots()))
+    if context.settings.overbooking == "refuse":
+        return bool(known.hardware)
+    return any(offer.root_size and node_id in known.hardware for node_id, offer in known.availability.items())
 
 
 def check_free(context: Context, reader: Reader, known: KnownEntries, replaced: Case | None = None) -> list[Problem]:
@@ -164,7 +173,7 @@ def check_free(context: Context, reader: Reader, known: KnownEntries, replaced: 
         if context.settings.overbooking == "refuse":
             free[node_id] = left
         elif node_id in roots:
-            free[node_id] = left._replace(cpu=_UNLIMITED, memory=_UNLIMITED)
+            free[node_id] = Resources(_UNLIMITED, _UNLIMITED, left.hdd, left.ssd)
     return list(check_capacity(known.needs.workloads, free, _find_another, roots))
 
 
@@ -180,10 +189,11 @@ def free_capacity(context: Context, reader: Reader, known: KnownEntries) -> dict
     return free
 
 
-def add_registered(transaction: Transaction, case: Case) -> None:
+def add_registered(transaction: Transaction, case: Case, workloads: Iterable[WorkloadRef]) -> None:
     """Add a new reservation to the sums, which `check_free` has brought up to date. That saves reading it again."""
     sums = defaultdict[str, Reserved](Reserved)
-    _count(sums, case)
+    if case.holds:
+        _count_workloads(sums, workloads)
     _add(transaction, sums)
     transaction.put_document(RESERVED, _ADDED, _encode((case.reservation.id, _SUMS_VERSION)))
 

@@ -82,7 +82,7 @@ def schemas_of(call: Call, registry: Registry, *, namespace: str = OWN_NAMESPACE
     ``namespace`` is the author and package with which the urls of the blocks begin. `SchemaError` says that a block is
     missing, refers to a model that does not exist, or has other fields than the method has parameters.
     """
-    add_replies(registry)
+    registry.add_later(add_replies)
     for url, text in call.parts.items():
         registry.add_block(text, url=url, source=call.name)
     schema = _block_schema(call, registry, namespace, "in", call.blocks.input)

@@ -12,6 +12,7 @@ from types import MappingProxyType, ModuleType
 from typing import Any, ClassVar, Literal
 
 import pykka
+from msgspec.structs import asdict
 from pykka.messages import ProxyCall
 
 from ...bcdb import Store
@@ -120,7 +121,7 @@ class CallActor(Actor):
             self._check_limits(arguments)
             self._caller = admit_request(self._context, self._call, message)
             if message.named:
-                message.named.update({name: id_of(self._context, name, each) for name, each in message.named.items()})
+                message.named.update({name: id_of(self._context, name, text) for name, text in message.named.items()})
                 arguments = {**arguments, **message.named}
         if not isinstance(arguments, Mapping):
             raise InputError(f"a message to {self._call.name} must be a mapping of its arguments by name")
@@ -144,19 +145,21 @@ class CallActor(Actor):
     def _read(self, message: Mapping[str, Any]) -> dict[str, Any]:
         """Return the converted arguments. Raises one `InputError` with all validation errors."""
         call = self._call
-        given = message
         problems = list[Problem]()
         try:
             converted = self._input.convert(
                 message, unknown=self._unknown, now=self._context.clock(), parsed=self._has_limits, call=call.name
             )
-            known = (*call.required, *call.optional)
-            given = {name: getattr(converted, name) for name in known if message.get(name) is not None}
+            values: Mapping[str, Any] = asdict(converted)
         except InputError as error:
             problems += error.errors
-        arguments = {name: value for name, value in given.items() if not _is_unset(value)}
-        missing = [name for name in call.required if name not in arguments]
-        problems += [Problem(f"is missing; {call.name} needs it", path=name) for name in missing]
+            values = message
+        arguments = {
+            name: values[name] for name, sent in message.items() if sent is not None and not _is_unset(values.get(name))
+        }
+        for name in call.required:
+            if name not in arguments:
+                problems.append(Problem(f"is missing; {call.name} needs it", path=name))
         if problems:
             raise InputError.of(map(self._inside_subject, problems))
         return arguments
@@ -200,8 +203,9 @@ def call_of(actor_class: type[CallActor]) -> Call:
 
 def calls_in(*modules: ModuleType) -> Mapping[str, type[CallActor]]:
     """Return the actors of the documented calls in some modules, by the names of the calls."""
-    found = [each for module in modules for each in vars(module).values() if "_call" in getattr(each, "__dict__", ())]
-    return MappingProxyType({call_of(each).name: each for each in found})
+    members = [member for module in modules for member in vars(module).values()]
+    actors = [member for member in members if "_call" in getattr(member, "__dict__", ())]
+    return MappingProxyType({call_of(actor).name: actor for actor in actors})
 
 
 def _is_unset(value: object) -> bool:

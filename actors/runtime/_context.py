@@ -177,6 +177,8 @@ class Context:
 
     def farm_of(self, node_id: str) -> int:
         """Return the id of a node's farm; 0 if the directory does not know the node."""
+        if hasattr(self.directory, "farms_of"):
+            return int(self.directory.farms_of([node_id]).get(node_id, 0))
         try:
             return self.directory.get_node(node_id).farm_id
         except NotFound:

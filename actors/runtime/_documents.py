@@ -3,6 +3,7 @@
 import json
 import logging
 from collections.abc import Iterable
+from functools import cached_property
 from typing import Any, cast
 
 import msgspec
@@ -37,8 +38,12 @@ class History:
     """Encodes and decodes entries of the history."""
 
     def __init__(self, registry: Registry) -> None:
-        add_replies(registry)
-        self._schema: Schema = registry.get("tfgrid.workloads.reservation.history.entry.1")
+        registry.add_later(add_replies)
+        self._registry = registry
+
+    @cached_property
+    def _schema(self) -> Schema:
+        return self._registry.get("tfgrid.workloads.reservation.history.entry.1")
 
     def encode(self, *, epoch: int, call: str, who: str, from_state: str, to_state: str) -> bytes:
         """Return the stored form of an entry, whose fields `reservation_get` describes."""

@@ -20,8 +20,9 @@ T = TypeVar("T")
 
 def check_numbers(**arguments: int) -> None:
     """Refuse negative arguments, all at once."""
-    problems = [Problem(f"must be 0 or more, not {value}", path=name) for name, value in arguments.items() if value < 0]
-    InputError.raise_if_any(problems)
+    if min(arguments.values(), default=0) < 0:
+        negative = {name: value for name, value in arguments.items() if value < 0}
+        raise InputError.of(Problem(f"must be 0 or more, not {value}", path=name) for name, value in negative.items())
 
 
 class Page:
@@ -123,7 +124,7 @@ def catch_up(context: Context) -> None:
 
 def reserved_by_node(context: Context) -> Mapping[str, Resources]:
     """Return the reserved capacity of each node, without the roots of containers. Empty nodes can be absent."""
-    return {node_id: each.resources for node_id, each in reserved_on_nodes(context).items()}
+    return {node_id: reserved.resources for node_id, reserved in reserved_on_nodes(context).items()}
 
 
 def reserved_on_nodes(context: Context, node_id: str = "") -> Mapping[str, Reserved]:

@@ -53,7 +53,7 @@ class Registration(msgspec.Struct, kw_only=True):
         if self.verification:
             take_held(transaction, case.reservation.id, holders)
         if needs_sums(self.context, self.known):
-            add_registered(transaction, case)
+            add_registered(transaction, case, self.known.needs.workloads)
         self.repeat.store(transaction, case.reservation.id)
         return accept_by_rule(self.context, transaction, case, self.known, self.cause)
 

@@ -48,7 +48,9 @@ def plan_up(context: Context, file: File, options: UpOptions) -> Plan[App]:
     """Plan to change the live reservation of a file, or else to order one."""
     manager = context.manager
     tid = context.customer.tid
-    project = read_project(file, options.choices, context.variables, partial(drafts.find_deployed, manager, tid))
+    listing = drafts.list_reservations(manager, tid)
+    find_deployed = partial(drafts.find_deployed, manager, tid, listing=listing)
+    project = read_project(file, options.choices, context.variables, find_deployed)
     placement = options.placement.with_defaults(project.defaults if project else {})
     requirements = placement.read_requirements(manager)
     sources = make_sources(file.folder, context.variables, requirements, options.logins)
@@ -65,7 +67,7 @@ def plan_up(context: Context, file: File, options: UpOptions) -> Plan[App]:
     up = _Up(draft, replace(options, take_over=_read_names(options.take_over)), backups, builds, project)
     seconds = placement.read_seconds()
 
-    existing = draft.find(tid)
+    existing = draft.find(tid, listing)
     draft.refuse_unprotected()
     context.warn(map(describe_note, draft.notes))
     if existing is not None and existing.next_action in rules.LIVE:

@@ -99,8 +99,12 @@ class Reader:
         if self._view.first(PENDING, node, node + keys.HIGHEST) is not None:
             return True
         start = keys.ID.pack(min(max(from_id, 0), MAXIMUM_NUMBER + 1))
-        prefixes = (keys.BY_NODE + node + bytes((state,)) for state in states if 0 <= state <= 255)
-        return any(self._view.first(INDEX, prefix + start, prefix + keys.HIGHEST) is not None for prefix in prefixes)
+        for state in states:
+            if 0 <= state <= 255:
+                prefix = keys.BY_NODE + node + bytes((state,))
+                if self._view.first(INDEX, prefix + start, prefix + keys.HIGHEST) is not None:
+                    return True
+        return False
 
     def next_deadline(self) -> int:
         """Return the first deadline in Unix time; 0 if there is none."""

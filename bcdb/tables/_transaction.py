@@ -136,7 +136,7 @@ class Transaction(Reader):
         document = Document(body, dict(unique or {}), dict(indexed or {}))
         encoded = keys.document_if_valid(collection, key) or keys.document(collection, key)  # which raises the error
         earlier = self._document(collection, key)
-        if unique or indexed or earlier:
+        if unique or indexed or (earlier and (earlier.unique or earlier.indexed)):
             self._refuse_taken(collection, key, document)
             rows = keys.document_rows(collection, key, document)
             self._index({} if earlier is None else keys.document_rows(collection, key, earlier), rows)

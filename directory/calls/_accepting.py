@@ -6,7 +6,6 @@ from itertools import chain
 from msgspec.structs import asdict
 
 from ...actors import Role, accept_waiting, announce_refusal, check_numbers
-from ...amounts import money_in
 from ...bcdb import Transaction
 from ...errors import Conflict, InputError, NotFound
 from ...rules import AcceptRule, with_fields
@@ -137,6 +136,8 @@ class FarmsAccept(EntryCall):
 
     def _read_credit(self, farm_id: int, text: str) -> str:
         """Return a limit of credit as it is stored."""
+        from ...amounts import money_in  # slow to load
+
         if text.strip().lower() in ("none", "no", "unlimited"):
             return ""
         with self._context.store.read() as reader:

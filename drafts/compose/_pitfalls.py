@@ -13,23 +13,24 @@ from ._reader import Reader
 from ._service_keys import MAX_MEMORY
 from ._tree import Part
 
-_JAVA_HEAP = re.compile(r"(?<![\w-])-Xm[sx]([0-9]{1,12})([kKmMgG]?)\b")
-_NODE_HEAP = re.compile(r"--max[-_]old[-_]space[-_]size=([0-9]{1,12})\b")
+# Few files need these patterns, so they are compiled at their first use.
+_JAVA_HEAP = r"(?<![\w-])-Xm[sx]([0-9]{1,12})([kKmMgG]?)\b"
+_NODE_HEAP = r"--max[-_]old[-_]space[-_]size=([0-9]{1,12})\b"
 _UNIT_BYTES = {"": 1, "k": 2**10, "m": 2**20, "g": 2**30}
 _MEMORY_PER_HEAP = 1.5  # a runtime needs memory beside its heap
 _MAX_LISTED = 8
 _ROWS_UNTIL_17 = "/var/lib/postgresql/data"
 _ROWS_FROM_18 = "/var/lib/postgresql"
 
-_PROXY_LABEL = re.compile("traefik|caddy|swag|pangolin|tinyauth|easyhaproxy|bunkerweb|proxy|nginx|npm")
-_ACCESS_WORDS = re.compile(
+_PROXY_LABEL = "traefik|caddy|swag|pangolin|tinyauth|easyhaproxy|bunkerweb|proxy|nginx|npm"
+_ACCESS_WORDS = (
     r"(?:basic|digest|forward|client)_?auth|(?:allow|white)_?list|(?:remote|client)_ip|authori[sz]e|oidc|jwt"
     r"|tinyauth|swag_auth|auth_basic|\.auth\.(?:basic|digest|forward|sso|password|pincode)"
 )
-_LOGIN_NAME = re.compile("auth|sso|oidc|login|(?:allow|white)[_-]?list")
-_DEFINITION = re.compile(r"traefik\.(?:http|tcp)\.middlewares\.([^.]+)\.(.*)")
-_USE = re.compile(r"traefik\.(?:http|tcp)\.routers\.[^.]+\.middlewares|caddy.*[._]import(?:_[0-9]+)?")
-_ADDRESS_MATCHER = re.compile(r"clientip\(|(?<![\w{])(?:remote|client)_ip ")
+_LOGIN_NAME = "auth|sso|oidc|login|(?:allow|white)[_-]?list"
+_DEFINITION = r"traefik\.(?:http|tcp)\.middlewares\.([^.]+)\.(.*)"
+_USE = r"traefik\.(?:http|tcp)\.routers\.[^.]+\.middlewares|caddy.*[._]import(?:_[0-9]+)?"
+_ADDRESS_MATCHER = r"clientip\(|(?<![\w{])(?:remote|client)_ip "
 _OPEN_TO_ALL = "here no proxy checks that, so everybody gets in if the service is published"
 
 
@@ -62,9 +63,9 @@ def _iter_heaps(service: Service) -> Iterator[int]:
     """Yield the heap sizes, in MiB, that the variables and the command of a service give to Java or Node.js."""
     arguments = [*service.settings.get("entrypoint", ()), *service.settings.get("command", ())]
     for text in (*service.environment.values(), *arguments):
-        for number, unit in _JAVA_HEAP.findall(text):
+        for number, unit in re.findall(_JAVA_HEAP, text):
             yield int(number) * _UNIT_BYTES[unit.lower()] // 2**20
-        yield from map(int, _NODE_HEAP.findall(text))
+        yield from map(int, re.findall(_NODE_HEAP, text))
 
 
 def _note_ports(reader: Reader, service: Service) -> None:
@@ -100,7 +101,7 @@ def note_access_rules(reader: Reader) -> None:
     """Find the labels by which a proxy such as Traefik asks for a password, or lets in only some addresses."""
     services = reader.project.services
     labels = {name: _read_labels(reader, service) for name, service in services.items()}
-    definitions = [found for own in labels.values() for key in own if (found := _DEFINITION.fullmatch(key))]
+    definitions = [found for own in labels.values() for key in own if (found := re.fullmatch(_DEFINITION, key))]
     middlewares = {found[1]: False for found in definitions if not found[2].startswith(("chain.", "plugin."))}
     middlewares |= {found[1]: True for found in definitions if _keeps_visitors_out(found[2])}
     for name, service in services.items():
@@ -122,7 +123,7 @@ def _read_labels(reader: Reader, service: Service) -> dict[str, Part]:
     for listed in (service.part.get("labels"), service.part.get("deploy").get("labels")):
         with suppress(InputError):
             for key, part in listed.named().items():
-                if _PROXY_LABEL.match(key.lower()) and not isinstance(part.content, dict | list):
+                if re.match(_PROXY_LABEL, key.lower()) and not isinstance(part.content, dict | list):
                     reader.spend(part, len(key) + len(part.typed()))
                     labels[key.lower()] = part
     return labels
@@ -130,20 +131,20 @@ def _read_labels(reader: Reader, service: Service) -> dict[str, Part]:
 
 def _keeps_visitors_out(key: str) -> bool:
     """Return whether a key is about access. Those of headers have such words for other reasons."""
-    return bool(_ACCESS_WORDS.search(key)) and "header" not in key
+    return bool(re.search(_ACCESS_WORDS, key)) and "header" not in key
 
 
 def _judge_label(key: str, part: Part, middlewares: Mapping[str, bool]) -> bool | None:
     """Return whether a label keeps visitors from its service, or None if the file does not tell."""
     value = part.typed().lower()
-    if definition := _DEFINITION.fullmatch(key):  # a router of any service, or an entry point, may use it
+    if definition := re.fullmatch(_DEFINITION, key):  # a router of any service, or an entry point, may use it
         return None if middlewares.get(definition[1]) else False
-    if _USE.fullmatch(key):
+    if re.fullmatch(_USE, key):
         names = {name.strip().removesuffix("@docker") for name in value.split(",")} - {""}
-        if any(middlewares.get(name, bool(_LOGIN_NAME.search(name))) for name in names):
+        if any(middlewares.get(name, bool(re.search(_LOGIN_NAME, name))) for name in names):
             return True
         return None if names - middlewares.keys() else False
-    if _ADDRESS_MATCHER.search(value):
+    if re.search(_ADDRESS_MATCHER, value):
         return True
     has_free_name = key.startswith(("traefik.http.", "traefik.tcp."))  # a router can be called oidc
     return _keeps_visitors_out(key) and not has_free_name and value not in ("false", "no")

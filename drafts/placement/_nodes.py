@@ -2,9 +2,9 @@
 
 import time
 from collections import defaultdict
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
-from functools import reduce
+from functools import partial, reduce
 from itertools import cycle, groupby
 from typing import NamedTuple
 
@@ -12,13 +12,14 @@ from ... import rules
 from ...errors import InputError, NotFound, Unavailable
 from ...models.manager import Manager
 from ...models.node_lookup import look_up_nodes
-from ...models.replies import FoundNode, NodeResources
+from ...models.replies import FoundNode, FoundNodeList, NodeResources
 from ...rules import IMAGES, Resources, WorkloadKind, cores_of, root_resources
 from ...schema import NOT_SET
 from ..inputs._requirements import FLIST, IMAGE, Part, Requirements
 from ._needs import list_parts
 
 UNLIMITED = Resources(*[2**60] * len(Resources._fields))
+_SHORTLIST = 64  # nodes of each farm; the others are asked for only if none of these fits
 
 OFFERS = {
     "container": "containers",
@@ -85,7 +86,7 @@ def farms_with_capacity(
     farms = defaultdict[int, list[FoundNode]](list)
     parts = parts or list_parts(manager.registry, requirements)
     able = {}
-    for node in () if requirements.nodes else _candidates(manager, requirements, parts):
+    for node in () if requirements.nodes else _candidates(manager, requirements, parts, needs_all=True):
         farms[node.farm_id].append(node)
     for farm_id, nodes in farms.items():
         nodes.sort(key=lambda node: (*_risks(node), len(preferred.difference(node.features))))
@@ -159,47 +160,57 @@ def placement_remarks(placements: Iterable[Placement], names: Mapping[str, str])
     return list(dict.fromkeys(remarks))
 
 
-def _candidates(manager: Manager, requirements: Requirements, parts: Sequence[Part]) -> list[FoundNode]:
-    """Return the nodes that fit all parts, or else all schedulable nodes; the best first."""
+def _candidates(
+    manager: Manager, requirements: Requirements, parts: Sequence[Part], *, needs_all: bool = False
+) -> list[FoundNode]:
+    """Return the best nodes that fit all parts, or else all schedulable nodes; the best first."""
     resources = reduce(Resources.plus, (part.resources for part in parts))
     disks = tuple(size for part in parts for size in part.disks)
     whole = Part(resources, frozenset(_needs(parts)), sum(part.containers for part in parts), disks)
+    nodes = []
+    if not needs_all:
+        with suppress(InputError):  # an older server cannot shorten its list
+            nodes = _find_fitting(partial(manager.nodes_find, per_farm=_SHORTLIST), requirements, whole)
+    if not any(node.known for node in nodes):
+        nodes = _find_fitting(manager.nodes_find, requirements, whole)
+    if not any(node.known for node in nodes):  # several nodes together may have the capacity
+        nodes = _find_schedulable(manager, requirements)
+    # of the nodes with an unknown capacity, the one that was seen last is the likeliest to run
+    first = _gateways_among(manager, nodes, requirements) if "network" in whole.needs else set()
+    return sorted(nodes, key=lambda node: (*_risks(node), node.node_id not in first, 0 if node.known else -node.seen))
+
+
+def _find_fitting(find: Callable[..., FoundNodeList], requirements: Requirements, whole: Part) -> list[FoundNode]:
+    """Return the nodes that can run a whole reservation. ``find`` makes the call `nodes_find`."""
+    size = sum(whole.disks)
     fitting: dict[str, FoundNode] = {}
-    for disk in dict.fromkeys((Resources(ssd=sum(disks)), Resources(hdd=sum(disks)))):
-        least = resources.plus(disk)
-        reply = manager.nodes_find(
-            country=requirements.country,
-            farm_id=requirements.farm_id,
-            cpu=int(resources.cpu),
-            memory=least.memory,
-            hdd=least.hdd,
-            ssd=least.ssd,
-        )
-        for node in reply.nodes:
+    for disk in dict.fromkeys((Resources(ssd=size), Resources(hdd=size))):
+        least = whole.resources.plus(disk)
+        amounts = {**least._asdict(), "cpu": int(least.cpu)}
+        for node in find(country=requirements.country, farm_id=requirements.farm_id, **amounts).nodes:
             fitting.setdefault(node.node_id, node)
-    found = [
+    return [
         node
         for node in fitting.values()
         if _is_schedulable(node) and whole.needs <= _offer_of(node) and is_online(node)
         if node.node_id not in requirements.avoided and min(_place(node, whole, _free(node))[1]) >= 0
     ]
-    if not any(node.known for node in found):  # several nodes together may have the capacity
-        everywhere = manager.nodes_find(country=requirements.country, farm_id=requirements.farm_id).nodes
-        found = list(filter(_is_schedulable, everywhere))
-        if not found:
-            where = f" in {requirements.country}" if requirements.country else ""
-            if everywhere:
-                why = "is approved by its farmer yet; try again later"
-                if any(node.approved for node in everywhere):
-                    why = "takes new reservations: farmers paused them, as for a repair; try again later"
-                if any(node.refuses for node in everywhere):
-                    why = "takes your reservations: a farmer refuses you"
-                raise Unavailable(f"no node{where} {why}")
-            raise NotFound(f"there is no node{where} yet", next_step="node run --farm NAME")
-        found = [node for node in found if node.node_id not in requirements.avoided] or found
-    # of the nodes with an unknown capacity, the one that was seen last is the likeliest to run
-    first = _gateways_among(manager, found, requirements) if "network" in whole.needs else set()
-    return sorted(found, key=lambda node: (*_risks(node), node.node_id not in first, 0 if node.known else -node.seen))
+
+
+def _find_schedulable(manager: Manager, requirements: Requirements) -> list[FoundNode]:
+    """Return the nodes that take reservations, whatever their capacity, or say why there is none."""
+    everywhere = manager.nodes_find(country=requirements.country, farm_id=requirements.farm_id).nodes
+    if nodes := list(filter(_is_schedulable, everywhere)):
+        return [node for node in nodes if node.node_id not in requirements.avoided] or nodes
+    where = f" in {requirements.country}" if requirements.country else ""
+    if not everywhere:
+        raise NotFound(f"there is no node{where} yet", next_step="node run --farm NAME")
+    why = "is approved by its farmer yet; try again later"
+    if any(node.approved for node in everywhere):
+        why = "takes new reservations: farmers paused them, as for a repair; try again later"
+    if any(node.refuses for node in everywhere):
+        why = "takes your reservations: a farmer refuses you"
+    raise Unavailable(f"no node{where} {why}")
 
 
 def _gateways_among(manager: Manager, nodes: Sequence[FoundNode], requirements: Requirements) -> set[str]:

@@ -13,6 +13,7 @@ from typing import TypeVar
 import msgspec
 
 from ...rules import container_resources
+from ..containers._arguments import count_usable_cores
 from ..system._exec_processes import ExecTimer, kill_marked
 from ..system._process import spawn
 from ._container import CACHE, BackupContainer
@@ -87,7 +88,7 @@ class Restic:
 
     def _read(self, process: subprocess.Popen[bytes], watch: Watch, patience: int) -> tuple[bytes, bytes]:
         """Return the output and the errors of a command when it has ended, or has retried for too long."""
-        streams = {each.fileno(): bytearray() for each in (process.stdout, process.stderr) if each}
+        streams = {pipe.fileno(): bytearray() for pipe in (process.stdout, process.stderr) if pipe}
         output, errors = streams.values()
         poll = select.poll()
         for descriptor in streams:
@@ -125,8 +126,9 @@ class Restic:
 
     def _format(self, variables: Mapping[str, str]) -> bytes:
         """Return the env file of a command."""
-        resources = container_resources(self.container.task.workload.spec["capacity"])
-        limits = {"GOMAXPROCS": resources.cpu + 1, "GOMEMLIMIT": f"{resources.memory * 3 // 4}MiB"}
+        workload = self.container.task.workload
+        resources = container_resources(workload.spec["capacity"])
+        limits = {"GOMAXPROCS": max(count_usable_cores(workload), 2), "GOMEMLIMIT": f"{resources.memory * 3 // 4}MiB"}
         places = {"RESTIC_REPOSITORY": self.access.url, "RESTIC_CACHE_DIR": CACHE}
         lines = [f"{name}={value}" for name, value in {**limits, **variables, **places}.items()]
         content = "\n".join([*lines, _MARKER, ""]).encode()
@@ -143,15 +145,15 @@ def _has_ended(process: subprocess.Popen[bytes], seconds: float) -> bool:
 
 def read_messages(output: bytes, kind: type[T]) -> list[T]:
     """Return the lines of restic's output that are JSON of some type."""
-    found = []
+    messages = []
     for line in output.splitlines():
         with suppress(ValueError, RecursionError):
-            found.append(msgspec.json.decode(line, type=kind))
-    return found
+            messages.append(msgspec.json.decode(line, type=kind))
+    return messages
 
 
 def read_message(output: bytes, kind: type[T]) -> T:
     """Return the last such line, or raise."""
-    if found := read_messages(output, kind):
-        return found[-1]
+    if messages := read_messages(output, kind):
+        return messages[-1]
     raise RuntimeError("the node does not understand the answer of restic; it needs version 0.18 or later")

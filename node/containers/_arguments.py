@@ -20,7 +20,7 @@ from ..system._workload import UIDS_PER_CUSTOMER, Image, LocalWorkload
 _MAX_PROCESSES = 4096
 _SHARES_PER_CORE = 1024
 _BACKUP_BURST = 4
-"""restic holds all names of a folder in memory. For that, it may use this multiple of what its container reserves."""
+"""The multiple of its cores and its memory that a backup container may use, while the machine has them free."""
 _KILLED_FIRST = 1000  # if the machine runs out of memory
 _KILLED_NEXT = 500  # before the machine's own programs, even if those are larger
 _DEFAULT_PATH = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
@@ -34,12 +34,20 @@ def normal_path(path: str) -> str:
     return posixpath.normpath(f"/{path.lstrip('/')}")
 
 
+def count_usable_cores(workload: LocalWorkload) -> int:
+    """Return the cores that a container may use while the machine is idle. Under contention, its CPU shares decide."""
+    cores = int(container_resources(workload.spec["capacity"]).cpu)
+    if workload.options.backup:
+        return max(cores, min(cores * _BACKUP_BURST, os.cpu_count() or 1))
+    return cores
+
+
 def limit_arguments(workload: LocalWorkload) -> Iterator[object]:
     """Yield the arguments for a container's cgroup limits, user namespace and sysctls."""
     resources = container_resources(workload.spec["capacity"])
-    # It may use whole cores while the machine is idle. Under contention, the CPU shares decide.
     shares = _SHARES_PER_CORE * (workload.options.millicores / 1000 or resources.cpu)
-    yield from ("--cpus", resources.cpu, "--cpu-shares", min(round(shares), 2**18), "--pids-limit", _MAX_PROCESSES)
+    yield from ("--cpus", count_usable_cores(workload), "--cpu-shares", min(round(shares), 2**18))
+    yield from ("--pids-limit", _MAX_PROCESSES)
     memory = resources.memory
     if workload.options.backup:
         memory *= _BACKUP_BURST

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from operator import le
 from types import MappingProxyType
 from typing import NamedTuple, Protocol
 
@@ -198,8 +199,10 @@ def check_capacity(
         is_container = ref.kind is WorkloadKind.container
         if is_container and node_id in roots:
             resources = resources.plus(roots[node_id])
-        together = needed.get(node_id, NOTHING).plus(resources)
+        together = needed[node_id].plus(resources) if node_id in needed else resources
         needed[node_id] = together
+        if all(map(le, together, there[node_id])):
+            continue
         for name, own, wanted, available in zip(Resources._fields, resources, together, there[node_id], strict=True):
             if own and wanted > available:
                 others = " with the workloads before it" if wanted > own else ""

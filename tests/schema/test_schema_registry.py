@@ -231,3 +231,25 @@ def test_a_toml_text_is_read_as_plain_data():
     ):
         with pytest.raises(SchemaError, match=fragment):
             read_tables(text, source="own.toml")
+
+
+def add_book(registry):
+    registry.add_text("@url = shop.book.1\ntitle = (S)")
+
+
+def test_schemas_for_later_are_registered_once_and_only_as_far_as_they_are_needed():
+    runs = []
+    registry = Registry()
+    for add in (add_book, runs.append, runs.append):
+        registry.add_later(add)
+    assert registry.get(" Shop.Book.1").new(title="Emma").title == "Emma"
+    assert runs == []
+    assert registry.urls() == registry.urls() == ["shop.book.1"]
+    assert runs == [registry]
+
+
+def test_a_schema_for_later_does_not_replace_a_newer_one():
+    registry = Registry()
+    registry.add_later(add_book)
+    (newer,) = registry.add_text("@url = shop.book.1\npages = (I)")
+    assert list(registry) == [newer]

@@ -6,7 +6,7 @@ import os
 from collections.abc import Iterable, Mapping, Sequence
 from pathlib import Path
 from time import time
-from typing import TYPE_CHECKING, Annotated, NamedTuple
+from typing import TYPE_CHECKING, Annotated
 
 from typer import Option
 
@@ -27,15 +27,26 @@ NAME = "The name of the reservation; by default COMPOSE_PROJECT_NAME, or that in
 Name = Annotated[str, Option("--name", metavar="NAME", help=NAME)]
 
 
-class Owner(NamedTuple):
-    """The customer of an app, by the value of ``--key``. Her key is opened at its first use."""
+class Owner:
+    """The customer of an app, by the value of ``--key``. She and her reservations are looked up once, if needed."""
 
-    session: Session
-    key: str
+    def __init__(self, session: Session, key: str) -> None:
+        self.session = session
+        self.key = key
+        self._customers: dict[int, drafts.Customer] = {}
+        self._listings: dict[int, drafts.Listing] = {}
 
     def find_customer(self, tid: int = 0) -> drafts.Customer:
         """Return who signs. ``tid`` is the customer that a file names; 0 if it names none."""
-        return find_customer(self.session, self.key, tid)
+        if tid not in self._customers:
+            self._customers[tid] = find_customer(self.session, self.key, tid)
+        return self._customers[tid]
+
+    def list_reservations(self, tid: int) -> drafts.Listing:
+        """Return a customer's reservations, as they were when the command first asked."""
+        if tid not in self._listings:
+            self._listings[tid] = drafts.list_reservations(self.session.manager, tid)
+        return self._listings[tid]
 
     def find_customer_in(self, file: apps.File) -> drafts.Customer:
         """Return who signs a file. An order file can name her."""
@@ -45,7 +56,8 @@ class Owner(NamedTuple):
 
     def find_deployed(self, name: str) -> drafts.Deployed:
         """Return what her reservation with some name has."""
-        return drafts.find_deployed(self.session.manager, self.find_customer().tid, name)
+        tid = self.find_customer().tid
+        return drafts.find_deployed(self.session.manager, tid, name, self.list_reservations(tid))
 
     def read_project(self, file: apps.File, choices: drafts.Choices) -> drafts.Project | None:
         """Return what a Compose file says, with what her reservation has already; None for an order file."""
@@ -138,10 +150,10 @@ def _draft_file(session: Session, file: apps.File, project: drafts.Project | Non
 def find_reservation(session: Session, owner: Owner, app: drafts.App) -> tuple[drafts.Customer, Reservation]:
     """Return the customer of an app, and its reservation. Another project's with the same name is refused."""
     customer = owner.find_customer(app.customer_tid)
-    found = app.find(customer.tid)
-    if found is None:
+    reservation = app.find(customer.tid, owner.list_reservations(customer.tid))
+    if reservation is None:
         raise NotFound(f"{session.name_of(customer.tid)} has no reservation {app.name}", next_step="reservation list")
-    return customer, found
+    return customer, reservation
 
 
 def by_name(option: str, texts: Iterable[str] | None, example: str) -> Mapping[str, str]:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import gc
 import os
 import pwd
 import re
@@ -41,6 +42,7 @@ KEY = "node"
 """The name of the node's key, in its folder."""
 INTERNET = ("203.0.113.1", "2001:db8::1")  # nothing is sent there; it only chooses an address of this machine
 BEHIND_NAT = ("10.0.0.0/8", "100.64.0.0/10", "127.0.0.0/8", "172.16.0.0/12", "192.168.0.0/16", "fc00::/7")
+_YOUNG_OBJECTS = 100_000  # until garbage is collected; fewer than in a short command, to save memory
 ONCE_INTERVAL = 0.2  # seconds between two rounds of --once
 
 PRIVATE = (
@@ -171,6 +173,7 @@ def run(
 
 def _poll(session: Session, node: Node, *, once: bool) -> None:
     if not once:
+        gc.set_threshold(_YOUNG_OBJECTS)
         node.run(_stopped_by_signals())
         session.note("The containers go on running.")
         return
