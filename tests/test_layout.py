@@ -333,6 +333,20 @@ def test_no_folder_has_more_modules_than_a_reader_can_survey():
     assert {str(folder): size for folder, size in sizes.items() if size > MAX_FOLDER_MODULES} == {}
 
 
+def test_no_test_imports_another_file_of_tests():
+    """What tests share stands in ``tests/support``, or beside them in a module without tests."""
+    files = [path for folder in ("tests", "trials") for path in (REPOSITORY / folder).rglob("*.py")]
+    assert [path.name for path in files if re.search(r"(?m)^from \S*\btest_", path.read_text("utf-8"))] == []
+
+
+def test_each_of_the_eleven_calls_is_a_module_at_the_top_of_the_actors_and_the_readme_links_it():
+    modules = sorted(path.stem for path in (REPOSITORY / "actors").glob("[!_]*.py"))
+    calls = importlib.import_module("workloadmanager.actors").CALLS
+    assert [calls[name].__module__ for name in modules] == [f"workloadmanager.actors.{name}" for name in modules]
+    assert len(modules) == 11
+    assert sorted(set(re.findall(r"\(actors/(\w+)\.py\)", (REPOSITORY / "README.md").read_text("utf-8")))) == modules
+
+
 def test_the_tree_for_contributors_shows_every_folder():
     page = (REPOSITORY / "CONTRIBUTING.md").read_text(encoding="utf-8")
     shown = set()

@@ -13,7 +13,6 @@ from ._reader import Reader
 from ._service_keys import MAX_MEMORY
 from ._tree import Part
 
-# Few files need these patterns, so they are compiled at their first use.
 _JAVA_HEAP = r"(?<![\w-])-Xm[sx]([0-9]{1,12})([kKmMgG]?)\b"
 _NODE_HEAP = r"--max[-_]old[-_]space[-_]size=([0-9]{1,12})\b"
 _UNIT_BYTES = {"": 1, "k": 2**10, "m": 2**20, "g": 2**30}

@@ -5,7 +5,7 @@ import logging
 import re
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import suppress
-from functools import partial
+from functools import cached_property, partial
 from typing import Any
 from urllib.parse import urlencode
 
@@ -108,8 +108,12 @@ class EndpointHandler:
         self._endpoint = endpoint
         self._route = route
         self._parameters = {argument: name for _, name, argument in endpoint.parameters}
-        arguments = schemas_of(route.call, state.context.registry).input.properties
-        self._booleans = {argument.name for argument in arguments if argument.kind.annotation is bool}
+
+    @cached_property
+    def _booleans(self) -> set[str]:
+        """The arguments that are true or false."""
+        arguments = schemas_of(self._route.call, self._state.context.registry).input.properties
+        return {argument.name for argument in arguments if argument.kind.annotation is bool}
 
     async def answer(self, request: Request) -> Response:
         """Make the call, and return its reply or all validation errors."""

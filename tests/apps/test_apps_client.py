@@ -13,9 +13,8 @@ from workloadmanager.cli._app import application  # no doorway: the tree is the 
 from workloadmanager.errors import Conflict, InputError, NotFound, PermissionDenied, Unavailable
 from workloadmanager.signing import Key
 
-from ..cli.backups.test_cli_move import sell_south
+from ..cli.backups.steps import sell_south, write_postgres_18
 from ..cli.conftest import ALICE, BOB, TIDS
-from .test_apps_guards import write_postgres_18
 
 COMMANDS = {
     "up": apps.Client.plan_up,

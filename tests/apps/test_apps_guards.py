@@ -11,15 +11,9 @@ from workloadmanager import apps
 from workloadmanager.errors import Conflict, InputError
 
 from ..cli.backups.conftest import COMPOSE
-from ..cli.backups.test_cli_ends import pass_days
+from ..cli.backups.steps import ROWS, deploy, pass_days, write_postgres_18
 from ..cli.conftest import ALICE, TIDS
 from ..web.conftest import Page
-
-ROWS = "/var/lib/postgresql/data"
-
-
-def deploy(grid, options=""):
-    grid.sign(f"up --node north {options}")
 
 
 def deploy_with_backups(grid):
@@ -67,12 +61,6 @@ def publish_behind_a_proxy(grid):
     deploy(grid)
     write_a_password_for_a_proxy(grid)
     grid.edit("services:", "x-workloadmanager: {publish: [web]}\nservices:")
-
-
-def write_postgres_18(grid):
-    grid.north.loose["db"] = [ROWS]
-    deploy(grid)
-    grid.edit("postgres:15", "postgres:18")
 
 
 def upgrade_to_postgres_18(grid):

@@ -18,7 +18,7 @@ from workloadmanager.errors import Conflict, InputError
 from workloadmanager.schema import to_dict
 
 from ..cli.backups.conftest import FEATURES
-from ..cli.backups.test_cli_move import sell_south
+from ..cli.backups.steps import sell_south
 
 
 def cancel_when(plan, condition):

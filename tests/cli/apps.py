@@ -5,6 +5,8 @@ import shlex
 import threading
 from contextlib import contextmanager
 
+from support.waiting import working
+
 import workloadmanager
 from workloadmanager.client import NodeAgent
 from workloadmanager.rules import options_in, unseal_options
@@ -112,13 +114,17 @@ class Shop:
     def _delete(self, workload):
         self.did.append(f"deletes {options_in(workload.content).name or workload.workload_id}")
 
-    def work(self, stop):
+    @contextmanager
+    def polling(self):
+        """Let the node work during a ``with`` block."""
         hooks = {"deploy": self._deploy, "delete": self._delete, "change": lambda _, new: self._deploy(new, "changes")}
-        with NodeAgent(self.manager, key=NODE, **hooks) as agent:
-            while not stop.wait(0.02):
-                with self._round:
-                    if self.is_on:
-                        agent.run_once()
+        with NodeAgent(self.manager, key=NODE, **hooks) as agent, working(self.manager, lambda: self._poll(agent)):
+            yield
+
+    def _poll(self, agent):
+        with self._round:
+            if self.is_on:
+                agent.run_once()
 
     def switch_off(self):
         """Return when the node has made its last poll."""
@@ -132,14 +138,9 @@ def shop_in(folder, cli, monkeypatch, **options):
     (folder / "shop").mkdir()
     monkeypatch.chdir(folder / "shop")
     monkeypatch.setenv("PASSWORD", "open sesame")
-    gedis, stop = Gedis(listen="tcp://127.0.0.1:0", secrets={"operator": SECRET}), threading.Event()
+    gedis = Gedis(listen="tcp://127.0.0.1:0", secrets={"operator": SECRET})
     with workloadmanager.start(":memory:", gedis=gedis, packages=None, **options) as manager:
         ask_at(manager.addresses[0], monkeypatch)
         shop = Shop(manager, cli, folder / "shop")
-        node = threading.Thread(target=shop.work, args=(stop,))
-        node.start()
-        try:
+        with shop.polling():
             yield shop
-        finally:
-            stop.set()
-            node.join()

@@ -14,12 +14,11 @@ import pytest
 from support.machines.images import busybox
 from support.machines.node_grids import grid as real_grid
 from support.machines.node_grids import podman
+from support.steps.commands import PROGRAM
 
 from workloadmanager import drafts
 from workloadmanager.cli.demo._grid import DemoGrid
 from workloadmanager.signing import Key, sign
-
-from .test_cli_without_extras import PROGRAM
 
 __all__ = ["podman", "real_grid"]
 

@@ -5,22 +5,10 @@ import runpy
 from pathlib import Path
 
 import pytest
-
-from workloadmanager.cli._app import application  # no doorway: the tree is the command line's own
+from support.steps.commands import COMMANDS, VERBS
 
 PAGE = (Path(__file__).resolve().parents[2] / "docs" / "reference" / "command-line.md").read_text(encoding="utf-8")
 FLAG = re.compile(r"(?<![\w-])(--?[a-z][a-z-]*)")
-
-
-def commands(command, path):
-    """Yield the whole command line, each noun, and each shown verb, by what is typed for it."""
-    yield path, command
-    for name, _ in command.summaries() if hasattr(command, "commands") else ():
-        yield from commands(command.get_command(None, name), f"{path} {name}")
-
-
-COMMANDS = dict(commands(application(), "workloadmanager"))
-VERBS = {path: command for path, command in COMMANDS.items() if not getattr(command, "commands", {})}
 
 
 def test_the_manual_names_no_option_that_is_not_there():

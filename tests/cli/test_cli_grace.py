@@ -3,10 +3,10 @@
 import time
 
 import pytest
+from support.steps.stopping import COMPOSE
 from support.waiting import until
 
 from .apps import shop_in
-from .customer.test_cli_stop import COMPOSE
 
 DAY = 86_400
 

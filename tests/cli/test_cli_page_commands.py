@@ -7,12 +7,12 @@ from html import unescape
 
 import httpx
 import pytest
+from support.steps.commands import OLD_SPELLINGS
 from support.world import Clock, World
 
 from workloadmanager.server import Gedis
 
 from .conftest import SECRET, key_file
-from .test_cli_spellings import OLD_SPELLINGS
 
 
 @pytest.fixture(params=["open", "closed"])

@@ -3,16 +3,12 @@
 import re
 
 import pytest
+from support.steps.commands import OLD_SPELLINGS
 
 from workloadmanager.cli._app import application  # no doorway: the tree is the command line's own
 from workloadmanager.cli.commands.farmer._node_options import NodeOptions
 
 from .conftest import NODE
-
-OLD_SPELLINGS = re.compile(
-    r"workload (logs|exec|restart)|reservation sign (delete|extend|decline)|reservation delete \S+ --key"
-    r"|--(install|show)-completion|--(every|patience)\b|(logs|--tail)\b.* --lines|(node \w+|--data-dir)\b.* --folder"
-)
 
 
 @pytest.mark.usefixtures("asked")

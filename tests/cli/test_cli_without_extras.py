@@ -4,14 +4,7 @@ import subprocess
 import sys
 
 import pytest
-
-EXTRAS = ("hiredis", "psycopg", "psycopg_pool", "ptpython", "redis", "starlette", "uvicorn", "uvloop")
-PROGRAM = f"""
-import sys
-sys.modules |= dict.fromkeys({EXTRAS})  # None stands for a module that cannot be imported
-from workloadmanager.cli import main
-sys.exit(main(sys.argv[1:]))
-"""
+from support.steps.commands import PROGRAM
 
 
 def run(*arguments):

@@ -2,19 +2,9 @@
 
 import pytest
 from support.composing import problems_of, project_of
+from support.steps.compose_builds import CODE, REGISTRY, compose, read_web
 
 from workloadmanager.drafts import Choices, Deployed
-
-REGISTRY = Choices(registry="registry.example/alice")
-CODE = {"Dockerfile": "FROM node\nWORKDIR /app\nCOPY --chown=node . .\n", "src/large.js": "x" * 200_000}
-
-
-def compose(web, more=""):
-    return f"name: shop\nservices:\n  web: {web}\n{more}"
-
-
-def read_web(web, files=None, more="", **options):
-    return project_of(compose(web, more), files, choices=REGISTRY, **options).services["web"]
 
 
 def test_arguments_are_interpolated_and_one_that_is_unset_keeps_the_default_of_the_dockerfile():

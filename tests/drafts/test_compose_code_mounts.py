@@ -4,10 +4,9 @@ import re
 
 import pytest
 from support.composing import problems_of
+from support.steps.compose_builds import CODE, REGISTRY, compose, read_web
 
 from workloadmanager.drafts import Deployed
-
-from .test_compose_builds import CODE, REGISTRY, compose, read_web
 
 LARGE = "x" * 200_000
 WEB = "{build: ., volumes: ['./src/:/app/src']}"

@@ -3,6 +3,7 @@
 import time
 
 import pytest
+from support.steps.managers import Between
 
 from workloadmanager.drafts import App, Customer, Sources, read_compose
 from workloadmanager.errors import Conflict, InputError, Unavailable
@@ -26,16 +27,6 @@ def ordered(manager):
     signature = sign(ALICE, "farmer", json=order.dry_run.reservation.json, reservation_id=number, tid=1)
     manager.sign_farmer(reservation_id=number, tid=1, signature=signature)
     return order
-
-
-class Between:
-    """Stands before a manager, and has some calls of its own."""
-
-    def __init__(self, manager):
-        self._manager = manager
-
-    def __getattr__(self, name):
-        return getattr(self._manager, name)
 
 
 class WithoutRevisions(Between):

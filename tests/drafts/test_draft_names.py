@@ -4,6 +4,7 @@ import json
 import time
 
 import pytest
+from support.steps.managers import Between
 
 from workloadmanager.drafts import (
     DATA,
@@ -23,7 +24,6 @@ from workloadmanager.errors import Conflict, InputError
 from workloadmanager.signing import Key
 
 from .conftest import ALICE, HEAD, NODE, OTHER, container_with
-from .test_draft_apps import Between
 
 FAR, HOME = (Key(bytes([number]) * 32) for number in (4, 5))
 

@@ -3,12 +3,11 @@
 import pytest
 from support.grants import live_app, signed_grant
 from support.revisions import App
+from support.steps.long_polls import SOON, start_poll, waiting
 from support.waiting import until
 from support.world import World, node
 
 from workloadmanager.actors import Caller, Request, Role
-
-from .test_waiting_polls import SOON, start_poll, waiting
 
 WEB = "1-4"
 

@@ -4,10 +4,9 @@ import json
 
 import pytest
 from support.money import DAY
+from support.steps.mailed_revisions import grid, mail, notify, running, titles
 
 from workloadmanager.client import InProgress, NodeAgent
-
-from .test_notifications_revisions import grid, mail, notify, running, titles
 
 __all__ = ["grid", "mail", "notify", "running"]
 

@@ -2,9 +2,8 @@
 
 from support.money import DAY
 from support.revisions import App
+from support.steps.mailed_payments import grid, mail, notify
 from support.suspensions import resume, suspend
-
-from .test_notifications_money import grid, mail, notify
 
 __all__ = ["grid", "mail", "notify"]
 

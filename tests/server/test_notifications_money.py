@@ -4,41 +4,16 @@ import pytest
 from support.backups import BackedUpApp, make_snapshot
 from support.money import DAY, MONEY_WORDS, deposit, disks, set_prices, sign_renewals
 from support.notifying import GRID, NotifiedWorld, check
-from support.receivers import serving_mail
 from support.relatives import add_store, replace
 from support.revisions import App, stall_upload
+from support.steps.mailed_payments import grid, mail, notify
 from support.world import OPERATOR
 
 import workloadmanager
 from workloadmanager.actors import Request
 from workloadmanager.bcdb import mark_restored
 
-
-@pytest.fixture
-def grid():
-    """A grid in which north has prices."""
-    with NotifiedWorld() as grid:
-        set_prices(grid)
-        yield grid
-
-
-@pytest.fixture
-def mail():
-    """A mail server."""
-    with serving_mail() as server:
-        yield server
-
-
-@pytest.fixture
-def notify(grid, mail):
-    """Lets the notifier check, and returns the texts of the mails that it sent."""
-    notifier = grid.notifier(mail=mail.url)
-
-    def read():
-        check(notifier)
-        return [text for _, _, text in iter(lambda: None if mail.is_empty() else mail.next(), None)]
-
-    return read
+__all__ = ["grid", "mail", "notify"]
 
 
 @pytest.fixture

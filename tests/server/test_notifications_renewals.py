@@ -3,8 +3,7 @@
 from support.money import DAY, sign_renewals
 from support.notifying import NotifiedWorld, check
 from support.revisions import App
-
-from .test_notifications_money import grid, mail, notify
+from support.steps.mailed_payments import grid, mail, notify
 
 __all__ = ["grid", "mail", "notify"]
 

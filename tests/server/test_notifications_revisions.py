@@ -1,64 +1,18 @@
 """Those for whom a revision waits are notified of it, and its customer of what became of it."""
 
-import pytest
 from support.money import DAY, set_prices
-from support.notifying import GRID, NotifiedWorld, check
-from support.receivers import serving_mail
-from support.revisions import App
+from support.notifying import GRID
 from support.sites import Website, offer_gateway, site
+from support.steps.mailed_revisions import grid, mail, notify, running, titles
+
+__all__ = ["grid", "mail", "notify", "running"]
 
 PAYMENT = "Amount: 2.00 EUR, to frank.3bot\nAccount: first bank\nReference: order 1 revision 2\n"
-
-
-@pytest.fixture
-def grid():
-    """A grid in which 10 GiB at north cost 1 EUR for 30 days."""
-    with NotifiedWorld() as grid:
-        set_prices(grid)
-        yield grid
-
-
-@pytest.fixture(scope="module")
-def mail():
-    """A mail server."""
-    with serving_mail() as server:
-        yield server
-
-
-@pytest.fixture
-def notify(grid, mail):
-    """Lets the notifier check, and returns the texts of the mails that it sent."""
-    notifier = grid.notifier(mail=mail.url)
-
-    def read():
-        check(notifier)
-        return [text for _, _, text in iter(lambda: None if mail.is_empty() else mail.next(), None)]
-
-    return read
-
-
-@pytest.fixture
-def running(grid, notify):
-    """Starts an app whose customer, farmer and co-signer get all messages."""
-
-    def start(**changes):
-        app = App(grid, **changes)
-        for person in (grid.alice, grid.bob, grid.frank):
-            grid.subscribe(person)
-        notify()
-        return app
-
-    return start
 
 
 def with_bob(grid):
     """What makes bob a co-signer."""
     return {"signing_request_provision": {"signers": [grid.bob.tid, grid.carol.tid], "quorum_min": 2}}
-
-
-def titles(texts):
-    """The first line of each message."""
-    return [text.splitlines()[0] for text in texts]
 
 
 def test_a_co_signer_is_told_the_plan_without_values_and_the_customer_that_it_runs(grid, running, notify):

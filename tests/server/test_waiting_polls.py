@@ -13,10 +13,11 @@ from contextlib import closing, contextmanager
 
 import pytest
 from support.revisions import App
+from support.steps.long_polls import SOON, start_poll, waiting
 from support.waiting import until
 from support.world import NOW, World, node
 
-from workloadmanager.actors import Request, WaitingRequest
+from workloadmanager.actors import WaitingRequest
 from workloadmanager.client import connect as connect_client
 from workloadmanager.errors import InputError
 from workloadmanager.server import Gedis, Limits
@@ -24,26 +25,12 @@ from workloadmanager.server import Gedis, Limits
 from .hosting import PING, TCP, command
 
 POLL = "tfgrid.workloads.workload_manager.workloads_list"
-SOON = 10  # seconds; far below the minute that the polls ask for
 SERVED = {"gedis": TCP, "http": "127.0.0.1:0"}
-
-
-def start_poll(world, machine, **arguments):
-    """Return the future of a poll that waits by now."""
-    message = Request({"wait": 60, **arguments}, node(machine))
-    answer = world.manager.actors["workloads_list"].ask(message, block=False)
-    world.call("workloads_list", node_id="another")  # the actor is free, and has handled the first
-    return answer
 
 
 def polls_of(world):
     """How many polls the actor has handled."""
     return sum(world.manager._runtime.context.meters.of("workloads_list").handled.counts)
-
-
-def waiting(world):
-    """How many polls wait."""
-    return world.manager._runtime.context.meters.polls.waiting
 
 
 @contextmanager

@@ -1,6 +1,7 @@
 """The application of HTTP requests over a workload manager in memory, asked without a socket."""
 
 import asyncio
+from collections import ChainMap
 
 import httpx
 from support.wire import make_state
@@ -22,7 +23,7 @@ class Server:
         manager = world.manager
         gedis = Gedis(**options)
         self._login = Login.start()
-        calls = Calls({**manager.actors, LOGIN: self._login}, 30)
+        calls = Calls(ChainMap({LOGIN: self._login}, manager.actors), 30)  # each actor starts at its first call
         self.state = make_state(
             manager._runtime.context,
             calls,

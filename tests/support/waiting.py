@@ -1,6 +1,9 @@
 """Waits for what other threads and processes do."""
 
+import threading
 import time
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import closing, contextmanager
 
 TIMEOUT = 90.0
 """Seconds until a test gives up on a program or a condition. A busy machine takes its time."""
@@ -19,3 +22,25 @@ def until(condition, what="it", timeout=TIMEOUT, *, interval=_FIRST_INTERVAL):
         time.sleep(interval)
         interval = min(2 * interval, longest)
     raise AssertionError(f"{what} did not happen in {timeout:g} seconds")
+
+
+@contextmanager
+def working(manager, work):
+    """Call a function in a thread during a ``with`` block: after each change of a reservation, and now and then."""
+    changed = threading.Event()
+    ended = threading.Event()
+
+    def repeat():
+        while not ended.is_set():
+            changed.clear()
+            work()
+            changed.wait(0 if ended.is_set() else _MAX_INTERVAL)
+
+    with ThreadPoolExecutor(1) as pool, closing(manager.subscribe(lambda _: changed.set())):
+        worker = pool.submit(repeat)
+        try:
+            yield
+        finally:
+            ended.set()
+            changed.set()
+            worker.result()

@@ -9,6 +9,7 @@ from pathlib import Path
 from tempfile import TemporaryDirectory
 
 import pytest
+from playwright.sync_api import TimeoutError as NotFoundInTime
 
 if shutil.which("chromium") is None and "CI" not in os.environ:
     pytest.skip("Chromium is not installed", allow_module_level=True)
@@ -128,3 +129,28 @@ def join(page, name):
     file = download(page)
     page.get_by_role("link", name="Continue").wait_for()
     return file
+
+
+def add_key(page, person):
+    """Store the key of a person in the browser, on the page to sign."""
+    page.get_by_label("Sign with the key of").fill(person.key.seed_hex())
+    page.get_by_role("button", name="Use this key").click()
+
+
+def press(page, name):
+    """Press a link or a button. If there is none, the failure has the text of the page."""
+    found = page.get_by_role("link", name=name).or_(page.get_by_role("button", name=name)).first
+    try:
+        found.click()
+    except NotFoundInTime:
+        pytest.fail(f"{found.page.url} has no {name}:\n{found.page.locator('main').inner_text()}")
+
+
+def fill(page, fields):
+    for label, text in fields.items():
+        page.get_by_label(label, exact=True).fill(text)
+
+
+def shows(page, state):
+    """Wait until the page of the app says how it is doing. It finds that out by itself."""
+    expect(page.get_by_role("heading", level=1)).to_contain_text(state, timeout=3 * TIMEOUT)

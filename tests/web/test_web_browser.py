@@ -6,7 +6,7 @@ from support.world import NOW, World
 
 from workloadmanager.server import Gedis
 
-from .browsers import browser, expect, findings, open_page
+from .browsers import add_key, browser, expect, findings, open_page
 
 __all__ = ["browser", "open_page"]
 pytestmark = pytest.mark.browser
@@ -57,12 +57,6 @@ def send_secret(page, secret):
     page.get_by_text("Log in with a secret").click()
     page.get_by_label("Your secret").fill(secret)
     page.get_by_role("button", name="Log in").click()
-
-
-def add_key(page, person):
-    """Store the key of a person in the browser, on the page to sign."""
-    page.get_by_label("Sign with the key of").fill(person.key.seed_hex())
-    page.get_by_role("button", name="Use this key").click()
 
 
 @pytest.mark.parametrize(

@@ -16,7 +16,7 @@ from workloadmanager import web
 from workloadmanager.server import Address, Gedis
 from workloadmanager.signing import verify
 
-from .app.test_web_app import DEVICE
+from .app.steps import DEVICE
 from .conftest import looking, serving
 
 MALLORY = "mallory-0123456789-abcdef"

@@ -2,11 +2,11 @@
 
 import pytest
 from support.machines.applications import postgres
+from support.machines.node_grids import podman
 from support.waiting import until
 
-from .browsers import expect, join, open_page
-from .test_web_journey import browser, grid, podman
-from .test_web_whole_way import fill, press, shows
+from .browsers import expect, fill, join, open_page, press, shows
+from .new_grid import browser, grid
 
 __all__ = ["browser", "grid", "open_page", "podman"]
 pytestmark = pytest.mark.node

@@ -4,13 +4,12 @@ import re
 import shlex
 
 import pytest
-from playwright.sync_api import TimeoutError as NotFoundInTime
 from support.closed_grid import URL, closed_grid
 from support.machines.images import busybox
 from support.machines.node_grids import podman
 from support.waiting import until
 
-from .browsers import PHONE, TIMEOUT, download, expect, join
+from .browsers import PHONE, TIMEOUT, download, expect, fill, join, press, shows
 
 __all__ = ["podman"]
 pytestmark = pytest.mark.node
@@ -33,25 +32,6 @@ def front_page(browser, **device):
     page.set_default_timeout(TIMEOUT)
     page.goto(URL)
     return page
-
-
-def press(page, name):
-    """Press a link or a button. If there is none, the failure has the text of the page."""
-    found = page.get_by_role("link", name=name).or_(page.get_by_role("button", name=name)).first
-    try:
-        found.click()
-    except NotFoundInTime:
-        pytest.fail(f"{found.page.url} has no {name}:\n{found.page.locator('main').inner_text()}")
-
-
-def fill(page, fields):
-    for label, text in fields.items():
-        page.get_by_label(label, exact=True).fill(text)
-
-
-def shows(page, state):
-    """Wait until the page of the app says how it is doing. It finds that out by itself."""
-    expect(page.get_by_role("heading", level=1)).to_contain_text(state, timeout=3 * TIMEOUT)
 
 
 def offer_a_gateway(grid, farmer):

@@ -3,9 +3,9 @@
 from pathlib import Path
 
 import pytest
+from histories.farmer_rows import ROWS as FARMER_ROWS
 from histories.host import Host
 from histories.machine import run
-from histories.test_histories_of_farmers import ROWS as FARMER_ROWS
 from histories.year import prepaid
 from histories.year.kinds import ROWS
 

@@ -1,18 +1,10 @@
-"""The rows of the table of states for what a farmer decides alone. No random history has these calls."""
+"""Each row of `histories.farmer_rows` leads to its state."""
 
 import pytest
+from histories.farmer_rows import ROWS
 from support.revisions import App
 from support.suspensions import resume, suspend
 from support.world import World
-
-WAITING = ("create", "sign", "pay")
-ROWS = {
-    *((state, "nodes_pause", state) for state in (*WAITING, "deploy")),
-    *((state, "farms_accept", "invalid") for state in WAITING),
-    ("deploy", "farms_accept", "deploy"),
-    ("deploy", "sign_suspend", "deploy"),
-    ("deploy", "sign_resume", "deploy"),
-}
 
 
 def decide(world, state, event):

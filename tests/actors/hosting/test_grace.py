@@ -5,6 +5,7 @@ import json
 import pytest
 from support.money import DAY, books, set_prices
 from support.revisions import App, container, offer_change
+from support.steps.grace import ask, confirm, expire, list_queue
 
 from workloadmanager.errors import Conflict
 
@@ -14,32 +15,6 @@ def app(new_world):
     """It is paid for 30 days, with 1 EUR."""
     set_prices(new_world)
     return App(new_world, grace=True)
-
-
-def list_queue(app):
-    """Return what the node is told, by workload number."""
-    told = {}
-    for number, workload in app.queued().items():
-        told[number] = "suspend" if workload.content.get("suspended") else "run"
-        if workload.to_delete:
-            told[number] = "delete"
-    return told
-
-
-def expire(app, days_ago=0):
-    app.world.clock.now = app.status().ends
-    app.work()
-    for _ in range(days_ago):
-        app.world.clock.now += DAY
-        app.work()
-
-
-def ask(app, days):
-    app.world.answer("extend", app.reservation, app.world.alice, until=app.status().ends + days * DAY)
-
-
-def confirm(app):
-    app.world.answer("extend-paid", app.reservation, app.world.frank, until=app.status().asked)
 
 
 def test_it_stops_at_its_end_and_is_deleted_seven_days_later(new_world, app):

@@ -4,12 +4,11 @@ import pytest
 from support.money import DAY, balances, books, deposit, owed, set_prices, sign_renewals
 from support.revisions import App, offer_change
 from support.sites import Website, offer_gateway, site
+from support.steps.grace import ask, confirm, expire, list_queue
 from support.suspensions import resume, sign_suspension, suspend
 from support.world import OPERATOR
 
 from workloadmanager.errors import Conflict, PermissionDenied
-
-from .test_grace import ask, confirm, expire, list_queue
 
 STOPS = {3: "suspend", 4: "suspend"}
 RUNS = {3: "run", 4: "run"}

@@ -4,12 +4,11 @@ import pytest
 from support.money import DAY, books, disks, owed, set_prices
 from support.revisions import App
 from support.sites import Website, offer_gateway, site
+from support.steps.grace import ask, confirm, list_queue
 from support.suspensions import resume
 
 from workloadmanager.actors import Caller, Role
 from workloadmanager.errors import Conflict, InputError
-
-from ..hosting.test_grace import ask, confirm, list_queue
 
 
 @pytest.fixture

@@ -14,7 +14,7 @@ from contextlib import ExitStack
 from itertools import count
 
 import pytest
-from support.waiting import until
+from support.waiting import until, working
 
 import workloadmanager
 from workloadmanager.client import InProgress, NodeAgent
@@ -222,12 +222,11 @@ class Grid:
         with self.round:
             return bool(self.acknowledged) and self.rows[number] == self.acknowledged
 
-    def work(self, stop):
-        while not stop.wait(0.02):
-            for node in self.nodes:
-                with self.round:
-                    if node.is_on:
-                        node.work()
+    def work(self):
+        for node in self.nodes:
+            with self.round:
+                if node.is_on:
+                    node.work()
 
     def switch_off(self, node):
         with self.round:
@@ -297,11 +296,7 @@ def grid(keys, cli, monkeypatch, clock):
         made = Grid(manager, cli, folder, clock)
         for node in made.nodes:
             stack.enter_context(node.agent).run_once()
-        stop = threading.Event()
-        worker = threading.Thread(target=made.work, args=(stop,))
-        worker.start()
-        stack.callback(worker.join)
-        stack.callback(stop.set)
+        stack.enter_context(working(manager, made.work))
         made.sign("backup store vault --node gate --size 10GiB --for 90d")
         yield made
 

@@ -13,8 +13,7 @@ from workloadmanager.words import date
 
 from ..conftest import ALICE, TIDS
 from .conftest import COMPOSE, FEATURES
-from .test_cli_line import OTHER, stop_with_snapshot
-from .test_cli_move import MOVE, SIGNATURES, WITH_BOB, interrupt, sell_south
+from .steps import MOVE, OTHER, SIGNATURES, WITH_BOB, interrupt, sell_south, stop_with_snapshot
 
 PLAIN = WITH_BOB.replace("  signing_request_provision: {signers: [bob]}\n", "")
 

@@ -1,20 +1,10 @@
 """An app, its store, their gateway and a successor each have their own end. None of them ends unnoticed."""
 
 import pytest
-from support.money import DAY
 from support.waiting import until
 
 from .conftest import Node
-
-
-def pass_days(grid, days):
-    """Let time pass a day at a time, while the nodes poll."""
-    with grid.round:
-        for _ in range(days):
-            grid.clock.now += DAY
-            for node in grid.nodes:
-                if node.is_on:
-                    node.agent.run_once()
+from .steps import pass_days
 
 
 def list_reminders(grid):

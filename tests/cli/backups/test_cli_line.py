@@ -3,7 +3,7 @@
 import pytest
 from support.waiting import until
 
-OTHER = "rest:https://other.example/alice"
+from .steps import OTHER, stop_with_snapshot
 
 
 @pytest.fixture
@@ -14,12 +14,6 @@ def moved(choir):
     choir.await_snapshot(3)
     choir.clock.now += 60
     return choir
-
-
-def stop_with_snapshot(grid, number):
-    grid.sign(f"stop {number}")
-    until(lambda: grid.status(number).backup.snapshots[-1].stopped, "the last snapshot")
-    grid.clock.now += 60
 
 
 def test_the_name_restores_the_data_of_a_deleted_successor_though_the_stopped_app_has_a_later_snapshot(moved):

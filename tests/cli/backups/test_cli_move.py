@@ -7,39 +7,8 @@ from pathlib import Path
 import pytest
 from support.waiting import until
 
-from workloadmanager.signing import Key
-
-from ..conftest import ALICE
 from .conftest import DIGEST
-
-MOVE = "move choir --node south"
-SIGNATURES = 6  # the store's login, the order as customer and farmer, the preload, the stop, the start
-WITH_BOB = """\
-data_reservation:
-  signing_request_provision: {signers: [bob]}
-  volumes: [{name: rows, size: 1}]
-  containers: [{name: db, flist: "docker://docker.io/library/postgres:15", volumes: [{mountpoint: /rows}]}]
-"""
-
-
-def interrupt(grid, monkeypatch, signatures):
-    """Begin the move, and press Ctrl-C after some of its signatures."""
-    sign_bytes = Key.sign_bytes
-    left = iter(range(signatures))
-
-    def sign_or_stop(key, message):
-        if key == ALICE and next(left, None) is None:
-            raise KeyboardInterrupt
-        return sign_bytes(key, message)
-
-    with monkeypatch.context() as patch:
-        patch.setattr(Key, "sign_bytes", sign_or_stop)
-        grid.sign(MOVE, status=130)
-
-
-def sell_south(grid):
-    grid.manager.farms_edit(farm_id=3, resource_prices=[{"currency": "EUR", "sru": 1}], wallet_addresses=["BE68"])
-    grid.run("farm edit south-farm --farmer farmer")
+from .steps import MOVE, SIGNATURES, WITH_BOB, interrupt, sell_south
 
 
 def test_an_app_moves_with_its_name_its_public_name_and_all_rows(choir):

@@ -4,7 +4,7 @@ import json
 
 from support.money import FOREVER
 
-from .test_cli_move import sell_south
+from .steps import sell_south
 
 
 def test_an_order_that_waits_for_its_payment_has_its_renewals_signed(grid):

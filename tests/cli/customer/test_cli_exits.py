@@ -8,7 +8,7 @@ import pytest
 from workloadmanager.signing import sign_result
 
 from ..apps import NODE
-from .test_cli_services import find_gwid, shop
+from ..up.services import find_gwid, shop
 
 __all__ = ["shop"]
 

@@ -4,31 +4,13 @@ The node of these tests takes no SSH, so a tool ends by naming the container tha
 `tests/node/ssh/test_node_compose_verbs.py` has the tools at a real one.
 """
 
-from contextlib import AbstractContextManager
-from types import SimpleNamespace
-
 import pytest
 
 from workloadmanager.errors import Conflict, NotFound, PermissionDenied, Unavailable
 
-from ..apps import shop_in
+from ..up.services import Connection, find_gwid, list_states, shop
 
-
-@pytest.fixture
-def shop(keys, cli, monkeypatch):
-    for name in ("bob", "carol", "farmer"):
-        (keys / f"{name}.key").unlink()
-    with shop_in(keys.parent, cli, monkeypatch) as made:
-        made.up()
-        yield made
-
-
-def list_states(shop, words=""):
-    return {service["name"]: service["state"] for service in shop.run(f"ps {words} --json").document["services"]}
-
-
-def find_gwid(shop, name):
-    return shop.run(f"ps {name} --json").document["services"][0]["workload_id"]
+__all__ = ["shop"]
 
 
 def test_ps_lists_the_services_of_this_folder_with_state_image_and_addresses(shop):
@@ -103,13 +85,6 @@ def test_options_after_the_command_belong_to_it_but_not_under_the_old_name(shop)
     assert "--user: " in shop.run("exec -T -u ! web ls", 1).err
     assert "offers no tools" in shop.run("exec web ls --user=! --help", 1).err
     assert "--user: " in shop.run("workload exec 1/web ls --user=!", 1).err
-
-
-class Connection(SimpleNamespace, AbstractContextManager):
-    """Stands in for an SSH connection."""
-
-    def __exit__(self, *_):
-        pass
 
 
 @pytest.fixture

@@ -3,17 +3,11 @@
 import time
 
 import pytest
+from support.steps.stopping import COMPOSE
 from support.waiting import until
 
 from ..apps import shop_in
 from ..conftest import NODE, TIDS
-
-COMPOSE = """\
-services:
-  web: {image: "nginx:1.27", depends_on: [db]}
-  db: {image: "postgres:15", volumes: ["rows:/rows"]}
-volumes: {rows: }
-"""
 
 
 @pytest.fixture

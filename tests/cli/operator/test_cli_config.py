@@ -3,8 +3,7 @@
 import json
 
 import pytest
-
-from ..test_cli_docs import VERBS
+from support.steps.commands import VERBS
 
 
 @pytest.fixture

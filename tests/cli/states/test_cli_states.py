@@ -5,10 +5,10 @@ import re
 import pytest
 from hypothesis import example, given, settings
 from hypothesis import strategies as st
+from support.steps.commands import VERBS
 
 from workloadmanager.cli._command import ROLES  # no doorway: the tree is the command line's own
 
-from ..test_cli_docs import VERBS
 from .situations import CASES, open_situation
 
 INTERNAL = re.compile("internal error|a fault in the package")

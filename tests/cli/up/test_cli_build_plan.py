@@ -4,11 +4,10 @@ import os
 import shutil
 
 import pytest
+from support.steps.built_apps import REGISTRY, plan, run_as_built
 
 from ..apps import shop_in
 from ..conftest import NODE
-
-REGISTRY = "--registry registry.example/alice"
 
 
 @pytest.fixture
@@ -20,17 +19,6 @@ def shop(keys, cli, monkeypatch):
         made.write("*.log\ncompose.yaml\n", ".dockerignore")
         made.write("hello", "index.html")
         yield made
-
-
-def plan(shop, options=REGISTRY):
-    return shop.up(f"{options} --dry-run --json").document["built"]
-
-
-def run_as_built(shop):
-    """Order the image that a build of the present code would have pushed."""
-    image = plan(shop)["web"].replace("-new", f"-abcdef@sha256:{'a' * 64}")
-    shop.digests[f"docker://{image}"] = image.partition("@")[2]
-    shop.up(f"--image web={image}")
 
 
 def test_a_check_and_a_dry_run_need_no_builder_and_an_order_says_what_to_install(shop):

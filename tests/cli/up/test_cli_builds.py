@@ -6,10 +6,10 @@ import tempfile
 from pathlib import Path
 
 import pytest
+from support.steps.built_apps import REGISTRY, plan, run_as_built
 
 from ..apps import shop_in
 from ..conftest import COMMAND
-from .test_cli_build_plan import REGISTRY, plan, run_as_built
 
 pytestmark = pytest.mark.process
 

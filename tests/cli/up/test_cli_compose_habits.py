@@ -11,7 +11,7 @@ import yaml
 from workloadmanager.client import ssh_protocol
 
 from ..apps import shop_in
-from ..customer.test_cli_services import Connection, list_states
+from .services import Connection, list_states
 
 
 @pytest.fixture

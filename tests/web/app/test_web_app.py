@@ -3,30 +3,13 @@
 import json
 
 import pytest
-from support.http_app import SECRET, Server
 from support.money import DAY, set_prices
-from support.revisions import FEATURES, App, container, offer_change
+from support.revisions import App, container, offer_change
 from support.sites import Website, offer_gateway, site
 
-from ..conftest import looking
+from .steps import CRASH, PAGE, PEOPLE, add_device, read, with_ssh
 
-PAGE = "/reservations/1"
-PEOPLE = ("alice", "bob", "frank", "mallory")
-DEVICE = {"public_key": "J6FrOXIkKVLnkOVrL9RxBXkCYdtu9eJIZBjL2qNTaV0=", "allowed_iprange": ["10.1.255.2/32"]}
-CRASH = "it ended with code 1; its last output: starting | error: <MAIL_FROM> is not set"
-
-
-@pytest.fixture
-def read(new_world):
-    """Read a page as one of the people, as the operator, or as a guest."""
-    secrets = {name: f"{name}-0123456789-abcdef" for name in PEOPLE}
-    users = {f"user:{getattr(new_world, name).tid}": secret for name, secret in secrets.items()}
-    server, secrets = (
-        Server(new_world, secrets={"operator": SECRET, **users}),
-        {**secrets, "operator": SECRET, "guest": ""},
-    )
-    yield lambda name="alice", path=PAGE, **more: looking(server)(path, secret=secrets[name], **more)
-    server.stop()
+__all__ = ["read"]
 
 
 @pytest.fixture
@@ -44,20 +27,6 @@ def unfolded(page):
 def buttons(page):
     """The words of what leads to an act, as they end with three dots."""
     return {word for word in str(page).partition("Keyboard /")[0].split() if word.endswith("…")}
-
-
-def add_device(app):
-    """Let a device into the network of an app."""
-    draft = app.draft()
-    draft["networks"][0]["network_resources"][0]["peers"] = [DEVICE]
-    app.change(draft)
-    app.work()
-
-
-def with_ssh(new_world):
-    """Let north offer the tools."""
-    offer = {"kinds": ["container", "volume", "network"], "images": ["docker"], "features": [*FEATURES, "ssh"]}
-    new_world.call("nodes_offer", node_id=new_world.north.node_id, ssh_port=2222, **offer)
 
 
 def test_a_running_app_says_what_runs_where_for_how_long_and_for_how_much(new_world, app, read):

@@ -7,7 +7,7 @@ from support.waiting import until
 from support.world import World, node
 
 from ..browsers import browser, expect, findings, open_page
-from .test_web_app import CRASH, add_device, with_ssh
+from .steps import CRASH, add_device, with_ssh
 
 __all__ = ["browser", "open_page"]
 pytestmark = pytest.mark.browser

@@ -5,7 +5,7 @@ import json
 from support.revisions import App
 from support.world import user
 
-from .test_web_app import read
+from .steps import read
 
 __all__ = ["read"]
 

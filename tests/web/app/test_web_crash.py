@@ -19,7 +19,7 @@ from support.world import World
 from workloadmanager.server import Gedis, Http
 
 from ..browsers import chromium, expect, findings, open_page
-from ..test_web_journey import CERTIFICATES, DEVICE
+from ..new_grid import CERTIFICATES, DEVICE
 
 __all__ = ["open_page", "podman"]
 pytestmark = pytest.mark.node

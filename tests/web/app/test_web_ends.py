@@ -4,7 +4,7 @@ from support.backups import BackedUpApp
 from support.money import DAY, disks, owed, second_node, set_prices
 from support.relatives import add_store, replace
 
-from ..change.test_web_change import submit
+from ..change.steps import submit
 
 __all__ = ["submit"]
 

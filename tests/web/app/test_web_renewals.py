@@ -5,7 +5,7 @@ from support.money import FOREVER
 from support.world import World
 
 from ..browsers import browser, expect, findings, join, open_page
-from ..order.test_web_order_apps import build
+from ..order.steps import build
 
 __all__ = ["browser", "open_page"]
 pytestmark = pytest.mark.browser

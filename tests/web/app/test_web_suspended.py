@@ -3,7 +3,7 @@
 from support.revisions import App
 from support.suspensions import suspend
 
-from ..change.test_web_change import submit
+from ..change.steps import submit
 
 __all__ = ["submit"]
 

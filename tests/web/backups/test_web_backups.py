@@ -5,9 +5,9 @@ from support.backups import REPOSITORY, BackedUpApp, make_snapshot
 from support.revisions import container
 from support.suspensions import suspend
 
-from ..change.test_web_change import choir, inputs, shown, submit, touched, wrong
+from ..change.steps import choir, inputs, shown, submit, touched, wrong
 from ..choir import COMPOSE, sign_review
-from ..order.test_web_order import sent_by
+from ..order.steps import sent_by
 from .apps import Vault, read_login, read_own_copies
 
 __all__ = ["choir", "submit"]

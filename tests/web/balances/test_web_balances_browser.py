@@ -4,9 +4,8 @@ import pytest
 from support.money import balances
 from support.world import World
 
-from ..browsers import browser, download, expect, findings, join, open_page, read_code
-from ..order.test_web_order_apps import build
-from ..test_web_whole_way import fill, press
+from ..browsers import browser, download, expect, fill, findings, join, open_page, press, read_code
+from ..order.steps import build
 
 __all__ = ["browser", "open_page"]
 SOURCE = '=1+1 <b>"x"</b>'

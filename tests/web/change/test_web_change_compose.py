@@ -7,7 +7,7 @@ import pytest
 from workloadmanager.signing import unseal
 
 from ..choir import COMPOSE, Choir, sign_review
-from .test_web_change import CHANGE, choir, inputs, shown, submit, touched, wrong
+from .steps import CHANGE, choir, inputs, shown, submit, touched, wrong
 
 __all__ = ["choir", "submit"]
 PASTE = "/reservations/1/compose"

@@ -8,7 +8,7 @@ from support.revisions import offer_change
 from workloadmanager.rules import BuildRecord
 
 from ..choir import sign_review
-from .test_web_change import CHANGE, app, choir, inputs, shown, submit, touched, wrong
+from .steps import CHANGE, app, choir, inputs, shown, submit, touched, wrong
 
 __all__ = ["app", "choir", "submit"]
 APP = "/reservations/1"

@@ -10,9 +10,8 @@ from support.money import set_prices
 from support.revisions import App
 from support.world import World
 
-from ..browsers import browser, download, expect, findings, open_page, read_code
+from ..browsers import add_key, browser, download, expect, findings, open_page, read_code
 from ..choir import Choir
-from ..test_web_browser import add_key
 
 __all__ = ["browser", "open_page"]
 pytestmark = pytest.mark.browser

@@ -15,6 +15,8 @@ from workloadmanager.schema import to_dict
 from workloadmanager.signing import unseal
 from workloadmanager.web.page._draft_manager import calls_of
 
+from .steps import hidden, orders, sent_by
+
 DAY = 86400
 ONE = {"image": "https://hub.example/shop.flist", "cpu": "2", "memory": "4", "disk": "10"}
 ONE |= {"variables": "", "secrets": ""}
@@ -60,20 +62,6 @@ def send(new_server):
 def text_of(response):
     """What a reader sees of a page."""
     return " ".join(unescape(re.sub("<[^>]*>", " ", response.text)).split())
-
-
-def hidden(response):
-    """The hidden fields of the review, which its buttons send."""
-    found = re.findall(r'<input type="hidden" name="([^"]+)" value="([^"]*)">', response.text)
-    assert found
-    fields = {}
-    for name, value in found:
-        fields.setdefault(name, []).append(unescape(value))
-    return fields
-
-
-def orders(new_world):
-    return new_world.call("reservation_list", customer_tid=new_world.alice.tid).reservations
 
 
 def kept(new_world, send, ask, **changes):
@@ -338,20 +326,6 @@ def test_what_ran_on_a_node_that_is_gone_is_ordered_again_elsewhere(priced, send
     first = kept(priced, send, new_server)
     priced.call("nodes_remove", node_id=priced.north.node_id, lost=True)
     assert sent_by(get_new_page(f"/order?again={first.id}"))["farm"] == ["2"]
-
-
-def sent_by(page):
-    """The fields of the form as a browser sends them."""
-    fields, select = {}, ""
-    for tag, mark in page.elements:
-        if tag == "input" and (mark.get("type") not in ("radio", "checkbox", "file") or "checked" in mark):
-            fields.setdefault(mark["name"], []).append(mark["value"])
-        select = mark["name"] if tag == "select" else select
-        if tag == "option" and "selected" in mark:
-            fields.setdefault(select, []).append(mark["value"])
-    for name, text in re.findall(r'<textarea [^>]*name="(\w+)"[^>]*>(.*?)</textarea>', page.response.text, re.DOTALL):
-        fields.setdefault(name, []).append(unescape(text).removeprefix("\n"))
-    return fields
 
 
 @pytest.mark.parametrize("cores", [["2"], ["12", "12"]], ids=["one node is enough", "two nodes are needed"])

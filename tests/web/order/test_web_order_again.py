@@ -10,7 +10,7 @@ from workloadmanager.schema import to_dict
 from workloadmanager.signing import seal, unseal
 
 from ..conftest import Page
-from .test_web_order import hidden, sent_by
+from .steps import hidden, sent_by
 
 DATABASE = {"name": "db", "command": ["-c", "a b"], "files": {"/etc/motd": {"content": "aGkK"}}, "millicores": 250}
 JOB = {"name": "app", "depends_on": {"db": "service_started"}, "restart": "no"}

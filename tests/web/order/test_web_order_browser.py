@@ -6,8 +6,7 @@ from support.world import World
 from workloadmanager.signing import unseal
 
 from ..browsers import browser, expect, findings, join, open_page
-from .test_web_order import orders
-from .test_web_order_apps import CHOIR, PASSWORD, build
+from .steps import CHOIR, PASSWORD, build, orders
 
 __all__ = ["browser", "open_page"]
 pytestmark = pytest.mark.browser

@@ -7,8 +7,7 @@ import pytest
 
 from workloadmanager.signing import unseal
 
-from .test_web_order import hidden, sent_by
-from .test_web_order_apps import CHOIR, FILE, IMAGE, PASSWORD, PUBLIC, grid, order, send, wrong
+from .steps import CHOIR, FILE, IMAGE, PASSWORD, PUBLIC, grid, hidden, order, send, sent_by, wrong
 
 __all__ = ["grid", "order", "send"]
 POSTGRES = {**IMAGE, "image": "postgres:17", "secrets": f"POSTGRES_PASSWORD={PASSWORD}"}
