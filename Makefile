@@ -47,7 +47,7 @@ test: install  ## run the quick tests; PART=web runs all tests of one folder ins
 	$(TEST) $(if $(PART),tests/$(PART),-n $(MORE_WORKERS) -m "$(QUICK)") $(ARGUMENTS)
 
 processes: install  ## run the tests that start other programs: servers, PostgreSQL, and every command of the docs
-	$(TEST) -n $(MORE_WORKERS) -m process $(ARGUMENTS)
+	$(TEST) -n $(MORE_WORKERS) -m "process and not long" $(ARGUMENTS)
 
 browsers: install  ## run the tests of the dashboard in Chromium
 	$(TEST) -m "browser and not long" tests/web $(ARGUMENTS)
@@ -55,17 +55,18 @@ browsers: install  ## run the tests of the dashboard in Chromium
 nodes: install  ## run the tests with real nodes, as root
 	$(TEST) -n $(MORE_WORKERS) -m "node and not long" $(ARGUMENTS)
 
-sweeps: install  ## run the tests that go through many cases
+sweeps: install  ## run the tests that go through many cases, or through long scenarios
 	$(TEST) -m "sweep and not long" $(ARGUMENTS)
 
-trials: install  ## run the trials for a short time: crashes, random calls, data, planted faults, fuzzing
+trials: install  ## run the trials for a short time: crashes, random calls, data, planted faults
 	$(TEST) -n $(MORE_WORKERS) -m "not long" trials $(ARGUMENTS)
-	@$(MAKE) --no-print-directory --old-file install fuzz SECONDS=$(or $(SECONDS),5) ARGUMENTS="--seed 1"
 
 long: long-tests explore crash costs data soak failover fuzz mutants  ## run all trials for hours, to find rare faults
 
-long-tests: install  ## run the tests that take too long for CI: large applications and limits of nodes, axe on every page, each command in each state
-	$(TEST) -n $(MORE_WORKERS) -m long $(ARGUMENTS)
+long-tests: install  ## run what takes too long for CI: variations of its scenarios, large applications, all planted faults, short fuzzing
+	$(TEST) -n $(MORE_WORKERS) -m long tests $(ARGUMENTS)
+	$(TEST) -n $(MORE_WORKERS) -m long trials $(ARGUMENTS)
+	@$(MAKE) --no-print-directory --old-file install fuzz SECONDS=5 ARGUMENTS="--seed 1"
 
 explore: install  ## test the properties with new random examples, and more of them
 	FUZZ=10 $(TEST) -m hypothesis --hypothesis-profile explore $(ARGUMENTS)
@@ -165,7 +166,7 @@ LIBRARY_TESTS := tests/schema tests/rules tests/actors tests/bcdb/test_bcdb_arch
 wanted = '$(shell sed -n 's/^    \($(1) .*\)/\1/p' setup.cfg)'
 # Each worker gets tests of the same files, which share their fixtures; an idle worker takes tests from another one.
 TEST := $(BIN)/pytest -n auto --dist worksteal
-QUICK := not process and not browser and not node and not sweep
+QUICK := not process and not browser and not node and not sweep and not long
 # One worker more than there are cores, for tests that often wait for a thread or a program.
 MORE_WORKERS := $$(($$(getconf _NPROCESSORS_ONLN) + 1))
 

@@ -139,6 +139,7 @@ def test_a_draft_that_hides_data_is_signed_with_a_warning(grid):
     assert grid.status(2).revision == 2
 
 
+@pytest.mark.long
 def test_a_move_that_waits_for_a_farmer_goes_on_with_the_next_plan(choir, alice):
     sell_south(choir)
     plan = alice.plan_move("choir", node="south")
@@ -179,6 +180,7 @@ def test_a_plan_is_refused_once_its_app_has_got_another_revision(choir, alice):
     assert choir.status(2).revision == 2
 
 
+@pytest.mark.sweep
 def test_a_planned_deletion_is_refused_once_she_has_gone_back_to_that_app(choir, alice):
     moved = alice.plan_move("choir", node="south").apply()
     delete_old = alice.plan_down(2)
@@ -191,6 +193,7 @@ def test_a_planned_deletion_is_refused_once_she_has_gone_back_to_that_app(choir,
     until(lambda: alice.get(2).reservation.next_action == "deleted", "the deletion")
 
 
+@pytest.mark.sweep
 def test_of_two_planned_starts_of_one_app_only_the_first_goes_through(choir, alice):
     moved = alice.plan_move("choir", node="south").apply()
     alice.plan_stop(moved).apply()

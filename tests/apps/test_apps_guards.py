@@ -15,6 +15,8 @@ from ..cli.backups.steps import ROWS, deploy, pass_days, write_postgres_18
 from ..cli.conftest import ALICE, TIDS
 from ..web.conftest import Page
 
+pytestmark = pytest.mark.sweep
+
 
 def deploy_with_backups(grid):
     deploy(grid, "--backup vault")
@@ -267,6 +269,7 @@ def test_command_program_and_page_name_the_backups_that_go_with_a_store(grid, al
     assert warning in grid.sign("down 1")
 
 
+@pytest.mark.long
 def test_command_program_and_page_object_to_extending_a_replaced_app(grid, alice, open_page):
     move(grid)
     assert "3 has replaced" in grid.ask("reservation extend 2 --for 30d", status=1)

@@ -7,6 +7,8 @@ from support.waiting import until
 
 from workloadmanager.errors import Conflict
 
+pytestmark = pytest.mark.sweep
+
 
 @pytest.fixture
 def preview(choir, monkeypatch):
@@ -41,6 +43,7 @@ def test_in_its_folder_each_app_is_meant_by_itself(preview, monkeypatch):
         assert "+3" not in preview.ask(line, status=1)
 
 
+@pytest.mark.long
 def test_the_name_of_a_deleted_app_does_not_become_an_id(preview, alice):
     preview.sign("down")
     until(lambda: alice.get(3).reservation.next_action == "deleted", "the deletion")

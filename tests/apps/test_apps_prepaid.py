@@ -66,6 +66,7 @@ def compute_cost(monthly, first_day, last_day, growths=()):
     return total
 
 
+@pytest.mark.long
 def test_an_app_runs_for_a_year_on_one_deposit_for_each_farmer(market, alice):
     manager = market.manager
     began = market.clock.now
@@ -114,6 +115,7 @@ def test_an_app_runs_for_a_year_on_one_deposit_for_each_farmer(market, alice):
     assert states == {"prepaid"}
 
 
+@pytest.mark.sweep
 def test_a_move_or_a_restore_orders_what_the_balances_cover_from_3_to_30_days(market, alice):
     def count_days(plan):
         return (plan.order.dry_run.reservation.data_reservation.expiration_reservation - market.clock.now) / DAY
@@ -128,6 +130,7 @@ def test_a_move_or_a_restore_orders_what_the_balances_cover_from_3_to_30_days(ma
     assert count_days(alice.plan_move("choir", node="south", duration="90d")) == 90
 
 
+@pytest.mark.long
 def test_ps_and_plans_name_a_farmer_only_until_a_balance_covers_the_app_there(market, alice):
     start_choir(market, alice)
     deposit(market, SOUTH, "0.12")

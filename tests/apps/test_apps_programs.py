@@ -20,6 +20,8 @@ from workloadmanager.schema import to_dict
 from ..cli.backups.conftest import FEATURES
 from ..cli.backups.steps import sell_south
 
+pytestmark = pytest.mark.sweep
+
 
 def cancel_when(plan, condition):
     """Apply a plan in another thread, and cancel it once a condition holds."""
@@ -152,7 +154,6 @@ def test_errors_are_pickled_with_all_that_they_tell(choir, alice):
     assert str(send_elsewhere(objected)) == "it would hide data"
 
 
-@pytest.mark.process
 def test_another_process_reads_the_app_in_an_error(grid, alice):
     sell_south(grid)
     with pytest.raises(apps.SignaturesNeeded) as raised:

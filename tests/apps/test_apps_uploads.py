@@ -120,6 +120,7 @@ def test_up_chooses_a_node_that_takes_uploads_and_publishes_the_port_of_the_imag
     assert (again.text, again.built) == ("", {})
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("kind_of_disk", ["sru", "hru"])
 def test_three_services_with_backups_are_deployed_edited_and_restored_on_a_small_server(grid, line, kind_of_disk):
     capacity = {"cru": 4, "mru": 5, kind_of_disk: 23}  # of one core, 2 GiB and 40 GB, overcommitted four times
@@ -173,6 +174,7 @@ def test_the_volume_grows_ahead_of_a_large_image_and_never_shrinks(alice, builde
         alice.plan_up(build=True)
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(("has_image", "revision"), [(True, 1), (False, 2)])
 def test_after_the_payment_up_sends_the_signed_image_or_else_a_new_build(grid, alice, builder, has_image, revision):
     sell(grid, 2)
@@ -188,6 +190,7 @@ def test_after_the_payment_up_sends_the_signed_image_or_else_a_new_build(grid, a
     assert grid.north.list_running(2) == ["db", "web"]
 
 
+@pytest.mark.sweep
 def test_after_an_interrupted_upload_she_can_finish_it_or_roll_back(grid, alice, line):
     alice.plan_up(backup="vault").apply()
     grid.await_snapshot(2)
@@ -230,6 +233,7 @@ def test_an_app_keeps_its_registry_until_she_says_none_and_can_leave_the_volume_
     assert list_sizes(alice.get("choir")) == [5]
 
 
+@pytest.mark.sweep
 def test_a_move_needs_a_node_with_the_feature_and_takes_code_that_was_deployed_meanwhile(grid, alice):
     alice.plan_up(backup="vault").apply()
     with pytest.raises(Unavailable, match="does not offer images without a registry"):

@@ -49,6 +49,7 @@ def sign(world, cli, folder):
     return type_command
 
 
+@pytest.mark.sweep
 def test_an_order_is_signed_extended_and_deleted(world, sign):
     made = world.register()
     end = made.data_reservation.expiration_reservation + 3600

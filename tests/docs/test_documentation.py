@@ -221,6 +221,7 @@ def test_the_errors_are_documented_with_their_kinds():
     assert [name for name, kind in kinds.items() if f"| `{kind}` | `{name}` |" not in text] == []
 
 
+@pytest.mark.sweep
 @pytest.mark.parametrize("script", ["write_reference.py", "write_stubs.py"])
 def test_the_reference_page_and_the_stubs_are_what_their_scripts_write(monkeypatch, script):
     """The page lists what each doorway offers today; the stubs have the fields of the models."""

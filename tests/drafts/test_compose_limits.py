@@ -34,6 +34,7 @@ def manager(shared):
     return shared.manager
 
 
+@pytest.mark.sweep
 @pytest.mark.parametrize(("maximum", "make"), SERVICES.values(), ids=SERVICES)
 def test_the_largest_project_that_is_read_passes_at_a_server(manager, maximum, make):
     environ = {f"{letter}{at}": "x" for letter in "AB" for at in range(200)}

@@ -349,6 +349,7 @@ def many(lines, count):
     return "".join(lines.format(number) for number in range(count))
 
 
+@pytest.mark.sweep
 @pytest.mark.parametrize(
     ("text", "limit"),
     [

@@ -127,6 +127,7 @@ def test_an_actor_with_a_full_inbox_gets_its_event_later(new_world, start_actor)
     assert recorder.take().reservation_id == reservation.id
 
 
+@pytest.mark.sweep
 @pytest.mark.parametrize(("commits", "entries"), [(4097, 1), (1, 10_001)])
 def test_a_subscriber_that_falls_too_far_behind_learns_it_and_goes_on(new_world, commits, entries):
     recorder = Recorder(is_stuck=True)

@@ -59,6 +59,7 @@ def farm(shared_grid):
     return grid
 
 
+@pytest.mark.long
 def test_her_code_goes_live_and_a_job_without_a_terminal_updates_it_with_the_old_rows(farm):
     def visit():
         return until(lambda: farm.public.visitor.fetch("https://choir.gw.example/visit", "--fail"), "an answer")
@@ -140,6 +141,7 @@ def test_the_fingerprint_has_the_files_that_podman_copies_and_no_others(farm):
         tree.write({name: ""})
 
 
+@pytest.mark.long
 def test_an_image_is_built_for_the_architecture_of_its_node(farm):
     manager = farm.world.manager
     node_id = Key.generate().node_id
@@ -156,6 +158,7 @@ def test_an_image_is_built_for_the_architecture_of_its_node(farm):
     assert board.computer.run("podman", "inspect", "--format", "{{.Architecture}}", image) == "riscv64"
 
 
+@pytest.mark.long
 def test_uploads_beside_the_code_stop_a_deploy_until_she_has_moved_them_to_a_volume(farm):
     compose = "services: {web: {build: ., volumes: ['.:/srv']}}"
     files = {"compose.yaml": compose, "Dockerfile": "FROM busybox:1\nCOPY . /srv\n", "index.html": "first"}
@@ -179,6 +182,7 @@ def test_uploads_beside_the_code_stop_a_deploy_until_she_has_moved_them_to_a_vol
     album.type("down --yes")
 
 
+@pytest.mark.long
 def test_neither_a_volume_nor_the_cache_keeps_old_code_unnoticed(farm):
     farm.registry.push("library/base:1", busybox({"/srv/index.html": "published", "/static/site.css": "p {}"}))
     compose = "services: {web: {build: ., volumes: ['static:/static']}}\nvolumes: {static: }"

@@ -22,6 +22,7 @@ sys.exit(main())
 """
 
 
+@pytest.mark.long
 def test_two_commands_lead_from_an_address_to_the_suspended_app_which_then_moves_with_all_rows(grid):
     choir = Ledger(grid(0), "--trial-time", "1")
     world = choir.grid.world

@@ -104,6 +104,7 @@ def test_all_runs_again_with_its_data_after_a_restart_of_the_machine(here, node,
     assert seen == {"ok"}
 
 
+@pytest.mark.long
 def test_a_container_runs_again_after_a_power_cut_has_emptied_the_files_of_its_new_layer(here, node, shop):
     here.wait(shop())
     until(lambda: starts(node) == 1, "the first start")
@@ -129,6 +130,7 @@ def leave_half_a_container(node, lost):
     node.reboot()
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("lost", HALVES)
 def test_half_a_container_from_a_killed_podman_is_replaced_or_deleted(here, node, launch, shop, lost):
     reservation = here.wait(shop())
@@ -145,6 +147,7 @@ def test_half_a_container_from_a_killed_podman_is_replaced_or_deleted(here, node
     assert len(node.podman("ps", "--all", "--external", "--quiet").split()) == 1
 
 
+@pytest.mark.long
 def test_an_image_is_pulled_again_after_a_power_cut_has_emptied_the_files_of_its_pull(here, node, launch):
     image = here.registry.push("example/torn:1", busybox().but({"/greeting": "hello"}))
     here.wait(launch("sleep 600"))
@@ -157,6 +160,7 @@ def test_an_image_is_pulled_again_after_a_power_cut_has_emptied_the_files_of_its
     assert here.inside(reservation, 1, "cat /greeting") == "hello"
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(("has_bridge", "is_seen_running"), [(True, False), (False, False), (True, True)])
 def test_a_container_that_ends_while_a_new_agent_sets_up_its_network_starts_again_and_nothing_fails(
     here, node, programs, shop, has_bridge, is_seen_running
@@ -247,6 +251,7 @@ def test_a_volume_that_does_not_fit_is_an_error_that_says_so(here, node, order):
     node.run("umount", path)
 
 
+@pytest.mark.long
 def test_a_port_that_was_freed_while_no_agent_ran_is_reported_as_free(grid):
     here = grid()
     (node,) = here.nodes

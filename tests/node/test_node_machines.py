@@ -20,6 +20,7 @@ runpy.run_module("workloadmanager.cli", run_name="__main__")
 """
 
 
+@pytest.mark.long
 def test_containers_run_and_find_names_with_a_strict_umask_without_ipv6_and_with_a_resolver_on_loopback(grid):
     here = grid(0)
     node = here.add_node()
@@ -36,6 +37,7 @@ def test_containers_run_and_find_names_with_a_strict_umask_without_ipv6_and_with
     assert here.inside(reservation, 3, script).splitlines() == ["the internet", "2"]
 
 
+@pytest.mark.long
 def test_what_the_server_accepts_fits_on_the_disk_beside_images_and_roots(grid):
     here = grid(0)
     node = here.add_node("--root-size", "1GiB", "--image-space", "1GiB")
@@ -65,6 +67,7 @@ def test_overcommitted_containers_leave_512_mib_to_the_machine_and_only_the_larg
     assert here.inside(reservation, 3, "ls /dev/shm; cat /proc/1/oom_score_adj").split() == ["held", "500"]
 
 
+@pytest.mark.long
 def test_containers_come_back_after_a_reboot_whether_those_of_the_farmer_start_before_or_after(grid):
     here = grid()
     (node,) = here.nodes
@@ -88,6 +91,7 @@ def test_containers_come_back_after_a_reboot_whether_those_of_the_farmer_start_b
     node.run("podman", "rm", "--force", "own")
 
 
+@pytest.mark.long
 def test_the_farmer_can_forward_between_her_own_networks_after_the_node_has_started(grid):
     """As Docker does."""
     here = grid()

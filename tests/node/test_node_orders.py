@@ -8,6 +8,7 @@ from support.machines.images import busybox
 pytestmark = pytest.mark.node
 
 
+@pytest.mark.long
 def test_a_reservation_over_two_nodes_answers_to_its_customer(grid):
     """Disk, network and containers; the customer's own computer reads a page and the output through WireGuard."""
     here = grid(2)

@@ -108,6 +108,7 @@ def test_a_database_that_has_moved_since_the_backup_ends_as_one_copy_with_all_it
     assert set(choir.acknowledged) <= set(choir.visit("/tokens"))
 
 
+@pytest.mark.long
 def test_a_container_keeps_its_files_when_an_old_store_assigns_its_id_again(grid):
     here = grid()
     (node,) = here.nodes

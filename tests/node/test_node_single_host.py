@@ -147,6 +147,7 @@ def test_caddy_is_a_service_whose_new_certificate_reaches_port_8901_where_a_seco
     assert [node["farm"] for node in list_nodes(alice)] == ["home", "home"]
 
 
+@pytest.mark.long
 def test_behind_a_firewall_with_nat_it_fails_until_the_ports_are_open_and_then_uses_the_public_address(around):
     router = HomeRouter(around.internet, 100)
     router.run("nft", "flush chain ip home in; flush chain ip home through")

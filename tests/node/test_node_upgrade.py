@@ -42,6 +42,7 @@ def upgrade(here):
     until(lambda: here.world.manager.nodes_find(features=["stop"]).nodes, "the new offer")
 
 
+@pytest.mark.long
 def test_the_released_node_runs_reservations_of_the_new_server_and_gets_none_that_it_cannot_do(here):
     (node,) = here.nodes
     shop = here.container(node, flist=here.registry.push("example/shop:1", busybox({"/srv/index.html": "open"})))
@@ -81,6 +82,7 @@ def guestbook_with_database(here):
     )
 
 
+@pytest.mark.long
 def test_an_upgrade_leaves_containers_running_and_they_keep_their_data_and_image_over_a_reboot(here):
     """The tag of the image has moved. In the end, the podman of the farmer has nothing of them either."""
     (node,) = here.nodes
@@ -118,6 +120,7 @@ def test_an_upgrade_leaves_containers_running_and_they_keep_their_data_and_image
     ] * 3
 
 
+@pytest.mark.long
 def test_a_container_of_the_release_is_reached_without_a_new_arp_request_after_an_upgrade(here):
     """Its MAC is random. With another one in the bridge's table, it would not answer until the kernel asks again."""
     (node,) = here.nodes
@@ -157,6 +160,7 @@ def test_a_container_of_the_release_keeps_the_data_in_its_volume_folder_over_cha
     assert (here.traces(), node.run("podman", "ps", "-aq"), node.run("podman", "images", "-aq")) == ([], "", "")
 
 
+@pytest.mark.long
 def test_what_was_co_signed_before_there_was_a_shell_gets_one_only_with_a_co_signed_revision(here):
     world = here.world
     (node,) = here.nodes
@@ -186,6 +190,7 @@ def test_what_was_co_signed_before_there_was_a_shell_gets_one_only_with_a_co_sig
     assert type_tool("exec 1-2 whoami") == "root"
 
 
+@pytest.mark.long
 def test_a_container_of_release_0_9_runs_on_and_its_kept_folder_moves_to_a_volume_above_it(grid, tmp_path):
     here = grid(0)
     node = here.add_node()
@@ -208,6 +213,7 @@ def test_a_container_of_release_0_9_runs_on_and_its_kept_folder_moves_to_a_volum
     assert here.inside(reservation, 3, "cat /data/notes/first") == "mine"
 
 
+@pytest.mark.long
 def test_the_new_node_works_at_the_released_server_and_says_what_is_missing(grid, released):
     here = grid(0)
     address, store = f"unix://{here.folder}/released", here.folder / "released-store"

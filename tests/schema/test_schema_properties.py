@@ -4,6 +4,7 @@ import functools
 import json
 from types import MappingProxyType
 
+import pytest
 from hypothesis import example, given, settings
 from hypothesis import strategies as st
 
@@ -87,6 +88,7 @@ def test_an_object_comes_back_the_same_from_every_form(value):
     assert json.loads(json.dumps(human)) == human
 
 
+@pytest.mark.sweep
 @tried
 @given(right | spoilt)
 def test_msgspec_and_the_reader_make_the_same_of_a_value(value):

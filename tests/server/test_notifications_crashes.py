@@ -123,6 +123,7 @@ class Program:
         return {"runs": runs} if workload.workload_id == "1-4" else None
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     ("lifetime", "later"),
     [(60, [f"is still down: {CAUSE}"]), (400, []), (1200, ["has recovered", f"failed again: {CAUSE}"])],

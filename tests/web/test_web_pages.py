@@ -83,6 +83,7 @@ def test_a_workload_that_failed_is_seen_on_the_first_page_and_in_the_list(world,
     assert f"reports that volume {reservation.id}-1 failed" in page
 
 
+@pytest.mark.sweep
 def test_every_link_of_every_page_leads_somewhere(new_world, get_new_page, new_server):
     """Also with a name in it that wants to be markup; and no page needs another host, or a style or script in it."""
     for state in ("create", "sign", "pay", "deploy", "delete", "invalid"):
@@ -375,6 +376,7 @@ def test_who_takes_no_part_is_not_called_a_signer(get_page):
     assert "co-signer" not in repr(get_page("/people")).partition("To do")[2]
 
 
+@pytest.mark.long
 def test_a_large_grid_shows_some_nodes_of_each_farm_and_all_on_the_page_of_a_farm(new_world, get_new_page):
     for number in range(1990):
         new_world.call("nodes_add", node={"node_id": f"one-{number}", "farm_id": 1})

@@ -9,7 +9,7 @@ from .browsers import expect, fill, join, open_page, press, shows
 from .new_grid import browser, grid
 
 __all__ = ["browser", "grid", "open_page", "podman"]
-pytestmark = pytest.mark.node
+pytestmark = [pytest.mark.node, pytest.mark.long]
 ROWS = "/var/lib/postgresql/data"
 WRITE = "CREATE TABLE songs AS SELECT generate_series(1, 1000) AS number"
 READ = "SELECT sum(number) FROM songs"
@@ -92,7 +92,6 @@ def test_a_newcomer_orders_postgres_writes_rows_updates_it_and_keeps_them(grid, 
     assert query(grid, READ) == SUM
 
 
-@pytest.mark.long
 def test_rows_beside_the_disk_move_onto_it_and_outlast_a_restart_and_a_stop(grid, customer, farmer):
     order_postgres(grid, customer, farmer, {"Image": "postgres:17", "Folder of the volume": "/data"})
     warning = customer.get_by_text(f"has no volume at {ROWS}")
@@ -115,7 +114,6 @@ def test_rows_beside_the_disk_move_onto_it_and_outlast_a_restart_and_a_stop(grid
     assert query(grid, READ) == SUM
 
 
-@pytest.mark.long
 def test_an_app_reaches_the_postgresql_that_was_added_to_it_from_its_first_start(grid, customer, farmer):
     program = ["sh", "-ec", f'psql "$DATABASE_URL" -c "{WRITE}"; exec sleep infinity']
     grid.registry.push("example/songs:1", postgres().but(Cmd=program, Volumes={}, ExposedPorts={}))

@@ -3,6 +3,7 @@
 from collections import Counter
 from itertools import count
 
+import pytest
 from histories.year import prepaid
 from histories.year.kinds import KINDS
 from histories.year.life import Year
@@ -13,6 +14,7 @@ SPARE = 2
 """How many more years can pass until every kind of event has happened."""
 
 
+@pytest.mark.long
 def test_reservations_are_looked_after_until_their_end(amount, first_seed, tmp_path):
     """What is signed and paid for runs, what is over goes, no disk is lost, and the money adds up to the cent."""
     live_years(Year, KINDS, amount, first_seed, tmp_path)

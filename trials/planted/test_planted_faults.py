@@ -9,7 +9,7 @@ import xml.etree.ElementTree as ET
 from pathlib import Path
 
 import pytest
-from planted.faults import ALL_FAULTS, REPOSITORY
+from planted.faults import ALL_FAULTS, FAULTS, REPOSITORY
 
 import workloadmanager
 
@@ -50,7 +50,14 @@ def check_fault(fault, folder):
     assert re.search(fault.failure, message), f"{fault.test} fails for another reason: {message}"
 
 
-@pytest.mark.parametrize("sentence", ALL_FAULTS)
+def iter_sentences():
+    """CI plants the first fault of each section."""
+    for first, *others in FAULTS.values():
+        yield first
+        yield from (pytest.param(other, marks=pytest.mark.long) for other in others)
+
+
+@pytest.mark.parametrize("sentence", list(iter_sentences()))
 def test_a_planted_fault_is_found(sentence, folder):
     check_fault(ALL_FAULTS[sentence], folder)
 

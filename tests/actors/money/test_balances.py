@@ -193,6 +193,7 @@ def test_earnings_count_deposits_and_never_draws_and_show_what_is_held(world):
 STEPS = st.tuples(st.sampled_from(["deposit", "order", "extend", "wait", "delete", "confirm"]), st.integers(1, 40))
 
 
+@pytest.mark.sweep
 @settings(max_examples=20)
 @given(st.lists(STEPS, min_size=10, max_size=30))
 def test_a_balance_is_its_deposits_less_its_draws_and_nothing_that_it_covers_waits(steps):

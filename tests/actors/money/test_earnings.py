@@ -121,6 +121,7 @@ def test_an_order_at_two_farms_counts_for_each_with_its_own_part(new_world):
         assert [each.received for each in earnings.months] == [each.amount for each in earnings.payments] == [amount]
 
 
+@pytest.mark.long
 def test_each_payment_counts_once_if_it_changes_while_the_earnings_are_rebuilt(new_world, decoded):
     """A server rebuilds 250 reservations at a time."""
     orders = [pay_one_euro(new_world) for _ in range(260)]

@@ -250,6 +250,7 @@ def test_a_reservation_says_that_its_node_is_offline_until_it_polls_again(new_wo
     assert (new_world.status(running).summary, new_world.status(running).warnings) == ("1 of 1 ok", [])
 
 
+@pytest.mark.sweep
 @settings(max_examples=25)
 @given(
     sizes=st.tuples(st.integers(1, 2000), st.integers(1, 2000)),

@@ -15,6 +15,8 @@ from ..conftest import ALICE, TIDS
 from .conftest import COMPOSE, FEATURES
 from .steps import MOVE, OTHER, SIGNATURES, WITH_BOB, interrupt, sell_south, stop_with_snapshot
 
+pytestmark = pytest.mark.long
+
 PLAIN = WITH_BOB.replace("  signing_request_provision: {signers: [bob]}\n", "")
 
 

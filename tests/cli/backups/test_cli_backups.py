@@ -9,6 +9,8 @@ import pytest
 
 from .conftest import FEATURES
 
+pytestmark = pytest.mark.sweep
+
 BUCKET = "s3:https://s3.example/bucket"
 
 
@@ -37,6 +39,7 @@ def test_the_key_and_the_url_give_the_password_without_a_server(choir, monkeypat
     assert choir.ask(f"backup password {choir.status(2).backup.repository}") == printed
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("options", ["", "--backup vault", "--backup ' Vault '", "--backup-every hourly"])
 def test_up_again_changes_nothing(choir, options):
     assert "Nothing differs" in choir.sign(f"up {options}")
@@ -162,6 +165,7 @@ def test_a_computer_without_the_login_of_a_bucket_keeps_it(grid, monkeypatch):
     assert "Nothing differs" in grid.sign(f"up --backup {BUCKET}")
 
 
+@pytest.mark.long
 def test_the_largest_files_that_an_app_can_have_come_back(grid):
     content = os.urandom(128 * 1024)
     (grid.folder / "web.conf").write_bytes(content)
@@ -209,6 +213,7 @@ def test_a_new_key_opens_the_backups_with_their_old_password(choir, monkeypatch)
     assert choir.south.variables(3, "db") == {"PASSWORD": "open sesame"}
 
 
+@pytest.mark.long
 def test_retention_and_memory_are_set_stay_and_go_along_with_a_move(choir):
     assert "keeps snapshots for 90 days" in choir.sign("up --backup-keep '90 Days' --backup-memory 1G")
     assert "Nothing differs" in choir.sign("up")
@@ -220,6 +225,7 @@ def test_retention_and_memory_are_set_stay_and_go_along_with_a_move(choir):
     assert choir.south.options(3, "backup").backup.keep_days == 30
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("name", ["north", "gate"])
 def test_a_retention_is_refused_if_the_node_or_the_gateway_does_not_know_it(choir, name):
     getattr(choir, name).offer(FEATURES[:-1], **({"gateway": "gw.example"} if name == "gate" else {}))

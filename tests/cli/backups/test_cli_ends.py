@@ -6,6 +6,8 @@ from support.waiting import until
 from .conftest import Node
 from .steps import pass_days
 
+pytestmark = pytest.mark.sweep
+
 
 def list_reminders(grid):
     actors = grid.manager.reservations_attention().actors
@@ -22,6 +24,7 @@ def test_an_app_that_outlives_its_store_says_so_until_the_store_is_extended(choi
     assert warning not in choir.ask("ps choir")
 
 
+@pytest.mark.long
 def test_a_store_whose_gateway_has_lapsed_is_bought_back_for_a_restore(grid, monkeypatch):
     monkeypatch.setattr("workloadmanager.apps._context.time", grid.clock)
     east = Node(grid, 4, "east")
@@ -47,6 +50,7 @@ def test_a_store_whose_gateway_has_lapsed_is_bought_back_for_a_restore(grid, mon
         grid.switch_off(east)
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("is_node_on", [True, False])
 def test_an_app_of_which_only_the_gateway_was_extended_is_neither_awaited_nor_sold(grid, is_node_on):
     grid.run("farm edit north-farm --farmer farmer")
@@ -63,6 +67,7 @@ def test_an_app_of_which_only_the_gateway_was_extended_is_neither_awaited_nor_so
     assert grid.status(2).ends == 0
 
 
+@pytest.mark.long
 def test_an_app_whose_gateway_has_lapsed_moves_to_another_one(grid, monkeypatch):
     monkeypatch.setattr("workloadmanager.apps._context.time", grid.clock)
     east = Node(grid, 4, "east", gateway="east.example")
@@ -80,6 +85,7 @@ def test_an_app_whose_gateway_has_lapsed_moves_to_another_one(grid, monkeypatch)
     assert grid.has_all_rows(3)
 
 
+@pytest.mark.long
 def test_the_extension_of_a_replaced_app_names_its_successor(choir):
     choir.sign("move choir --node south")
     assert "reservation extend 3" in choir.ask("reservation extend 2 --for 30d", status=1)
@@ -88,6 +94,7 @@ def test_the_extension_of_a_replaced_app_names_its_successor(choir):
     assert choir.status(2).requests == 1
 
 
+@pytest.mark.long
 def test_a_replaced_app_has_no_reminder_for_as_long_as_its_successor_lives(choir):
     choir.sign("move choir --node south")
     pass_days(choir, 29)

@@ -5,6 +5,8 @@ from support.waiting import until
 
 from .steps import OTHER, stop_with_snapshot
 
+pytestmark = pytest.mark.sweep
+
 
 @pytest.fixture
 def moved(choir):
@@ -34,6 +36,7 @@ def test_up_starts_no_service_beside_another_copy_of_its_app(moved):
     assert "it starts" in moved.sign("up web db")
 
 
+@pytest.mark.long
 def test_the_old_reservation_has_the_newest_data_again_once_she_has_gone_back_to_it(moved):
     stop_with_snapshot(moved, 3)
     moved.sign("start 2")
@@ -53,12 +56,14 @@ def test_neither_copy_starts_while_the_other_runs(moved):
     assert (moved.north.list_running(2), moved.south.list_running(3)) == ([], ["db", "web"])
 
 
+@pytest.mark.long
 def test_the_first_reservation_does_not_start_beside_the_third_when_the_second_is_gone(moved):
     moved.sign("move --node north")
     moved.sign("down 3")
     assert "reservation 4 replaces 2" in moved.sign("start 2", status=1)
 
 
+@pytest.mark.long
 def test_a_restore_elsewhere_stops_each_earlier_copy(moved):
     moved.sign("stop 3")
     moved.sign("start 2")

@@ -6,6 +6,8 @@ import pytest
 from workloadmanager.drafts.backups._snapshots import list_own_points
 from workloadmanager.rules import Manifest
 
+pytestmark = pytest.mark.sweep
+
 
 def read_text(grid, number):
     (revision,) = grid.manager.reservation_revisions(reservation_id=2, number=number).revisions

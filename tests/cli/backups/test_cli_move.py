@@ -10,6 +10,8 @@ from support.waiting import until
 from .conftest import DIGEST
 from .steps import MOVE, SIGNATURES, WITH_BOB, interrupt, sell_south
 
+pytestmark = pytest.mark.sweep
+
 
 def test_an_app_moves_with_its_name_its_public_name_and_all_rows(choir):
     printed = choir.sign(MOVE)
@@ -26,6 +28,7 @@ def test_an_app_moves_with_its_name_its_public_name_and_all_rows(choir):
     assert choir.has_all_rows(4)
 
 
+@pytest.mark.long
 def test_an_app_moves_after_revisions_have_replaced_its_services_and_volumes(choir):
     choir.edit("  web:", "  site:")
     choir.edit("files:/files", "pages:/files")
@@ -38,6 +41,7 @@ def test_an_app_moves_after_revisions_have_replaced_its_services_and_volumes(cho
     assert choir.has_all_rows(3)
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("signatures", range(SIGNATURES))
 def test_an_interrupted_move_resumes_and_starts_only_what_ran(choir, monkeypatch, signatures):
     choir.sign("stop web")
@@ -68,6 +72,7 @@ def test_a_restore_uses_the_copy_if_the_old_node_dies_during_the_move(choir, mon
     assert choir.find("choir") == 3
 
 
+@pytest.mark.long
 def test_the_app_serves_and_can_change_while_the_new_reservation_waits_for_its_payment(choir, monkeypatch):
     sell_south(choir)
     assert "EUR" in choir.sign(MOVE, status=3)
@@ -98,6 +103,7 @@ def test_the_plan_shows_the_new_price_and_what_is_forfeited(grid):
     assert re.search(r"20\.0[01] EUR are paid for time that will not run", printed)
 
 
+@pytest.mark.long
 def test_a_co_signer_signs_the_order_the_stop_and_the_start(grid):
     (grid.folder / "choir.yaml").write_text(WITH_BOB)
     grid.sign("up choir.yaml --node north --backup vault", status=3)
@@ -120,6 +126,7 @@ def test_the_app_runs_again_if_its_last_snapshot_fails(choir):
     assert choir.find("choir") == 2
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(("outcome", "status"), [("the node cannot mend it", 1), ("it is repaired now", 0)])
 def test_an_app_with_a_damaged_repository_can_move_once_that_is_repaired(choir, outcome, status):
     choir.north.failure = f"the repository is damaged; {outcome}"
@@ -183,6 +190,7 @@ def test_what_cannot_move_is_refused_with_the_way_on(grid):
     assert "restore 2 --node NODE" in grid.sign(MOVE, status=1)
 
 
+@pytest.mark.long
 def test_a_built_app_keeps_its_registry_and_needs_no_build_after_a_move(choir):
     file = Path("compose.yaml")
     file.write_text(file.read_text().replace("image: nginx:1.27", "build: web"))

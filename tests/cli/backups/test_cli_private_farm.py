@@ -24,6 +24,7 @@ def days_left(grid, name):
     return round((grid.status(grid.find(name)).ends - grid.clock.now) / DAY)
 
 
+@pytest.mark.long
 def test_apps_stores_and_copies_run_for_years_and_no_command_speaks_of_money(home):
     assert MONEY_WORDS.search(home.run("reservation get 1")), "that store is older than the rule"
     said = home.sign("backup store safe --node gate --size 10GiB")
@@ -51,6 +52,7 @@ def test_the_program_of_a_friend_needs_nobody_and_a_named_duration_counts(home):
     assert days_left(home, "choir") == 14
 
 
+@pytest.mark.sweep
 def test_a_farm_with_prices_is_never_ordered_for_years_by_default(home):
     home.sign("up --node north --backup vault")
     home.await_snapshot(2)
@@ -69,6 +71,7 @@ def test_added_capacity_shows_its_price_once_the_farm_has_prices(home):
     assert "on credit" in home.run("reservation get 2")
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(("days", "is_warned"), [(3000, False), (300, True)])
 def test_a_store_that_ends_before_its_app_matters_only_in_its_last_year(home, days, is_warned):
     home.sign(f"backup store safe --node gate --size 10GiB --for {days}d")

@@ -2,9 +2,12 @@
 
 import json
 
+import pytest
 from support.money import FOREVER
 
 from .steps import sell_south
+
+pytestmark = pytest.mark.sweep
 
 
 def test_an_order_that_waits_for_its_payment_has_its_renewals_signed(grid):
@@ -45,6 +48,7 @@ def test_a_move_passes_them_on(choir):
     assert "reservation renew 3" in choir.ask("reservation renew 2", status=1)
 
 
+@pytest.mark.long
 def test_a_restore_on_another_node_passes_them_on_but_a_copy_gets_none(choir):
     choir.ask("reservation renew choir")
     choir.sign("restore --name trial --node south")

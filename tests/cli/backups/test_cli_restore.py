@@ -2,9 +2,12 @@
 
 from datetime import UTC, datetime, timedelta, timezone
 
+import pytest
 from support.waiting import until
 
 from .conftest import DIGEST, FEATURES
+
+pytestmark = pytest.mark.sweep
 
 
 def test_an_app_comes_back_on_another_node_with_its_images_sizes_secrets_and_names(choir, monkeypatch):
@@ -68,6 +71,7 @@ def test_the_same_restore_again_orders_nothing(choir):
     assert (choir.find("choir"), choir.status(3).revision) == (3, 1)
 
 
+@pytest.mark.long
 def test_up_after_a_restore_keeps_a_password_that_this_computer_lacks(choir, monkeypatch):
     choir.sign("restore --node south")
     monkeypatch.delenv("PASSWORD")
@@ -86,6 +90,7 @@ def test_an_app_on_a_lost_node_is_not_restored_in_place(choir):
     assert choir.south.list_running(3) == ["db", "web"]
 
 
+@pytest.mark.long
 def test_a_subdomain_is_lost_with_its_gateway_and_an_own_domain_gets_another(grid):
     grid.north.offer(FEATURES, gateway="north.example")
     grid.sign("up --node north --backup vault --publish web=choir --publish web=www.choir.example")
@@ -97,6 +102,7 @@ def test_a_subdomain_is_lost_with_its_gateway_and_an_own_domain_gets_another(gri
     assert [site.name for site in grid.status(3).sites] == ["choir.gw.example", "www.choir.example"]
 
 
+@pytest.mark.long
 def test_a_new_gateway_with_the_domain_of_a_lost_one_takes_its_names_without_a_warning(grid):
     grid.north.offer(FEATURES, gateway="north.example")
     grid.sign("up --node north --backup vault --publish web=choir")
@@ -138,6 +144,7 @@ def test_in_place_the_secrets_of_that_time_come_back_unless_she_wants_the_data_o
     assert choir.status(2).backup.restored == 4
 
 
+@pytest.mark.long
 def test_no_later_revision_asks_for_a_restore_again(choir):
     choir.sign("restore")
     for line in ("up --image web=nginx:1.28", "reservation rollback 2 --to 2", "stop", "start", "up --backup-every 2h"):
@@ -153,6 +160,7 @@ def test_up_does_not_retry_a_restore_that_has_failed(choir):
     assert choir.has_all_rows(2)
 
 
+@pytest.mark.long
 def test_a_second_restore_retries_the_version_that_failed_with_the_first(choir):
     restore = f"restore --at {choir.await_snapshot(2).snapshot_id}"
     choir.sign("up --image web=nginx:1.28")
@@ -171,6 +179,7 @@ def test_a_new_app_gets_the_data_of_an_earlier_one(choir):
     assert choir.status(3).backup.restored == 2
 
 
+@pytest.mark.long
 def test_a_time_means_the_last_snapshot_up_to_it_however_it_is_typed(choir):
     first = choir.await_snapshot(2)
     choir.clock.now += 2 * 86400
@@ -195,6 +204,7 @@ def test_a_text_without_the_signature_of_her_keys_is_not_restored(choir):
     assert choir.south.variables(3, "db") == {"PASSWORD": "open sesame"}
 
 
+@pytest.mark.long
 def test_the_plan_names_a_folder_that_comes_back_empty(grid):
     grid.north.loose["web"] = ["/uploads"]
     grid.sign("up --node north --backup vault")
@@ -202,6 +212,7 @@ def test_the_plan_names_a_folder_that_comes_back_empty(grid):
     assert "web in /uploads is on no volume and in no snapshot" in grid.ask("restore --node south --dry-run")
 
 
+@pytest.mark.long
 def test_the_plan_warns_of_a_node_that_does_not_verify_what_it_restores(choir):
     lines = ("restore --dry-run", "move --node south --dry-run")
     assert not any("hard links" in choir.ask(line) for line in lines)

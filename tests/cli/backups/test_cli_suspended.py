@@ -1,6 +1,9 @@
 """A farmer suspends an app by command, and its customer takes it away."""
 
+import pytest
 from support.waiting import until
+
+pytestmark = pytest.mark.sweep
 
 
 def test_a_suspended_app_gets_backups_and_moves_with_all_rows(grid):
@@ -32,6 +35,7 @@ def test_the_operator_suspends_and_resumes_without_a_key(choir):
     until(lambda: choir.north.list_running(2) == ["db", "web"], "the start")
 
 
+@pytest.mark.long
 def test_an_app_gets_backups_on_a_retiring_node_and_leaves_it(grid):
     grid.sign("up --node north")
     assert "--reason" in grid.run("node pause north --retire 10d", 1)

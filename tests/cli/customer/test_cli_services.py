@@ -116,6 +116,7 @@ def break_web(shop, monkeypatch):
 FAILURES = [("login", Unavailable), ("login", PermissionDenied), ("tool", Conflict), ("tool", Unavailable)]
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(("step", "kind"), [*FAILURES, ("tool", NotFound)])
 def test_a_service_that_fails_keeps_no_other_from_its_restart(shop, break_web, step, kind):
     break_web(step, kind("it is broken"))
@@ -125,6 +126,7 @@ def test_a_service_that_fails_keeps_no_other_from_its_restart(shop, break_web, s
     assert "Ask its farmer." in finished.err
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("line", ["logs", "logs --follow"])
 @pytest.mark.parametrize(("step", "kind"), FAILURES)
 def test_a_service_that_fails_hides_no_log_of_another(shop, break_web, line, step, kind):

@@ -74,6 +74,7 @@ def test_an_app_or_a_container_is_named_in_any_folder(shop, monkeypatch):
     assert sign(shop, "stop shop --json").document["outcome"] == "stopped"
 
 
+@pytest.mark.sweep
 @pytest.mark.parametrize(
     ("words", "kind"),
     [
@@ -93,6 +94,7 @@ def test_a_word_that_means_nothing_stops_nothing(shop, words, kind):
     assert shop.status().revision == 1
 
 
+@pytest.mark.sweep
 @pytest.mark.parametrize(
     "line",
     ["stop --yes", "stop db --yes", "start --yes", "run db --entrypoint true", "ps", "logs", "exec db", "restart"],

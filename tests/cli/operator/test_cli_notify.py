@@ -31,6 +31,7 @@ def hooks(folder, mail):
         yield server
 
 
+@pytest.mark.sweep
 def test_a_test_message_shows_whether_a_service_works(cli, mail, hooks):
     """Mail goes to its sender, if no other address is given."""
 

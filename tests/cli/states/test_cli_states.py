@@ -83,6 +83,7 @@ def test_these_tests_know_each_command_for_customers():
     assert {command for command in commands if command.split()[0] in ROLES["For customers"]} <= ARGUMENTS.keys()
 
 
+@pytest.mark.long
 @settings(max_examples=settings.default.max_examples // 3)
 @given(case=st.sampled_from(CASES), lines=st.lists(st.sampled_from(LINES), min_size=6, max_size=6, unique=True))
 @example(case=("order file", "revised"), lines=[line for line in LINES if "rollback" in line])

@@ -168,6 +168,7 @@ def test_a_file_that_ran_on_an_older_node_still_does_and_keeps_its_host_name(sho
     assert (options.read_only, options.stop_grace_period, options.hostname) == (("/data",), 60, "")
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     ("mounts", "path", "reason"),
     [

@@ -69,6 +69,7 @@ def test_a_stop_is_followed_by_a_snapshot_with_the_last_write(app):
     assert "stopped" not in app.snapshots()[-1]
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     ("port", "variables", "reason"),
     [

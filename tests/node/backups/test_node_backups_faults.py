@@ -39,6 +39,7 @@ def set_backup(app, **settings):
     until(lambda: app.snapshots()[-1]["revision"] == number, "a snapshot of that revision")
 
 
+@pytest.mark.long
 def test_a_repository_is_not_blamed_for_the_time_that_podman_needs_to_start_restic(here):
     (node,) = here.nodes
     programs = Programs(node)
@@ -105,6 +106,7 @@ def do_daily_work(app):
         wait()
 
 
+@pytest.mark.long
 def test_an_append_only_server_takes_backups_and_gives_them_back(app):
     with app.grid.store.running_with("--append-only"):
         app.inside("echo saved > /rows/note")

@@ -5,14 +5,22 @@ import subprocess
 import sys
 
 import pytest
-from support.machines.ledger import NAME, PATIENCE, Ledger
+from support.machines.ledger import NAME, PATIENCE, Farms
 from support.waiting import until
 
 pytestmark = pytest.mark.node
 
+COMPOSE = """\
+services:
+  web: {image: "busybox:1", mem_limit: 64m, volumes: [pages:/srv]}
+volumes: {pages: }
+x-workloadmanager: {publish: [web:80=choir], volume_size: {pages: 1GiB}}
+"""
+
 
 def test_the_example_deploys_changes_moves_and_deletes_an_app_without_the_command_line(grid, repository):
-    farms = Ledger(grid(0), "--trial-time", "1")
+    farms = Farms(grid(0), "--trial-time", "1")
+    farms.write(COMPOSE)
     farms.sign("backup store vault --node gate --size 1GiB")
     laptop = farms.grid.laptop
     arguments = (laptop.environment["WORKLOADMANAGER_CONNECT"], str(farms.grid.world.alice.tid), "alice.seed")

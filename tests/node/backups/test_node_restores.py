@@ -59,6 +59,7 @@ def test_hard_links_and_holes_come_back_as_they_were_saved(app):
     assert int(app.inside("du -sm /rows").split()[0]) < 20
 
 
+@pytest.mark.long
 def test_a_full_repository_gives_its_snapshots_back_in_place_and_to_a_new_app(app):
     with app.grid.store.running_with("--max-size", "1"):
         app.run(options=app.restoring(app.first))
@@ -74,6 +75,7 @@ def test_a_full_repository_gives_its_snapshots_back_in_place_and_to_a_new_app(ap
         assert copy.back_up()["id"] in copy.list_good()
 
 
+@pytest.mark.long
 def test_a_snapshot_that_is_missing_or_not_good_leaves_the_app_running_in_its_version(app):
     draft = app.grid.store.snapshots(app.name, "--tag", "draft")[0]
     for snapshot, reason in ((MISSING, "the repository has no snapshot 55555555"), (draft, "lacks the tag good")):
@@ -94,6 +96,7 @@ def test_a_restore_whose_image_cannot_be_pulled_touches_no_data_and_a_later_one_
     assert app.starts() == ["1:new", "1:new"]
 
 
+@pytest.mark.long
 def test_a_copy_is_preloaded_without_snapshots_and_starts_with_the_last_one(app):
     preload = {"snapshot": app.first["id"], "number": 1, "source": app.url, "preload": True}
     with Writer(app.grid, {"stopped": True}, restore=preload) as copy:
@@ -176,6 +179,7 @@ def take_damaged_snapshot(app):
     return snapshot
 
 
+@pytest.mark.long
 def test_after_a_restore_has_failed_halfway_the_app_runs_on_its_present_data_and_it_is_not_tried_again(app):
     app.run({WRITER: {"environment": {"VERSION": "2"}}}, app.restoring(take_damaged_snapshot(app)))
     assert app.message(BACKUP).startswith("the repository is damaged")

@@ -6,7 +6,7 @@ import pytest
 from support.machines.ledger import PATIENCE, Ledger
 from support.waiting import until
 
-pytestmark = pytest.mark.node
+pytestmark = [pytest.mark.node, pytest.mark.long]
 
 MOVE = "move choir --node south"
 
@@ -43,7 +43,6 @@ def test_an_app_moves_without_a_loss_and_comes_back_after_its_node_is_destroyed(
     assert_one_moment(choir)
 
 
-@pytest.mark.long
 def test_a_move_that_is_killed_after_each_step_loses_no_write(choir):
     def is_ordered():
         reservations = choir.grid.world.call("reservation_list", state="deploy").reservations
@@ -71,7 +70,6 @@ def test_a_move_that_is_killed_after_each_step_loses_no_write(choir):
     assert_one_moment(choir)
 
 
-@pytest.mark.long
 def test_a_restore_in_place_can_be_undone_and_a_copy_proves_the_backup(choir):
     with choir.writing():
         earlier = json.loads(choir.type("backup now --json"))["snapshot_id"]

@@ -130,6 +130,7 @@ def test_data_that_does_not_fit_its_new_home_stays_where_it_is(here, order, imag
     ]
 
 
+@pytest.mark.long
 def test_programs_get_their_signal_and_their_time_and_stop_in_reverse_order(here, order):
     def saving(name, seconds, **options):
         script = SAVES.format(name=name, seconds=seconds, signal="USR1")
@@ -168,6 +169,7 @@ def test_a_stopped_container_keeps_all_its_files_and_its_host_name(here, order):
     assert here.inside(reservation, 2, "cat /data/log").splitlines() == [*stops, "db runs", "web runs"]
 
 
+@pytest.mark.long
 def test_a_renamed_container_starts_when_the_earlier_one_has_left_its_volume(here, order):
     script = SAVES.format(name="$(hostname)", seconds=3, signal="USR1")
     old = service(here, "old", script, mount("/data"), stop_signal="SIGUSR1")
@@ -187,6 +189,7 @@ def test_a_renamed_container_starts_when_the_earlier_one_has_left_its_volume(her
     ]
 
 
+@pytest.mark.long
 def test_a_new_version_has_as_long_to_become_healthy_as_a_first_start(here, order):
     check = {"test": ["CMD", "test", "-e", "/ready"], "interval": 5, "retries": 20}
     reservation = here.wait(order(containers=[service(here, "db", "touch /ready; sleep 1d", healthcheck=check)]))

@@ -66,6 +66,7 @@ def test_a_slow_image_holds_up_only_its_own_container(here, faulty, start):
     assert here.status(stays) == {"1": "ok"}
 
 
+@pytest.mark.long
 def test_an_image_whose_reservation_is_deleted_while_it_is_pulled_does_not_stay(here, faulty, start):
     faulty.is_open.clear()
     faulty.asked.clear()
@@ -124,6 +125,7 @@ def test_the_health_check_of_an_image_counts_with_an_oci_manifest(here, start):
     assert "not ready" in here.messages(reservation)["1"]
 
 
+@pytest.mark.long
 def test_a_container_has_its_own_image_again_after_the_node_lost_all_images(here, start):
     """Its tag has moved meanwhile."""
     (node,) = here.nodes
@@ -163,6 +165,7 @@ def test_a_private_image_serves_only_those_who_have_its_login(here, private, lau
     assert LOGIN["password"] not in node.log.read_text()
 
 
+@pytest.mark.long
 def test_an_image_that_the_farmer_builds_again_reaches_new_reservations(here, start):
     (node,) = here.nodes
     for version in ("one", "two"):
@@ -193,6 +196,7 @@ def test_no_reservation_makes_the_node_call_a_service_of_its_own_machine_or_netw
             service.accept()
 
 
+@pytest.mark.long
 def test_a_registry_in_the_network_of_the_farmer_serves_once_she_allows_it(here, start):
     (node,) = here.nodes
     registry = Registry(here.add_host(int(NEIGHBOUR.rpartition(".")[2]), NEAR))
@@ -205,6 +209,7 @@ def test_a_registry_in_the_network_of_the_farmer_serves_once_she_allows_it(here,
     assert (page(here), registry.pulls > 0) == ("next door", True)
 
 
+@pytest.mark.long
 def test_an_image_that_was_built_on_the_layer_of_a_killed_pull_is_removed_and_pulled_again(here, start):
     """Podman 4 lets another pull use the unfinished layer, and removes that layer later."""
     (node,) = here.nodes
@@ -225,6 +230,7 @@ def test_an_image_that_was_built_on_the_layer_of_a_killed_pull_is_removed_and_pu
     until(lambda: images_of(here) == 1, "the removal of its image")
 
 
+@pytest.mark.long
 def test_images_that_fit_only_if_they_are_pulled_one_after_the_other_start(grid):
     """They share a layer. Pulled at once, each needs space for its own download of it."""
     here = grid(1, "--image-space", "1GiB")

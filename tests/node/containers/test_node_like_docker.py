@@ -41,6 +41,7 @@ def test_root_pings_its_gateway_and_the_internet(here, launch):
         assert "1 packets received" in here.inside(reservation, 1, f"ping -c 1 -W 10 {address}")
 
 
+@pytest.mark.long
 def test_setuid_bits_and_hard_links_of_an_image_work(here, launch):
     image = here.registry.push("library/debian:12", application("debian").but(User="nobody"))
     reservation = here.wait(launch("sleep 600", flist=image))

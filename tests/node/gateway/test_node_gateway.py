@@ -304,6 +304,7 @@ def test_neither_a_container_nor_a_stale_route_reaches_another_customer(lab):
         lab.grid.delete(each)
 
 
+@pytest.mark.long
 def test_after_a_restored_backup_a_name_stays_with_its_new_customer_whatever_restarts(grid):
     lab = Lab(grid(0))
     lab.grid.wait_for_offers()
@@ -329,6 +330,7 @@ def test_after_a_restored_backup_a_name_stays_with_its_new_customer_whatever_res
     assert "alice" not in seen
 
 
+@pytest.mark.long
 def test_caddy_follows_the_options_of_the_node_and_doctor_says_what_is_in_the_way(grid):
     lab = Lab(grid(0), start=False)
     node, second = lab.node, "198.51.100.77"

@@ -12,6 +12,7 @@ from workloadmanager.node.system._process import enter_netns
 pytestmark = pytest.mark.node
 
 
+@pytest.mark.long
 def test_threads_enter_and_leave_networks_independently(grid):
     internet = grid(0)
     spaces = [f"/proc/{host.pid}/ns/net" for host in (internet.laptop, internet.internet)]
@@ -77,6 +78,7 @@ def test_a_network_connects_nodes_and_reservations_and_what_uses_it_says_when_it
     assert here.traces() == []
 
 
+@pytest.mark.long
 def test_a_later_reservation_changes_a_network_and_keeps_it(grid):
     """The first order is for one node, the second one adds another node."""
     here = grid(2)
@@ -95,6 +97,7 @@ def test_a_later_reservation_changes_a_network_and_keeps_it(grid):
     assert here.traces() == []
 
 
+@pytest.mark.long
 def test_a_network_is_mended_after_its_tunnel_ended_and_its_interfaces_were_removed(grid):
     here = grid()
     (node,) = here.nodes
@@ -118,6 +121,7 @@ def test_a_network_is_mended_after_its_tunnel_ended_and_its_interfaces_were_remo
     assert here.traces() == []
 
 
+@pytest.mark.long
 def test_the_machine_forwards_for_others_only_if_it_did_before(grid):
     here = grid(2)
     before = {here.nodes[0]: "0", here.nodes[1]: "1"}
@@ -136,6 +140,7 @@ def test_the_machine_forwards_for_others_only_if_it_did_before(grid):
     assert here.traces() == []
 
 
+@pytest.mark.long
 def test_a_network_with_addresses_of_version_6_reaches_the_internet_too(grid):
     here = grid(2, "--nameserver", f"{FAR}.53")
     north, south = here.nodes

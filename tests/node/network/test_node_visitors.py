@@ -53,6 +53,7 @@ def test_visitors_reach_a_container_at_its_own_address(grid):
     assert [node.run("ip", "-6", "neighbour", "show", "proxy") for node in here.nodes] == ["", ""]
 
 
+@pytest.mark.long
 def test_a_node_without_public_addresses_refuses_a_reservation_for_one(grid):
     here = grid()
     connection = {"network_id": "shop", "ipaddress": "10.10.1.2", "public_ip6": True}
@@ -61,6 +62,7 @@ def test_a_node_without_public_addresses_refuses_a_reservation_for_one(grid):
         here.order(networks=[here.network(*here.nodes)], containers=[shop])
 
 
+@pytest.mark.long
 def test_a_range_has_space_for_addresses_that_differ(grid):
     here = grid(0)
     command = [sys.executable, "-m", "workloadmanager.cli", "node", "run", "--farm", "valley", "--once"]

@@ -80,6 +80,7 @@ def check_bad_uploads(grid, image):
                 connection.run(request, len, len, stdin=[content])
 
 
+@pytest.mark.long
 def test_her_code_goes_live_on_one_server_and_comes_back_on_a_new_grid(grid, shared_grid, monkeypatch, tmp_path):
     monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path))
     with set_up_server(grid(0)) as old:

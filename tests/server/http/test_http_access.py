@@ -439,6 +439,7 @@ QUICK = ("reservation_register", "reservation_get", "sign_farmer", "workload_del
 """A sample with different columns; the other rows are a sweep."""
 
 
+@pytest.mark.sweep
 @pytest.mark.parametrize(
     "name", [pytest.param(name, marks=() if name in QUICK else pytest.mark.sweep) for name in LINES]
 )

@@ -33,6 +33,7 @@ def description(ask):
     return ask("GET", "/openapi.json").json()
 
 
+@pytest.mark.sweep
 def test_the_description_is_valid(description):
     OpenAPIV31SpecValidator(description).validate()
 

@@ -85,6 +85,7 @@ def test_backups_to_a_bucket_seal_their_login_and_no_page_has_it(new_world, choi
     assert read_own_copies(new_world, choir.history(current=True).revisions[0].json) >= {*login.values()}
 
 
+@pytest.mark.long
 @pytest.mark.usefixtures("choir")
 @pytest.mark.parametrize(
     ("typed", "fields", "says"),

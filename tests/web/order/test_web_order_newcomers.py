@@ -57,6 +57,7 @@ def list_folders(made):
     return [mount.mountpoint for container in made.data_reservation.containers for mount in container.volumes]
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     ("typed", "folders"),
     [
