@@ -102,10 +102,9 @@ coverage: install  ## measure which lines and branches of the core the tests run
 	$(BIN)/coverage combine -q
 	$(BIN)/coverage report --skip-covered --fail-under 95 --include '*/schema/*,*/rules/*,*/bcdb/*,*/actors/*'
 
-lint: install  ## ruff on all code, for rules and format, and ShellCheck on the scripts
+lint: install  ## ruff on all code: rules and format
 	$(BIN)/ruff check .
 	$(BIN)/ruff format --check .
-	$(BIN)/shellcheck .ci/run .ci/install-packages cli/commands/setup/files/*.sh drafts/backups/*.sh
 
 types: install  ## mypy strict on the source, and a stricter check of the keys in revisions
 	$(BIN)/mypy -p workloadmanager

@@ -26,11 +26,10 @@ sys.path[:0] = [str(REPOSITORY / "bench"), str(REPOSITORY / "tests")]
 
 from backups import measure_backups
 from calls import measure_calls
-from commands import measure_commands
+from commands import measure_commands, measure_ordering
 from gateway import measure_gateway
 from growth import measure_growth
 from nomad import measure_nomad
-from ordering import measure_ordering
 from page import PAGE, head_of, with_results
 from people import measure_people
 from real_nodes import measure_node

@@ -15,8 +15,8 @@ def skip_needless_checks(parameters: Sequence[Any], hints: Mapping[str, object])
 def _process_value(parameter: Any, hint: object, session: object, value: object) -> object:  # noqa: ANN401 - typer's
     if value is None and not parameter.required:
         return None
-    if hint in (int, float) and value is parameter.default and not parameter.required:
-        return float(parameter.default) if hint is float else value
+    if hint in (int, float) and isinstance(value, int | float) and value == parameter.default:
+        return float(value) if hint is float else value
     if hint in (str, str | None) and _is_plain_text(value):
         return value
     if hint == list[str] | None and isinstance(value, list | tuple) and value and all(map(_is_plain_text, value)):

@@ -186,3 +186,37 @@ def test_the_actor_of_each_call_is_found_by_its_class_and_by_the_module_of_its_n
         title = name.title().replace("_", "")
         module = importlib.import_module(f"workloadmanager.actors.{name}")
         assert getattr(actors, title) is getattr(module, title) is actors.CALLS[name]
+
+
+@pytest.mark.parametrize(
+    ("module", "name"),
+    [
+        ("reading_calls", "ReservationList"),
+        ("polling_calls", "WorkloadGet"),
+        ("signing_calls", "SignExtend"),
+        ("reporting_calls", "WorkloadProgress"),
+        ("changing_calls", "ReservationChange"),
+        ("clock_confirm", "ClockConfirm"),
+        ("sign_decline", "SignDecline"),
+    ],
+)
+def test_an_actor_is_found_in_its_earlier_module(module, name):
+    assert getattr(importlib.import_module(f"workloadmanager.actors.{module}"), name) is getattr(actors, name)
+
+
+def test_a_subclass_of_the_registration_reads_the_fields_of_its_argument(world):
+    customers = []
+
+    class Counting(actors.ReservationRegister):
+        __doc__ = actors.ReservationRegister.__doc__
+
+        def reservation_register(self, *, reservation, idempotency_key="", dry_run=False, status=False):
+            customers.append(reservation.customer_tid)
+            others = {"idempotency_key": idempotency_key, "dry_run": dry_run, "status": status}
+            return super().reservation_register(reservation=reservation, **others)
+
+    actor = Counting.start(world.context())
+    with pytest.warns(DeprecationWarning, match="Order.reservation.customer_tid"):
+        stored = actor.ask({"reservation": {"customer_tid": world.alice.tid, "data_reservation": world.order()}})
+    actor.stop()
+    assert customers == [stored.customer_tid]

@@ -7,6 +7,7 @@ import msgspec
 from ... import rules
 from ...bcdb import Reader, Record, Transaction
 from ...errors import InputError, Problem
+from ...released import with_released
 from ...rules import Case, KnownEntries, Price, Purpose, Reservation, Step, Terms, Verification
 from ...rules.validation._known import add_private_terms
 from ..claims._capacity import add_registered, check_free, needs_sums
@@ -22,6 +23,7 @@ from ._idempotency import Repeat
 from ._submission import Submission
 
 
+@with_released
 class Order(NamedTuple):
     """What a client wants to register."""
 

@@ -201,9 +201,10 @@ def test_a_command_loads_what_it_needs(folder):
 
 
 @pytest.mark.process
-def test_a_command_loads_no_other_command_and_nothing_to_check_texts(grid):
+@pytest.mark.parametrize("words", [("list",), ("show", "alice")])
+def test_a_command_loads_no_other_command_and_nothing_to_check_texts(grid, words):
     code = "import atexit; atexit.register(lambda: sys.stderr.write(' '.join(sys.modules)))"
-    finished = run_apart("--store", "store", "user", "list", "--json", code=code, cwd=grid)
+    finished = run_apart("--store", "store", "user", *words, "--json", code=code, cwd=grid)
     assert finished.returncode == 0
     needless = {"pydantic", "rich", "zipfile", "workloadmanager.configuration", "workloadmanager.cli.commands._login"}
     assert set(finished.stderr.split()) & needless == set()

@@ -1,4 +1,4 @@
-"""The units for systemd, as systemd reads them."""
+"""The units for systemd and the shell scripts, as systemd and ShellCheck read them."""
 
 import re
 import subprocess
@@ -6,6 +6,8 @@ from pathlib import Path
 from shutil import which
 
 import pytest
+
+import workloadmanager
 
 REPOSITORY = Path(__file__).resolve().parents[2]
 UNITS = sorted([*REPOSITORY.glob("examples/*.service"), *REPOSITORY.glob("cli/commands/setup/files/*.service")])
@@ -21,6 +23,15 @@ def test_systemd_finds_no_error_in_a_unit(unit, tmp_path):
         ["systemd-analyze", "verify", tmp_path / unit.name], capture_output=True, text=True, check=False
     )
     assert (done.returncode, done.stderr) == (0, "")
+
+
+@pytest.mark.process
+@pytest.mark.skipif(not which("shellcheck"), reason="ShellCheck is not installed (shellcheck in Debian)")
+def test_shellcheck_finds_no_error_in_the_scripts_of_the_package_and_of_ci():
+    scripts = [*Path(workloadmanager.__file__).parent.rglob("*.sh"), *filter(Path.is_file, REPOSITORY.glob(".ci/*"))]
+    assert {"copy-certificate.sh", "run"} <= {script.name for script in scripts}
+    done = subprocess.run(["shellcheck", *scripts], capture_output=True, text=True, check=False)
+    assert (done.returncode, done.stdout) == (0, "")
 
 
 def test_systemd_waits_for_a_start_that_upgrades_a_large_store():

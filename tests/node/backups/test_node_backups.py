@@ -2,6 +2,7 @@
 
 import json
 import mmap
+import os
 import time
 
 import pytest
@@ -89,6 +90,11 @@ def test_a_version_that_cannot_open_its_repository_is_reverted_within_seconds(ap
     assert first in app.snapshots()
     for secret in (PASSWORD, LOGIN["RESTIC_REST_PASSWORD"], *variables.values()):
         assert secret not in app.message(BACKUP) + app.node.log.read_text()
+
+
+def test_the_backup_container_may_use_four_idle_cores_and_has_the_weight_of_what_it_reserves(app):
+    settings = "inspect --format {{.HostConfig.NanoCpus}},{{.HostConfig.CpuShares}}"
+    assert app.grid.podman(app.reservation, BACKUP, settings) == f"{min(4, os.cpu_count()) * 10**9},256"
 
 
 def test_only_the_backup_container_takes_snapshots_and_it_runs_no_commands(app):
