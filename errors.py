@@ -147,23 +147,23 @@ class InputError(WorkloadManagerError):
     @classmethod
     def of(cls, problems: Iterable[Problem], *, call: str = "") -> Self:
         """Make one error from several problems, in order. It has the first hundred."""
-        found = tuple(problems)
-        if not found:
+        all_problems = tuple(problems)
+        if not all_problems:
             raise ValueError("an error needs at least one problem")
-        if len(found) == 1:
-            (only,) = found
+        if len(all_problems) == 1:
+            (only,) = all_problems
             message = f"{only.place}: {only.message}" if only.place else only.message
-            return cls(message, path=only.path, call=call, errors=found, next_step=only.next_step)
-        kept = found[:_MAX_PROBLEMS]  # released programs match the two messages below
-        if kept != found:
-            kept += (Problem(f"these are the first {_MAX_PROBLEMS} of {len(found):,} mistakes"),)
-        return cls(f"{len(found):,} mistakes: {'; '.join(map(str, kept))}", call=call, errors=kept)
+            return cls(message, path=only.path, call=call, errors=all_problems, next_step=only.next_step)
+        listed = all_problems[:_MAX_PROBLEMS]  # released programs match the two messages below
+        if listed != all_problems:
+            listed += (Problem(f"these are the first {_MAX_PROBLEMS} of {len(all_problems):,} mistakes"),)
+        return cls(f"{len(all_problems):,} mistakes: {'; '.join(map(str, listed))}", call=call, errors=listed)
 
     @classmethod
     def raise_if_any(cls, problems: Iterable[Problem]) -> None:
         """Raise one error for all problems, unless there are none."""
-        if found := tuple(problems):
-            raise cls.of(found)
+        if all_problems := tuple(problems):
+            raise cls.of(all_problems)
 
 
 class SchemaError(InputError):

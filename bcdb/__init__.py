@@ -138,6 +138,6 @@ if not TYPE_CHECKING:  # otherwise, type checkers accept every name
     def __getattr__(name: str) -> object:
         """Import maintenance functions on first use, so that programs start faster."""
         for module in ("._backup", "._examine", "._maintenance") if name in __all__ else ():
-            if found := getattr(import_module(module, __name__), name, None):
-                return globals().setdefault(name, found)
+            if member := getattr(import_module(module, __name__), name, None):
+                return globals().setdefault(name, member)
         raise AttributeError(f"module {__name__!r} has no attribute {name!r}")

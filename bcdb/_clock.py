@@ -153,15 +153,15 @@ class Timekeeper:
             stored = known
         now = self._clock() if self._database_time is None else int(self._database_time + steady - self._read_at)
         if known is None or stored.confirmed != known.confirmed:
-            found = stored.at(now)
+            updated = stored.at(now)
         else:
             jump = int(now - known.time - (steady - self._refreshed_at))
-            found = known if abs(jump) <= _TOLERANCE else known.after(jump)
-        if found.difference and (known is None or found.difference != known.difference):
+            updated = known if abs(jump) <= _TOLERANCE else known.after(jump)
+        if updated.difference and (known is None or updated.difference != known.difference):
             with self._store.read() as reader:
                 if not reader.next_deadline():  # nothing can expire early
-                    found = replace(found, gap=0, back=0)
-        self._known = replace(found, time=now)
+                    updated = replace(updated, gap=0, back=0)
+        self._known = replace(updated, time=now)
         self._refreshed_at = steady
         return self._known
 

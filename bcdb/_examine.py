@@ -125,7 +125,9 @@ def examine_store(
                 in_use=size.in_use,
                 map_size=size.most,
                 killed=killed,
-                readers=tuple(each for each in seen if each.process != os.getpid() and each.behind > 0),
+                readers=tuple(
+                    old_reader for old_reader in seen if old_reader.process != os.getpid() and old_reader.behind > 0
+                ),
                 last_backup=reader.last_backup(),
                 backup_failed=reader.backup_failed(),
                 first_epoch=reader.first_epoch(),

@@ -102,10 +102,10 @@ def opened(directory: Path, map_size: int = 0, *, reading: bool = False, shared:
         if shared:
             files.chown_to_owner(directory / files.LOCK_FILE, directory)
         expected = (environment.info()["last_pgno"] + 1) * environment.stat()["psize"]
-        found = (directory / files.DATA_FILE).stat().st_size
-        if found < expected:
+        file_size = (directory / files.DATA_FILE).stat().st_size
+        if file_size < expected:
             environment.close()  # as reading past the end of the file would kill the process
-            raise _truncated(directory, f"{found} bytes of {expected}")
+            raise _truncated(directory, f"{file_size} bytes of {expected}")
         return LmdbTables(environment, str(directory))
 
 

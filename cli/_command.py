@@ -186,9 +186,11 @@ def command(words: str, *examples: str, shared: tuple[str, ...] | None = None) -
         A decorator. It leaves the function as it is; the docstring becomes the help.
     """
     noun, _, name = words.rpartition(" ")
-    lines = (each if f"{PROGRAM} " in each else f"{PROGRAM} {words} {each}".strip() for each in examples or [""])
+    lines = (
+        example if f"{PROGRAM} " in example else f"{PROGRAM} {words} {example}".strip() for example in examples or [""]
+    )
     epilog = "\n".join(lines)
-    options = shared_by(noun) if shared is None else [SHARED[each] for each in shared]
+    options = shared_by(noun) if shared is None else [SHARED[option] for option in shared]
 
     def declare(function: Function) -> Function:
         @cache
@@ -198,7 +200,7 @@ def command(words: str, *examples: str, shared: tuple[str, ...] | None = None) -
             skip_needless_checks(made.params, get_type_hints(function))
             if words in READS_COMPOSE:
                 made.params += make_app_options(made.params)
-            made.params += [each for each in options if each.name != "as_csv" or name in LISTS]
+            made.params += [option for option in options if option.name != "as_csv" or name in LISTS]
             return made
 
         VERBS[noun][name] = make

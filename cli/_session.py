@@ -104,9 +104,9 @@ class Session(typer.Context):
         """The configuration in the file of ``--config``, if there is one. An invalid file is refused."""
         if (file := self.given("config")) is None:
             return None
-        found, problems = server.read_configuration(file)
+        configuration, problems = server.read_configuration(file)
         InputError.raise_if_any(problems)
-        return found
+        return configuration
 
     @property
     def logins(self) -> Path:
@@ -122,10 +122,10 @@ class Session(typer.Context):
         if "config" in self.obj or any(self.given(name) is not None for name in ("store", "connect")):
             return {}
         logins = read_logins(self.logins)
-        found: dict[str, Any] = {"name": logins["current"], **logins["grids"].get(logins["current"], {})}
-        found["role"] = found.pop("identity", "") or found.get("role")
+        login: dict[str, Any] = {"name": logins["current"], **logins["grids"].get(logins["current"], {})}
+        login["role"] = login.pop("identity", "") or login.get("role")
         other = self.has_key_variable or any(self.given(name) for name in ("role", "login", "secret"))
-        return {name: str(text) for name, text in found.items() if text and not (other and name in ("role", "login"))}
+        return {name: str(text) for name, text in login.items() if text and not (other and name in ("role", "login"))}
 
     @property
     def server(self) -> str | None:

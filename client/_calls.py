@@ -84,8 +84,8 @@ def lacking(error: WorkloadManagerError, call: str) -> str:
     if error.message.startswith("there is no command"):
         return f"call {call}"
     known = _read_schemas(call).input.properties
-    unknown = {each.path for each in error.problems if _UNKNOWN.match(each.message)}
-    names = ", ".join(each.name for each in known if each.name in unknown)
+    unknown = {problem.path for problem in error.problems if _UNKNOWN.match(problem.message)}
+    names = ", ".join(field.name for field in known if field.name in unknown)
     return f"argument {names} of {call}" if names else ""
 
 
@@ -99,12 +99,12 @@ async def read_pages(name: str, arguments: Mapping[str, Any], read_page: ReadPag
     field = _LISTS[name]
     limit = _number(arguments, "limit")
     step = -1 if arguments.get("order") == "newest" else 1
-    found = getattr(reply, field)
-    while getattr(page, field) and not 0 < limit <= len(found):  # only an empty page is the end
-        last = found[-1]
+    entries = getattr(reply, field)
+    while getattr(page, field) and not 0 < limit <= len(entries):  # only an empty page is the end
+        last = entries[-1]
         cursor = last.node_id if name == "nodes_list" else last.id + step
-        page = await read_page({**arguments, "cursor": cursor, "limit": max(0, limit - len(found))})
-        found += getattr(page, field)
+        page = await read_page({**arguments, "cursor": cursor, "limit": max(0, limit - len(entries))})
+        entries += getattr(page, field)
         if arguments.get("status"):
             reply.statuses += page.statuses
     return reply
@@ -119,21 +119,23 @@ async def _all_workloads(arguments: Mapping[str, Any], read_page: ReadPage) -> A
     """
     cursor = _number(arguments, "cursor")
     limit = _number(arguments, "limit")
-    found: dict[str, Any] = {}
+    workloads: dict[str, Any] = {}
     taken = 0
     ends = dict[str, int]()
     reply = page = await read_page(arguments)
     while True:
-        ends |= zip([each.workload_id for each in page.workloads], getattr(page, "ends", ()), strict=False)
+        ends |= zip([workload.workload_id for workload in page.workloads], getattr(page, "ends", ()), strict=False)
         ahead = Counter(number for number in map(_reservation_of, page.workloads) if number >= cursor)
         taken += ahead.total()
-        if found and 0 < limit < taken:  # over the limit: the server treats every page as the first one
-            page.workloads = [each for each in page.workloads if _reservation_of(each) < cursor]
-        found |= {each.workload_id: each for each in page.workloads}  # the last answer counts
+        if workloads and 0 < limit < taken:  # over the limit: the server treats every page as the first one
+            page.workloads = [workload for workload in page.workloads if _reservation_of(workload) < cursor]
+        workloads |= {workload.workload_id: workload for workload in page.workloads}  # the last answer counts
         if not ahead or 0 < limit <= taken:
-            reply.workloads = sorted(found.values(), key=lambda each: (_reservation_of(each), turn_of(each)))
+            reply.workloads = sorted(
+                workloads.values(), key=lambda workload: (_reservation_of(workload), turn_of(workload))
+            )
             if ends:
-                reply.ends = [ends[each.workload_id] for each in reply.workloads]
+                reply.ends = [ends[workload.workload_id] for workload in reply.workloads]
             return reply
         cursor = max(ahead) + 1
         at_once = {name: value for name, value in arguments.items() if name != "wait"}

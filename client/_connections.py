@@ -37,8 +37,8 @@ _OTHER_IP = 64
 _FIRST_STRICT = 79
 
 _KINDS: dict[str, type[WorkloadManagerError]] = {
-    each.kind: each
-    for each in (InputError, errors.NotFound, errors.PermissionDenied, errors.Conflict, errors.Overloaded, Unavailable)
+    error.kind: error
+    for error in (InputError, errors.NotFound, errors.PermissionDenied, errors.Conflict, errors.Overloaded, Unavailable)
 }
 
 

@@ -37,15 +37,15 @@ class NodeLookups:
 
     def availability_of(self, node_ids: Iterable[str], /) -> Mapping[str, Availability]:
         """Return what nodes accept, by node id. Nodes that accept everything can be absent."""
-        found = self._store.get_documents({AVAILABILITY.collection: node_ids})
-        return AVAILABILITY.among(found[AVAILABILITY.collection].items())
+        stored = self._store.get_documents({AVAILABILITY.collection: node_ids})
+        return AVAILABILITY.among(stored[AVAILABILITY.collection].items())
 
     def look_up(
         self, node_ids: Iterable[str], tids: Iterable[int] = ()
     ) -> tuple[Mapping[str, int], Mapping[str, Hardware], _Documents]:
         """Return the results of `farmers_of` and `hardware_of`, and the documents of `known_entries`."""
-        known, found = self.known_entries(list(node_ids), tids)
-        return known.farmers, known.hardware, found
+        known, stored = self.known_entries(list(node_ids), tids)
+        return known.farmers, known.hardware, stored
 
     def known_entries(self, node_ids: Collection[str], tids: Iterable[int] = ()) -> tuple[KnownEntries, _Documents]:
         """Return what a registration needs about nodes, and the documents of ``tids`` for `Phonebook.keys_among`.
@@ -53,11 +53,11 @@ class NodeLookups:
         This takes one query if the nodes were looked up before and have not moved since.
         """
         offers = AVAILABILITY.collection
-        nodes, found = self._with_farms(node_ids, ("farm", TERMS.collection), {"user": tids, offers: node_ids})
-        farms = summaries_of(found["farm"])
-        terms = TERMS.among(found[TERMS.collection].items())
+        nodes, stored = self._with_farms(node_ids, ("farm", TERMS.collection), {"user": tids, offers: node_ids})
+        farms = summaries_of(stored["farm"])
+        terms = TERMS.among(stored[TERMS.collection].items())
         asked = {
-            key: tariff_of(self.farms.decode(found["farm"][key]), terms.get(key, NO_TERMS))
+            key: tariff_of(self.farms.decode(stored["farm"][key]), terms.get(key, NO_TERMS))
             for key, farm in farms.items()
             if farm.resource_prices or terms.get(key, NO_TERMS).price
         }
@@ -66,7 +66,7 @@ class NodeLookups:
         tariffs = {}
         ports = {}
         free = []
-        availability = AVAILABILITY.among(found[offers].items())
+        availability = AVAILABILITY.among(stored[offers].items())
         for node_id, node in nodes.items():
             ports[node_id] = node.wg_ports
             if _has_capacity(node):
@@ -88,7 +88,7 @@ class NodeLookups:
             accept_rules=_rules_by_node(nodes, terms),
             graces={node_id: terms[node.farm_id].grace for node_id, node in nodes.items() if node.farm_id in terms},
         )
-        return known, found
+        return known, stored
 
     def has_private_farm(self, customer_tid: int, /) -> bool:
         """Return whether any private farm accepts a customer."""
@@ -107,8 +107,8 @@ class NodeLookups:
 
     def accept_rules_of(self, node_ids: Collection[str], /) -> Mapping[str, AcceptRule]:
         """Return the accept rules of the present farms of some nodes, by node id. Nodes without one are absent."""
-        nodes, found = self._with_farms(node_ids, (TERMS.collection,), {})
-        return _rules_by_node(nodes, TERMS.among(found[TERMS.collection].items()))
+        nodes, stored = self._with_farms(node_ids, (TERMS.collection,), {})
+        return _rules_by_node(nodes, TERMS.among(stored[TERMS.collection].items()))
 
     def last_polls(self, node_ids: Collection[str], /) -> Mapping[str, int]:
         """Return when nodes last polled or updated their entries, as Unix time. Nodes that never polled are absent.
@@ -125,10 +125,12 @@ class NodeLookups:
 
     def _read_polls(self, node_ids: Collection[str]) -> tuple[dict[Key, EntrySummary], dict[str, int]]:
         """Return some nodes, and the result of `last_polls` for them."""
-        found = self._store.get_documents({"node": node_ids, AVAILABILITY.collection: node_ids})
-        nodes = summaries_of(found["node"])
-        offers = AVAILABILITY.among(found[AVAILABILITY.collection].items())
-        polls = {key: max(nodes[key].updated, each.seen) for key, each in offers.items() if each.seen and key in nodes}
+        stored = self._store.get_documents({"node": node_ids, AVAILABILITY.collection: node_ids})
+        nodes = summaries_of(stored["node"])
+        offers = AVAILABILITY.among(stored[AVAILABILITY.collection].items())
+        polls = {
+            key: max(nodes[key].updated, offer.seen) for key, offer in offers.items() if offer.seen and key in nodes
+        }
         return nodes, polls
 
     def _with_farms(
@@ -136,13 +138,13 @@ class NodeLookups:
     ) -> tuple[dict[str, EntrySummary], _Documents]:
         """Read nodes, their farms' documents in ``of_farms``, and ``others``. Return the nodes, and all documents."""
         likely = {self._farm_ids[node_id] for node_id in node_ids if node_id in self._farm_ids}
-        found = self._store.get_documents({**others, "node": node_ids, **dict.fromkeys(of_farms, likely)})
-        nodes = {str(node_id): node for node_id, node in summaries_of(found["node"]).items()}
+        stored = self._store.get_documents({**others, "node": node_ids, **dict.fromkeys(of_farms, likely)})
+        nodes = {str(node_id): node for node_id, node in summaries_of(stored["node"]).items()}
         if missing := {node.farm_id for node in nodes.values()} - likely:
             for collection, documents in self._store.get_documents(dict.fromkeys(of_farms, missing)).items():
-                found[collection] |= documents
+                stored[collection] |= documents
             self._farm_ids.update((node_id, node.farm_id) for node_id, node in nodes.items())
-        return nodes, found
+        return nodes, stored
 
 
 def _has_capacity(node: EntrySummary) -> bool:
@@ -151,7 +153,7 @@ def _has_capacity(node: EntrySummary) -> bool:
 
 def _rules_by_node(nodes: Mapping[str, EntrySummary], terms: Mapping[int, FarmTerms]) -> dict[str, AcceptRule]:
     """Return the accept rule of each node's farm, by node id. Rules without effect are left out."""
-    rules = {farm_id: each.rule for farm_id, each in terms.items() if each.rule.has_effect}
+    rules = {farm_id: farm.rule for farm_id, farm in terms.items() if farm.rule.has_effect}
     return {node_id: rules[node.farm_id] for node_id, node in nodes.items() if node.farm_id in rules} if rules else {}
 
 

@@ -144,10 +144,10 @@ class App:
             Conflict: the name was only guessed, and services, images or volumes say that this is another project.
         """
         self._listing = listing or list_reservations(self._manager, tid)
-        found = self._listing.find_named(self.name, (self.name, self._network))
-        live = [(reservation, status) for reservation, status in found if reservation.next_action in LIVE]
+        namesakes = self._listing.find_named(self.name, (self.name, self._network))
+        live = [(reservation, status) for reservation, status in namesakes if reservation.next_action in LIVE]
         if not live:
-            return found[-1][0] if found else None
+            return namesakes[-1][0] if namesakes else None
         reservation, status = live[0]
         sites = {site.workload_id for site in status.sites}
         self._published = {workload.name for workload in status.workloads if workload.workload_id in sites}
@@ -341,7 +341,9 @@ class App:
             InputError.raise_if_any(made.problems)
             has_backups = bool(backups and (backups.repository or present.current.backup))
             digest_key = self._sources.digest_key
-            kept = keep_secrets(customer, made, present, pull=pull, copies_reused=has_backups, digest_key=digest_key)
+            with_secrets = keep_secrets(
+                customer, made, present, pull=pull, copies_reused=has_backups, digest_key=digest_key
+            )
             carry_over_options(made, present, self._project or Project(), pull=pull, recreate=recreate)
             record_builds(made, present, self._project)
             data = made.as_revision()
@@ -355,7 +357,7 @@ class App:
                 change = propose(manager, present, data, deleted, self._now)
         self._refuse_overtaken(change)
         change = add_data_plan(manager, change, made.images.find_folders, is_from_file=True)
-        local = self._remarks(present, kept) if customer else _describe_resealing(made, kept)
+        local = self._remarks(present, with_secrets) if customer else _describe_resealing(made, with_secrets)
         remarks = [*(made.remarks if change.text else ()), *local, *change.remarks]
         sites = sites_after(manager, change)
         added = {site.name for site in sites} - {site.name for site in present.latest_sites()}

@@ -36,7 +36,11 @@ def call_method(name: str, actor_class: ActorClass) -> Callable[..., Any]:
 
     def method(self: Any, *positional: object, **arguments: object) -> object:  # noqa: ANN401 - a handle or a client
         if positional:
-            known = [each.name for each in signature.parameters.values() if each.kind is each.KEYWORD_ONLY]
+            known = [
+                parameter.name
+                for parameter in signature.parameters.values()
+                if parameter.kind is parameter.KEYWORD_ONLY
+            ]
             example = known[0] if known else "argument"
             raise InputError(f"{name} takes its arguments by name: {name}({example}=…)", call=name)
         return self._call(name, arguments)

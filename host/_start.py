@@ -223,14 +223,14 @@ def read_fields(
     ``others`` are further names to suggest for an unknown one, and ``more`` further errors.
     """
     known = [*inspect.signature(kind).parameters]
-    found = [
+    mistakes = [
         Problem(f"unknown {noun}{near_miss(name, [*known, *others])}", name) for name in given if name not in known
     ]
     try:
         made = kind(**{name: value for name, value in given.items() if name in known})
     except InputError as error:
-        found += error.errors
-    InputError.raise_if_any([*found, *more])
+        mistakes += error.errors
+    InputError.raise_if_any([*mistakes, *more])
     return made
 
 

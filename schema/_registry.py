@@ -58,7 +58,7 @@ def read_blocks(docstring: str) -> Blocks:
 
     Fences with another name than ``in``, ``out`` or ``acl``, such as ``python``, belong to the help.
     """
-    found: dict[str, Block] = {}
+    blocks: dict[str, Block] = {}
     problems: list[Problem] = []
     help_lines: list[str] = []
     lines = iter(enumerate(docstring.split("\n"), 1))  # no other character ends a line of Python source
@@ -74,12 +74,12 @@ def read_blocks(docstring: str) -> Blocks:
             inside.append(inner)
         else:
             problems.append(Problem(f"the block '{opened['name']}' is not closed", line=number))
-        if opened["name"] in found:
+        if opened["name"] in blocks:
             problems.append(Problem(f"there are two blocks '{opened['name']}'", line=number))
-        found[opened["name"]] = Block(textwrap.dedent("\n".join(inside)), number)
+        blocks[opened["name"]] = Block(textwrap.dedent("\n".join(inside)), number)
     SchemaError.raise_if_any(problems)
     help_text = re.sub(r"\n{3,}", "\n\n", inspect.cleandoc("\n".join(help_lines))).strip()
-    return Blocks(found.get("in"), found.get("out"), found.get("acl"), help_text)
+    return Blocks(blocks.get("in"), blocks.get("out"), blocks.get("acl"), help_text)
 
 
 class Registry:
@@ -149,8 +149,8 @@ class Registry:
         Raises:
             SchemaError: with every error and its line; nothing is registered then.
         """
-        lines = [(number, each.strip()) for number, each in enumerate(text.split("\n"), line + 1)]
-        lines = [(number, each) for number, each in lines if each and not each.startswith("#")]
+        lines = [(number, content.strip()) for number, content in enumerate(text.split("\n"), line + 1)]
+        lines = [(number, content) for number, content in lines if content and not content.startswith("#")]
         if len(lines) == 1 and lines[0][1].startswith("!"):
             number, target = lines[0]
             reference = Reference(target[1:].partition("#")[0].strip().lower(), source, number)
@@ -209,8 +209,8 @@ class Registry:
         """Check that every reference names a schema, and that no object contains itself."""
         wanted = [(url, "", source, line) for url, source, line in self._references]
         for schema in self:
-            named = (each for each in schema.properties if each.reference)
-            wanted += [(each.reference, f"{schema.url}.{each.name}", schema.source, each.line) for each in named]
+            named = (field for field in schema.properties if field.reference)
+            wanted += [(field.reference, f"{schema.url}.{field.name}", schema.source, field.line) for field in named]
         problems: list[Problem] = []
         for url, path, source, line in wanted:
             if url not in self._by_url:
@@ -230,7 +230,7 @@ class Registry:
     def _cycle_problems(self) -> list[Problem]:
         """Return the first property through which an object contains itself."""
         held = {
-            schema.url: {each.reference: each for each in schema.properties if isinstance(each.kind, ObjectKind)}
+            schema.url: {field.reference: field for field in schema.properties if isinstance(field.kind, ObjectKind)}
             for schema in self
         }
         try:
@@ -252,8 +252,8 @@ class Registry:
                 problems.append(Problem(str(refusal), source=source))
                 continue
             clean = text.removeprefix("\ufeff").replace("\r\n", "\n").replace("\r", "\n").replace("\xa0", " ")
-            found, errors = read_schemas(clean, source)
-            drafts += found
+            new_drafts, errors = read_schemas(clean, source)
+            drafts += new_drafts
             problems += errors
         return self._register(self._read(drafts, problems), documents=documents)
 
@@ -270,13 +270,13 @@ class Registry:
             )
             problems.append(Problem(message, source=draft.source, line=draft.line))
         properties, text = read_lines(draft, partial(ObjectKind, self.get), problems)
-        directives = [each for each in draft.entries if each.key.startswith("@")]
+        directives = [entry for entry in draft.entries if entry.key.startswith("@")]
         return Schema(
             url=draft.url,
             md5=hashlib.md5(text.replace(" ", "").replace("\n", "").encode(), usedforsecurity=False).hexdigest(),
             text=text,
             help=draft.help,
-            directives={each.key[1:].strip().lower(): each.value.partition("#")[0].strip() for each in directives},
+            directives={entry.key[1:].strip().lower(): entry.value.partition("#")[0].strip() for entry in directives},
             properties=properties,
             source=draft.source,
             line=draft.line,
@@ -291,7 +291,9 @@ class Registry:
             if (owner := first.setdefault(schema.md5, self._by_md5.get(schema.md5, schema)).url) != schema.url:
                 message = f"{schema.url} has the same md5 as {owner}; give it another url"
                 raise SchemaError.of([Problem(message, source=schema.source, line=schema.line)])
-        embedded = {each.reference for schema in schemas for each in schema.properties if each.reference != schema.url}
+        embedded = {
+            field.reference for schema in schemas for field in schema.properties if field.reference != schema.url
+        }
         registered = []
         for schema in schemas:
             schema.has_id = documents and schema.url not in embedded

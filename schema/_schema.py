@@ -51,7 +51,7 @@ class Schema:
     @cached_property
     def _kinds(self) -> dict[str, Kind]:
         """The types of the fields. The registry sets `has_id` before it is read."""
-        kinds = {each.name: each.kind for each in self.properties}
+        kinds = {member.name: member.kind for member in self.properties}
         return kinds | {"id": ID} if self.has_id else kinds
 
     @cached_property
@@ -67,11 +67,11 @@ class Schema:
     @cached_property
     def _helps(self) -> dict[str, str]:
         """The help texts of the fields, and of the fields of the objects in them."""
-        found = dict.fromkeys(self._kinds, "") | {each.name: each.help for each in self.properties}
-        for each in self.properties:
-            if isinstance(each.kind, ObjectKind):
-                found |= {f"{each.name}.{inner.name}": inner.help for inner in each.kind.schema.properties}
-        return found
+        texts = dict.fromkeys(self._kinds, "") | {member.name: member.help for member in self.properties}
+        for outer in self.properties:
+            if isinstance(outer.kind, ObjectKind):
+                texts |= {f"{outer.name}.{inner.name}": inner.help for inner in outer.kind.schema.properties}
+        return texts
 
     def __repr__(self) -> str:
         return f"<Schema {self.url} {self.md5[:8]}>"
@@ -138,7 +138,7 @@ class Schema:
         if conversion.depth >= MAXIMUM_DEPTH:
             raise Refusal(f"must not be nested more than {MAXIMUM_DEPTH} deep")
         conversion.depth += 1
-        values = {each.name: each.kind.draw() for each in self.properties if each.kind.draws}
+        values = {member.name: member.kind.draw() for member in self.properties if member.kind.draws}
         quotes = conversion.quotes
         for name, part in fields.items():
             kind = self._kinds.get(name)
@@ -146,9 +146,9 @@ class Schema:
                 continue
             conversion.quotes = quotes and not is_secret(name)
             read, given = (kind.read, part) if kind else (self._read_unknown, name)
-            kept = conversion.part(read, given, f"{place}.{field_name(name)}")
-            if kept is not msgspec.UNSET:
-                values[str(name)] = kept
+            converted = conversion.part(read, given, f"{place}.{field_name(name)}")
+            if converted is not msgspec.UNSET:
+                values[str(name)] = converted
         conversion.quotes = quotes
         conversion.depth -= 1
         return self.type(**values)
@@ -198,7 +198,7 @@ class Schema:
     def _without_removed(self, stored: Value) -> Value:
         """Return stored data without removed properties, also in the objects in it."""
         if isinstance(stored, list):
-            return [self._without_removed(each) for each in stored]
+            return [self._without_removed(item) for item in stored]
         if not isinstance(stored, dict):
             return stored
         kinds = {name: getattr(kind, "element", kind) for name, kind in self._kinds.items()}
@@ -325,7 +325,7 @@ class StructMaker:
         known = self._made.get(schema.md5) or new.get(schema.md5)
         if known:
             return known
-        targets = {each.name: self._lookup(each.reference) for each in schema.properties if each.reference}
+        targets = {member.name: self._lookup(member.reference) for member in schema.properties if member.reference}
         names = {name: f"__type_{target.md5}__" for name, target in targets.items()}
         members = {
             "__schema__": schema,
@@ -340,7 +340,7 @@ class StructMaker:
         parts = {names[name]: self._make(target, new) for name, target in targets.items()}
         for name, part in parts.items():
             setattr(made.type, name, part.type)
-        is_drawn = any(each.kind.draws for each in schema.properties)
+        is_drawn = any(member.kind.draws for member in schema.properties)
         made.is_plain = not is_drawn and all(part.is_plain for part in parts.values())
         return made
 

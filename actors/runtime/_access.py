@@ -86,7 +86,7 @@ def schemas_of(call: Call, registry: Registry, *, namespace: str = OWN_NAMESPACE
     for url, text in call.parts.items():
         registry.add_block(text, url=url, source=call.name)
     schema = _block_schema(call, registry, namespace, "in", call.blocks.input)
-    fields = {each.name for each in schema.properties}
+    fields = {field.name for field in schema.properties}
     parameters = {*call.required, *call.optional}
     if fields != parameters:
         different = ", ".join(sorted(fields ^ parameters))
@@ -103,13 +103,13 @@ def _block_schema(call: Call, registry: Registry, namespace: str, name: str, blo
     if isinstance(added, Reference):
         wanted = [("", added.url, added.line)]
     else:
-        wanted = [(each.name, each.reference, each.line) for each in added.properties if each.reference]
+        wanted = [(field.name, field.reference, field.line) for field in added.properties if field.reference]
     for path, reference, at in wanted:
         try:
-            found = registry.get(reference)
+            referenced = registry.get(reference)
         except InputError as error:
             raise SchemaError.of([Problem(error.message, path=path, source=source, line=at)]) from error
-    return found if isinstance(added, Reference) else added
+    return referenced if isinstance(added, Reference) else added
 
 
 class Role(StrEnum):

@@ -202,9 +202,9 @@ class Context:
         """Return the entries of users and nodes, with one query if phonebook and directory are in the store."""
         known: KnownEntries
         if hasattr(self.directory, "known_entries"):
-            known, found = self.directory.known_entries(node_ids, tids)
+            known, documents = self.directory.known_entries(node_ids, tids)
         else:
-            found = None
+            documents = None
             known = KnownEntries(
                 farmers=self.farmers_of(node_ids),
                 hardware=self.hardware_of(node_ids),
@@ -212,7 +212,7 @@ class Context:
                 tariffs=self._optional("tariffs_of", node_ids),
             )
         among = getattr(self.phonebook, "keys_among", None)
-        keys = among(found) if found and among else self.keys_of(tids)
+        keys = among(documents) if documents and among else self.keys_of(tids)
         return replace(known, keys={tid: _key_bytes(key) for tid, key in keys.items()})
 
 
@@ -262,8 +262,8 @@ def _key_bytes(text: str) -> bytes:
 
 
 def _found(get: Callable[[K], T], keys: Iterable[K]) -> dict[K, T]:
-    found = {}
+    entries = {}
     for key in keys:
         with suppress(NotFound):
-            found[key] = get(key)
-    return found
+            entries[key] = get(key)
+    return entries

@@ -56,7 +56,7 @@ class History:
 
     def since(self, entries: Iterable[bytes]) -> int:
         """Return when a reservation with this history entered its state, in Unix time; 0 if it is empty."""
-        moves = [each.epoch for each in map(self.decode, entries) if each.from_state != each.to_state]
+        moves = [entry.epoch for entry in map(self.decode, entries) if entry.from_state != entry.to_state]
         return int(moves[-1]) if moves else 0
 
 

@@ -129,7 +129,7 @@ def _known_fields(registry: Registry, model: Schema, sent: object, signed: objec
         return [_known_fields(registry, model, *pair) for pair in zip_longest(sent, signed[: len(sent)])]
     if not isinstance(sent, Mapping) or not isinstance(signed, Mapping):
         return sent
-    models = {each.name: each.reference for each in model.properties}
+    models = {field.name: field.reference for field in model.properties}
     return {
         name: _known_fields(registry, registry.get(models[name]), value, signed.get(name))
         if models.get(name)

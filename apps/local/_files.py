@@ -62,19 +62,19 @@ def find_files(folder: str, variables: Mapping[str, str], env_files: Sequence[Fi
         others = {name: text for name, text in variables.items() if name != "COMPOSE_FILE"}
         return drafts.find_compose_files(Path(folder), others, texts)
     for candidate in (Path(), *Path.cwd().parents):
-        if found := drafts.find_compose_files(candidate, variables, texts):
-            return found
+        if files := drafts.find_compose_files(candidate, variables, texts):
+            return files
     return None
 
 
 def _open_folder(folder: str, variables: Mapping[str, str], env_files: Sequence[File]) -> File:
-    found = find_files(folder, variables, env_files)
-    if found is None:
+    files = find_files(folder, variables, env_files)
+    if files is None:
         where = f"in {printable(folder)}" if folder else "in this folder or above it"
         error = NotFound(f"there is no compose.yaml {where}; write one, or name a Compose file or an order file")
         error.add_note("This one runs a web server: services: {web: {image: nginx}}")
         raise error
-    return replace(open_files(found.paths, variables), is_default=found.is_default, outer_env=found.outer_env)
+    return replace(open_files(files.paths, variables), is_default=files.is_default, outer_env=files.outer_env)
 
 
 def _read_files(files: Files) -> list[File]:

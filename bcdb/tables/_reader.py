@@ -40,7 +40,7 @@ class Reader:
 
     def get_each(self, reservation_ids: Iterable[int]) -> Iterator[Record]:
         """Yield the records of several reservations in the given order, without missing ones."""
-        wanted = (keys.ID.pack(each) for each in reservation_ids if 1 <= each <= MAXIMUM_NUMBER)
+        wanted = (keys.ID.pack(number) for number in reservation_ids if 1 <= number <= MAXIMUM_NUMBER)
         return records(self._view.fetch(RESERVATIONS, wanted))
 
     def find(self, wanted: Filter = EVERYTHING) -> Iterator[Record]:
@@ -138,12 +138,12 @@ class Reader:
         """Return documents of a collection by key, without missing ones. It takes one query to a database."""
         by_encoded = {keys.document_if_valid(collection, key): key for key in wanted}
         by_encoded.pop(b"", None)
-        found = {}
+        bodies = {}
         for encoded, stored in self._view.fetch(DOCUMENTS, by_encoded) if by_encoded else ():
             if stored is not None:
                 key = by_encoded[encoded]
-                found[key] = decode(Document, stored, f"document {key!r} of {collection!r}").body
-        return found
+                bodies[key] = decode(Document, stored, f"document {key!r} of {collection!r}").body
+        return bodies
 
     def documents(self, collection: str, *, after: Key | None = None) -> Iterator[tuple[Key, bytes]]:
         """Yield ``(key, document)`` of a collection after a key, sorted: numbers before strings."""

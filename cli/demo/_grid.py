@@ -76,7 +76,7 @@ class DemoGrid:
         self._numbers = count(1)
         self._simulation = Simulation()
         self._data = tomllib.loads(Path(__file__).with_name("demo.toml").read_text("utf-8"))
-        self._orders = [Order(**each) for each in self._data["orders"]]
+        self._orders = [Order(**order) for order in self._data["orders"]]
         self._ago = 30.0 * 24 * _HOUR
         self._chance = random.Random(3)  # noqa: S311 - for a demo
         http = Http(listen=address, **self._data["web"])
@@ -202,9 +202,9 @@ class DemoGrid:
         reserved = {node.node_id: node.reserved for node in self.manager.nodes_find().nodes}
         for node_id in list(self._nodes)[:-2]:
             self.manager.workloads_list(node_id=node_id, cursor=_AFTER_ALL)
-            kept = reserved[node_id]
+            amounts = reserved[node_id]
             share = self._chance.uniform(0.3, 0.9)
-            used = {"cru": kept.cpu, "mru": kept.memory // 1024, "hru": kept.hdd, "sru": kept.ssd}
+            used = {"cru": amounts.cpu, "mru": amounts.memory // 1024, "hru": amounts.hdd, "sru": amounts.ssd}
             resource = {name: int(amount * share) for name, amount in used.items()}
             self.manager.nodes_update_used_capacity(node_id=node_id, resource=resource)
 

@@ -100,9 +100,9 @@ def note_access_rules(reader: Reader) -> None:
     """Find the labels by which a proxy such as Traefik asks for a password, or lets in only some addresses."""
     services = reader.project.services
     labels = {name: _read_labels(reader, service) for name, service in services.items()}
-    definitions = [found for own in labels.values() for key in own if (found := re.fullmatch(_DEFINITION, key))]
-    middlewares = {found[1]: False for found in definitions if not found[2].startswith(("chain.", "plugin."))}
-    middlewares |= {found[1]: True for found in definitions if _keeps_visitors_out(found[2])}
+    definitions = [match for own in labels.values() for key in own if (match := re.fullmatch(_DEFINITION, key))]
+    middlewares = {match[1]: False for match in definitions if not match[2].startswith(("chain.", "plugin."))}
+    middlewares |= {match[1]: True for match in definitions if _keeps_visitors_out(match[2])}
     for name, service in services.items():
         verdicts = [(part, _judge_label(key, part, middlewares)) for key, part in labels[name].items()]
         if service.environment.get("NETWORK_ACCESS") == "internal":  # of nginx-proxy

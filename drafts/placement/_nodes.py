@@ -93,13 +93,17 @@ def farms_with_capacity(
         with suppress(Unavailable):
             able[farm_id] = _fitting(nodes, parts)
     sure = {
-        farm_id: placements for farm_id, placements in able.items() if not any(each.is_unsure for each in placements)
+        farm_id: placements
+        for farm_id, placements in able.items()
+        if not any(placement.is_unsure for placement in placements)
     } or able
     alive = {
-        farm_id: placements for farm_id, placements in sure.items() if all(is_online(each.node) for each in placements)
+        farm_id: placements
+        for farm_id, placements in sure.items()
+        if all(is_online(placement.node) for placement in placements)
     }
     return {
-        farm_id: [(each.node, each.resources) for each in placements]
+        farm_id: [(placement.node, placement.resources) for placement in placements]
         for farm_id, placements in (alive or sure or {0: choose_nodes(manager, requirements, parts)}).items()
     }
 
@@ -266,7 +270,7 @@ def _place(node: FoundNode, part: Part, free: Resources) -> tuple[Placement, Res
     """
     left = free.minus(part.resources).minus(_roots(node, part))
     types = {}
-    for number, size in sorted(enumerate(part.disks), key=lambda each: -each[1]):
+    for number, size in sorted(enumerate(part.disks), key=lambda disk: -disk[1]):
         types[number] = "HDD" if _has_no_ssd(node.total) or left.ssd < size <= left.hdd else "SSD"
         left = left.minus(Resources(**{types[number].lower(): size}))
     return Placement(node, part, tuple(kind for _, kind in sorted(types.items()))), left
@@ -312,8 +316,8 @@ def _has_no_ssd(total: NodeResources) -> bool:
 
 def _found(manager: Manager, node_ids: Sequence[str]) -> list[FoundNode]:
     """Return some nodes. One that is missing from a truncated list counts as unlimited; the registration decides."""
-    found = look_up_nodes(manager, node_ids)
-    return [found.get(node_id) or _make_unlisted_node(manager, node_id) for node_id in node_ids]
+    nodes = look_up_nodes(manager, node_ids)
+    return [nodes.get(node_id) or _make_unlisted_node(manager, node_id) for node_id in node_ids]
 
 
 def _make_unlisted_node(manager: Manager, node_id: str) -> FoundNode:
@@ -350,7 +354,7 @@ def _named(manager: Manager, names: Sequence[str], parts: Sequence[Part]) -> lis
 
 
 def _needs(parts: Iterable[Part]) -> set[str]:
-    return {each for part in parts for each in part.needs}
+    return {need for part in parts for need in part.needs}
 
 
 def _is_schedulable(node: FoundNode) -> bool:
@@ -370,7 +374,7 @@ def _taken_by(node: FoundNode) -> frozenset[str]:
 
 
 def _describe_offers(offers: Iterable[str]) -> str:
-    return " and ".join(OFFERS[each] for each in OFFERS if each in offers)
+    return " and ".join(OFFERS[offer] for offer in OFFERS if offer in offers)
 
 
 def _describe(resources: Resources, disks: str) -> str:

@@ -73,7 +73,7 @@ def program_arguments(workload: LocalWorkload, options: WorkloadOptions, image: 
         yield from (flag, value) if value else ()
     for text in options.tmpfs:
         path, _, listed = text.partition(":")
-        known = [each for each in listed.split(",") if each and not each.startswith(("uid=", "gid="))]
+        known = [option for option in listed.split(",") if option and not option.startswith(("uid=", "gid="))]
         # As under Docker, it is empty, and its files are not executable.
         noexec = [] if {"exec", "noexec"} & {*known} else ["noexec"]
         yield from ("--tmpfs", f"{path}:{','.join(dict.fromkeys([*known, *noexec, 'notmpcopyup']))}")
@@ -124,7 +124,7 @@ def build_argv(workload: LocalWorkload, options: WorkloadOptions, image: Image) 
 
 def environment_of(workload: LocalWorkload, image: Image, secrets: Mapping[str, str]) -> dict[str, str]:
     """Return a container's environment. Image variables without a value are dropped: podman would inherit them."""
-    of_image = {name: value for name, equals, value in (each.partition("=") for each in image.env) if name and equals}
+    of_image = {name: value for name, equals, value in (line.partition("=") for line in image.env) if name and equals}
     return {"PATH": _DEFAULT_PATH, **of_image, **workload.spec["environment"], **secrets}
 
 
@@ -185,7 +185,7 @@ def _write(path: Path, content: bytes) -> None:
 
 
 def _hosts(workload: LocalWorkload) -> str:
-    own = next((each["ipaddress"] for each in workload.spec["network_connection"]), "127.0.1.1")
+    own = next((connection["ipaddress"] for connection in workload.spec["network_connection"]), "127.0.1.1")
     names: dict[str, list[str]] = {"127.0.0.1": ["localhost"], "::1": ["localhost", "ip6-localhost", "ip6-loopback"]}
     for address, listed in (*workload.spec.get("hosts", {}).items(), (own, [workload.hostname])):
         names.setdefault(str(ip_address(address)), []).extend(listed)

@@ -114,7 +114,7 @@ class Logins:
         if reason := self._reason_to_revoke(login):
             raise PermissionDenied(reason)
         with self._lock:
-            _check_limit("connections", sum(each.tools.origin.tid == owner[0].tid for each in self._logins.values()))
+            _check_limit("connections", sum(other.tools.origin.tid == owner[0].tid for other in self._logins.values()))
             self._logins[number := next(self._numbers)] = login
         logger.info("threebot %s has logged in to workload %s", owner[0].tid, proof.user)
         return number
@@ -139,7 +139,7 @@ class Logins:
             if (login := self._logins.get(number)) is None or self._reason_to_revoke(login):
                 raise PermissionDenied("the login has ended")
             tid = login.tools.origin.tid
-            _check_limit(name, sum(each[1:] == (tid, name) for each in self._work.values()))
+            _check_limit(name, sum(entry[1:] == (tid, name) for entry in self._work.values()))
             work = make()
             try:
                 threading.Thread(

@@ -268,7 +268,9 @@ class Tools:
         workload = task.workload
         networks = self._inside.networks
         own = networks.resource_of(workload)
-        others = {node_address(each["iprange"]) for each in workload.spec["network_resources"] if each is not own}
+        others = {
+            node_address(resource["iprange"]) for resource in workload.spec["network_resources"] if resource is not own
+        }
         if host not in others or port != protocol.NETWORK_PORT:
             raise PermissionDenied("a login as a network only leads to the SSH port of its other nodes")
         if (netns := networks.find(workload.customer, workload.spec["name"])) is None:
@@ -297,7 +299,7 @@ def _connect_to_container(task: Task, host: str, port: int) -> socket.socket:
     if workload.kind != "container" or host not in ("localhost", *_LOOPBACK):
         raise PermissionDenied(f"a login as {workload.gwid} only leads to the ports of this container, as localhost")
     with process_of(task) as (process, _):
-        for address in (*_LOOPBACK, *(each["ipaddress"] for each in workload.spec["network_connection"])):
+        for address in (*_LOOPBACK, *(connection["ipaddress"] for connection in workload.spec["network_connection"])):
             with suppress(OSError):
                 return _connected(f"{process}/ns/net", address, port)
     raise NotFound(f"nothing answers at port {port} of {workload.gwid}")

@@ -162,7 +162,7 @@ class EndpointHandler:
         """Return the response for an error, with the location of each problem in the request."""
         error.call = error.call or self._route.name
         problems = error.problems if error.errors or error.path else ()
-        return refusal(error, caller, [self._locate(each, request, body) for each in problems])
+        return refusal(error, caller, [self._locate(problem, request, body) for problem in problems])
 
     def _arguments_in(self, body: Any, others: Mapping[str, Any]) -> dict[str, Any]:  # noqa: ANN401 - JSON data
         """Return the arguments in the body. ``others`` are those in path and query."""
@@ -174,7 +174,7 @@ class EndpointHandler:
             raise InputError("the body must be an object")
         if twice := body.keys() & others.keys():
             message = "is already in the path or query; remove it from the body"
-            raise InputError.of(Problem(message, each) for each in twice)
+            raise InputError.of(Problem(message, name) for name in twice)
         return body
 
     def _named(self, caller: Caller, arguments: Mapping[str, Any]) -> dict[str, Any]:
@@ -237,8 +237,8 @@ class EndpointHandler:
             arguments = {**arguments, "node_id": arguments.get("node_id") or caller.node_id, "wait": 0}
             caller = Caller(Role.operator)  # does not count as another poll of the node
         further = await ask_actor(self._state, self._route.name, {**arguments, "cursor": cursor, "limit": 1}, caller)
-        found = getattr(further, self._endpoint.entries)
-        return cursor if any(not repeats or _sort_key(each) >= cursor for each in found) else None
+        following = getattr(further, self._endpoint.entries)
+        return cursor if any(not repeats or _sort_key(entry) >= cursor for entry in following) else None
 
     def _locate(self, problem: Problem, request: Request, body: object) -> dict[str, str]:
         """Return a problem with its location in the request: a parameter, or a part of the body."""

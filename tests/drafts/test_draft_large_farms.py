@@ -5,13 +5,13 @@ from support.steps.managers import Between
 from workloadmanager.errors import InputError
 from workloadmanager.signing import Key
 
-from .conftest import NODE
+from .conftest import HEAD, NODE
 
 
 def test_the_only_node_that_runs_containers_is_found_behind_many_emptier_ones(grid):
     for number in range(70):
         grid.add_node(Key(number.to_bytes(32)), f"disk-{number}", cores=64, kinds=["volume"])
-    grid.register("customer_tid: alice\nexpiration_reservation: 30 days\nvolumes: [{size: 10, node_id: north}]")
+    grid.register(HEAD + "volumes: [{size: 9, node_id: north, type: SSD}]")
     assert NODE.node_id not in [node.node_id for node in grid.manager.nodes_find(per_farm=64).nodes]
     assert grid.container("").data.containers[0].node_id == NODE.node_id
 

@@ -240,16 +240,21 @@ def list_reservations(
     reply = session.current_calls.reservation_list(
         state=[str(wanted) for wanted in state or ()], status=True, **filters
     )
-    found = reply.reservations
-    replies = {each.id: StatusReply(each, status) for each, status in zip(found, reply.statuses, strict=True)}
+    reservations = reply.reservations
+    replies = {
+        reservation.id: StatusReply(reservation, status)
+        for reservation, status in zip(reservations, reply.statuses, strict=True)
+    }
     columns = list_columns(session, replies)
-    document = {"reservations": [_with_status(reservation, replies[reservation.id].status) for reservation in found]}
+    document = {
+        "reservations": [_with_status(reservation, replies[reservation.id].status) for reservation in reservations]
+    }
     is_filtered = state or any(value for name, value in filters.items() if name != "limit")
     empty = "There is no such reservation." if is_filtered else "There are no reservations yet."
     then = "reservation list" if is_filtered else "up"
-    session.rows(document, found, empty=empty, next_step=then, columns=columns)
-    if limit and len(found) == limit:
-        session.note(f"There may be more: --cursor {found[-1].id + 1}")
+    session.rows(document, reservations, empty=empty, next_step=then, columns=columns)
+    if limit and len(reservations) == limit:
+        session.note(f"There may be more: --cursor {reservations[-1].id + 1}")
     remove_ended_access(session)
 
 

@@ -105,8 +105,8 @@ def own_program() -> list[str]:
 def as_root() -> str:
     """Return the command line of this process with sudo, which changes the PATH and the environment."""
     argv = own_program()
-    if kept := sorted(name for name in os.environ if name.startswith("WORKLOADMANAGER_")):
-        argv.insert(0, f"--preserve-env={','.join(kept)}")
+    if variables := sorted(name for name in os.environ if name.startswith("WORKLOADMANAGER_")):
+        argv.insert(0, f"--preserve-env={','.join(variables)}")
     return join(("sudo", *argv, *sys.argv[1:]))
 
 
