@@ -9,7 +9,8 @@ from __future__ import annotations
 
 import re
 import sys
-from collections.abc import Iterable, Iterator
+from collections import Counter
+from collections.abc import Collection, Iterable, Iterator
 from pathlib import Path
 from typing import Any, TypeAlias
 
@@ -22,6 +23,7 @@ Parameter: TypeAlias = Any
 
 PAGE = Path(__file__).parent.parent / "docs" / "reference" / "commands.md"
 MIN_COMMON_OPTIONS = 10  # with as many options in common, a command refers to the one before it
+MIN_FREQUENT_USES = 5  # an option of as many commands is explained once, at the top
 CODE_OR_MARKUP = re.compile(r"((?<![\w-])--[a-z][a-z0-9-]*|\w+://[^\s,]*\w)|[*|<\[]")
 HEAD = """# Commands
 
@@ -102,41 +104,56 @@ def shared_of(command: Command) -> str:
     return f"Shared options: all{f' but {flags(missing)}' if missing else ''}."
 
 
-def entry(path: str, command: Command, previous: Command | None) -> Iterator[str]:
-    """Yield the lines for a command. ``previous`` is an earlier one whose options it may share."""
-    own = own_parameters(command)
-    usage = " ".join((path, *(label_of(each) for each in own if is_argument(each))))
+def entry(path: str, command: Command, previous: Command | None, frequent: Collection[str]) -> Iterator[str]:
+    """Yield the lines for a command. It may share the options of ``previous``; ``frequent`` rows stand at the top."""
+    own = {row_of(parameter): parameter for parameter in own_parameters(command)}
+    usage = " ".join((path, *(label_of(parameter) for parameter in own.values() if is_argument(parameter))))
     yield from ("", f"### `{usage}`", "", f"{prose(command.help)} {shared_of(command)}".strip())
-    rows = [row_of(each) for each in own]
-    earlier = {row_of(each): each for each in own_parameters(previous)} if previous else {}
-    if len(earlier.keys() & rows) < MIN_COMMON_OPTIONS:
-        yield from table(rows)
-        return
-    yield from table(row for row in rows if row not in earlier)
-    others = flags(each for row, each in earlier.items() if row not in rows)
-    yield from (
-        "",
-        f"It also takes the options of `{path.split()[0]} {previous.name}`{others and f', but not {others}'}.",
-    )
+    earlier = {row_of(parameter): parameter for parameter in own_parameters(previous)} if previous else {}
+    if len(earlier.keys() & own.keys()) < MIN_COMMON_OPTIONS:
+        earlier = {}
+    rows = [row for row in own if row not in earlier]
+    yield from table(row for row in rows if row not in frequent)
+    if named := flags(own[row] for row in rows if row in frequent):
+        yield from ("", f"[Frequent options](#frequent-options): {named}.")
+    if earlier:
+        others = flags(parameter for row, parameter in earlier.items() if row not in own)
+        exceptions = f", but not {others}" if others else ""
+        yield from ("", f"It also takes the options of `{path.split()[0]} {previous.name}`{exceptions}.")
+
+
+def list_verbs(name: str) -> dict[str, Command]:
+    """Return the commands that begin with a word, by their paths."""
+    command = application().get_command(None, name)
+    if not isinstance(command, Group):
+        return {name: command}
+    return {f"{name} {verb}": command.get_command(None, verb) for verb in sorted(dict(command.summaries()))}
+
+
+def list_frequent_rows() -> list[str]:
+    """Return the rows of the options that many commands have with the same meaning."""
+    commands = [command for name in application().commands for command in list_verbs(name).values()]
+    parameters = [parameter for command in commands for parameter in own_parameters(command)]
+    uses = Counter(row_of(parameter) for parameter in parameters if not is_argument(parameter))
+    return sorted(row for row, times in uses.items() if times >= MIN_FREQUENT_USES)
 
 
 def lines() -> Iterator[str]:
     """Yield the lines of the page."""
-    program = application()
     yield from (HEAD, "| who | commands |", "|---|---|")
     for role, names in ROLES.items():
         yield f"| {role.removeprefix('For ')} | {', '.join(f'[{name}](#{name})' for name in names)} |"
     yield SHARED_HEAD.rstrip()
     yield from table(map(row_of, SHARED.values()))
-    for name in program.commands:
-        found = program.get_command(None, name)
+    frequent = list_frequent_rows()
+    yield from ("", "## Frequent options", "", "A command takes these after its verb, if its entry names them.")
+    yield from table(frequent)
+    for name in application().commands:
         yield from ("", f"## {name}")
-        shown = sorted(dict(found.summaries())) if isinstance(found, Group) else []
-        verbs = {f"{name} {verb}": found.get_command(None, verb) for verb in shown}
         longest = None
-        for path, command in (verbs or {name: found}).items():
-            yield from entry(path, command, longest)
-            longest = max(longest or command, command, key=lambda each: len(own_parameters(each)))
+        for path, command in list_verbs(name).items():
+            yield from entry(path, command, longest, frequent)
+            longest = max(longest or command, command, key=lambda verb: len(own_parameters(verb)))
 
 
 def main() -> int:

@@ -106,7 +106,7 @@ def order_store(
     session: Session,
     name: Annotated[str, Argument(metavar="NAME", help="Its name, for up --backup.")],
     *,
-    disk: Annotated[str, Option("--size", metavar="SIZE", help="Its volume, which can grow; at first 50GiB.")] = "",
+    disk: Annotated[str, Option("--size", metavar="SIZE", help="Its volume, which can grow; default: 50GiB.")] = "",
     duration: Duration = "",
     renew: Renew = False,
     farm: Farm = "",

@@ -62,12 +62,12 @@ class UpFlags:
     image: Annotated[Several, Option(metavar="SERVICE=IMAGE", help="The image of a service; can be repeated.")] = None
     build: Annotated[bool, Option("--build", help=BUILD)] = False
     registry: Annotated[str, Option(metavar="HOST/NAMESPACE", help=REGISTRY)] = ""
-    cpu: Annotated[Several, Option(metavar="SERVICE=N", help="Its cores; at first 0.25.")] = None
-    memory: Annotated[Several, Option(metavar="SERVICE=SIZE", help="Its memory; at first 1GiB.")] = None
-    volume_size: Annotated[Several, Option(metavar="VOLUME=SIZE", help="The size of a volume; at first 5GiB.")] = None
+    cpu: Annotated[Several, Option(metavar="SERVICE=N", help="Its cores; default: 0.25.")] = None
+    memory: Annotated[Several, Option(metavar="SERVICE=SIZE", help="Its memory; default: 1GiB.")] = None
+    volume_size: Annotated[Several, Option(metavar="VOLUME=SIZE", help="The size of a volume; default: 5GiB.")] = None
     backup: Annotated[str, Option(metavar="STORE|URL|none", help=BACKUP)] = ""
-    backup_every: Annotated[str, Option(metavar="TIME", help="The time between two backups; at first 1h.")] = ""
-    max_pause: Annotated[str, Option(metavar="TIME", help="How long a backup may pause writes; at first 30s.")] = ""
+    backup_every: Annotated[str, Option(metavar="TIME", help="The time between two backups; default: 1h.")] = ""
+    max_pause: Annotated[str, Option(metavar="TIME", help="How long a backup may pause writes; default: 30s.")] = ""
     backup_keep: Annotated[str, Option(metavar="TIME", help="How far snapshots reach back; by default 30d.")] = ""
     backup_memory: Annotated[str, Option(metavar="SIZE", help="The memory for backups; by default 512MiB.")] = ""
     backup_image: Annotated[str, Option(metavar="IMAGE", help="Another image than restic/restic:0.18.0.")] = ""
