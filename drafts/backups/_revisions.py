@@ -8,13 +8,14 @@ from dataclasses import replace
 import msgspec
 
 from ...errors import Conflict, InputError, NotFound
+from ...models.fields import MountFields
 from ...models.manager import Manager
 from ...models.replies import StatusSnapshot
 from ...rules import SOURCE_PREFIX, Restore, with_fields
 from ...signing import Key
 from ..finishing._kept import iter_boxes, make_copies, open_copy
 from ..inputs._types import RevisionFields
-from ..revisions._base import Customer, RevisionBase, Version
+from ..revisions._base import Customer, RevisionBase, Version, is_signed_by
 from ..revisions._data import add_data_plan
 from ..revisions._edits import copy_current, seal_for
 from ..revisions._propose import DELETE_DATA, Change, propose
@@ -66,9 +67,24 @@ def write_backups(
     container = None
     if backups:
         container = carry_over(present)
-        if container or backups.repository:
+        if container:
             container = backups.apply(container, sealer.seal)
+        elif backups.repository:
+            container = backups.apply(None, sealer.seal)
+            volume_ids = {f"-{volume['workload_id']}" for volume in data["volumes"]}
+            mounts = _find_earlier_mounts(manager, present, customer)
+            container.fields["volumes"] = [mount for mount in mounts if mount["volume_id"] in volume_ids]
     return sealer.add_copies(add_to_revision(manager, present, data, container, now))
+
+
+def _find_earlier_mounts(manager: Manager, present: RevisionBase, customer: Customer | None) -> list[MountFields]:
+    """Return the mounts of the last backup container that an app had. Its snapshots know volumes by these folders."""
+    for listed in reversed(manager.reservation_revisions(reservation_id=present.id).revisions):
+        (revision,) = manager.reservation_revisions(reservation_id=present.id, number=listed.number).revisions
+        container = Version.read(manager, revision.json).backup
+        if container and (customer is None or is_signed_by(customer, present.id, revision)):
+            return container.fields["volumes"]
+    return []
 
 
 def write_restore(

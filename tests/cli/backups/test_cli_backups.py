@@ -7,6 +7,9 @@ import os
 
 import pytest
 
+from workloadmanager import drafts
+
+from ..conftest import ALICE, TIDS
 from .conftest import FEATURES
 
 pytestmark = pytest.mark.sweep
@@ -74,6 +77,40 @@ def test_backups_follow_the_volumes_through_changes_and_a_rollback(choir):
     choir.edit(", more: }", "}")
     choir.sign("up --delete-data more")
     assert list_mounts(choir) == ["/volumes/files", "/volumes/rows"]
+
+
+def test_volumes_keep_their_folders_when_backups_are_turned_off_and_on_after_a_move(grid):
+    """A move numbers the volumes anew. With new folders, a restore would give one volume the data of the other."""
+    mounts = [{"volume_id": "-2", "mountpoint": "/files"}, {"volume_id": "-3", "mountpoint": "/rows"}]
+    order = {
+        "customer_tid": "alice",
+        "expiration_reservation": "30 days",
+        "containers": [{"workload_id": 1, "name": "db", "flist": "docker://postgres:15", "volumes": mounts}],
+        "volumes": [{"workload_id": number, "size": 1} for number in (2, 3)],
+    }
+    (grid.folder / "choir.json").write_text(json.dumps(order))
+    grid.sign("up choir.json --node south --backup vault")
+    grid.sign("move choir --node north")
+    before = grid.north.apps[3]["backup"]["volumes"]
+    assert {mount["volume_id"]: mount["mountpoint"] for mount in before} == {"3-1": "/volumes/2", "3-2": "/volumes/3"}
+
+    alice = drafts.Customer(TIDS["alice"], ALICE)
+    repository = drafts.find_repository(grid.manager, [ALICE], 3)
+    for backups in (None, drafts.Backups(repository)):
+        present = drafts.read_present(grid.manager, 3, alice)
+        drafts.set_backups(grid.manager, present, backups, grid.clock.now).sign(grid.manager, alice)
+        grid.run("reservation watch 3 --until running --interval 0.05")
+    assert grid.north.apps[3]["backup"]["volumes"] == before
+
+
+def test_a_volume_that_is_made_again_while_backups_are_off_gets_the_folder_of_its_name(choir):
+    original = (choir.folder / "compose.yaml").read_text()
+    choir.edit("files:/files, ", "")
+    choir.edit("files: , ", "")
+    choir.sign("up --backup none --delete-data files")
+    (choir.folder / "compose.yaml").write_text(original)
+    choir.sign("up --backup vault")
+    assert list_mounts(choir) == ["/volumes/rows", "/volumes/files"]
 
 
 def test_a_mounted_volume_is_deleted_in_one_command(choir):
