@@ -167,7 +167,8 @@ class Connections:
         if address.scheme == "tls":
             authority = link.certificate_authority
             options |= {"ssl_check_hostname": True, "ssl_ca_certs": str(authority) if authority else None}
-        options |= _WITHOUT_LIBRARY_NAME
+        if link.key is not None or address.secret:  # else only that round trip shows that the server answers
+            options |= _WITHOUT_LIBRARY_NAME
         options["redis_connect_func"] = self._set_up
         if link.key is None and address.secret:
             options |= {"password": address.secret, "username": address.role or None}

@@ -189,6 +189,8 @@ def test_the_wheel_holds_exactly_what_the_repository_ships(wheel):
     shipped |= {"workloadmanager/package.toml", "workloadmanager/py.typed", "workloadmanager/drafts/backups/store.sh"}
     share = f"{wheel.stem.rpartition('-py3')[0]}.data/data/share/workloadmanager/examples"
     shipped |= {f"{share}/{path.name}" for path in (REPOSITORY / "examples").glob("*.*")}  # as the documentation says
+    setup = "cli/commands/setup/files"
+    shipped |= {f"workloadmanager/{setup}/{path.name}" for path in (REPOSITORY / setup).iterdir()}
     shipped |= {f"{share}/workloadmanager{ending}" for ending in (".service", "-backup.service", "-backup.timer")}
     assert members == shipped
 

@@ -154,9 +154,10 @@ class CallActor(Actor):
         except InputError as error:
             problems += error.errors
             values = message
-        arguments = {
-            name: values[name] for name, sent in message.items() if sent is not None and not _is_unset(values.get(name))
-        }
+        arguments = {}
+        for name, sent in message.items():
+            if sent is not None and (name in call.required or name in call.optional) and not _is_unset(values[name]):
+                arguments[name] = values[name]
         for name in call.required:
             if name not in arguments:
                 problems.append(Problem(f"is missing; {call.name} needs it", path=name))
