@@ -167,7 +167,7 @@ wanted = '$(shell sed -n 's/^    \($(1) .*\)/\1/p' setup.cfg)'
 TEST := $(BIN)/pytest -n auto --dist worksteal
 QUICK := not process and not browser and not node and not sweep and not long
 # One worker more than there are cores, for tests that often wait for a thread or a program.
-MORE_WORKERS := $$(($$(getconf _NPROCESSORS_ONLN) + 1))
+MORE_WORKERS ?= $$(($$(getconf _NPROCESSORS_ONLN) + 1))
 
 $(BIN)/python:
 	$(or $(PYTHON),$(error Python 3.11 or newer was not found; name it: make PYTHON=/path/to/python)) -m venv $(VENV)

@@ -139,6 +139,7 @@ FILES = {
 }
 
 
+@pytest.mark.long
 @pytest.mark.process
 @pytest.mark.parametrize("shell", SHELLS)
 def test_a_name_is_completed_in_a_shell(grid, on_a_terminal, monkeypatch, shell):

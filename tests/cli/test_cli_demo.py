@@ -174,6 +174,7 @@ def test_a_demo_that_fails_says_why(tmp_path):
     assert status == 1
 
 
+@pytest.mark.long
 @pytest.mark.process
 @pytest.mark.parametrize("number", [signal.SIGINT, signal.SIGTERM])
 def test_whoever_has_seen_enough_leaves_nothing_behind(tmp_path, number):

@@ -96,6 +96,7 @@ def test_each_command_prints_what_the_manual_shows_until_the_page_answers(grid, 
         terminal.type("workloadmanager reservation watch 1 --until deleted --timeout 60")
 
 
+@pytest.mark.long
 @pytest.mark.node
 def test_a_machine_that_cannot_start_containers_is_not_added_to_the_farm(grid, steps):
     laptop = grid(0).laptop

@@ -30,6 +30,7 @@ FOUND_BY_THE_SCRIPT = {
 }
 
 
+@pytest.mark.long
 def test_each_wrong_key_that_is_planted_in_a_copy_of_the_rollback_is_reported(repository, tmp_path):
     mistakes = FOUND_BY_MYPY | FOUND_BY_THE_SCRIPT
     package = tmp_path / "workloadmanager"

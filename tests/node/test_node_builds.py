@@ -104,6 +104,7 @@ def test_an_image_that_can_be_pulled_runs_until_she_asks_for_a_build(farm):
     site.type("down --yes")
 
 
+@pytest.mark.long
 def test_an_image_that_is_not_there_is_pushed_after_a_login_and_only_with_her_consent(farm):
     private = Registry(PodmanHost(farm.internet, 6, FAR), is_private=True)
     compose = f"services: {{web: {{build: ., image: '{private.name}/team/wiki'}}}}"

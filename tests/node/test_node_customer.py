@@ -24,6 +24,7 @@ def here(grid, ctrl_c):  # noqa: ARG001
     return found
 
 
+@pytest.mark.long
 def test_a_reservation_from_the_command_line_answers_to_its_customer(here):
     def typed(argv):
         return here.laptop.run(*COMMAND, *argv.split())

@@ -190,6 +190,7 @@ def test_workloads_wait_for_a_podman_that_hangs_and_others_do_not(here, programs
     here.wait(reservation)
 
 
+@pytest.mark.long
 def test_workloads_go_on_while_the_server_is_away(here, node, shop):
     reservation = here.wait(shop())
     name = here.podman(reservation, 2, "inspect --format {{.Name}}")
@@ -213,6 +214,7 @@ def test_a_second_agent_with_the_same_folder_is_refused(node):
     assert "another agent" in node.log.read_text()
 
 
+@pytest.mark.long
 def test_the_volume_of_an_id_that_repeats_stays_with_its_customer(here, node):
     """A restored backup of the server does not know the newest orders, and gives their ids again."""
     with here.manager_away() as store:
@@ -235,6 +237,7 @@ def test_the_volume_of_an_id_that_repeats_stays_with_its_customer(here, node):
     shutil.rmtree(disk.parent)
 
 
+@pytest.mark.long
 def test_a_volume_that_does_not_fit_is_an_error_that_says_so(here, node, order):
     """Its file does not stay, so what fits is deployed."""
     node.kill_agent()

@@ -71,6 +71,7 @@ def test_one_command_makes_an_approved_node_and_a_second_one_changes_its_options
     assert offer_of(closed, machine).registries == ["10.0.0.6", "10.0.0.7"]
 
 
+@pytest.mark.long
 def test_a_machine_that_lacks_something_keeps_its_token_and_gets_no_unit(closed, machine, token):
     machine.serve("another web server")
     status, printed = machine.join(URL, token.token, "--gateway-domain", "elsewhere.example")
@@ -78,6 +79,7 @@ def test_a_machine_that_lacks_something_keeps_its_token_and_gets_no_unit(closed,
     assert (used_by(closed, token), list(machine.units.iterdir())) == ("", [])
 
 
+@pytest.mark.long
 def test_a_folder_in_which_podman_cannot_work_is_refused_before_the_token_is_used(closed, machine, token):
     status, printed = machine.join(URL, token.token, '--data-dir=../a "node"')
     assert (status, "with --data-dir" in printed, used_by(closed, token)) == (1, True, ""), printed
@@ -89,6 +91,7 @@ def test_a_server_that_is_not_trusted_gets_no_token(closed, machine, token):
     assert (status, "certificate" in printed, used_by(closed, token)) == (1, True, ""), printed
 
 
+@pytest.mark.long
 def test_the_unit_of_another_node_stays(closed, machine, token):
     (machine.units / UNIT).write_text(EXAMPLE.read_text())
     status, printed = machine.join(URL, token.token)
@@ -96,6 +99,7 @@ def test_the_unit_of_another_node_stays(closed, machine, token):
     assert (machine.units / UNIT).read_text() == EXAMPLE.read_text()
 
 
+@pytest.mark.long
 def test_a_node_that_does_not_start_shows_its_log_and_can_join_again(machine, token):
     status, printed = machine.join(URL, token.token, "--address", "x" * 300)
     assert (status, "does not start" in printed, "node.address" in printed) == (1, True, True), printed
@@ -103,6 +107,7 @@ def test_a_node_that_does_not_start_shows_its_log_and_can_join_again(machine, to
     assert status == 0, printed
 
 
+@pytest.mark.long
 def test_without_systemd_it_prints_the_command_that_runs_the_node(closed, machine, token):
     machine.path("/run/systemd/system").rmdir()
     status, printed = machine.join(URL, token.token)

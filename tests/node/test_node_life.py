@@ -9,6 +9,7 @@ pytestmark = pytest.mark.node
 DAY = 86400
 
 
+@pytest.mark.long
 def test_a_reservation_is_looked_after_until_its_end(grid):
     """Ordered with its price, paid, a failed container tried again, warned, extended, over, gone."""
     here = grid()

@@ -62,6 +62,7 @@ def test_without_a_terminal_the_bytes_are_plain_lines_and_cost_no_second_manifes
     assert sum("/manifests/" in path for path in registry.asked) == 1
 
 
+@pytest.mark.long
 def test_on_a_terminal_the_line_of_a_service_is_redrawn_until_it_runs(here, registry):
     printed = re.sub(r"\x1b\[[0-9;]*m", "", run_up(here, registry, "live", *ON_A_TERMINAL))
     erased, _, left = printed.rpartition("\x1b[2K")

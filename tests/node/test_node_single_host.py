@@ -81,11 +81,13 @@ def test_all_that_a_machine_lacks_is_named_at_once_and_nothing_is_changed(around
     assert (server.path(ETC).exists(), list(server.units.iterdir()), server.apt_calls()) == (False, [], [])
 
 
+@pytest.mark.long
 def test_the_first_setup_needs_an_owner_with_a_valid_name(server):
     assert "--owner: is needed" in server.set_up(HOST, "--single-host", status=1)
     assert "--owner: a name has 1 to 40" in server.set_up(HOST, "--single-host", "--owner", "a" * 41, status=1)
 
 
+@pytest.mark.long
 def test_the_server_of_a_public_grid_is_not_taken_over(around, server):
     server.path(ETC).mkdir()
     configuration = server.path(f"{ETC}/serve.toml")
@@ -128,6 +130,7 @@ def test_one_command_makes_a_private_grid_and_a_second_run_keeps_what_is_there(a
     assert len(server.backups()) == 2
 
 
+@pytest.mark.long
 def test_caddy_is_a_service_whose_new_certificate_reaches_port_8901_where_a_second_machine_joins(around, server):
     alice = around.alice
     alice.type("login", link_in(set_up(around, server)), "--no-passphrase")

@@ -67,6 +67,7 @@ def test_everybody_can_read_and_use_each_page(visit, path):
     assert findings(visit(path)) == []
 
 
+@pytest.mark.long
 def test_everybody_can_use_the_pages_on_which_the_operator_decides(visit):
     page = visit("/login?next=/reservations/4/delete")
     send_secret(page, SECRET)
@@ -74,6 +75,7 @@ def test_everybody_can_use_the_pages_on_which_the_operator_decides(visit):
     assert findings(page) == []
 
 
+@pytest.mark.long
 def test_long_names_stay_within_the_page(browser):
     """In any script, and also if they are one word."""
     own = World(settings={"http": "127.0.0.1:0"})
@@ -111,6 +113,7 @@ def test_what_others_do_appears_on_the_page_by_itself(world, visit):
     expect(page.locator("#search")).to_be_focused()
 
 
+@pytest.mark.long
 def test_a_change_before_the_page_listens_appears_too(world, visit):
     """Without the reload of each minute."""
     page, scripts = visit("/login"), []
@@ -124,6 +127,7 @@ def test_a_change_before_the_page_listens_appears_too(world, visit):
     expect(page.get_by_text("Made in between")).to_be_visible()
 
 
+@pytest.mark.long
 def test_many_windows_of_one_browser_follow_at_once(world, browser):
     """It has six connections for a server, and each window waits for changes."""
     with browser.new_context(base_url=world.manager.addresses[0]) as context:
@@ -137,6 +141,7 @@ def test_many_windows_of_one_browser_follow_at_once(world, browser):
             pages.pop(0).close()
 
 
+@pytest.mark.long
 def test_who_goes_back_after_signing_is_not_asked_to_sign_for_somebody_else(world, visit):
     reservation = world.bring("pay", world.every_kind())
     page = visit("/now")
@@ -148,6 +153,7 @@ def test_who_goes_back_after_signing_is_not_asked_to_sign_for_somebody_else(worl
     page.wait_for_url(f"**/reservations/{reservation.id}")
 
 
+@pytest.mark.long
 def test_a_page_says_who_is_logged_in_also_after_a_login_in_another_tab(browser):
     """Both tabs act as the same person then."""
     closed = Gedis(listen=(), closed=True, secrets={"operator": SECRET, "user:1": f"1{SECRET}"})
@@ -166,6 +172,7 @@ def test_a_page_says_who_is_logged_in_also_after_a_login_in_another_tab(browser)
     own.manager.stop()
 
 
+@pytest.mark.long
 def test_who_logs_in_in_another_tab_can_sign_in_the_first(browser):
     """There, the text to sign was hidden from somebody who takes no part."""
     secrets = {"user:5": f"5{SECRET}", "user:7": f"7{SECRET}"}
@@ -189,6 +196,7 @@ def test_who_logs_in_in_another_tab_can_sign_in_the_first(browser):
     own.manager.stop()
 
 
+@pytest.mark.long
 def test_a_list_stays_as_it_is_while_somebody_points_at_it(world, visit):
     """Else the click that comes next would open another reservation."""
     world.bring("create")
@@ -204,6 +212,7 @@ def test_a_list_stays_as_it_is_while_somebody_points_at_it(world, visit):
     expect(page.locator(f"#r{new.id}")).to_be_visible()
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("width", [390, 1440])
 def test_changes_of_a_list_are_shown_by_keyboard_too(world, visit, width):
     """The mouse may lie on the list meanwhile. The button for it covers no filter."""
@@ -236,6 +245,7 @@ def test_a_farmer_signs_with_a_key_that_never_leaves_the_browser(world, visit):
     expect(page.get_by_role("link", name="Sign as frank.3bot")).to_be_visible()
 
 
+@pytest.mark.long
 def test_a_reservation_is_extended_from_the_request_to_the_payment(world, visit):
     """The customer asks, somebody agrees, one farmer confirms the payment, and the other declines."""
     nodes = (world.north, world.south)
@@ -294,6 +304,7 @@ def test_a_reservation_is_made_signed_and_found_on_its_page(world, visit):
     expect(page.get_by_label("Name", exact=True)).to_have_value("Choir")
 
 
+@pytest.mark.long
 def test_prices_follow_the_size_and_are_new_on_the_way_back_from_the_review(open_page):
     """The form is as it was, and nothing is stored."""
     with World(settings={"http": "127.0.0.1:0"}) as own:
@@ -314,6 +325,7 @@ def test_prices_follow_the_size_and_are_new_on_the_way_back_from_the_review(open
         page.close()
 
 
+@pytest.mark.long
 def test_a_place_stays_chosen_while_the_prices_come_and_change_their_order(open_page):
     """The click on it also ends the typing of a size, which asks for the prices."""
     with World(settings={"http": "127.0.0.1:0"}) as own:
@@ -330,6 +342,7 @@ def test_a_place_stays_chosen_while_the_prices_come_and_change_their_order(open_
         page.close()
 
 
+@pytest.mark.long
 def test_prices_that_were_asked_for_before_a_click_do_not_undo_it(open_page):
     with World(settings={"http": "127.0.0.1:0"}) as own:
         own.call("farms_edit", farm_id=1, resource_prices=[{"currency": "EUR", "cru": 3}])
@@ -357,6 +370,7 @@ def test_a_key_is_removed_from_the_browser(world, visit):
     expect(page.get_by_label("Sign with the key of frank.3bot")).to_be_visible()
 
 
+@pytest.mark.long
 def test_what_is_to_be_signed_stays_while_others_change_the_reservation(world, visit):
     """Else the button vanishes, or a click signs something else."""
     reservation = world.bring("pay", world.every_kind())

@@ -123,6 +123,7 @@ def add_this_device(page, key_file):
     return download(page), private
 
 
+@pytest.mark.long
 def test_a_farmer_offers_a_machine_and_a_customer_gets_her_website_and_keeps_her_access(grid):
     with grid.add_device(81).browser() as browser:
         farmer = front_page(browser)

@@ -170,6 +170,7 @@ for signed in json.loads(sys.argv[2]):
 """
 
 
+@pytest.mark.long
 @pytest.mark.process
 def test_a_killed_server_has_counted_each_deposit_with_its_draw_or_not_at_all(tmp_path):
     with World(path=str(tmp_path / "store")) as world:

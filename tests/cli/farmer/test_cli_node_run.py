@@ -36,6 +36,7 @@ def run_once(here, *options):
     return here.laptop.run("sh", "-c", '"$@" 2>&1', "-", *command, "--data-dir", here.folder / "node")
 
 
+@pytest.mark.long
 @pytest.mark.node
 def test_a_node_behind_a_router_warns_its_farmer_and_offers_the_kind_of_disk_that_she_names(real_grid):
     here = real_grid(0)

@@ -57,6 +57,7 @@ def test_a_test_message_shows_whether_a_service_works(cli, mail, hooks):
     assert cli("serve", "--notify", "mail").status == 2
 
 
+@pytest.mark.long
 @pytest.mark.process
 def test_a_server_tells_a_user_once_also_after_a_restart(cli, registered, serve, mail, hooks):  # noqa: ARG001
     """The user chooses it at the server, logged in with a key."""

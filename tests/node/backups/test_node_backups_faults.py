@@ -14,7 +14,7 @@ from support.waiting import until
 from workloadmanager.client import ssh_protocol
 from workloadmanager.errors import Conflict
 
-pytestmark = pytest.mark.node
+pytestmark = [pytest.mark.node, pytest.mark.long]
 
 
 @pytest.fixture(scope="module")
@@ -39,7 +39,6 @@ def set_backup(app, **settings):
     until(lambda: app.snapshots()[-1]["revision"] == number, "a snapshot of that revision")
 
 
-@pytest.mark.long
 def test_a_repository_is_not_blamed_for_the_time_that_podman_needs_to_start_restic(here):
     (node,) = here.nodes
     programs = Programs(node)
@@ -62,7 +61,6 @@ def test_volumes_thaw_when_the_agent_is_killed_and_that_snapshot_is_not_good(app
     assert app.list_good() == {app.first["id"]}
 
 
-@pytest.mark.long
 @pytest.mark.parametrize("reboots", [False, True])
 @pytest.mark.parametrize("step", ["backup", "final", "tag"])
 def test_a_crash_in_any_step_of_a_backup_leaves_the_app_running_and_its_snapshots_whole(app, step, reboots):
@@ -82,7 +80,6 @@ def test_a_crash_in_any_step_of_a_backup_leaves_the_app_running_and_its_snapshot
     app.restic("check", "--read-data", "--no-lock")
 
 
-@pytest.mark.long
 @pytest.mark.parametrize(("settings", "days"), [({}, 30), ({"keep_days": 3}, 3)])
 def test_the_daily_work_thins_snapshots_out_and_reaches_back_as_far_as_she_has_asked(app, settings, days):
     if settings:
@@ -106,7 +103,6 @@ def do_daily_work(app):
         wait()
 
 
-@pytest.mark.long
 def test_an_append_only_server_takes_backups_and_gives_them_back(app):
     with app.grid.store.running_with("--append-only"):
         app.inside("echo saved > /rows/note")
@@ -118,7 +114,6 @@ def test_an_append_only_server_takes_backups_and_gives_them_back(app):
         assert "failure" not in app.report()
 
 
-@pytest.mark.long
 def test_a_folder_whose_names_need_more_memory_than_is_reserved_is_backed_up(app):
     app.run({BACKUP: {"capacity": {"cpu": 1, "memory": 192}}}, {BACKUP: {"backup": {"to": app.url, "max_pause": 600}}})
     folder = app.disk(ROWS)
@@ -127,7 +122,6 @@ def test_a_folder_whose_names_need_more_memory_than_is_reserved_is_backed_up(app
     assert len(app.list_files(app.back_up())) > 60_000
 
 
-@pytest.mark.long
 def test_the_next_agent_thaws_volumes_whose_freezer_was_killed_too(app):
     app.node.kill_agent()
     disk = app.disk(ROWS)
@@ -139,7 +133,6 @@ def test_the_next_agent_thaws_volumes_whose_freezer_was_killed_too(app):
         run("fsfreeze", "--unfreeze", disk, check=False)
 
 
-@pytest.mark.long
 def test_a_pass_that_takes_longer_than_max_pause_thaws_and_does_not_count(app):
     set_backup(app, max_pause=3)
     good = app.list_good()
@@ -150,7 +143,6 @@ def test_a_pass_that_takes_longer_than_max_pause_thaws_and_does_not_count(app):
     assert app.list_good() == good
 
 
-@pytest.mark.long
 @pytest.mark.parametrize("step", ["backup", "final"])
 def test_a_stop_cuts_a_pass_short(app, step):
     set_backup(app, max_pause=600)
@@ -161,7 +153,6 @@ def test_a_stop_cuts_a_pass_short(app, step):
     assert asked.result()["stopped"]
 
 
-@pytest.mark.long
 def test_a_snapshot_during_which_a_tool_writes_is_taken_again(app):
     app.run(options={WRITER: {"stopped": True}})
     app.back_up()
@@ -172,7 +163,6 @@ def test_a_snapshot_during_which_a_tool_writes_is_taken_again(app):
     assert "/volumes/rows/by-tool" in app.list_files(asked.result())
 
 
-@pytest.mark.long
 def test_a_health_check_that_a_freeze_blocks_does_not_fail_the_app(here):
     check = {"test": ["CMD-SHELL", "echo >> /rows/checks"], "timeout": 1, "retries": 1}
     with Writer(here, {"healthcheck": check}) as app:
@@ -184,7 +174,6 @@ def test_a_health_check_that_a_freeze_blocks_does_not_fail_the_app(here):
         assert f"workload {app.id}-{WRITER} does not run" not in app.node.log.read_text()
 
 
-@pytest.mark.long
 def test_an_app_stays_ok_through_a_reboot_while_its_repository_is_away_and_backups_resume(app):
     store = app.grid.store
     store.stop()
@@ -201,7 +190,6 @@ def test_an_app_stays_ok_through_a_reboot_while_its_repository_is_away_and_backu
     assert [each["id"] == app.first["id"] for each in app.snapshots()] == [True, False]
 
 
-@pytest.mark.long
 def test_a_full_repository_is_reported_and_keeps_its_snapshots(app):
     app.inside("head -c 20000000 /dev/urandom > /rows/large")
     with app.grid.store.running_with("--max-size", "10000000"):
@@ -211,7 +199,6 @@ def test_a_full_repository_is_reported_and_keeps_its_snapshots(app):
     app.back_up()
 
 
-@pytest.mark.long
 def test_a_repository_that_is_gone_is_not_initialised_again(app):
     app.grid.store.remove(app.name)
     with pytest.raises(Conflict, match="there is no repository"):
@@ -221,7 +208,6 @@ def test_a_repository_that_is_gone_is_not_initialised_again(app):
     assert not (app.grid.store.folder / app.name).exists()
 
 
-@pytest.mark.long
 def test_backups_go_on_after_a_stale_lock_and_after_the_last_snapshot_was_deleted(app):
     app.restic("forget", app.first["id"])
     variables = {**LOGIN, "RESTIC_PASSWORD": PASSWORD, "RESTIC_REPOSITORY": app.url}
@@ -234,7 +220,6 @@ def test_backups_go_on_after_a_stale_lock_and_after_the_last_snapshot_was_delete
     until(lambda: snapshot in app.snapshots() and app.first not in app.snapshots(), "the new list")
 
 
-@pytest.mark.long
 def test_the_lock_of_her_own_restic_stays_and_backups_go_on_after_it(app):
     store = app.grid.store
     command = ("restic", "--no-cache", "--repo", store.folder / app.name, "backup", "--stdin")
@@ -247,7 +232,6 @@ def test_the_lock_of_her_own_restic_stays_and_backups_go_on_after_it(app):
     assert app.back_up()["id"] in app.list_good()
 
 
-@pytest.mark.long
 def test_the_daily_work_removes_drafts_and_finds_damage(app):
     def let_a_day_pass():
         with app.editing_record() as record:
@@ -264,7 +248,6 @@ def test_the_daily_work_removes_drafts_and_finds_damage(app):
     app.wait_for_writes()
 
 
-@pytest.mark.long
 @pytest.mark.parametrize("mishap", ["lost", "spoiled"])
 def test_after_damage_the_next_snapshot_is_whole_and_an_incomplete_one_is_not_offered(app, mishap):
     def check_today(days_broken=0):
@@ -294,7 +277,6 @@ def test_after_damage_the_next_snapshot_is_whole_and_an_incomplete_one_is_not_of
     assert len(app.list_good()) > 1
 
 
-@pytest.mark.long
 def test_a_backup_to_a_repository_that_cannot_be_repaired_has_failed(app):
     with app.grid.store.running_with("--append-only"):
         app.inside("head -c 1000000 /dev/urandom > /rows/kept")
@@ -308,7 +290,6 @@ def test_a_backup_to_a_repository_that_cannot_be_repaired_has_failed(app):
     app.wait_for_failure("repaired now")
 
 
-@pytest.mark.long
 def test_a_certificate_is_accepted_only_if_the_container_names_its_authority(app):
     host = app.grid.store.host
     names = ("-subj", "/CN=store", "-addext", f"subjectAltName=IP:{host.address}")
@@ -325,7 +306,6 @@ def test_a_certificate_is_accepted_only_if_the_container_names_its_authority(app
     assert app.wait() != app.first
 
 
-@pytest.mark.long
 def test_a_suspended_app_gets_a_last_snapshot_and_its_backup_container_runs_only_for_snapshots(app):
     app.world.clock.now = app.status().ends
     until(lambda: app.snapshots()[-1].get("stopped"), "the last snapshot")

@@ -47,6 +47,7 @@ def test_a_restore_in_place_saves_the_present_starts_only_the_new_version_and_is
     assert app.starts() == ["1:new", "2:new", "2:newest"]
 
 
+@pytest.mark.long
 def test_hard_links_and_holes_come_back_as_they_were_saved(app):
     describe = "cd /rows; md5sum linked link changed deleted emptied; stat -c %h linked"
     app.inside("cd /rows; head -c 12000000 /dev/urandom > linked; ln linked link")

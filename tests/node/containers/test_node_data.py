@@ -78,6 +78,7 @@ def copies(**texts):
     return {f"/data/rows/{name}": {"content": base64.b64encode(text.encode()).decode()} for name, text in texts.items()}
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("is_declared", [False, pytest.param(True, marks=pytest.mark.long)])
 def test_a_copied_folder_keeps_what_was_written_through_failed_deploys_and_on_its_volume(
     here, order, image, is_declared
@@ -148,6 +149,7 @@ def test_programs_get_their_signal_and_their_time_and_stop_in_reverse_order(here
     assert log()[2:] == ["web saves", "web has saved", "db saves", "db has saved"]
 
 
+@pytest.mark.long
 def test_a_stopped_container_keeps_all_its_files_and_its_host_name(here, order):
     files = {"/etc/app.conf": {"content": base64.b64encode(b"ordered\n").decode()}}
     script = SAVES.format(name="$(hostname)", seconds=1, signal="USR1")
@@ -206,6 +208,7 @@ def test_a_node_refuses_the_folder_of_a_later_release(here):
     assert "folder of a later version" in node.log.read_text()
 
 
+@pytest.mark.long
 def test_a_shutdown_of_the_machine_stops_programs_in_reverse_order(here, order):
     """As is usual, the app depends on its database only through a job, which is long done."""
     (node,) = here.nodes

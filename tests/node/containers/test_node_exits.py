@@ -19,6 +19,8 @@ from workloadmanager.node.system._tasks import KeyedSemaphore, Tasks, Trial  # p
 from workloadmanager.node.system._workload import LocalWorkload, Record  # private: as above
 from workloadmanager.rules import append_log_lines, split_log_lines
 
+pytestmark = pytest.mark.long
+
 SERVICE = "trap exit TERM; echo begins; until [ -e /end ]; do sleep 0.1; done; mv /end /last; . /last"
 
 

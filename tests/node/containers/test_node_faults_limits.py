@@ -36,6 +36,7 @@ def test_a_container_without_capacity_gets_one_core_and_one_gibibyte(here, launc
     assert limits(here, reservation) == {"memory": 2**30, "cpu": 100_000, "pids": 4096}
 
 
+@pytest.mark.long
 def test_a_quarter_of_a_core_may_use_a_whole_one_and_has_a_quarter_of_its_weight(here, order, container):
     reservation = here.wait(order(containers=[container(options={"millicores": 250}), container(capacity={})]))
     assert limits(here, reservation)["cpu"] == 100_000
@@ -55,6 +56,7 @@ def test_a_container_that_runs_out_of_memory_leaves_no_file_where_the_node_was_s
     assert list(here.nodes[0].started_in.iterdir()) == []
 
 
+@pytest.mark.long
 def test_a_program_that_ends_is_started_again_and_its_customer_reads_its_last_lines(here, launch):
     reservation = launch("echo no database; exit 3")
     here.wait(reservation, "error")
@@ -62,6 +64,7 @@ def test_a_program_that_ends_is_started_again_and_its_customer_reads_its_last_li
     until(lambda: here.output(reservation).count("no database") > 1, "the second start")
 
 
+@pytest.mark.long
 def test_too_many_processes_fail_in_their_own_container_only(here, launch):
     many = launch("while sleep 600 & do :; done", capacity={"cpu": 1, "memory": 2048})
     here.wait(many, "error")
@@ -69,6 +72,7 @@ def test_too_many_processes_fail_in_their_own_container_only(here, launch):
     here.wait(launch("sleep 600"))
 
 
+@pytest.mark.long
 def test_a_full_root_file_system_fails_in_its_own_container_only(here, launch):
     full = launch("dd if=/dev/zero of=/tmp/much bs=1M; sleep 600")
     here.wait(full)
@@ -76,6 +80,7 @@ def test_a_full_root_file_system_fails_in_its_own_container_only(here, launch):
     here.wait(launch("echo x > /tmp/some; sleep 600"))
 
 
+@pytest.mark.long
 def test_a_container_cannot_fill_the_machine_through_the_files_that_podman_gives_it(here, launch):
     """They are in ``/run``, which is memory."""
     files = "/etc/hosts /etc/hostname /etc/resolv.conf /run/.containerenv"

@@ -53,6 +53,7 @@ def test_an_entry_point_that_does_not_exist_is_an_error(here, order):
     assert "No such file or directory" in here.messages(reservation)["1"]
 
 
+@pytest.mark.long
 def test_a_container_whose_volume_is_deleted_stops_with_an_error(here, order):
     """The disk is of another order of the same customer."""
     (node,) = here.nodes
@@ -66,6 +67,7 @@ def test_a_container_whose_volume_is_deleted_stops_with_an_error(here, order):
     until(lambda: here.messages(reservation) == {"1": f"its volume {disk.id}-1 is not on this node"}, "the reason")
 
 
+@pytest.mark.long
 def test_a_container_that_was_killed_with_its_conmon_starts_again(here, launch):
     """Nobody tells podman then, which goes on naming their process ids."""
     (node,) = here.nodes
@@ -77,5 +79,6 @@ def test_a_container_that_was_killed_with_its_conmon_starts_again(here, launch):
     until(lambda: here.laptop.fetch("http://10.10.1.2"), "the second start")
 
 
+@pytest.mark.long
 def test_a_container_with_a_name_has_it_as_its_host_name(here, launch):
     assert here.inside(here.wait(launch(options={"name": "queue"})), 1, "hostname") == "queue"

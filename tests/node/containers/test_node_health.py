@@ -37,6 +37,7 @@ def test_a_program_that_ends_soon_after_its_start_is_never_said_to_run(here, lau
     assert "a setting is missing" in here.messages(reservation)["1"]
 
 
+@pytest.mark.long
 def test_a_program_that_ends_later_is_reported_with_its_code_however_slow_podman_is(here, launch):
     """Its interfaces go at once, and the agent polls several times before podman says why."""
     (node,) = here.nodes
@@ -50,6 +51,7 @@ def test_a_program_that_ends_later_is_reported_with_its_code_however_slow_podman
     assert message == "it ended with code 4; its last output: the disk is full"
 
 
+@pytest.mark.long
 def test_a_container_is_pending_until_it_is_healthy_and_fails_while_it_is_not(here, launch):
     reservation = launch(options={"healthcheck": READY})
     waits(here, reservation, 1, "health")
@@ -61,6 +63,7 @@ def test_a_container_is_pending_until_it_is_healthy_and_fails_while_it_is_not(he
     here.wait(reservation)
 
 
+@pytest.mark.long
 def test_the_health_check_of_the_image_counts_unless_the_reservation_changes_it(here, order, container):
     check = {"Test": ["CMD", "sh", "-c", "echo not today; exit 1"], "Interval": 10**9, "Retries": 1}
     image = here.registry.push("example/ill:1", busybox(Healthcheck=check))
@@ -89,6 +92,7 @@ def test_a_health_check_does_not_fail_while_podman_unpacks_an_image_of_somebody_
         assert here.messages(reservation)["1"] == ""
 
 
+@pytest.mark.long
 def test_containers_wait_until_another_one_has_started_is_healthy_or_has_completed(here, order, container):
     def after(name, condition):
         return container("echo started; exec sleep 600", options={"depends_on": {name: f"service_{condition}"}})
@@ -113,6 +117,7 @@ def test_containers_wait_until_another_one_has_started_is_healthy_or_has_complet
     assert started() == [1, 2, 3]
 
 
+@pytest.mark.long
 def test_of_two_images_that_of_the_dependency_fills_the_volume_that_they_share(here, order, container):
     """Both containers are created while the first one starts."""
 
@@ -136,6 +141,7 @@ def test_a_container_does_not_start_after_a_job_that_failed(here, order, contain
     assert (here.status(reservation)["2"] != "ok", here.output(reservation, 2)) == (True, "")
 
 
+@pytest.mark.long
 def test_a_job_runs_until_it_is_done_or_has_failed_and_not_again_after_a_reboot(here, order, container):
     """A service beside it starts again, also after code 0."""
     jobs = [

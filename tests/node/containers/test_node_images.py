@@ -78,6 +78,7 @@ def test_an_image_whose_reservation_is_deleted_while_it_is_pulled_does_not_stay(
     until(lambda: not here.nodes[0].disks(), "the removal of the images")
 
 
+@pytest.mark.long
 def test_a_broken_download_is_retried_and_a_missing_image_is_an_error_with_its_name(here, faulty, start):
     faulty.broken = 100
     missing = faulty.image.replace("site", "sight")
@@ -109,6 +110,7 @@ def test_a_moved_tag_reaches_new_reservations_and_never_those_that_run(here, sta
     assert [here.report(each)["image_digest"] for each in (first, second)] == [old.digest, new.digest]
 
 
+@pytest.mark.long
 def test_an_image_that_the_node_has_costs_no_pull(here, start):
     image = here.registry.push("example/popular:1", site("popular"))
     here.wait(start(image))
@@ -140,6 +142,7 @@ def test_a_container_has_its_own_image_again_after_the_node_lost_all_images(here
     assert here.laptop.fetch("http://10.10.1.2/note") == "kept"
 
 
+@pytest.mark.long
 def test_a_short_name_means_docker_io_and_never_the_image_of_another_customer(here, faulty, start):
     here.wait(start(faulty.image))
     here.wait(start("docker://site:1"), "error")
@@ -173,6 +176,7 @@ def test_an_image_that_the_farmer_builds_again_reaches_new_reservations(here, st
     assert [page(here, 2), page(here, 3)] == ["one", "two"]
 
 
+@pytest.mark.long
 def test_the_podman_of_the_farmer_neither_shows_nor_harms_containers_of_customers(here, start):
     (node,) = here.nodes
     reservation = here.wait(start(node.build("shop:1", site("open"), here.registry)))

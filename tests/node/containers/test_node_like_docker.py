@@ -50,6 +50,7 @@ def test_setuid_bits_and_hard_links_of_an_image_work(here, launch):
     assert (first, first.split()[1:]) == (second, ["2", "4755", "root"])
 
 
+@pytest.mark.long
 def test_a_container_is_stopped_with_the_signal_of_its_image(here, order, container):
     """The volume is of another order, so it stays."""
     volume = here.wait(order(volumes=[{"node_id": here.nodes[0].node_id, "size": 1}]))
@@ -72,6 +73,7 @@ def test_an_empty_volume_gets_the_files_and_the_owner_of_its_folder_in_the_image
     assert here.inside(reservation, 2, look).splitlines() == ["1000:50 700", "bread", "loaf"]
 
 
+@pytest.mark.long
 def test_a_container_joins_all_its_networks(here, order, container):
     (node,) = here.nodes
     back = [{"network_id": "back", "ipaddress": f"10.20.1.{number}"} for number in (2, 3)]
@@ -84,6 +86,7 @@ def test_a_container_joins_all_its_networks(here, order, container):
     assert here.inside(reservation, 3, "timeout 2 wget -O- http://10.10.1.2 2>&1 | grep 404") == ""
 
 
+@pytest.mark.long
 def test_a_container_that_starts_again_has_the_same_mac_address_and_its_files(here, launch):
     """So its neighbours reach it at once."""
     reservation = here.wait(launch("cat /sys/class/net/eth0/address >> index.html; exec httpd -f"))
@@ -100,6 +103,7 @@ def test_the_status_names_the_ports_of_the_image_and_http_only_where_it_answers(
     assert here.report(reservation)["http_ports"] == [8000]
 
 
+@pytest.mark.long
 def test_the_data_of_a_volume_of_the_image_stays_in_the_root_and_the_status_warns(here, launch):
     image = here.registry.push("example/volume:1", busybox({"/data": folder()}, Volumes={"/data": {}}))
     reservation = launch("echo start >> /data/starts; wc -l < /data/starts; exit 1", flist=image)
@@ -113,6 +117,7 @@ def test_the_data_of_a_volume_of_the_image_stays_in_the_root_and_the_status_warn
     assert here.nodes[0].podman("volume", "ls", "--quiet") == ""
 
 
+@pytest.mark.long
 def test_the_status_says_that_two_reservations_write_to_one_volume_and_misses_no_terminal(here, order, container):
     first = order(volumes=[{"node_id": here.nodes[0].node_id, "size": 1}], containers=[container(volumes=DATA)])
     mounts = [{"volume_id": f"{first.id}-1", "mountpoint": "/data"}]

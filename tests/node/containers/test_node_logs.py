@@ -6,7 +6,7 @@ import subprocess
 import pytest
 from support.waiting import until
 
-pytestmark = pytest.mark.node
+pytestmark = [pytest.mark.node, pytest.mark.long]
 
 LINES = 12_000
 """With a thousand bytes each, each half of them is more than podman keeps in one file."""

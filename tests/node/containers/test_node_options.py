@@ -17,6 +17,7 @@ def file(text, **more):
     return {"content": b64encode(text.encode()).decode(), **more}
 
 
+@pytest.mark.long
 def test_a_command_goes_to_the_entry_point_of_the_image_and_an_entry_point_replaces_both(here, order, container):
     programs = busybox({"/bin/own": SAY, "/bin/other": SAY}, Entrypoint=["own"], Cmd=["default"])
     image = here.registry.push("example/say:1", programs)
@@ -74,6 +75,7 @@ def test_files_replace_those_of_the_image_and_have_their_modes(here, launch):
     assert here.inside(reservation, 1, script).split() == ["hello", "644", "word"]
 
 
+@pytest.mark.long
 def test_containers_find_each_other_by_names_and_aliases_also_across_nodes(grid):
     """Those of another order do not."""
     here = grid(2)

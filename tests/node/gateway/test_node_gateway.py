@@ -163,6 +163,7 @@ def test_a_revision_changes_names_without_closing_a_connection_and_one_that_fail
     lab.grid.delete(reservation)
 
 
+@pytest.mark.long
 def test_a_name_moves_when_the_new_port_answers_and_no_request_fails(lab):
     old = lab.grid.wait(lab.order(lab.alice, "old", "shop.gw.example"))
     answers, done = [], threading.Event()
@@ -249,6 +250,7 @@ def test_dns_decides_whose_a_domain_is_and_an_outage_decides_nothing(lab):
     lab.grid.delete(alices)
 
 
+@pytest.mark.long
 def test_the_farmer_takes_a_name_down_and_keeps_her_own_sites(lab):
     reservation = lab.grid.wait(lab.order(lab.bob, "bob", "bad.gw.example", "grid.gw.example", "good.gw.example"))
     folder = lab.node.folder / "gateway"

@@ -29,6 +29,7 @@ def endpoints(node):
     return node.run("ip", "-all", "netns", "exec", "wg", "show", "all", "endpoints")
 
 
+@pytest.mark.long
 def test_a_peer_whose_name_does_not_resolve_holds_up_nobody_and_is_reached_once_it_does(here, order, launch):
     (node,) = here.nodes
     resolver = here.add_host(53)
@@ -64,6 +65,7 @@ def test_a_network_cannot_take_a_system_port(here, order):
         order(networks=[network])
 
 
+@pytest.mark.long
 def test_silent_readers_of_logs_do_not_use_up_the_files_of_the_agent(here, order, launch):
     """Its limit is low here. Another customer's order is deployed meanwhile."""
     (node,) = here.nodes
@@ -83,6 +85,7 @@ def test_silent_readers_of_logs_do_not_use_up_the_files_of_the_agent(here, order
     node.restart_agent()
 
 
+@pytest.mark.long
 def test_containers_do_not_reach_the_machine_while_another_program_has_flushed_its_rules(here, launch):
     """Debian's nftables.conf begins so. Afterwards, the rules come back."""
     (node,) = here.nodes
@@ -110,6 +113,7 @@ def test_the_space_of_a_volume_stays_taken_after_fstrim(here, order):
     assert file.stat().st_blocks * 512 >= 2**30
 
 
+@pytest.mark.long
 def test_a_route_in_another_table_leads_to_the_network_of_the_farmer_too(here, launch):
     """As the routes of a VPN do."""
     (node,) = here.nodes

@@ -38,6 +38,7 @@ def page(text):
     return f"sh -c 'echo {text} > index.html; exec httpd -f -p 80'"
 
 
+@pytest.mark.long
 def test_two_customers_can_use_the_same_addresses_and_names(grid):
     here = grid()
     (node,) = here.nodes

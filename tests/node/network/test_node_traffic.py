@@ -74,6 +74,7 @@ def test_a_network_that_sends_nothing_to_the_internet_is_saved_without_a_program
     until(saves_without_nft, "a save without a program")
 
 
+@pytest.mark.long
 def test_port_25_is_closed_unless_the_farmer_opens_it_or_it_always_was_open(here, site, launch):
     (node,) = here.nodes
     app = here.wait(launch())
@@ -122,6 +123,7 @@ def test_the_bandwidth_of_a_running_network_is_limited_in_each_direction_and_fre
     until(lambda: count_limits() == 0, "the end of the limits")
 
 
+@pytest.mark.long
 def test_the_farmer_hears_of_an_app_with_more_destinations_than_the_node_keeps(here, site):
     """A peer of the tunnel sends them, which counts for the app that has the network."""
     (node,) = here.nodes

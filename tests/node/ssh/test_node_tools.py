@@ -161,6 +161,7 @@ def test_a_shell_has_a_terminal_with_its_size_and_ctrl_c(here):
             os.close(device)
 
 
+@pytest.mark.long
 def test_a_command_ends_with_its_connection_and_a_freeze_also_with_the_agent(here):
     (node,) = here.nodes
     inside(here, "head -c 50000000 /dev/zero > /data/large")
@@ -261,6 +262,7 @@ def archive_of(**members):
     return stream.getvalue()
 
 
+@pytest.mark.long
 def test_an_import_replaces_a_folder_with_its_copied_files_only_when_it_has_arrived(here):
     files = {f"/data/conf/{name}": {"content": "b2xk"} for name in ("open", "shut")}  # "old"
     options = {"files": files, "read_only": ["/data/conf/shut"], "millicores": 100}
@@ -289,6 +291,7 @@ def test_an_imported_link_leads_only_into_the_container(here, tmp_path):
     assert (status, "leads out of the folder" in err) == (1, True), err
 
 
+@pytest.mark.long
 def test_a_crashing_container_runs_a_command_and_its_program_does_not_overwrite_an_import(here):
     (node,) = here.nodes
     program = "test -e /data/config || exit 3; trap 'echo stale > /data/rows; exit' TERM; sleep 999 & wait"
@@ -309,6 +312,7 @@ def test_a_crashing_container_runs_a_command_and_its_program_does_not_overwrite_
     here.delete(order)
 
 
+@pytest.mark.long
 def test_a_stopped_container_takes_an_import_and_a_command_and_its_program_never_starts(here):
     (node,) = here.nodes
     options = {"command": ["touch", "/data/started"], "stopped": True, "millicores": 100}
@@ -342,6 +346,7 @@ def test_a_volume_is_exported_with_its_copied_files_unless_its_container_cannot_
     here.delete(order)
 
 
+@pytest.mark.long
 def test_an_import_is_refused_while_another_container_can_write_to_its_volume(here):
     (node,) = here.nodes
     mount = [{"volume_id": "1-2", "mountpoint": "/shared"}]
@@ -352,6 +357,7 @@ def test_an_import_is_refused_while_another_container_can_write_to_its_volume(he
     here.delete(order)
 
 
+@pytest.mark.long
 def test_a_container_that_failed_gives_its_logs_and_its_volume(here):
     (node,) = here.nodes
     failing = "sh -c 'echo rescued > /data/note; echo no such table; exit 4'"
@@ -396,6 +402,7 @@ def test_nobody_but_the_customer_gets_in_and_a_login_reaches_only_its_workload(h
     here.delete(theirs)
 
 
+@pytest.mark.long
 def test_where_others_sign_changes_exec_and_import_need_interactive(here):
     world, (node,) = here.world, here.nodes
     small = [{"workload_id": number, "millicores": 100} for number in (1, 2)]
@@ -424,6 +431,7 @@ def test_where_others_sign_changes_exec_and_import_need_interactive(here):
     until(lambda: world.state(order) == "deleted", "the deletion")
 
 
+@pytest.mark.long
 def test_the_listener_has_no_rights_comes_back_and_keeps_strangers_from_locking_customers_out(here):
     (node,) = here.nodes
     assert lets_in(here)
@@ -452,6 +460,7 @@ def test_the_listener_has_no_rights_comes_back_and_keeps_strangers_from_locking_
     assert "the listener for SSH says" not in node.log.read_text()
 
 
+@pytest.mark.long
 def test_a_node_whose_port_is_taken_says_so_and_runs_its_workloads(here):
     (node,) = here.nodes
 
@@ -477,6 +486,7 @@ def test_a_node_whose_port_is_taken_says_so_and_runs_its_workloads(here):
     until(lambda: lets_in(here), "the start of the node")
 
 
+@pytest.mark.long
 def test_a_new_key_counts_if_the_old_one_signed_it_or_the_farmer_trusts_it(here):
     world, (node,) = here.world, here.nodes
     order = order_for(here, world.carol, ports=200)
@@ -494,6 +504,7 @@ def test_a_new_key_counts_if_the_old_one_signed_it_or_the_farmer_trusts_it(here)
     assert [lets_in(here, gwid, key) for key in (old, new, found)] == [False, False, True]
 
 
+@pytest.mark.long
 def test_an_id_that_a_restored_server_gives_out_again_lets_only_its_new_customer_in(here):
     world, volumes = here.world, [{"node_id": here.nodes[0].node_id, "size": 1}]
     with here.manager_away() as store:
@@ -510,6 +521,7 @@ def test_an_id_that_a_restored_server_gives_out_again_lets_only_its_new_customer
     assert not lets_in(here, gwid)
 
 
+@pytest.mark.long
 def test_the_warning_of_a_cloned_node_stays_out_of_the_output_of_a_program(here):
     node_id = here.nodes[0].node_id
     (found,) = here.world.call("nodes_find", node_id=node_id).nodes

@@ -195,6 +195,7 @@ def packages(tmp_path_factory):
     return str(folder / "node_modules")
 
 
+@pytest.mark.long
 @pytest.mark.process
 @pytest.mark.parametrize(
     ("script", "output"),

@@ -59,6 +59,7 @@ assert pong(client) and ready()
 """
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("ending", ["manager.stop()", "", "sys.exit(0)"], ids=["stopped", "forgotten", "left by exit"])
 def test_a_process_with_a_server_ends_by_itself_and_without_noise(ending, tmp_path):
     """Also with connections that are open; the file of its socket is removed."""

@@ -33,6 +33,7 @@ def log_in(page, world):
     page.locator("#add-key").get_by_role("button", name="Log in").click()
 
 
+@pytest.mark.long
 def test_the_page_follows_a_change_that_fails_and_keeps_open_what_was_opened(app, open_page):
     page = open_page(app.world.manager.addresses[0], "")
     log_in(page, app.world)

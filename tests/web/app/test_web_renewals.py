@@ -11,6 +11,7 @@ __all__ = ["browser", "open_page"]
 pytestmark = pytest.mark.browser
 
 
+@pytest.mark.long
 def test_she_orders_with_renewals_gives_them_a_last_day_and_turns_them_off(open_page):
     with World(settings={"http": "127.0.0.1:0"}) as world:
         page = open_page(build(world).manager.addresses[0], "/login")

@@ -11,6 +11,7 @@ __all__ = ["browser", "open_page"]
 SOURCE = '=1+1 <b>"x"</b>'
 
 
+@pytest.mark.long
 @pytest.mark.browser
 def test_one_signed_transfer_lets_her_order_start_with_no_act_of_anybody_else(open_page):
     with World(settings={"http": "127.0.0.1:0"}) as world:

@@ -10,6 +10,7 @@ __all__ = ["browser", "open_page"]
 pytestmark = pytest.mark.browser
 
 
+@pytest.mark.long
 def test_an_uploaded_file_gets_its_fields_and_leads_to_a_review(open_page, tmp_path):
     file = tmp_path / "compose.yaml"
     file.write_text(COMPOSE)

@@ -25,6 +25,7 @@ def app():
         yield App(world, signing_request_delete={"signers": [world.bob.tid], "quorum_min": 1})
 
 
+@pytest.mark.long
 def test_each_signs_the_revision_that_the_page_showed_and_no_other(app, open_page):
     world = app.world
     app.change(app.edited(4, flist="docker://registry.example/web:2"))

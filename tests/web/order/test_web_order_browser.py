@@ -44,6 +44,7 @@ def test_an_uploaded_file_gets_its_fields_and_a_typo_loses_nothing_that_was_type
         page.close()
 
 
+@pytest.mark.long
 def test_the_address_the_port_and_the_folder_follow_the_image_until_she_types_her_own(open_page):
     with World(settings={"http": "127.0.0.1:0"}) as own:
         page = open_page(build(own).manager.addresses[0], "/order")
@@ -71,6 +72,7 @@ def test_the_address_the_port_and_the_folder_follow_the_image_until_she_types_he
         page.close()
 
 
+@pytest.mark.long
 def test_a_password_that_is_ticked_to_stay_empty_stays_so_while_she_types_on(open_page):
     with World(settings={"http": "127.0.0.1:0"}) as own:
         page = open_page(build(own).manager.addresses[0], "/order?compose&customer=alice.3bot")
@@ -87,6 +89,7 @@ def test_a_password_that_is_ticked_to_stay_empty_stays_so_while_she_types_on(ope
         page.close()
 
 
+@pytest.mark.long
 def test_the_file_that_she_has_ordered_differs_in_nothing_when_she_pastes_it_again(open_page):
     file = CHOIR.replace("${DB_PASSWORD}", PASSWORD)
     with World(settings={"http": "127.0.0.1:0"}) as own:
