@@ -3,13 +3,15 @@
 import re
 from collections.abc import Iterator, Sequence
 from datetime import UTC, datetime
+from itertools import pairwise
 from typing import NamedTuple
 
 from ...amounts import duration_in, moment_in
 from ...errors import InputError, NotFound, printable
 from ...models.manager import Manager
-from ...models.replies import ReservationWithStatus, StatusSnapshot
+from ...models.replies import ReservationWithStatus, Revision, StatusSnapshot
 from ...words import DAY, moment
+from ..revisions._base import Version
 from ._line import list_line
 from ._store import list_stores
 
@@ -50,22 +52,37 @@ def _date_points(
     """Yield each snapshot of a reservation with the time of its data. ``replacements`` says when it got successors.
 
     A stopped app goes on taking snapshots of old data. So does one whose dead node returns, until it hears of its stop.
+    An app may also start and stop between two snapshots, and only its revisions show that.
     """
-    signed_at = {}
-    if replacements:
-        history = manager.reservation_revisions(reservation_id=member.reservation.id)
-        signed_at = {revision.number: revision.epoch for revision in history.revisions}
+    revisions = manager.reservation_revisions(reservation_id=member.reservation.id).revisions
     data_time = 0
+    saved_revision = 0
     for point in list_own_points(member):
         snapshot = point.snapshot
         replaced_at = max((epoch for epoch in replacements if epoch <= snapshot.time), default=0)
-        if replaced_at:
-            has_new_data = not snapshot.stopped and signed_at.get(snapshot.revision, 0) > replaced_at
-        else:
-            has_new_data = not snapshot.stopped or not data_time
-        if has_new_data:
+        later = [revision for revision in revisions if revision.epoch > replaced_at]
+        if not (replaced_at or data_time):
             data_time = snapshot.time
+        elif snapshot.stopped:
+            unsaved = [revision for revision in later if saved_revision < revision.number <= snapshot.revision]
+            stopped_at = _find_end_of_run(manager, member.reservation.id, unsaved)
+            data_time = max(data_time, min(stopped_at, snapshot.time))
+        elif not replaced_at or any(revision.number == snapshot.revision for revision in later):
+            data_time = snapshot.time
+        saved_revision = snapshot.revision
         yield data_time, point
+
+
+def _find_end_of_run(manager: Manager, reservation_id: int, revisions: Sequence[Revision]) -> int:
+    """Return when an app last ran before the last of some revisions, or 0 if its services ran under none of them."""
+    for following, listed in pairwise(reversed(revisions)):
+        if listed.outcome != "ok":
+            continue
+        (revision,) = manager.reservation_revisions(reservation_id=reservation_id, number=listed.number).revisions
+        version = Version.read(manager, revision.json)
+        if version.services.keys() - version.stopped:
+            return following.epoch
+    return 0
 
 
 def choose_point(points: Sequence[Point], at: str, now: int) -> Point:

@@ -29,6 +29,16 @@ def test_the_name_restores_the_data_of_a_deleted_successor_though_the_stopped_ap
     assert moved.has_all_rows(2)
 
 
+def test_the_old_reservation_has_the_newest_data_though_it_took_no_snapshot_while_it_ran_again(moved):
+    stop_with_snapshot(moved, 3)
+    for line in ("down", "up --backup none", "start 2", "stop 2", "up --backup vault"):
+        moved.sign(line)
+        moved.clock.now += 60
+    latest = moved.await_snapshot(2)
+    assert latest.stopped
+    assert f"gets snapshot {latest.snapshot_id[:8]}" in moved.ask("restore choir --name copy --dry-run")
+
+
 def test_up_starts_no_service_beside_another_copy_of_its_app(moved):
     moved.sign("stop 3")
     moved.sign("start 2")
