@@ -94,6 +94,7 @@ def open_app(grid, open_page):
         page.get_by_role("textbox", name="Your key").fill(getattr(grid.world, name).key.seed_hex())
         page.locator("#add-key").get_by_role("button", name="Log in").click()
         expect(page.locator("h1")).to_contain_text("Running")
+        page.wait_for_load_state()  # its scripts are deferred
         return page
 
     return log_in
