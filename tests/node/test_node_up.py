@@ -77,6 +77,7 @@ def expire_for_a_day(here, reservation):
     assert here.inside(reservation, 2, "cat /var/tmp/note") == "kept"
 
 
+@pytest.mark.long
 def test_five_services_keep_their_data_through_changes_a_stop_and_their_expiry(here):
     connect, places = up(here, "--volume-size files=1GiB").splitlines()[-2:]
     here.laptop.run("wg-quick", "up", connect.rpartition(" ")[2])

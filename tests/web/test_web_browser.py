@@ -356,6 +356,7 @@ def test_prices_that_were_asked_for_before_a_click_do_not_undo_it(open_page):
         page.close()
 
 
+@pytest.mark.long
 def test_a_key_is_removed_from_the_browser(world, visit):
     """Whoever uses the browser next cannot sign with it."""
     path = f"/reservations/{world.bring('pay').id}"
@@ -412,6 +413,7 @@ def test_nothing_is_signed_but_the_text_on_the_page(browser):
     second.manager.stop()
 
 
+@pytest.mark.long
 def test_nothing_is_signed_by_an_enter_that_saves_the_key(world, visit):
     """It may be pressed twice, or for too long. The text to sign comes first."""
     reservation = world.bring("pay")
@@ -424,6 +426,7 @@ def test_nothing_is_signed_by_an_enter_that_saves_the_key(world, visit):
     expect(page.locator("#sign button")).to_be_focused()
 
 
+@pytest.mark.long
 def test_a_button_that_names_a_signer_lets_this_one_sign(world, visit):
     """Also if somebody else is asked first."""
     reservation = world.bring("pay", world.every_kind())
@@ -453,6 +456,7 @@ def test_the_pages_are_used_by_keyboard_alone(visit):
     expect(page.locator("#search")).to_be_focused()
 
 
+@pytest.mark.long
 def test_the_theme_that_is_chosen_stays(visit):
     page = visit("/now")
     page.get_by_role("button", name="Change between light and dark").click()
@@ -479,6 +483,7 @@ def test_a_page_says_when_the_server_is_gone_and_goes_on_when_it_is_back(browser
     second.manager.stop()
 
 
+@pytest.mark.long
 def test_a_page_says_when_its_reservation_is_gone(browser):
     """Else it would look as if it were live."""
     first = World(settings={"http": "127.0.0.1:0"})
@@ -497,6 +502,7 @@ def test_a_page_says_when_its_reservation_is_gone(browser):
     second.manager.stop()
 
 
+@pytest.mark.long
 def test_a_page_stays_while_a_part_of_the_server_is_away_for_a_moment(browser):
     """With what is typed on it."""
     own = World(settings={"http": "127.0.0.1:0"})
@@ -521,6 +527,7 @@ def test_a_page_stays_while_a_part_of_the_server_is_away_for_a_moment(browser):
     own.manager.stop()
 
 
+@pytest.mark.long
 def test_after_a_restart_who_was_logged_in_is_asked_again_and_comes_back(browser, tmp_path):
     """Sessions are kept in memory."""
     closed = Gedis(listen=(), closed=True, secrets={"operator": SECRET})

@@ -43,6 +43,7 @@ def test_her_browser_makes_the_key_and_names_the_commands_for_a_terminal(world, 
     assert not [request for request in page.sent if file["seed"] in request]
 
 
+@pytest.mark.long
 def test_she_brings_the_file_of_her_earlier_key(world, url, open_page, tmp_path):
     key = key_of("earlier")
     (tmp_path / "old.key").write_text(json.dumps({"name": "old", "seed": key.seed_hex()}))
@@ -54,6 +55,7 @@ def test_she_brings_the_file_of_her_earlier_key(world, url, open_page, tmp_path)
     assert world.manager.phonebook.find("edith").pubkey == key.public_key
 
 
+@pytest.mark.long
 def test_the_key_survives_a_lost_reply(world, url, open_page):
     def lose_reply(route):
         world.manager.users_accept_invitation(invitation=read_link(link)[1].public_key, **route.request.post_data_json)
@@ -70,6 +72,7 @@ def test_the_key_survives_a_lost_reply(world, url, open_page):
     go_on_to_apps(page)
 
 
+@pytest.mark.long
 def test_damaged_expired_and_used_links_say_what_to_do(world, url, open_page):
     link = invite(world.manager, "nadia", url).link
     page = open_page(url, link[:-3])

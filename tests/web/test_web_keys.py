@@ -94,6 +94,7 @@ def test_a_new_customer_joins_with_a_name_and_logs_out_and_in(world, device):
     expect(page.get_by_role("button", name="Join")).to_be_visible()
 
 
+@pytest.mark.long
 def test_joining_goes_on_only_when_the_key_was_saved(device):
     """Also after a reload. The browser is asked to keep its storage."""
     page = device("")
@@ -114,6 +115,7 @@ def test_joining_goes_on_only_when_the_key_was_saved(device):
     expect(page.get_by_role("heading", name="Your apps")).to_be_visible()
 
 
+@pytest.mark.long
 def test_who_lost_her_browser_and_types_her_name_is_led_to_her_key_file(device, tmp_path):
     file = tmp_path / "Joan.key"
     file.write_text(join(device(), "Joan"), encoding="utf-8")
@@ -129,6 +131,7 @@ def test_who_lost_her_browser_and_types_her_name_is_led_to_her_key_file(device, 
     expect(page.get_by_role("heading", name="Your apps")).to_be_visible()
 
 
+@pytest.mark.long
 def test_a_browser_that_can_neither_store_nor_export_its_keys_joins_and_logs_in_again(world, device):
     page = device("")
     page.add_init_script(FIREFOX_129)
@@ -169,6 +172,7 @@ def test_a_phone_logs_in_with_the_code_that_another_browser_shows(device):
     assert not [each for each in phone.sent if seed in each.partition("#")[0] + each.partition(" ")[2]]
 
 
+@pytest.mark.long
 def test_the_camera_reads_a_code_on_the_page_that_asks_for_a_key(device):
     first = device()
     join(first, "Grace")
@@ -212,6 +216,7 @@ def test_the_file_of_a_key_logs_in_on_another_device_and_works_in_a_terminal(dev
     subprocess.run([*program, tmp_path / "keys", "key", "import", "mary", file], check=True, capture_output=True)
 
 
+@pytest.mark.long
 def test_a_wrong_key_says_so_in_plain_words(device):
     page = device("/login")
     page.get_by_text("Log in with a key of another device").click()
@@ -226,6 +231,7 @@ def test_a_wrong_key_says_so_in_plain_words(device):
         expect(page.locator("#problem")).to_have_text(problem)
 
 
+@pytest.mark.long
 def test_a_session_that_ends_while_somebody_orders_loses_nothing(device):
     """The form stays as it is, and the key that signs the order logs in again."""
     page = device("/order")

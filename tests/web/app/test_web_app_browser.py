@@ -49,6 +49,7 @@ def test_the_page_follows_a_change_that_fails_and_keeps_open_what_was_opened(app
     assert findings(page) == []
 
 
+@pytest.mark.long
 def test_a_page_without_the_key_of_the_customer_says_how_to_get_the_log(app, open_page):
     offer_change(app.world, app.world.north, [*FEATURES, "live"])
     page = open_page(app.world.manager.addresses[0], "/reservations/1")

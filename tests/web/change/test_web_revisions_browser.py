@@ -93,6 +93,7 @@ def test_a_customer_changes_an_app_and_rolls_it_back_with_her_key(choir, open_pa
     assert not [each for each in page.sent if choir.world.alice.key.seed_hex() in each]
 
 
+@pytest.mark.long
 def test_a_new_device_gets_a_file_whose_private_key_never_leaves_the_browser(choir, open_page):
     page = open_page(choir.world.manager.addresses[0], "/reservations/1/device")
     page.get_by_label("Name of the device").fill("Phone")
