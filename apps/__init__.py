@@ -17,8 +17,11 @@ Every guard runs when the plan is made. Nothing here prints, asks or exits. Begi
 The names that are imported with ``as`` are for the command line and the dashboard alone.
 """
 
+from typing import TYPE_CHECKING
+
 from ..drafts.backups._app_names import AppName as AppName
 from ..key_files import read_key
+from ..lazy_names import import_on_use
 from ._app import App
 from ._app import label_workload as label_workload
 from ._balances import STATEMENT as STATEMENT
@@ -30,7 +33,6 @@ from ._balances import draft_transfer as draft_transfer
 from ._balances import list_balances as list_balances
 from ._balances import read_statement as read_statement
 from ._balances import submit_deposit as submit_deposit
-from ._client import Client
 from ._cover import warn_of_slow_restore as warn_of_slow_restore
 from ._earlier_images import find_earlier_images as find_earlier_images
 from ._errors import Cancelled, Failure, NotServed, SignaturesNeeded, WorkloadsFailed
@@ -40,43 +42,61 @@ from ._guards import describe_expiry as describe_expiry
 from ._guards import find_suspension as find_suspension
 from ._guards import refuse_expired as refuse_expired
 from ._guards import warn_of_deleted_backups as warn_of_deleted_backups
-from ._planner import Action as Action
-from ._planner import Planner as Planner
-from ._planner import RestoreObstacle as RestoreObstacle
-from ._plans import ChangePlan, ConsentNeeded, DeletionPlan, ExtensionPlan, FurtherPlan, OrderPlan, Plan
-from ._progress import Display as Display
-from ._progress import Line as Line
-from ._progress import Tracker as Tracker
-from ._progress import report_progress as report_progress
-from ._routes import RemoteWorkload as RemoteWorkload
-from ._signing import resume_reservation as resume_reservation
-from ._signing import sign_reservation as sign_reservation
-from ._signing import sign_revision as sign_revision
-from ._signing import suspend_reservation as suspend_reservation
-from ._tools import advising_of_older_node as advising_of_older_node
-from ._tools import ask_node as ask_node
-from ._waiting import await_running as await_running
-from ._waiting import follow as follow
-from ._waiting import has_status as has_status
 from .local._files import File
 from .local._files import describe_note as describe_note
 from .local._files import draft_file as draft_file
 from .local._files import find_files as find_files
 from .local._files import open_files as open_files
 from .local._files import read_project as read_project
-from .local._receipts import ReceiptFolder as ReceiptFolder
-from .local._receipts import Resent as Resent
-from .local._receipts import parse_receipts as parse_receipts
-from .local._receipts import resend_receipts as resend_receipts
 from .local._sources import asks_registries as asks_registries
 from .local._sources import make_sources as make_sources
 from .local._sources import open_repository as open_repository
 from .local._stored_logins import normalize_registry as normalize_registry
 from .local._stored_logins import stored_login as stored_login
-from .operations._ordering import review_draft as review_draft
-from .operations._ordering import warn_of_offline_nodes as warn_of_offline_nodes
-from .operations._renewing import check_renewal as check_renewal
-from .operations._renewing import read_last_end as read_last_end
+
+if TYPE_CHECKING:
+    from ._client import Client
+    from ._planner import Action as Action
+    from ._planner import Planner as Planner
+    from ._planner import RestoreObstacle as RestoreObstacle
+    from ._plans import ChangePlan, ConsentNeeded, DeletionPlan, ExtensionPlan, FurtherPlan, OrderPlan, Plan
+    from ._progress import Display as Display
+    from ._progress import Line as Line
+    from ._progress import Tracker as Tracker
+    from ._progress import report_progress as report_progress
+    from ._routes import RemoteWorkload as RemoteWorkload
+    from ._signing import resume_reservation as resume_reservation
+    from ._signing import sign_reservation as sign_reservation
+    from ._signing import sign_revision as sign_revision
+    from ._signing import suspend_reservation as suspend_reservation
+    from ._tools import advising_of_older_node as advising_of_older_node
+    from ._tools import ask_node as ask_node
+    from ._waiting import await_running as await_running
+    from ._waiting import follow as follow
+    from ._waiting import has_status as has_status
+    from .local._receipts import ReceiptFolder as ReceiptFolder
+    from .local._receipts import Resent as Resent
+    from .local._receipts import parse_receipts as parse_receipts
+    from .local._receipts import resend_receipts as resend_receipts
+    from .operations._ordering import review_draft as review_draft
+    from .operations._ordering import warn_of_offline_nodes as warn_of_offline_nodes
+    from .operations._renewing import check_renewal as check_renewal
+    from .operations._renewing import read_last_end as read_last_end
+else:
+    _LAZY_NAMES = {
+        "._client": ["Client"],
+        "._planner": ["Action", "Planner", "RestoreObstacle"],
+        "._plans": ["ChangePlan", "ConsentNeeded", "DeletionPlan", "ExtensionPlan", "FurtherPlan", "OrderPlan", "Plan"],
+        "._progress": ["Display", "Line", "Tracker", "report_progress"],
+        "._routes": ["RemoteWorkload"],
+        "._signing": ["resume_reservation", "sign_reservation", "sign_revision", "suspend_reservation"],
+        "._tools": ["advising_of_older_node", "ask_node"],
+        "._waiting": ["await_running", "follow", "has_status"],
+        ".local._receipts": ["ReceiptFolder", "Resent", "parse_receipts", "resend_receipts"],
+        ".operations._ordering": ["review_draft", "warn_of_offline_nodes"],
+        ".operations._renewing": ["check_renewal", "read_last_end"],
+    }
+    __getattr__, __dir__ = import_on_use(__name__, _LAZY_NAMES)
 
 __all__ = [
     "App",

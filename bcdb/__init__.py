@@ -4,9 +4,9 @@ Start with `_store`, the contract of all backends. `_lmdb` and ``postgres`` impl
 other modules open, back up and maintain stores.
 """
 
-from importlib import import_module
 from typing import TYPE_CHECKING
 
+from ..lazy_names import import_on_use
 from ..released import Counts, Together, once_together
 from ._clock import Timekeeper, stored_clock
 from ._files import MEMORY as MEMORY  # only for the launcher
@@ -68,6 +68,33 @@ if TYPE_CHECKING:
         restore_store,
         upgrade_store,
     )
+else:
+    _LAZY_NAMES = {
+        "._backup": ["Backup", "Contents", "Pruned", "newest_backup", "prune_backups"],
+        "._examine": [
+            "DatabaseExamination",
+            "Examination",
+            "Examined",
+            "OldReader",
+            "OldWork",
+            "Recognised",
+            "examine_database",
+            "examine_store",
+            "recognise_store",
+        ],
+        "._maintenance": [
+            "Compacted",
+            "Copy",
+            "back_up_store",
+            "compact_store",
+            "copy_store",
+            "keeping_layout",
+            "restore_store",
+            "upgrade_store",
+        ],
+    }
+    __getattr__, __dir__ = import_on_use(__name__, _LAZY_NAMES)
+
 
 __all__ = [
     "EVERYTHING",
@@ -131,13 +158,3 @@ __all__ = [
     "upgrade_store",
     "without_password",
 ]
-
-
-if not TYPE_CHECKING:  # otherwise, type checkers accept every name
-
-    def __getattr__(name: str) -> object:
-        """Import maintenance functions on first use, so that programs start faster."""
-        for module in ("._backup", "._examine", "._maintenance") if name in __all__ else ():
-            if member := getattr(import_module(module, __name__), name, None):
-                return globals().setdefault(name, member)
-        raise AttributeError(f"module {__name__!r} has no attribute {name!r}")

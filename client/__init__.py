@@ -11,34 +11,31 @@
 
 from typing import TYPE_CHECKING
 
+from ..lazy_names import import_on_use
 from . import _ssh_protocol
 from ._connect import connect
-from ._node_logs import read_logs as read_logs  # for the command line alone
 from ._tunnel import is_connected as is_connected
 from ._tunnel import source_address as source_address
-from .agent._agent import NodeAgent
-from .agent._journal import Entry as Entry  # for the node alone
-from .agent._types import InProgress, Round, Workload
 
 if TYPE_CHECKING:
     from ._client import Client
+    from ._node_logs import read_logs as read_logs  # for the command line alone
     from ._ssh import SshConnection as SshConnection  # as above
+    from .agent._agent import NodeAgent
+    from .agent._journal import Entry as Entry  # for the node alone
+    from .agent._types import InProgress, Round, Workload
+else:
+    _LAZY_NAMES = {
+        "._client": ["Client"],
+        "._node_logs": ["read_logs"],
+        "._ssh": ["SshConnection"],
+        ".agent._agent": ["NodeAgent"],
+        ".agent._journal": ["Entry"],
+        ".agent._types": ["InProgress", "Round", "Workload"],
+    }
+    __getattr__, __dir__ = import_on_use(__name__, _LAZY_NAMES)
+
 
 __all__ = ["Client", "InProgress", "NodeAgent", "Round", "Workload", "connect"]
 
 ssh_protocol = _ssh_protocol  # for the command line and the node alone
-
-
-if not TYPE_CHECKING:  # otherwise, type checkers accept every name
-
-    def __getattr__(name: str) -> object:
-        """Import a client when it is first used: `Client` needs redis-py, and asyncssh is slow to load."""
-        if name == "SshConnection":
-            from ._ssh import SshConnection
-
-            return SshConnection
-        if name != "Client":
-            raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
-        from ._client import Client
-
-        return Client

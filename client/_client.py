@@ -13,16 +13,18 @@ from typing import TYPE_CHECKING, Any, NoReturn
 
 import msgspec
 
-from ..actors import seconds_to_wait
+from ..actors import call_method, seconds_to_wait
 from ..directory import FarmEntry, NodeEntry, Proof, UserEntry, errors_by_argument, same_name
 from ..errors import Conflict, InputError, NotFound, PermissionDenied, Unavailable
-from ..host import Health, call_method
 from ..models.calls import CallMethods
 from ..models.node_lookup import look_up_nodes
 from ..schema import Registry, near_miss
 from ..signing import Key, sign_user
 from ._calls import ALL_CALLS, NAMES, REGISTRY, command_of, is_repeatable, lacking, read_pages, reply_of
 from ._connections import Connections, Link, as_json, client_loop, read_json
+
+if TYPE_CHECKING:
+    from ..host import Health
 
 _HELLO_FIELDS = ("server", "version", "proto", "id")
 _AS_JSON = b'{"content_type":"json","response_type":"json"}'
@@ -116,6 +118,8 @@ class Client(AbstractContextManager["Client"], AbstractAsyncContextManager["Clie
 
     def health(self) -> Health:
         """Return the health of the server. Strangers see no checks."""
+        from ..host import Health  # slow to load
+
         try:
             return Health.of(self.call("system.health"))
         except ValueError as error:

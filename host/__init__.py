@@ -3,8 +3,9 @@
 Programs import its public names from `workloadmanager.threebot`.
 """
 
+from ..actors import call_method
 from ._discovery import PackageRecord, PackageStatus, Records, Stage
-from ._handle import CONTENT_TYPE, WorkloadManager, call_method
+from ._handle import CONTENT_TYPE, WorkloadManager
 from ._handle import runs_in_parent as runs_in_parent  # for the launcher alone
 from ._health import (
     Check,

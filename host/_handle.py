@@ -1,55 +1,24 @@
 """The handle of a running workload manager, with each documented call as a method."""
 
-import inspect
 from collections.abc import Callable, Iterator, Mapping
 from types import MethodType
 from typing import TYPE_CHECKING, Any, Self, cast
 
-from ..actors import CALLS, CallActor, call_of
+from ..actors import CALLS, call_method, call_of
 from ..bcdb import Store
 from ..directory import Directory, Phonebook
-from ..errors import InputError
 from ..models.calls import CallMethods
 from ..schema import Registry, near_miss
 from ._discovery import PackageRecord
 from ._health import Health, health_of
 from ._runtime import Runtime
 from ._subscription import Subscriber, Subscription
-from ._supervisor import ActorClass, ActorRef
+from ._supervisor import ActorRef
 
 CONTENT_TYPE = "text/plain; version=0.0.4; charset=utf-8"
 """The content type of the metrics, for HTTP."""
 REPLACEABLE = frozenset({"subscribe"})
 """The methods of the handle whose names packages may use for calls. Such a call replaces the method."""
-_ANY_ARGUMENTS = inspect.signature(lambda self, **arguments: None)  # noqa: ARG005 - as a plain actor takes them
-
-
-def call_method(name: str, actor_class: ActorClass) -> Callable[..., Any]:
-    """Return a method for a call, with the signature and docstring of its actor. It uses ``_call`` of its object."""
-    signature = _ANY_ARGUMENTS
-    if issubclass(actor_class, CallActor):
-        call = getattr(actor_class, call_of(actor_class).name)
-        try:
-            signature = inspect.signature(call, eval_str=True)
-        except (NameError, AttributeError, TypeError, SyntaxError):  # as for a type that only type checkers import
-            signature = inspect.signature(call)
-
-    def method(self: Any, *positional: object, **arguments: object) -> object:  # noqa: ANN401 - a handle or a client
-        if positional:
-            known = [
-                parameter.name
-                for parameter in signature.parameters.values()
-                if parameter.kind is parameter.KEYWORD_ONLY
-            ]
-            example = known[0] if known else "argument"
-            raise InputError(f"{name} takes its arguments by name: {name}({example}=…)", call=name)
-        return self._call(name, arguments)
-
-    method.__name__ = method.__qualname__ = name
-    method.__doc__ = inspect.getdoc(actor_class)
-    shown = signature.replace(return_annotation=inspect.Signature.empty)
-    method.__signature__ = shown  # type: ignore[attr-defined]  # allowed, but not in the type of functions
-    return method
 
 
 class _Actors(Mapping[str, ActorRef]):

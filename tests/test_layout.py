@@ -25,6 +25,7 @@ LAYERS = {
     "configuration": 1,
     "private_files": 1,
     "words": 0,
+    "lazy_names": 0,
     "amounts": 1,
     "released": 1,
     "request_limits": 1,
@@ -375,3 +376,16 @@ def test_no_pattern_has_a_group_that_gives_nothing_back_since_python_before_3_11
     group = re.compile(r"\)(?:[*+?]|\{[0-9,]*\})\+|\(\?>")  # such as (?:ab?)*+ or (?>ab?), not a*+
     found = [str(module) for module in package_modules() if group.search((REPOSITORY / module).read_text("utf-8"))]
     assert found == []
+
+
+@pytest.mark.parametrize("folder", ["apps", "bcdb", "client"])
+def test_each_name_that_type_checkers_see_in_a_doorway_is_imported_at_its_first_use(folder):
+    package = importlib.import_module(f"workloadmanager.{folder}")
+    tree = ast.parse((REPOSITORY / folder / "__init__.py").read_bytes())
+    (for_type_checkers,) = (node for node in tree.body if isinstance(node, ast.If))
+    for statement in for_type_checkers.body:
+        module = importlib.import_module(f".{statement.module}", package.__name__)
+        for alias in statement.names:
+            assert alias.name in dir(package)
+            assert getattr(package, alias.name) is getattr(module, alias.name)
+    assert not hasattr(package, "no_such_name")
