@@ -122,11 +122,12 @@ class Upload(_Request, frozen=True):
 Request = Exec | Run | Logs | Restart | Export | Import | Usage | Top | Written | Backup | Offer | Upload
 
 
-class Amount(msgspec.Struct, frozen=True):
+class Amount(msgspec.Struct, frozen=True, omit_defaults=True):
     """How much of something is used: in cores, bytes or files."""
 
     used: int | float
     limit: int | float
+    shared: bool = False  # whether it has no limit of its own, so that this is the one of all apps on its node
 
 
 class UsageReport(msgspec.Struct, frozen=True):

@@ -18,6 +18,7 @@ from ._finding import NodeCapacity, capacity_of_nodes, total_capacity
 from ._finding import NodeQuery as NodeQuery
 from ._finding import NodeSnapshot as NodeSnapshot
 from ._finding import find_nodes as find_nodes
+from ._finding import fit_pools_to as fit_pools_to
 from ._phonebook import Phonebook
 from ._preferences import ADDRESS as ADDRESS
 from ._preferences import KINDS as KINDS

@@ -14,8 +14,10 @@ from typing import Any, TypeVar
 import msgspec
 
 from ..errors import InputError, Problem, WorkloadManagerError
+from ..models import replies
 from ..models.documents import FarmEntry, Interface, NodeEntry, Price, PublicInterface
 from ..rules import IMAGES, WorkloadKind, is_host_name, is_registry, node_key, proof_of
+from ..rules.hosting._pools import MAX_POOL_APPS
 from ..rules.hosting._traffic import MAX_BANDWIDTH
 from ..schema import NOT_SET, shown
 
@@ -174,6 +176,19 @@ def report_problems(bandwidth: int, boot_id: str, warnings: list[str]) -> Iterat
     yield from _limit_problems(0, MAX_BANDWIDTH, f"0 to {MAX_BANDWIDTH} kbit/s", bandwidth, "bandwidth")
     yield from value_problems("boot_id", boot_id, "boot_id")
     yield from value_problems("warnings", warnings, "warnings")
+
+
+def pool_problems(pool: replies.Pool) -> Iterator[Problem]:
+    """Yield the problems of a node's report on its pool."""
+    if len(pool.apps) > MAX_POOL_APPS:
+        yield Problem(f"has at most {MAX_POOL_APPS} entries, not {len(pool.apps)}", "pool.apps")
+        return
+    amounts = [pool.cores, pool.memory, pool.used_memory, pool.disk, pool.used_disk]
+    for position, app in enumerate(pool.apps):
+        amounts += [app.reservation_id, app.memory, app.disk]
+        yield from text_problems(app.name, f"pool.apps[{position}].name")
+    if min(amounts) < 0:
+        yield Problem("has a number below 0", "pool")
 
 
 def farm_problems(farm: FarmEntry) -> Iterator[Problem]:

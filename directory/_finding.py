@@ -12,12 +12,22 @@ from typing import Any
 import msgspec
 from msgspec.structs import astuple
 
-from ..actors import Context, reserved_on_nodes
+from ..actors import Caller, Context, Role, reserved_on_nodes
 from ..bcdb import Key, Reader
 from ..errors import NotFound
 from ..models.documents import Amount, Location
 from ..models.replies import FoundNode, NodeResources
-from ..rules import AVAILABLE, NOTHING, Availability, Resources, cores_of, is_online, root_resources, total_of
+from ..rules import (
+    AVAILABLE,
+    NOTHING,
+    Availability,
+    Resources,
+    cores_of,
+    is_online,
+    root_resources,
+    total_of,
+    with_fields,
+)
 from ..rules.status._node_warnings import list_warnings
 from ..schema import NOT_SET
 from ._checks import same_name
@@ -72,7 +82,9 @@ def capacity_of_nodes(context: Context, farm_id: int = 0, node_id: str = "") -> 
         nodes = [node for node in nodes if node.farm_id == farm_id]
     for node in nodes:
         node.availability = availability.get(node.node_id, AVAILABLE)
-        if kept := reserved.get(node.node_id):
+        if node.availability.pool:
+            node.total_resources = Amount(0, 0, 0, 0)
+        elif kept := reserved.get(node.node_id):
             node.reserved = kept.with_roots(node.root) if node.availability.root_size else kept.resources
         node.seen = max(node.updated, node.availability.seen, polled.get(node.node_id, 0))
         node.is_silent = not is_online(node.seen, now)
@@ -204,6 +216,8 @@ class NodeSnapshot:
             bandwidth=offer.bandwidth,
             warnings=list_warnings(offer),
         )
+        if offer.pool:
+            found.pool = msgspec.convert(offer.pool, type(found.pool), from_attributes=True)
         return found
 
     def _describe_resources(self, resources: Resources, round_cores: Callable[[float], int] = floor) -> NodeResources:
@@ -215,6 +229,22 @@ class NodeSnapshot:
             millicores=_clamp(resources.millicores),
         )
         return described
+
+
+def fit_pools_to(caller: Caller, directory: Directory, nodes: list[FoundNode]) -> list[FoundNode]:
+    """Mark the pools that are not for a caller, and hide the apps in those of other farmers."""
+    node_ids = {node.node_id for node in nodes if node.pool.disk}
+    if not node_ids or caller.role in (Role.host, Role.operator):
+        return nodes
+    known, _ = directory.known_entries(node_ids)
+
+    def fit(node: FoundNode) -> FoundNode:
+        if node.node_id not in node_ids or known.farmers.get(node.node_id) == caller.tid:
+            return node
+        is_closed = bool(caller.tid) and known.is_closed_pool(node.node_id, caller.tid)
+        return with_fields(node, pool=with_fields(node.pool, apps=[]), refuses=node.refuses or is_closed)
+
+    return list(map(fit, nodes))
 
 
 def _clamp(number: int) -> int:

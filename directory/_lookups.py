@@ -69,11 +69,12 @@ class NodeLookups:
         availability = AVAILABILITY.among(stored[offers].items())
         for node_id, node in nodes.items():
             ports[node_id] = node.wg_ports
-            if _has_capacity(node):
+            has_pool = node_id in availability and availability[node_id].pool is not None
+            if _has_capacity(node) and not has_pool:
                 hardware[node_id] = node.total_resources
             if node.farm_id in farms:
                 farmers[node_id] = farms[node.farm_id].threebot_id
-            if node.free_to_use:
+            if node.free_to_use or has_pool:
                 free.append(node_id)
             elif tariff := asked.get(node.farm_id):
                 tariffs[node_id] = with_name_price(tariff, availability.get(node_id))

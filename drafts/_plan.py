@@ -12,6 +12,7 @@ from ..models.manager import Manager
 from ..rules import SITES_PATH, RegistryLogin
 from .backups._container import follow_app
 from .finishing._images import ImageSettings, check_images
+from .finishing._limits import lift_limits
 from .finishing._node_support import can_ask_for_grace, drop_unsupported_options, list_traffic_terms
 from .finishing._sealing import Sealer
 from .finishing._sources import Sources
@@ -130,6 +131,7 @@ def plan(
     checked = check_images(manager, data["containers"], options, sources.logins, asks=asks)
     entries = sealer.list_options(data, checked.logins)
     warnings = drop_unsupported_options(manager, data["containers"], list(entries.values()))
+    warnings += lift_limits(manager, spec, data, earlier)
     if running is None:
         warnings += list_traffic_terms(manager, data["containers"])
     if entries or spec.listed_options:

@@ -353,6 +353,7 @@ class CallMethods(Protocol):
         bandwidth: int | None = ...,
         boot_id: str | None = ...,
         warnings: Sequence[str] | None = ...,
+        pool: replies.Pool | Mapping[str, object] | None = ...,
     ) -> replies.NodeUpdate: ...
     def nodes_set_public_iface(
         self, *, node_id: str, public: documents.PublicInterface | Mapping[str, object]

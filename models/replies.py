@@ -61,6 +61,8 @@ SCHEMAS = {
     "NodeName": f"{_CALL}.nodes_resolve.out",
     "NodeUpdate": f"{_CALL}.nodes_offer.out",
     "NodeResources": "tfgrid.directory.node.room.1",
+    "Pool": "tfgrid.directory.node.pool.1",
+    "PoolApp": "tfgrid.directory.node.pool.app.1",
     "FoundNodeList": f"{_CALL}.nodes_find.out",
     "FoundNode": "tfgrid.directory.node.found.1",
     "JoinedNode": f"{_CALL}.nodes_join.out",

@@ -1,6 +1,6 @@
 """The fields of replies. `make stubs` writes this file from the calls and ``_replies.toml``."""
 
-from typing import Protocol
+from typing import Any, Protocol
 
 from ..schema import Enumeration
 from . import documents
@@ -161,6 +161,7 @@ class StatusSnapshot(Protocol):
     size: float
     pause: float
     stopped: bool
+    sizes: dict[str, Any]
 
 class StatusRenewal(Protocol):
     period: int
@@ -350,6 +351,20 @@ class NodeResources(Protocol):
     ssd: int
     millicores: int
 
+class Pool(Protocol):
+    cores: int
+    memory: int
+    used_memory: int
+    disk: int
+    used_disk: int
+    apps: list[PoolApp]
+
+class PoolApp(Protocol):
+    reservation_id: int
+    name: str
+    memory: int
+    disk: int
+
 class FoundNodeList(Protocol):
     nodes: list[FoundNode]
 
@@ -385,6 +400,7 @@ class FoundNode(Protocol):
     ssh_port: int
     bandwidth: int
     warnings: list[str]
+    pool: Pool
 
 class JoinedNode(Protocol):
     node_id: str

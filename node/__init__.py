@@ -13,6 +13,7 @@ The rest, by topic::
 
     containers/              also images, probes, revisions and 0-db
     _volume_lifecycle        mounting and growing volumes
+    _pool_meter              what each app uses of a pool
     backups/                 snapshots and restores, with restic
     uploads/                 the images that customers upload in place of a registry
     network/                 customer networks
@@ -26,6 +27,8 @@ Names that are imported ``as`` themselves are only for the command line.
 """
 
 from ._capacity import capacity_of, default_root_size
+from ._capacity import check_pool_size as check_pool_size
+from ._capacity import default_pool_size as default_pool_size
 from ._capacity import measure_capacity as measure_capacity
 from ._machine import Machine
 from ._node import Node

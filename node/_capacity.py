@@ -7,8 +7,10 @@ from shutil import disk_usage
 from ..errors import InputError
 from .system._cgroup import container_memory
 from .system._loop_disks import GIB, parse_size
-from .system._podman_storage import default_image_space, usable_disk
+from .system._podman_storage import default_image_space, share_for_images, usable_disk
+from .system._pool import Pool
 
+_SPARE_DISK = 2 * GIB  # beside the machine's tenth, so that its first logs and backups raise no alarm
 _SMALL_DISK = 3 * GIB  # below this, a root file system of 2 GiB does not fit beside the images and the reserve
 
 
@@ -30,9 +32,29 @@ def measure_capacity(folder: Path, image_space: str, overcommit: int) -> dict[st
     cores = (os.cpu_count() or 1) * overcommit
     memory = container_memory() * overcommit // GIB
     images = parse_size(image_space) if image_space else default_image_space(folder)
-    disk = (usable_disk(folder) - images) // GIB
+    disk = (Pool(folder).size or usable_disk(folder) - images) // GIB
     kind = "hru" if _is_hard_disk(folder) else "sru"
     return {"cru": cores, "mru": memory, "hru": 0, "sru": 0, kind: max(disk, 0)}
+
+
+def default_pool_size(folder: Path, image_space: str) -> str:
+    """Return the size of a pool that takes most of the free disk; empty if that is too small."""
+    usable = usable_disk(folder)
+    images = parse_size(image_space) if image_space else share_for_images(usable)
+    gibibytes = (usable - images - _SPARE_DISK) // GIB
+    return f"{gibibytes}GiB" if gibibytes > 0 else ""
+
+
+def check_pool_size(folder: Path, size: str, image_space: str) -> None:
+    """Refuse to create or enlarge a pool that would leave no room for the machine and for images."""
+    present = Pool(folder).size
+    allocated = sum(file.stat().st_size for file in folder.glob("podman/images.img"))
+    images = max(parse_size(image_space or "1G"), allocated)
+    disks = sum(file.stat().st_size for file in folder.glob("workloads/*/disk.img"))
+    unfinished = sum(file.stat().st_size for file in folder.glob("pool.new"))
+    largest = present + max(usable_disk(folder) + unfinished - images - disks, 0)
+    if parse_size(size) > largest:
+        raise InputError(f"is more than the {largest // GIB} GiB that the disk has for a pool", path="--pool")
 
 
 def default_root_size(folder: Path) -> str:

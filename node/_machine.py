@@ -10,11 +10,12 @@ from pathlib import Path
 from ..client import InProgress, Workload
 from ..rules.hosting._uploads import AWAITS_UPLOAD
 from ._options import Options
+from ._pool_meter import PoolMeter
 from ._shutdown import stop_containers
 from ._volume_alarm import update_alarm
 from ._volume_lifecycle import VolumeLifecycle
 from .backups._apps import Apps
-from .backups._freeze import thaw
+from .backups._freeze import thaw_all
 from .backups._pausing import pause_users
 from .backups._service import run_backups
 from .containers._commands import Containers
@@ -32,11 +33,13 @@ from .network._networks import NetworkManager
 from .network._wireguard import NodeHosts
 from .network._wireguard_peers import Peers
 from .ssh import Inside, Ports
+from .system._disks import remove_workload_folder
 from .system._exits import is_shutting_down
 from .system._logs import Logs
-from .system._loop_disks import make_traversable, parse_size, remove_folder, unmount
+from .system._loop_disks import make_traversable, parse_size, unmount
 from .system._podman import Podman
 from .system._podman_storage import Storage, default_image_space
+from .system._pool import Pool
 from .system._process import short_hash
 from .system._tasks import State, Task, Tasks, Trial, seconds_until
 from .system._workload import LocalWorkload, Record
@@ -72,8 +75,11 @@ class Machine:
         self._side_tasks = Tasks(changed, self.news)  # prepare a container's next version, or remove its old ones
         self._needs_cleanup: set[str] = set()  # the containers that can have old versions to remove
         self._changing: set[str] = set()  # the global ids of the containers that have a next version
-        thaw(self._folder.glob("*/disk"))  # the freezer of a backup can have been killed with the last agent
+        thaw_all(self._folder)  # the freezer of a backup can have been killed with the last agent
+        pool = Pool(folder)
+        pool.open(parse_size(options.pool or "0"))
         self.apps = Apps(self._folder, self._tasks, self.news)
+        self.pool_meter = PoolMeter(pool, self._tasks, self.apps) if pool.exists else None
         self.firewall = Firewall(
             options.nameserver,
             has_public_addresses=options.public_ip6 is not None,
@@ -353,7 +359,7 @@ class Machine:
 
     def _delete_volume(self, task: Task) -> None:
         self._unmount(task)
-        remove_folder(task.workload.folder)
+        remove_workload_folder(task.workload.folder)
 
     def _unmount(self, task: Task) -> None:
         """Unmount the disk of a volume or of a 0-db, after all that uses it has stopped."""

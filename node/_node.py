@@ -11,10 +11,13 @@ from collections.abc import Callable, Mapping
 from contextlib import ExitStack, closing, suppress
 from functools import partial
 
+import msgspec
+
 from .. import signing
 from ..client import NodeAgent, Round, Workload, ssh_protocol
 from ..errors import NotFound, PermissionDenied, in_words
 from ..models.manager import Manager
+from ..models.node_lookup import look_up_node
 from ..rules import BACKUP_FEATURE, INVENTORY_FEATURE, RECOVERY_FEATURE
 from ..rules.hosting._grants import LIVE_FEATURE
 from ..rules.hosting._traffic import MAIL_FEATURE, TRAFFIC_FEATURE
@@ -22,6 +25,7 @@ from ..rules.hosting._uploads import UPLOAD_FEATURE
 from ._inventory import Inventory, group_by_reservation
 from ._machine import Machine
 from ._options import Options
+from ._pool_meter import Reading
 from ._progress import note_cancelled_restore, note_versions
 from .backups._app import App
 from .containers._images import ARCHITECTURE
@@ -87,12 +91,13 @@ class Node(NodeAgent):
         self._measured = -math.inf
         self._measure_interval = min(_MEASURE_INTERVAL, _MEASURE_ROUNDS * interval)
         self._facts: dict[str, object] = {}  # the address and the capacity, as last reported
+        self._pool_reading: Reading | None = None  # likewise
         self._is_firewall_closed = False
         self._firewall_checked = -math.inf
         self._boot_id = secrets.token_hex(8)  # not the kernel's, which a copy on the same host would share
         self._ports: list[int] | None = None  # as last reported; the server can have others from an earlier agent
         self._closed = threading.Event()
-        claim_layout(options.folder)
+        claim_layout(options.folder, has_pool=bool(options.pool))
         self._machine = machine = Machine(key.node_id, partial(signing.unseal, key), options, self._hosts_of)
         self._ssh = SshServer(manager, key, options.folder, machine.ssh_ports, machine.inside)
         with ExitStack() as undo:
@@ -140,6 +145,9 @@ class Node(NodeAgent):
         threading.Thread(target=machine.sampler.run, args=(self._closed,), name="samples", daemon=True).start()
         save_traffic = partial(machine.traffic.run, self._closed, self._measure_interval)
         threading.Thread(target=save_traffic, name="traffic", daemon=True).start()
+        if machine.pool_meter:
+            measure_pool = partial(machine.pool_meter.run, self._closed, self._measure_interval)
+            threading.Thread(target=measure_pool, name="pool", daemon=True).start()
 
     @property
     def is_busy(self) -> bool:
@@ -172,6 +180,11 @@ class Node(NodeAgent):
             self._measured = now
         if is_due:
             self._reported = time.monotonic()
+        if meter := self._machine.pool_meter:
+            if meter.reading != self._pool_reading:
+                self._report_offer()
+            if is_due:
+                self._warn_of_old_server()
         self._report_ports()
 
     def close(self) -> None:
@@ -227,7 +240,14 @@ class Node(NodeAgent):
             features.append(ssh_protocol.FEATURE)
         if self._machine.allows_mail:
             features.append(MAIL_FEATURE)
-        self._manager.nodes_offer(
+        warnings = self._find_warnings()
+        offer = self._manager.nodes_offer
+        reading = self._machine.pool_meter.reading if self._machine.pool_meter else None
+        if reading:
+            offer = partial(offer, pool=msgspec.json.decode(msgspec.json.encode(reading.report)))
+            warnings += reading.warnings
+            root = 0
+        offer(
             node_id=self.node_id,
             kinds=kinds,
             images=["docker"],
@@ -241,8 +261,14 @@ class Node(NodeAgent):
             name_price=options.gateway.name_price if options.gateway else "",
             bandwidth=options.bandwidth,
             boot_id=self._boot_id,
-            warnings=self._find_warnings(),
+            warnings=warnings,
         )
+        self._pool_reading = reading
+
+    def _warn_of_old_server(self) -> None:
+        node = look_up_node(self._manager, self.node_id)
+        if node and not node.pool.disk:
+            logger.warning("the server knows no pools, so it rations this node and may sell it; upgrade the server")
 
     def _find_warnings(self) -> list[str]:
         """Return what is wrong with the machine. Reading the firewall takes a program, so early reports skip that."""

@@ -23,3 +23,4 @@ class Options:
     ssh_port: int = 0  # for the customers' tools, such as exec; 0 turns SSH off
     allow_mail: bool | None = None  # whether port 25 is open; by default only on a node where it always was
     bandwidth: int = 0  # of each network and in each direction, in kbit/s; 0 for no limit
+    pool: str = ""  # the size of one disk for all new volumes and roots; a node that has one keeps it

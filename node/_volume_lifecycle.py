@@ -3,25 +3,19 @@
 The marker file ``growing`` beside a volume tells the next agent to finish an interrupted resize.
 """
 
-import os
-import time
 from collections.abc import Callable
-from contextlib import suppress
 from dataclasses import dataclass
 from functools import partial
-from pathlib import Path
 
 from ..rules.hosting._uploads import CODE_VOLUME
+from ..rules.reservation._reports import POOLED
 from .containers._dependencies import missing_volume
 from .containers._lifecycle import ContainerLifecycle
-from .system._loop_disks import GIB, mount_disk, mount_file, unmount
-from .system._process import run
+from .system._disks import is_pooled, mount_disk
+from .system._loop_disks import GIB, allocate, grow_mounted, grow_unmounted, mount_after_check, unmount
 from .system._tasks import Task, Tasks
 from .system._workload import LocalWorkload
 from .uploads._volume import CodeVolume
-
-_RESIZE_TIMEOUT = 3600.0  # seconds for e2fsck or resize2fs
-_RELEASE_TIMEOUT = 10.0  # seconds for the kernel to detach the loop device after the unmount
 
 
 @dataclass(frozen=True, slots=True)
@@ -88,66 +82,22 @@ def _mount_and_grow(task: Task, stop_users: Callable[[Task], None]) -> None:
     size = task.workload.spec["size"] * GIB
     file, disk, marker = (workload.folder / name for name in ("disk.img", "disk", "growing"))
     task.result_data = {"volume_id": workload.gwid}
+    if is_pooled(disk):
+        task.result_data = {**task.result_data, POOLED: True}
     try:
         if marker.exists() or (workload.since and file.exists() and file.stat().st_size < size):
-            _allocate(file, marker, size)
-            if not (disk.is_mount() and _grow_mounted(disk)):
+            allocate(file, marker, size)
+            if not (disk.is_mount() and grow_mounted(disk)):
                 stop_users(task)
                 unmount(disk)
-                _grow_unmounted(file)
-            _mount_after_check(file, disk)
+                grow_unmounted(file)
+            mount_after_check(file, disk)
             marker.unlink()
     except RuntimeError as error:
         raise RuntimeError(f"it cannot grow to {workload.spec['size']} GiB: {error}") from error
     finally:
         if marker.exists():
-            _mount_after_check(file, disk)
+            mount_after_check(file, disk)
         mount_disk(workload.folder, size, workload.uid_base)
         if workload.options.name == CODE_VOLUME:
             task.code = CodeVolume(workload)
-
-
-def _allocate(file: Path, marker: Path, size: int) -> None:
-    before = file.stat().st_size
-    was_started = marker.exists()
-    marker.touch()
-    run("sync", marker, marker.parent)
-    try:
-        run("fallocate", "--length", max(size, before), file)
-    except RuntimeError as error:
-        os.truncate(file, before)
-        if not was_started:
-            marker.unlink()
-        raise RuntimeError("the disk of its node has no space") from error
-
-
-def _grow_mounted(disk: Path) -> bool:
-    """Try an online resize, which needs ``CAP_SYS_RESOURCE``. Return whether it worked."""
-    device = run("findmnt", "--noheadings", "--output", "SOURCE", "--mountpoint", disk).split()[-1]
-    try:
-        run("losetup", "--set-capacity", device)
-        run("resize2fs", device, timeout=_RESIZE_TIMEOUT)
-    except RuntimeError:
-        return False
-    return True
-
-
-def _grow_unmounted(file: Path) -> None:
-    """Resize offline. Under ``flock``, the programs outlive a killed agent, and the next agent waits for them."""
-    deadline = time.monotonic() + _RELEASE_TIMEOUT
-    while run("losetup", "--associated", file).strip():
-        if time.monotonic() > deadline:
-            raise RuntimeError("it is still in use")
-        time.sleep(0.05)
-    with suppress(RuntimeError):  # e2fsck exits with 1 after a repair; resize2fs refuses a broken file system
-        run("flock", file, "e2fsck", "-f", "-y", file, timeout=_RESIZE_TIMEOUT)
-    run("flock", file, "resize2fs", file, timeout=_RESIZE_TIMEOUT)
-
-
-def _mount_after_check(file: Path, disk: Path) -> None:
-    """Mount a volume, and remove the ``lost+found`` of e2fsck, or `mount_disk` would treat the volume as new."""
-    if not disk.is_mount():
-        run("flock", file, "true", timeout=_RESIZE_TIMEOUT)
-    mount_file(file, disk, 0)
-    with suppress(OSError):
-        (disk / "lost+found").rmdir()

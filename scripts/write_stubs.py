@@ -96,7 +96,7 @@ def render_documents(registry: Registry) -> Iterator[str]:
 def render_replies(registry: Registry) -> Iterator[str]:
     """Yield the parts of ``replies.pyi``."""
     yield '"""The fields of replies. `make stubs` writes this file from the calls and ``_replies.toml``."""'
-    yield "from typing import Protocol"
+    yield "from typing import Any, Protocol"
     yield "from ..schema import Enumeration\nfrom . import documents"
     for name, url in replies.SCHEMAS.items():
         yield f"class {name}(Protocol):\n{render_fields(registry.get(url), ALL_TYPES | REPLY_TYPES)}"

@@ -4,7 +4,8 @@ from collections.abc import Sequence
 from urllib.parse import quote
 
 from ..actors import APPROVE, COMPARE, OUTAGE, Context, NodeTask, read_successor_id
-from ..rules import Case, NextAction, is_free
+from ..rules import AVAILABLE, Case, NextAction, is_free
+from ..rules.hosting._pools import name_largest
 from ..rules.lifecycle._renewing import explain_obstacle
 from ..rules.reservation._suspensions import find_retirement, is_wholly_suspended, list_open_suspensions
 from ..rules.status._node_warnings import NODE_WARNINGS
@@ -100,7 +101,9 @@ def node_part(context: Context, task: NodeTask) -> Part:
         facts.append("If you offer balances, send your receipts again: workloadmanager balance resend")
         return Part("The server was restored from a backup: Compare your payments", facts, "/farm")
     if warning := NODE_WARNINGS.get(task.does):
-        return Part(f"Node {name}: {warning.problem}", [warning.advice], path)
+        pool = context.availability_of([task.node_id]).get(task.node_id, AVAILABLE).pool
+        largest = name_largest(pool.apps, warning.resource) if pool and warning.resource else ""
+        return Part(f"Node {name}: {warning.problem}", [warning.advice], path, [largest] if largest else [])
     last_poll = f"Last poll: {date(task.seen)}"
     if task.does == OUTAGE:
         first, *others = task.reservations

@@ -11,6 +11,7 @@ from ...bcdb import Filter, Reader, stored_clock
 from ...rules.lifecycle import _renewing as renewing
 from ...rules.lifecycle._accept_rules import MAX_WHILE_PAUSED
 from ...rules.money._due import is_private
+from ...rules.reservation._reports import list_pool_nodes
 from ...rules.reservation._suspensions import find_running_end, list_open_suspensions
 from ..derived._borrowers import is_borrower
 from ..derived._updates import needs_backfill
@@ -47,7 +48,8 @@ def _list_warnings(
         return []
     reservation = case.reservation
     interactive = {each.node_id for each in reservation.data_reservation.containers if each.interactive}
-    nodes = context.availability_of(interactive) if interactive else {}
+    node_ids = interactive | list_pool_nodes(case)
+    nodes = context.availability_of(node_ids) if node_ids else {}
     with context.store.read() as reader:
         others = _related(context, reader, case)
         ran_before = _ran_before_clock(context, reader, reservation)

@@ -10,6 +10,7 @@ from dataclasses import dataclass, replace
 from time import monotonic
 
 from ... import drafts, rules
+from ...drafts.backups._sizes import Sizes, fit_sizes
 from ...errors import Conflict, InputError, PermissionDenied, Unavailable
 from ...models.manager import Manager
 from ...models.replies import ReservationWithStatus, StatusSnapshot
@@ -127,7 +128,11 @@ class _Move:
             self.context.on_event(Progress("The new node fetches what has changed."))
             fresh = self._take_snapshot(old)
             snapshot_id = fresh.id if fresh else old.reply.status.backup.snapshots[-1].snapshot_id
-            self._apply(self._draft_preload(new, snapshot_id))
+            sizes = fresh.sizes if fresh else _get_sizes(old.reply)
+            change = self._draft_preload(new, snapshot_id, sizes)
+            if fit_sizes(new.current, sizes) != fit_sizes(new.current, {}):
+                self._ask(change, f", as the data of reservation {old.id} has grown")
+            self._apply(change)
             if monotonic() - began < _QUICK_PRELOAD:
                 break
 
@@ -143,10 +148,14 @@ class _Move:
             )
             if not change.text:
                 return old
-            plan = make_planner(context, new).plan(change, f", as reservation {old.id} has changed")
-            context.on_event(FurtherPlan(plan.summary, plan))
-            context.on_event(Question("Sign it?"))
+            self._ask(change, f", as reservation {old.id} has changed")
             self._apply(change)
+
+    def _ask(self, change: drafts.Change, reason: str) -> None:
+        """Show a revision of the copy that can cost more than she has agreed to."""
+        plan = make_planner(self.context, change.present).plan(change, reason)
+        self.context.on_event(FurtherPlan(plan.summary, plan))
+        self.context.on_event(Question("Sign it?"))
 
     def _fetch_code(self, old: drafts.RevisionBase, new: drafts.RevisionBase) -> rules.Restore | None:
         """Return the preload that brings the copy the images which were uploaded since the move began, if any."""
@@ -225,7 +234,7 @@ class _Move:
         if not (new.runs and restore and restore.source and reverted):
             return
         if copy.status.backup.workload_id in reverted and backup.restored < restore.number and not backup.last:
-            context.sign_change(self._draft_preload(new, restore.snapshot))
+            context.sign_change(self._draft_preload(new, restore.snapshot, {}))
             self._start_again(error)
         elif backup.restored == new.current.number:
             context.sign_change(drafts.stop_replaced(context.manager, new, context.now))
@@ -258,11 +267,14 @@ class _Move:
         context = self.context
         original = drafts.read_original(context.manager, context.customer.tid, context.keys, old.id, old.current.number)
         sites, warnings = drafts.move_sites(context.manager, old.current.sites, self.gateway)
-        return drafts.Copy(original, old.current.services.keys(), sites), warnings
+        sizes = _get_sizes(context.find_app(old.id))  # its first snapshot can be newer than ``old``
+        return drafts.Copy(original, old.current.services.keys(), sites, sizes), warnings
 
-    def _draft_preload(self, new: drafts.RevisionBase, snapshot_id: str) -> drafts.Change:
+    def _draft_preload(self, new: drafts.RevisionBase, snapshot_id: str, sizes: Sizes) -> drafts.Change:
         context = self.context
-        return drafts.preload(context.manager, new, context.customer, self._find_source(), snapshot_id, context.now)
+        return drafts.preload(
+            context.manager, new, context.customer, self._find_source(), snapshot_id, context.now, sizes
+        )
 
     def _take_snapshot(self, old: drafts.RevisionBase) -> rules.Snapshot | None:
         """Return a new snapshot of the app, or None if this computer cannot reach the tools of its node."""
@@ -288,6 +300,11 @@ class _Move:
                 return base
         advice = "if you have replaced your key since, add --old-key KEY"
         raise PermissionDenied(f"reservation {reservation_id} lacks your signature; {advice}")
+
+
+def _get_sizes(app: ReservationWithStatus) -> Sizes:
+    snapshots = app.status.backup.snapshots
+    return snapshots[-1].sizes if snapshots else {}
 
 
 def _has_cosigners(base: drafts.RevisionBase) -> bool:

@@ -107,7 +107,9 @@ def _plan_copy(context: Context, name: str, source: drafts.RestoreSource, home: 
     warnings.append("It has the secrets of the original, so it stays stopped until you start it.")
     order = CopyOrder(
         name=name,
-        copy=drafts.Copy(source.original, stopped=source.original.version.services.keys()),
+        copy=drafts.Copy(
+            source.original, stopped=source.original.version.services.keys(), sizes=source.point.snapshot.sizes
+        ),
         restore=source.first_restore,
         source=source.repository,
         original_id=source.point.reservation_id,
@@ -132,7 +134,7 @@ def _plan_replacement(
         stopped = set()
     order = CopyOrder(
         name=name,
-        copy=drafts.Copy(source.original, stopped, sites),
+        copy=drafts.Copy(source.original, stopped, sites, source.point.snapshot.sizes),
         restore=source.first_restore,
         source=source.repository,
         original_id=source.point.reservation_id,
@@ -182,8 +184,10 @@ def _plan_end_of_move(context: Context, copy: App, source: drafts.RestoreSource)
     new = context.read_base(copy.id)
     if not new.runs:
         context.wait(copy)
-    snapshot_id = source.point.snapshot.snapshot_id
-    change = drafts.cut_over(manager, old, new, context.customer, source.repository, snapshot_id, context.now)
+    snapshot = source.point.snapshot
+    change = drafts.cut_over(
+        manager, old, new, context.customer, source.repository, snapshot.snapshot_id, context.now, snapshot.sizes
+    )
     plan = make_planner(context, new).plan(change)
     plan.warnings += drafts.compare_folders(new.current, source.original.version)
     plan.warnings += source.describe(context.now)

@@ -13,7 +13,7 @@ from .._text import Style, paint, time_text
 from ._containers import current_text
 from ._expiry import say_consent, say_grace
 from ._money import after_deletion, cost_of, is_free, list_shown_payments, payments_in, say_costs
-from ._preview import workload_lines
+from ._preview import foresee_pooled, read_pooled, workload_lines
 from ._revision_signing import say_plan
 from ._sites import say_records, say_sites
 from ._waiting import say_warning
@@ -68,7 +68,7 @@ class PlanPrinter:
         reply = StatusReply(dry_run.reservation, dry_run.status) if dry_run.status else None
         self.document["order"] = data
         self.document["sites"] = reply.status.sites if reply else []
-        self._show_workloads(plan.summary, workload_lines(data, plan.text))
+        self._show_workloads(plan.summary, workload_lines(data, plan.text, foresee_pooled(session, data)))
         say_sites(session, reply)
         self.warn(plan.warnings)
         self.warn(f"If you delete it today: {line}" for line in after_deletion(session, plan.replaced, "signers"))
@@ -103,7 +103,9 @@ class PlanPrinter:
         session = self._session
         app = plan.app
         self.document = {"remarks": []}
-        self._show_workloads(plan.summary, workload_lines(app.reservation.data_reservation, current_text(session, app)))
+        data = app.reservation.data_reservation
+        lines = workload_lines(data, current_text(session, app), read_pooled(app.reservation))
+        self._show_workloads(plan.summary, lines)
         say_sites(session, app, with_records=False)
         self.warn(plan.warnings)
         if app.status.backup.repository:

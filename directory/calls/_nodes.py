@@ -6,11 +6,15 @@ from collections.abc import Mapping
 from concurrent.futures import Future
 from typing import Any
 
+import msgspec
+
 from ...actors import Role, acting_node, announce_pause
 from ...bcdb import Transaction
 from ...errors import InputError, NotFound, PermissionDenied
+from ...models import replies
 from ...models.documents import Amount, Interface, NodeEntry, Proof
 from ...rules import Availability, with_fields
+from ...rules.hosting._pools import Pool
 from ...rules.reservation._terms import Pause
 from ...rules.status._node_warnings import note_boot_id
 from .._allowance import MAX_WAITING_PROOF_BYTES, check_waiting_size, is_waiting
@@ -18,6 +22,7 @@ from .._checks import (
     errors_by_argument,
     feature_problems,
     offer_problems,
+    pool_problems,
     refuse,
     report_problems,
     service_problems,
@@ -248,7 +253,8 @@ class NodesOffer(_NodeCall):
     ssh_port = (I)       # the TCP port of the SSH server that lets customers into their containers
     bandwidth = (I)      # the limit of each network, in kbit/s; 0 for none
     boot_id = (S)        # new at each start of the node; if an earlier one returns, the node is paused as a clone
-    warnings = (LS)      # what is wrong with its machine: disk, firewall
+    warnings = (LS)      # what is wrong with its machine: disk, firewall, pool, memory
+    pool = (O) !tfgrid.directory.node.pool.1   # with one, it is free, and only for its farmer and whom she accepts
     ```
     """
 
@@ -269,6 +275,7 @@ class NodesOffer(_NodeCall):
         bandwidth: int = 0,
         boot_id: str = "",
         warnings: list[str] | None = None,
+        pool: replies.Pool | None = None,
     ) -> Future[object]:
         node_id = acting_node(self._caller, node_id)
         images = images or []
@@ -277,11 +284,13 @@ class NodesOffer(_NodeCall):
         warnings = warnings or []
         problems = [*offer_problems(kinds, images), *feature_problems(features, root_size, architecture, registries)]
         problems += report_problems(bandwidth, boot_id, warnings)
+        problems += pool_problems(pool) if pool else ()
         refuse([*problems, *service_problems(gateway, name_price, ssh_port)])
         lists = {"kinds": kinds, "images": images, "features": features, "registries": registries, "warnings": warnings}
         offer: dict[str, object] = {name: tuple(dict.fromkeys(listed)) for name, listed in lists.items()}
         offer |= {"public_ip6": public_ip6, "root_size": root_size, "architecture": architecture}
         offer |= {"gateway": gateway, "name_price": name_price, "ssh_port": ssh_port, "bandwidth": bandwidth}
+        offer["pool"] = msgspec.convert(pool, Pool, from_attributes=True) if pool and pool.disk else None
 
         def change(transaction: Transaction) -> NodeEntry:
             node = self._directory.nodes.edit(transaction, node_id, updated=self._context.clock())

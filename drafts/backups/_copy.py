@@ -3,13 +3,13 @@
 import json
 from collections.abc import Collection, Mapping, Sequence
 from copy import deepcopy
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from functools import cached_property
 from typing import Final
 
 import msgspec
 
-from ...errors import Conflict, Problem
+from ...errors import Conflict, Problem, printable
 from ...models.fields import MountFields, OptionFields, WrittenContainer, WrittenData, WrittenVolume
 from ...models.manager import Manager
 from ...models.replies import FoundNode
@@ -27,6 +27,7 @@ from ..revisions._rollback import pin_image
 from ._container import Backups, write_login
 from ._originals import Original
 from ._repository import Repository
+from ._sizes import Sizes, fit_sizes
 
 SIGNERS: Final = ("signing_request_provision", "signing_request_delete")
 
@@ -38,6 +39,7 @@ class Copy:
     original: Original
     stopped: Collection[int]  # the containers that do not start
     sites: Sequence[Site] = ()
+    sizes: Sizes = field(default_factory=dict)  # of the snapshot that it gets
 
     def make_spec(self) -> Spec:
         """Return its order without the backup container. Raise `Conflict` for what cannot be copied."""
@@ -50,6 +52,8 @@ class Copy:
             remarks.append("Warning: its 0-db and its Kubernetes machines are not copied.")
         if jobs := [job.name or "one without a name" for job in services if "restart" in job.options]:
             remarks.append(f"Its jobs run again there: {', '.join(jobs)}.")
+        if self.sizes:
+            remarks.append(f"These volumes get the size that their data needs: {printable(', '.join(self.sizes))}.")
         if version.devices:
             remarks.append("Its network is new, so your devices need new files.")
         terms: WrittenData = {"description": version.data["description"]}
@@ -94,6 +98,7 @@ class Copy:
         fields.pop("node_id", None)
         fields.pop("farmer_tid", None)
         fields.pop("type", None)
+        fields["size"] = fit_sizes(self.original.version, self.sizes)[volume.id]
         return _make_workload("volumes", index, fields, volume.options)
 
     def _copy_container(self, index: int, service: ContainerEntry) -> WorkloadSpec:

@@ -22,6 +22,7 @@ from ._container import add_to_revision, carry_over
 from ._copy import Copy, renumber
 from ._repository import Repository
 from ._revisions import retry_services, write_restore
+from ._sizes import Sizes, grow_volumes
 
 
 def check_movable(old: RevisionBase, agreed: Collection[str]) -> None:
@@ -85,6 +86,7 @@ def align_copy(
     made = plan(manager, copy.make_spec(), customer.tid, Sources(), now, Running(new, unpublished))
     InputError.raise_if_any(made.problems)
     data = made.as_revision()
+    grow_volumes(data, new.current, {})  # an earlier snapshot can have needed more
     _reuse_boxes(data, made, new, customer)
     container = carry_over(new)
     original = copy.original.version
@@ -119,11 +121,18 @@ def _reuse_boxes(data: RevisionFields, made: Plan, new: RevisionBase, customer: 
 
 
 def preload(
-    manager: Manager, new: RevisionBase, customer: Customer, source: Repository, snapshot: str, now: int
+    manager: Manager,
+    new: RevisionBase,
+    customer: Customer,
+    source: Repository,
+    snapshot: str,
+    now: int,
+    sizes: Sizes | None = None,
 ) -> Change:
     """Build the revision that restores a snapshot into a copy, which stays stopped."""
     restore = Restore(snapshot, new.next, source.url, preload=True)
     data = _run_only(new, ())
+    grow_volumes(data, new.current, sizes or {})
     retry_services(new, data)
     return propose(manager, new, write_restore(manager, new, customer, data, restore, source), (), now)
 
@@ -136,6 +145,7 @@ def cut_over(
     source: Repository,
     snapshot: str,
     now: int,
+    sizes: Sizes | None = None,
 ) -> Change:
     """Build the revision that restores the last snapshot into a copy, and starts what ran in the original."""
     idle_ids = old.current.services.keys() - list_active(old)
@@ -145,6 +155,7 @@ def cut_over(
     starting = [service.id for service in services if (service.name or service.id) not in idle_labels]
     restore = Restore(snapshot, new.next, source.url)
     data = write_restore(manager, new, customer, _run_only(new, starting), restore, source)
+    grow_volumes(data, new.current, sizes or {})
     return propose(manager, new, data, (), now)
 
 

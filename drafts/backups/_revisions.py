@@ -24,6 +24,7 @@ from ._checks import compare_folders, review_backups, warn_of_old_node
 from ._container import Backups, add_to_revision, carry_over, write_login
 from ._originals import read_as_it_ran
 from ._repository import Repository
+from ._sizes import grow_volumes
 from ._snapshots import list_own_points
 from ._source import RestoreSource
 
@@ -169,6 +170,7 @@ def restore_in_place(
         with suppress(NotFound):  # the server does not keep all revisions
             (saved,) = manager.reservation_revisions(reservation_id=present.id, number=snapshot.revision).revisions
             remarks = compare_folders(present.current, Version.read(manager, saved.json))
+    grow_volumes(data, present.current, snapshot.sizes)
     with _advising_data_only(present, snapshot):
         change = propose(manager, present, write_restore(manager, present, customer, data, restore, source), (), now)
     if rolls_back:

@@ -40,7 +40,9 @@ class RestoreSource:
     ) -> Self:
         """Choose among the snapshots of a repository. ``at`` is as for `choose_point`."""
         point = choose_point(fetch_points(manager, repository), at, now)
-        return cls(manager, tid, keys, point, opened=repository)
+        source = cls(manager, tid, keys, point, opened=repository)
+        source._add_sizes()
+        return source
 
     @classmethod
     def from_app(cls, manager: Manager, tid: int, keys: Sequence[Key], name: str | AppKey, at: str, now: int) -> Self:
@@ -69,10 +71,17 @@ class RestoreSource:
         if silent or repository is None or point.url != url:
             return cls(manager, tid, keys, point, warnings)
         source = cls(manager, tid, keys, point, warnings, repository)
-        if not point.reservation_id and source.original.is_from_here:
-            snapshot = with_fields(point.snapshot, revision=source._manifest.listed_revision)
+        if point.reservation_id:
+            return source
+        source._add_sizes()
+        if source.original.is_from_here:
+            snapshot = with_fields(source.point.snapshot, revision=source._manifest.listed_revision)
             source.point = Point(snapshot, url, owner)
         return source
+
+    def _add_sizes(self) -> None:
+        """Complete a snapshot that only its repository has listed."""
+        self.point = self.point._replace(snapshot=with_fields(self.point.snapshot, sizes=self._manifest.sizes))
 
     @cached_property
     def repository(self) -> Repository:

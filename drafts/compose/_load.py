@@ -7,7 +7,7 @@ from dataclasses import replace
 from pathlib import Path, PurePath
 from unicodedata import normalize
 
-from ...amounts import millicores_in, size_in
+from ...amounts import size_in
 from ...errors import InputError, Problem
 from ...request_limits import MAX_TEXT_LENGTH
 from ...rules import Settings
@@ -26,7 +26,7 @@ from ._project import Choices, Deployed, Project, Service, Volume
 from ._publish_key import read_names
 from ._reader import MAX_PROBLEMS, PROJECT_NAME, LimitExceeded, Reader
 from ._selection import EnvFiles, read_dotenv
-from ._service_keys import read_settings, set_memory, set_millicores
+from ._service_keys import override_cpu, override_memory, read_settings
 from ._tree import Part, merged, read_tree
 
 _EXTENSION = "x-workloadmanager"
@@ -322,8 +322,8 @@ def _apply_choices(reader: Reader, choices: Choices, left_out: set[str]) -> None
     by_name |= {each.written: each for each in volumes.values()}
     setters: list[tuple[str, str, Mapping[str, str], Callable[[str, str], None]]] = [
         ("images", "--image", choices.images, lambda name, text: _set_image(services[name], text)),
-        ("cpu", "--cpu", choices.cpus, lambda name, text: set_millicores(services[name], millicores_in(text))),
-        ("memory", "--memory", choices.memory, lambda name, text: set_memory(services[name], size_in(text, "MiB"))),
+        ("cpu", "--cpu", choices.cpus, lambda name, text: override_cpu(services[name], text)),
+        ("memory", "--memory", choices.memory, lambda name, text: override_memory(services[name], text)),
         ("volume_size", "--volume-size", choices.volume_sizes, lambda name, text: _set_size(by_name[name], text)),
     ]
     with_image = set[str]()

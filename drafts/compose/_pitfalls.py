@@ -45,7 +45,7 @@ def _fit_heap(reader: Reader, service: Service) -> None:
     heap = max(_iter_heaps(service), default=0)
     is_stated = "memory" in service.stated
     memory = service.memory if is_stated else reader.deployed.memory.get(service.name, service.memory)
-    if heap < memory:
+    if heap < memory or not memory:
         return
     enough = min(ceil(heap * _MEMORY_PER_HEAP), MAX_MEMORY)
     if is_stated or service.name in reader.deployed.memory:

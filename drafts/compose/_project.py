@@ -117,13 +117,14 @@ class Service:
     code_folders: list[str] = field(default_factory=list)  # the writable mounts of its code, which are left out
     fixed_code: list[str] = field(default_factory=list)  # the other such mounts: files, and read-only folders
     access_rule: Part | None = field(default=None, repr=False)  # the setting by which a proxy would keep visitors out
+    has_cpu_limit: bool = True
 
     def container(self) -> dict[str, Any]:
         """Return its fields in the model, with plaintext secrets. Empty values stay public: podman refuses them."""
         return {
             "flist": self.image,
             "interactive": False,
-            "capacity": {"cpu": ceil(self.millicores / 1000), "memory": self.memory},
+            "capacity": {"cpu": ceil(self.millicores / 1000) if self.has_cpu_limit else 0, "memory": self.memory},
             "environment": {name: "" for name, value in self.environment.items() if not value},
             "secret_environment": {name: value for name, value in self.environment.items() if value},
             "volumes": [{"volume_id": name, "mountpoint": target} for target, name in self.volumes.items()],

@@ -7,7 +7,7 @@ from fractions import Fraction
 from math import ceil
 from typing import Any
 
-from ...amounts import bytes_in, seconds_in
+from ...amounts import bytes_in, millicores_in, seconds_in, size_in
 from ...errors import InputError
 from ...rules import MAX_GRACE_PERIOD
 from ...schema import brief
@@ -15,7 +15,7 @@ from ..inputs._options import signal_in, whole_number
 from ..inputs._site_syntax import MAX_PORT, NOT_HTTP, tcp_ports_in
 from . import _keys as keys
 from ._interpolation import Value, together
-from ._project import Sealed, Service
+from ._project import MILLICORES, Sealed, Service
 from ._reader import Reader
 from ._tree import Part
 
@@ -59,6 +59,21 @@ def set_memory(service: Service, mebibytes: int) -> None:
         raise InputError(f"must be {_MIN_MEMORY} MiB to {MAX_MEMORY // 2**20} TiB")
     service.memory = mebibytes
     service.stated.add("memory")
+
+
+def override_cpu(service: Service, text: str) -> None:
+    """Set the cores of a service as they were typed. ``none`` lifts the limit on a node with a pool."""
+    service.has_cpu_limit = text.strip().lower() != "none"
+    set_millicores(service, millicores_in(text) if service.has_cpu_limit else MILLICORES)
+
+
+def override_memory(service: Service, text: str) -> None:
+    """Set the memory of a service as it was typed, or to ``none``."""
+    if text.strip().lower() == "none":
+        service.memory = 0
+        service.stated.add("memory")
+    else:
+        set_memory(service, size_in(text, "MiB"))
 
 
 def _split_command(text: str) -> list[str]:

@@ -148,6 +148,11 @@ def features_of(manager: Manager, node_id: str) -> frozenset[str]:
     return frozenset()
 
 
+def list_pools(manager: Manager, node_ids: Iterable[str]) -> set[str]:
+    """Return those of some nodes that have a pool."""
+    return {node_id for node_id, node in look_up_nodes(manager, node_ids).items() if node.pool.disk}
+
+
 def placement_remarks(placements: Iterable[Placement], names: Mapping[str, str]) -> list[str]:
     """Return warnings about surprising placements. ``names`` has the node names by id."""
     remarks = []
@@ -175,13 +180,14 @@ def _candidates(
     if not needs_all:
         with suppress(InputError):  # an older server cannot shorten its list
             nodes = _find_fitting(partial(manager.nodes_find, per_farm=_SHORTLIST), requirements, whole)
-    if not any(node.known for node in nodes):
+    if not any(map(_has_reported, nodes)):
         nodes = _find_fitting(manager.nodes_find, requirements, whole)
-    if not any(node.known for node in nodes):  # several nodes together may have the capacity
+    if not any(map(_has_reported, nodes)):  # several nodes together may have the capacity
         nodes = _find_schedulable(manager, requirements)
     # of the nodes with an unknown capacity, the one that was seen last is the likeliest to run
     first = _gateways_among(manager, nodes, requirements) if "network" in whole.needs else set()
-    return sorted(nodes, key=lambda node: (*_risks(node), node.node_id not in first, 0 if node.known else -node.seen))
+    nodes.sort(key=lambda node: 0 if _has_reported(node) else -node.seen)
+    return sorted(nodes, key=lambda node: (*_risks(node), node.node_id not in first))
 
 
 def _find_fitting(find: Callable[..., FoundNodeList], requirements: Requirements, whole: Part) -> list[FoundNode]:
@@ -228,7 +234,11 @@ def _gateways_among(manager: Manager, nodes: Sequence[FoundNode], requirements: 
 
 
 def _risks(node: FoundNode) -> tuple[bool, bool]:
-    return not is_online(node), not node.known
+    return not is_online(node), not _has_reported(node)
+
+
+def _has_reported(node: FoundNode) -> bool:
+    return node.known or node.pool.disk > 0
 
 
 def _fitting(nodes: Sequence[FoundNode], parts: Sequence[Part]) -> list[Placement]:

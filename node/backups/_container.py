@@ -13,7 +13,7 @@ from ..containers._idle import PAUSE
 from ..containers._images import image_name
 from ..containers._lifecycle import ContainerLifecycle
 from ..containers._watcher import report_of
-from ..system._loop_disks import mount_disk
+from ..system._disks import mount_disk
 from ..system._tasks import Task
 from ..system._workload import Record
 

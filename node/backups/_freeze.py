@@ -1,26 +1,42 @@
-"""Freezes the volumes of an app together, by means of `_freezer`."""
+"""Freezes the volumes of an app together, by means of `_freezer`.
+
+A folder in the pool cannot be frozen, so the containers of its app are paused instead.
+"""
 
 import fcntl
+import json
 import math
 import subprocess
 import sys
 import time
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from contextlib import suppress
 from pathlib import Path
 
 from ..containers._volume_populate import COPY_TIMEOUT, open_folder
+from ..system._cgroup import find_freezer
+from ..system._disks import is_pooled
 from ..system._process import run
 from ..system._tasks import Task
 from . import _freezer
-from ._failures import PauseTooLong
+from ._app import App
+from ._container import BackupContainer
+from ._failures import Interrupted, PauseTooLong
+
+_NOTE = "paused"
+"""The file of a backup container with the cgroups that it has paused."""
 
 
 class Freeze:
     """One freeze, of at most ``limit`` seconds. Always `close` it."""
 
-    def __init__(self, disks: Sequence[Path], users: Sequence[Task], limit: float) -> None:
-        self._disks = disks
+    def __init__(self, app: App, container: BackupContainer, users: Sequence[Task], limit: float) -> None:
+        self._app = app
+        self._podman = container.lifecycle.containers.podman
+        self._note = container.task.workload.folder / _NOTE
+        self.folders = [disk for disk in container.disks.values() if is_pooled(disk)]
+        self._disks = [disk for disk in container.disks.values() if disk not in self.folders]
+        self._paused = math.inf  # since when its containers count as paused, by `time.monotonic`
         self._users = users
         self._limit = limit
         self._process: subprocess.Popen[bytes] | None = None
@@ -28,18 +44,35 @@ class Freeze:
     def begin(self) -> None:
         """Return when no volume takes writes any more."""
         sync_disks(self._disks)  # so that the freeze has little to write
-        argv = [sys.executable, "-I", "-S", _freezer.__file__, str(self._limit), *map(str, self._disks)]
+        argv = [sys.executable, "-I", "-S", _freezer.__file__, str(self._limit), *map(str, self._disks), "--"]
+        for task in self._users:
+            task.thawed = math.inf
+        if self.folders:
+            self._paused = time.monotonic()
+            freezers = list(map(str, self._find_freezers()))
+            self._note.write_text("\n".join(freezers), "utf-8")
+            argv += freezers
         pipe = subprocess.PIPE
         process = subprocess.Popen(argv, stdin=pipe, stdout=pipe, stderr=pipe, cwd="/proc", start_new_session=True)  # noqa: S603
         self._process = process
-        for task in self._users:
-            task.thawed = math.inf
         if not (process.stdout and process.stdout.readline()):
             reason = self.close()[1].decode(errors="replace").strip().rpartition("\n")[2]
             raise RuntimeError(f"the volumes cannot be frozen: {reason}")
 
+    def _find_freezers(self) -> Iterator[Path]:
+        """Ask podman, as tasks do not know the programs of an earlier version, or of an earlier agent."""
+        gwids = {*self._app.revision.services, *(task.workload.gwid for task in self._users)}
+        prefixes = tuple(f"wm-{gwid}-" for gwid in gwids)
+        for container in json.loads(self._podman("ps", "--all", "--format", "json")):
+            has_started = container["Pid"] and container["State"] not in ("created", "initialized")
+            if has_started and container["Names"][0].startswith(prefixes):
+                with suppress(FileNotFoundError, ProcessLookupError):  # it has just ended
+                    yield find_freezer(container["Pid"])
+
     def check(self) -> None:
-        """Raise if the volumes have thawed."""
+        """Raise if the volumes have thawed, or if something has got past the pause."""
+        if self._process and self.folders and any(task.intervened >= self._paused for task in self._users):
+            raise Interrupted
         if self._process and self._process.poll() is not None:
             self.end()
 
@@ -56,18 +89,34 @@ class Freeze:
     def close(self) -> tuple[bytes, bytes]:
         """Thaw, and return the output and the errors of the freezer. Idempotent."""
         process = self._process
-        if process is None:
-            return b"", b""
         self._process = None
-        output = process.communicate()
-        if process.returncode < 0:  # it was killed
-            thaw(self._disks)
+        output = process.communicate() if process else (b"", b"")
+        if process and process.returncode < 0:  # it was killed
+            _thaw(self._disks)
+            _resume(self._note)
+        self._note.unlink(missing_ok=True)
         for task in self._users:
-            task.thawed = time.monotonic()
+            if task.is_frozen:
+                task.thawed = time.monotonic()
         return output
 
 
-def thaw(disks: Iterable[Path]) -> None:
+def thaw_all(workloads: Path) -> None:
+    """End all freezes and pauses of the workloads in a folder."""
+    _thaw(workloads.glob("*/disk"))
+    for note in workloads.glob(f"*/{_NOTE}"):
+        _resume(note)
+
+
+def _resume(note: Path) -> None:
+    with suppress(FileNotFoundError):
+        for name in note.read_text("utf-8", "replace").splitlines():
+            with suppress(KeyError):  # a power cut has torn the note, and ended the pause
+                _freezer.set_paused(Path(name), paused=False)
+        note.unlink()
+
+
+def _thaw(disks: Iterable[Path]) -> None:
     """Thaw those of some file systems that are frozen."""
     for disk in filter(Path.is_mount, disks):
         with suppress(OSError), open_folder(disk, "/") as folder:

@@ -2,18 +2,22 @@
 
 restic skips the files whose times are as in a parent snapshot. A write through ``mmap`` to a page that is dirty already
 changes no time. So a parent is always named: a good snapshot, or a warm pass whose busy files have got new times.
+A freeze cleans all pages, but a pause does not. So in a pool, the busy files get new times after the final pass, too.
 """
 
 import os
 import time
 from contextlib import closing
 from dataclasses import dataclass
+from pathlib import Path
 
 import msgspec
+from msgspec.structs import replace
 
 from ...rules import GOOD_TAG, MANIFEST_PATH, VOLUMES_FOLDER, Manifest, Snapshot
 from ..containers._volume_homes import is_half_moved
 from ..containers._volume_populate import COPY_TIMEOUT, STAGING, is_half_populated
+from ..system._disks import is_pooled, measure_disk
 from ..system._process import run
 from ..system._tasks import Task
 from ._app import App
@@ -25,6 +29,7 @@ from ._restic import Restic, Watch, read_message, read_messages
 
 _CLOCK_MARGIN = 0.1  # seconds by which the times of files can lag
 _MAX_RECORDED = 4096  # more than the snapshots of two days
+_MAX_WALKS = 5
 _SEARCHED = 100  # snapshots; a new one is not the latest if the clock was set back
 
 
@@ -56,22 +61,27 @@ class Snapshots:
     def take_stopped(self, manifest: Manifest, watch: Watch) -> Snapshot:
         """Take one in a single pass. ``watch`` has to raise if anything can have written."""
         self._check_whole()
+        manifest = replace(manifest, sizes=self._measure_outgrown())
         self._restic.container.write_manifest(manifest)
         moment = int(time.time())
         summary = self._save(self._find_parent(), watch)
         watch()
-        return self._approve(summary, Snapshot("", moment, manifest.listed_revision, stopped=True), watch)
+        return self._approve(
+            summary, Snapshot("", moment, manifest.listed_revision, stopped=True, sizes=manifest.sizes), watch
+        )
 
     def take_running(self, max_pause: float, watch: Watch) -> Snapshot:
         """Upload most data while the app runs, and the rest while its volumes are frozen."""
         app = self._app
         container = self._restic.container
         container.write_manifest(app.build_manifest())
-        parent = self._warm_up(watch)
+        began = time.time() - _CLOCK_MARGIN
+        parent = self._warm_up(began, watch)
+        sizes = self._measure_outgrown()
         tasks = app.list_tasks()
-        manifest = app.build_manifest()
+        manifest = replace(app.build_manifest(), sizes=sizes)
         container.write_manifest(manifest)
-        freeze = Freeze(list(container.disks.values()), tasks, max_pause)
+        freeze = Freeze(app, container, tasks, max_pause)
         moment = 0
 
         def watch_final() -> None:
@@ -91,15 +101,31 @@ class Snapshots:
 
         with closing(freeze):
             summary = self._save(parent, watch_final, "--exclude-file", LATCH)
+            if freeze.folders:
+                watch_final()
             pause = freeze.end()
-        return self._approve(summary, Snapshot("", moment, manifest.listed_revision, pause=pause), watch)
+        if freeze.folders and not any(_renew_times(freeze.folders, began, watch) for _ in range(_MAX_WALKS)):
+            raise RuntimeError("the folders of its volumes have changed too fast to be listed")
+        return self._approve(summary, Snapshot("", moment, manifest.listed_revision, pause=pause, sizes=sizes), watch)
 
-    def _warm_up(self, watch: Watch) -> str:
+    def _measure_outgrown(self) -> dict[str, int]:
+        """Return the GiB that each folder in the pool needs on another node, if its signed size is not enough."""
+        container = self._restic.container
+        volumes = {task.workload.gwid: task.workload.spec for task in self._app.list_tasks()}
+        sizes = {}
+        for name, disk in container.disks.items():
+            volume = volumes.get(container.volume_ids[name])
+            if volume and is_pooled(disk):
+                needed = measure_disk(disk).compute_needed_size()
+                if needed > volume["size"]:
+                    sizes[name] = needed
+        return sizes
+
+    def _warm_up(self, began: float, watch: Watch) -> str:
         """Make the warm pass, and return the parent for the final one."""
         disks = list(self._restic.container.disks.values())
         if not disks:
             return self._find_parent()
-        began = time.time() - _CLOCK_MARGIN
         sync_disks(disks)  # from now on, the first write to a mapped page changes the times of its file
         try:
             summary = self._save(self._find_parent(), watch)
@@ -107,13 +133,7 @@ class Snapshots:
             if error.status != INCOMPLETE:  # files come and go
                 raise
             summary = read_message(error.output, _Summary)
-        changed = ("-ignore_readdir_race", "-xdev", "-type", "f", "-newerct", f"@{began:.3f}")
-        renew = ("-execdir", "touch", "--no-dereference", "--no-create", "-a", "{}", "+")  # follows no symlink
-        try:
-            run("find", *disks, *changed, *renew, env={"PATH": os.defpath}, timeout=COPY_TIMEOUT, watch=watch)
-        except RuntimeError:
-            return self._find_parent()
-        return summary.snapshot_id
+        return summary.snapshot_id if _renew_times(disks, began, watch) else self._find_parent()
 
     def _find_parent(self) -> str:
         history = self._app.get_history(self._restic.access.url)
@@ -136,7 +156,7 @@ class Snapshots:
 
     def _approve(self, summary: _Summary, facts: Snapshot, watch: Watch) -> Snapshot:
         snapshot_id = self._tag_as_good(summary.snapshot_id, watch)
-        snapshot = msgspec.structs.replace(facts, id=snapshot_id, size=summary.total_bytes_processed)
+        snapshot = replace(facts, id=snapshot_id, size=summary.total_bytes_processed)
         url = self._restic.access.url
         snapshots = (*self._app.get_history(url).snapshots, snapshot)
         self._app.record_history(url, snapshots=snapshots[-_MAX_RECORDED:], last=snapshot.time, failure="")
@@ -168,6 +188,17 @@ class Snapshots:
         disks = self._restic.container.disks.values()
         if any(is_half_moved(task.workload) for task in users) or any(map(is_half_populated, disks)):
             raise RuntimeError("a container has not finished moving its data into a volume")
+
+
+def _renew_times(disks: list[Path], since: float, watch: Watch) -> bool:
+    """Let the next pass read the files again that have changed since some time. Return False if a folder vanished."""
+    changed = ("-ignore_readdir_race", "-xdev", "-type", "f", "-newerct", f"@{since:.3f}")
+    renew = ("-execdir", "touch", "--no-dereference", "--no-create", "-a", "{}", "+")  # follows no symlink
+    try:
+        run("find", *disks, *changed, *renew, env={"PATH": os.defpath}, timeout=COPY_TIMEOUT, watch=watch)
+    except RuntimeError:
+        return False
+    return True
 
 
 def check_unchanged(app: App, tasks: list[Task]) -> None:

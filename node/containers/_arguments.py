@@ -36,7 +36,7 @@ def normal_path(path: str) -> str:
 
 def count_usable_cores(workload: LocalWorkload) -> int:
     """Return the cores that a container may use while the machine is idle. Under contention, its CPU shares decide."""
-    cores = int(container_resources(workload.spec["capacity"]).cpu)
+    cores = int(workload.limits.cpu) or os.cpu_count() or 1
     if workload.options.backup:
         return max(cores, min(cores * _BACKUP_BURST, os.cpu_count() or 1))
     return cores
@@ -46,15 +46,18 @@ def limit_arguments(workload: LocalWorkload) -> Iterator[object]:
     """Yield the arguments for a container's cgroup limits, user namespace and sysctls."""
     resources = container_resources(workload.spec["capacity"])
     shares = _SHARES_PER_CORE * (workload.options.millicores / 1000 or resources.cpu)
-    yield from ("--cpus", count_usable_cores(workload), "--cpu-shares", min(round(shares), 2**18))
+    if workload.limits.cpu:
+        yield from ("--cpus", count_usable_cores(workload))
+    yield from ("--cpu-shares", min(round(shares), 2**18))
     yield from ("--pids-limit", _MAX_PROCESSES)
-    memory = resources.memory
+    memory = workload.limits.memory
     if workload.options.backup:
         memory *= _BACKUP_BURST
         yield from ("--oom-score-adj", _KILLED_FIRST)
     else:
         yield from ("--oom-score-adj", _KILLED_NEXT)
-    yield from ("--memory", f"{memory}m", "--memory-swap", f"{memory}m")
+    if memory:
+        yield from ("--memory", f"{memory}m", "--memory-swap", f"{memory}m")
     yield from isolation_arguments(workload)
     for sysctl in _SYSCTLS:
         yield from ("--sysctl", sysctl)

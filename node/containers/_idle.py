@@ -9,7 +9,7 @@ from dataclasses import replace
 import msgspec
 
 from ...rules import unseal_options
-from ..system._loop_disks import mount_disk
+from ..system._disks import mount_disk
 from ..system._tasks import Task
 from ..system._workload import Record
 from ._lifecycle import IDLE_MARKER, ContainerLifecycle
@@ -35,8 +35,9 @@ def start_idle(lifecycle: ContainerLifecycle, task: Task) -> int:
     log_file = lifecycle.logs.create(namespaces[0].name if namespaces else "", workload.gwid)
     (workload.folder / IDLE_MARKER).touch()
     containers = lifecycle.containers
-    containers.prepare(workload, options, record, record.image, disk=disk, volumes=volumes, log_file=log_file)
-    pid = containers.initialize(workload, options, disk).pid
-    lifecycle.networks.attach(workload, namespaces, pid)
-    containers.start(workload)
+    with task.intervening():
+        containers.prepare(workload, options, record, record.image, disk=disk, volumes=volumes, log_file=log_file)
+        pid = containers.initialize(workload, options, disk).pid
+        lifecycle.networks.attach(workload, namespaces, pid)
+        containers.start(workload)
     return pid

@@ -14,9 +14,10 @@ from typing import Protocol
 
 from ...rules import WorkloadOptions, append_log_lines, unseal_options
 from ..network._networks import NetworkManager
+from ..system._disks import mount_disk, remove_workload_folder
 from ..system._exits import is_shutting_down, record_exit, record_start, record_stop
 from ..system._logs import Logs
-from ..system._loop_disks import mount_disk, remove_folder, unmount_below
+from ..system._loop_disks import unmount_below
 from ..system._podman import ContainerState, Podman, PodmanHangs
 from ..system._process import BOOT_ID
 from ..system._tasks import KeyedSemaphore, Task
@@ -176,7 +177,7 @@ class ContainerLifecycle:
     def delete(self, task: Task) -> None:
         """Stop a container, and delete its root file system, its logs, and its image unless others use it."""
         self._take_down(task)
-        remove_folder(task.workload.folder)
+        remove_workload_folder(task.workload.folder)
         self.images.release(task.workload)
         self.legacy.clean_up()
 
@@ -248,7 +249,7 @@ class ContainerLifecycle:
         record.is_prepared = True
         record.boot_id = BOOT_ID.read_text(encoding="ascii")
         workload.save_record(record)
-        with _program_errors():
+        with _program_errors(), task.intervening():
             self.containers.start(workload)
         return state, addresses
 
@@ -308,7 +309,7 @@ class ContainerLifecycle:
                 self.versions.prepare_disk(task, record, disk)
             record.keeps_folders = record.keeps_folders or not record.is_prepared
             log_file = self.logs.create(namespaces[0].name if namespaces else "", workload.gwid)
-            with _program_errors(), _copying(task):
+            with _program_errors(), task.copying():
                 self.containers.prepare(workload, options, record, image, disk=disk, volumes=volumes, log_file=log_file)
         return log_file
 
@@ -367,15 +368,6 @@ class ContainerLifecycle:
 
     def podman_of(self, record: Record) -> Podman:
         return self.farmers_podman if record.is_inherited else self.containers.podman
-
-
-@contextmanager
-def _copying(task: Task) -> Iterator[None]:
-    task.is_copying = True
-    try:
-        yield
-    finally:
-        task.is_copying = False
 
 
 @contextmanager

@@ -46,7 +46,7 @@ def path_to(folder: int) -> Path:
 @contextmanager
 def lock_volume(volume: Path) -> Iterator[None]:
     """Let other containers that share a volume wait with their own copies."""
-    with volume.with_name("disk.img").open("rb") as lock:
+    with open_folder(volume.parent, "/") as lock:
         fcntl.flock(lock, fcntl.LOCK_EX)
         yield
 

@@ -8,6 +8,7 @@ from dataclasses import dataclass, field
 import msgspec
 
 from ...rules import ContainerReport, Healthcheck
+from ...rules.reservation._reports import POOLED
 from ...rules.reservation._runs import KILLED, RUNS_FIELD
 from ...words import count_seconds
 from ..files._copies import list_written_copies, list_written_folders, load_copies
@@ -61,7 +62,10 @@ def report_of(workload: LocalWorkload, record: Record, http_ports: tuple[int, ..
         mounted_image_volumes=_shorten(mounted),
         mounts=tuple(zip(mountpoints, volume_ids, strict=True)),
     )
-    return {"id": workload.gwid, "ipv4": "", "ipv6": "", **msgspec.to_builtins(report), **_report_activity(workload)}
+    data = {"id": workload.gwid, "ipv4": "", "ipv6": "", **msgspec.to_builtins(report), **_report_activity(workload)}
+    if workload.is_on_pool_node:
+        data[POOLED] = True
+    return data
 
 
 def update_report(task: Task) -> None:
@@ -219,7 +223,7 @@ class Watcher:
             problem = run_healthcheck(self._podman, self._task, self._pid, check)
         if not problem or self._task.thawed < began:
             return problem
-        while self._task.thawed == math.inf:
+        while self._task.is_frozen:
             self._task.sleep(_MIN_INTERVAL)
         self._started += time.monotonic() - began
         return self._run(check)

@@ -6,7 +6,8 @@ from pathlib import Path
 from secrets import token_hex
 
 from ..network._namespace import Namespace
-from ..system._loop_disks import GIB, mount_disk
+from ..system._disks import mount_disk
+from ..system._loop_disks import GIB
 from ..system._workload import Image, LocalWorkload
 from ._commands import Containers
 

@@ -5,7 +5,8 @@ from pathlib import Path
 
 from ...rules import WorkloadOptions
 from ..containers._commands import Containers, remove_container
-from ..system._loop_disks import make_traversable, mount_disk, remove_folder
+from ..system._disks import mount_disk
+from ..system._loop_disks import make_traversable, remove_folder
 from ..system._podman_storage import Storage
 from ..system._process import short_hash
 from ..system._workload import Image, LocalWorkload, Record
@@ -22,8 +23,9 @@ def run_test_container(folder: Path) -> None:
     """
     spec = {"entrypoint": "", "environment": {}, "secret_environment": {}, "network_connection": [], "volumes": []}
     spec |= {"capacity": {"cpu": 1, "memory": 64}}
-    workload = LocalWorkload("0-0", "container", _CUSTOMER, spec, f"wm-test-{short_hash(folder)}", folder / "container")
-    storage = Storage(make_traversable(folder), _IMAGE_SPACE)
+    home = make_traversable(make_traversable(folder) / "workloads") / "container"
+    workload = LocalWorkload("0-0", "container", _CUSTOMER, spec, f"wm-test-{short_hash(folder)}", home)
+    storage = Storage(folder, _IMAGE_SPACE)
     containers = Containers(storage.podman, str)
     podman = storage.podman
     try:

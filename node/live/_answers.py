@@ -9,7 +9,6 @@ from pathlib import Path
 import msgspec
 
 from ...errors import printable
-from ...rules import container_resources
 from ...rules.hosting._grants import Grant
 from ..system._logs import follow, time_of
 from ..system._workload import LocalWorkload
@@ -31,7 +30,7 @@ class Log(msgspec.Struct):
 
 def write_answer(grant: Grant, workload: LocalWorkload, log: Path | None, now: int) -> bytes:
     """Return the JSON with what the customer does not have yet."""
-    limits = container_resources(workload.spec["capacity"])
+    limits = workload.limits
     answer = {
         "now": now,
         "log": read_log(log, grant) if log else None,

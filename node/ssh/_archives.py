@@ -114,18 +114,16 @@ class Archives:
 
     def _swap(self, task: Task, process: Path) -> None:
         """Replace the files of the folder, even if the customer disconnects meanwhile. Snapshots wait for it."""
-        task.is_copying = True
         try:
-            remarks = run(*self._build_argv("swap", process), env=_unpacker_env(), timeout=COPY_TIMEOUT)
+            with task.copying():
+                remarks = run(*self._build_argv("swap", process), env=_unpacker_env(), timeout=COPY_TIMEOUT)
         except RuntimeError as error:
             raise Unavailable(f"the import into {self._path} is incomplete: {error}") from error
-        finally:
-            task.is_copying = False
         self._work.write(remarks.encode())
 
     def _build_argv(self, step: _unpacker.Step, process: Path) -> list[str]:
         groups = find_cgroups(process)
-        limits = [groups[name] for name in ("memory", "cpu") if name in groups] or [groups[""]]
+        limits = [groups[name] for name in ("memory", "cpu", "freezer") if name in groups] or [groups[""]]
         shared = f"/proc/{os.getpid()}/fd/{process.name}"
         python = [sys.executable, "-I", "-S", "-X", "utf8"]
         return [*python, _unpacker.__file__, step, shared, self._path, *map(str, limits)]

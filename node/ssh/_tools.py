@@ -164,6 +164,8 @@ class Tools:
 
     def _exec(self, work: Work, task: Task, argv: list[str], request: protocol.Exec | protocol.Run) -> int:
         self._require_consent()
+        while task.is_frozen and task.workload.is_on_pool_node:  # nothing can enter a paused container
+            work.wait(POLL_INTERVAL)
         require_running(task)
         command = ["podman", "exec", "--interactive", "--detach-keys="]
         if request.user:

@@ -67,7 +67,7 @@ def _merge(mounts: set[Path]) -> None:
         for log, staged in waiting.items():
             _put(staged, Path(log), mounts)
     _discard()
-    others = list(islice(_iter_older_files(began), _MAX_NAMED + 1))
+    others = list(islice(_iter_older_files(began, mounts), _MAX_NAMED + 1))
     if others:
         names = ", ".join(others[:_MAX_NAMED])
         more = " and more" if len(others) > _MAX_NAMED else ""
@@ -136,12 +136,11 @@ def _remove_logs(names: Iterable[str], mounts: set[Path]) -> None:
             log.unlink()
 
 
-def _iter_older_files(moment: int) -> Iterator[str]:
+def _iter_older_files(moment: int, mounts: set[Path]) -> Iterator[str]:
     """Yield the files in the working folder that nothing has touched since a moment. Other mounts are left out."""
-    device = Path().stat().st_dev
     for parent, folders, files in os.walk("."):
         with suppress(OSError):  # a running program has removed it
-            folders[:] = sorted(name for name in folders if Path(parent, name).lstat().st_dev == device)
+            folders[:] = sorted(name for name in folders if Path(parent, name) not in mounts)
             paths = (Path(parent, name) for name in sorted(files))
             yield from (str(path) for path in paths if path.lstat().st_ctime_ns < moment)
 

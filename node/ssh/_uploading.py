@@ -24,6 +24,8 @@ def serve_upload(work: Work, app: App, request: protocol.Offer | protocol.Upload
     code = _await_volume(work, app, request)
 
     def check() -> None:
+        while any(task.is_frozen for task in app.list_tasks()):  # in a pool, nothing else holds these writes
+            work.wait(POLL_INTERVAL)
         if request.manifest.digest not in app.revision.uploads:
             raise PermissionDenied(f"revision {app.revision.text.number}, which the node has, does not name this image")
         if app.code is not code:

@@ -1,13 +1,13 @@
 """Measures what a container uses, from its cgroups (v1 or v2) and its disks."""
 
+import os
 import time
 from collections.abc import Callable, Mapping
 from pathlib import Path
 
 from ...client import ssh_protocol as protocol
-from ...rules import container_resources
-from ..system._cgroup import find_cgroups, read_counter
-from ..system._loop_disks import measure_fill
+from ..system._cgroup import container_memory, find_cgroups, read_counter
+from ..system._disks import is_pooled, measure_disk
 from ..system._tasks import Task
 from ._inside import runs
 
@@ -16,7 +16,7 @@ _SAMPLE_TIME = 0.5  # seconds over which the use of the cores is measured
 
 def usage_of(task: Task, volumes: Mapping[str, Path], wait: Callable[[float], object]) -> protocol.UsageReport:
     """Measure a container, which can have ended. ``volumes`` are by mount point."""
-    resources = container_resources(task.workload.spec["capacity"])
+    limits = task.workload.limits
     cores = 0.0
     memory = 0
     if is_running := runs(task):
@@ -27,13 +27,19 @@ def usage_of(task: Task, volumes: Mapping[str, Path], wait: Callable[[float], ob
         cores = (read_processor_seconds(groups) - before) / (time.monotonic() - started)
         memory = read_memory(groups)
     disks = {"/": task.workload.folder / "disk", **volumes}
-    fills = {mountpoint: measure_fill(path) for mountpoint, path in disks.items() if path.is_mount()}
+    sizes = {}
+    files = {}
+    for mountpoint, disk in disks.items():
+        if disk.is_mount():
+            fill = measure_disk(disk)
+            sizes[mountpoint] = protocol.Amount(fill.used_bytes, fill.max_bytes, shared=is_pooled(disk))
+            files[mountpoint] = protocol.Amount(fill.used_files, fill.max_files, shared=is_pooled(disk))
     return protocol.UsageReport(
         is_running,
-        protocol.Amount(round(cores, 3), resources.cpu),
-        protocol.Amount(memory, resources.memory * 2**20),
-        {mountpoint: protocol.Amount(fill.used_bytes, fill.max_bytes) for mountpoint, fill in fills.items()},
-        {mountpoint: protocol.Amount(fill.used_files, fill.max_files) for mountpoint, fill in fills.items()},
+        protocol.Amount(round(cores, 3), limits.cpu or os.cpu_count() or 1, shared=not limits.cpu),
+        protocol.Amount(memory, limits.memory * 2**20 or container_memory(), shared=not limits.memory),
+        sizes,
+        files,
     )
 
 

@@ -2,6 +2,7 @@
 
 import logging
 import os
+from collections.abc import Mapping
 from pathlib import Path
 
 from ...errors import in_words
@@ -76,3 +77,21 @@ def count_memory_kills(pid: int) -> int:
 
 def read_counter(file: Path, name: str) -> int:
     return int(dict(map(str.split, file.read_text("ascii").splitlines()))[name])
+
+
+def read_held_memory(groups: Mapping[str, Path]) -> int:
+    """Return the bytes of a container that the kernel cannot drop, as it can cached files."""
+    if "memory" in groups:
+        return sum(read_counter(groups["memory"] / "memory.stat", name) for name in ("total_rss", "total_shmem"))
+    return sum(read_counter(groups[""] / "memory.stat", name) for name in ("anon", "shmem"))
+
+
+def find_freezer(pid: int) -> Path:
+    """Return the file that pauses all processes of the container that has one, also those in cgroups below its own."""
+    groups = find_cgroups(Path(f"/proc/{pid}"))
+    controller, name = ("freezer", "freezer.state") if "freezer" in groups else ("", "cgroup.freeze")
+    own = groups.get(controller, _CGROUPS)
+    for group in (*reversed(own.parents), own):
+        if group.name.startswith("libpod-"):
+            return group / name
+    raise RuntimeError("a container has no cgroup that can be paused")

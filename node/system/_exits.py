@@ -56,7 +56,7 @@ def record_exit(workload: LocalWorkload, state: ContainerState, *, on_trial: boo
     ended = Exit(state.finished or int(time.time()), revision=workload.revision, on_trial=on_trial)
     booted = time.time() - time.clock_gettime(time.CLOCK_BOOTTIME)
     if state.exit_code in range(256) and ended.time > booted and not is_shutting_down():
-        memory = workload.spec["capacity"]["memory"]
+        memory = workload.limits.memory
         ended = replace(ended, code=state.exit_code, out_of_memory=state.is_out_of_memory, memory=memory)
     _save(workload, replace(runs, started=0, exits=(*runs.exits, ended)[-MAX_EXITS:], has_exited=True))
 
@@ -66,7 +66,7 @@ def record_kills(workload: LocalWorkload, total: int, now: int) -> None:
     runs = load_runs(workload)
     if total <= runs.killed or (runs.kills and 0 <= now - runs.kills[-1].time < _KILL_INTERVAL):
         return
-    memory = workload.spec["capacity"]["memory"]
+    memory = workload.limits.memory
     kill = Exit(now, KILLED, out_of_memory=True, memory=memory, revision=workload.revision, ran_on=True)
     _save(workload, replace(runs, kills=(*runs.kills, kill)[-MAX_EXITS:], killed=total))
 

@@ -11,13 +11,16 @@ LAYOUT = 3
 
 Layout 3 adds ``backups/``. A node without it would start an app on half-restored volumes.
 """
+_WITH_POOL = 4
+"""Only a node with a pool gets this one. An earlier version would give its volumes empty disks."""
 
 
-def claim_layout(folder: Path) -> None:
+def claim_layout(folder: Path, *, has_pool: bool = False) -> None:
     """Mark a node's folder as one of this layout, or raise `Conflict` if a later release has written it."""
     file = make_traversable(folder) / "layout"
     found = file.read_text("ascii", "replace").strip() if file.exists() else "1"
-    if not found.isdecimal() or int(found) > LAYOUT:
+    if not found.isdecimal() or int(found) > _WITH_POOL:
         raise Conflict(f"{folder} is the folder of a later version of the node; install that version again")
-    if int(found) < LAYOUT:
-        replace_private_file(file, f"{LAYOUT}\n".encode())
+    layout = _WITH_POOL if has_pool else LAYOUT
+    if int(found) < layout:
+        replace_private_file(file, f"{layout}\n".encode())

@@ -1,8 +1,10 @@
-"""Loop-mounted ext4 file systems of a fixed size: for volumes, root file systems of containers, and images."""
+"""Loop-mounted ext4 file systems of a fixed size: for volumes, the roots of containers, images, and the pool."""
 
+import math
 import os
 import re
 import shutil
+import time
 from contextlib import suppress
 from pathlib import Path
 from typing import NamedTuple
@@ -10,7 +12,11 @@ from typing import NamedTuple
 from ._process import run
 
 GIB = 2**30
+_BYTES_PER_INODE = 16_384  # the default of ext4
+_HEADROOM = 1.25
 _UNITS = {"": 1, "K": 2**10, "M": 2**20, "G": GIB, "T": 2**40}
+_RESIZE_TIMEOUT = 3600.0  # seconds for e2fsck or resize2fs
+_RELEASE_TIMEOUT = 10.0  # seconds for the kernel to detach the loop device after the unmount
 _SELINUX_LABEL = "context=system_u:object_r:container_file_t:s0"  # UIDs isolate customers, not labels
 
 
@@ -73,18 +79,51 @@ def grow_file(file: Path, size: int) -> None:
     run("resize2fs", file, timeout=3600)
 
 
-def mount_disk(folder: Path, size: int, owner: int) -> Path:
-    """Mount the disk of a workload, and return the mount point. Only the UID ``owner`` can enter ``folder``."""
-    folder.mkdir(exist_ok=True)
-    folder.chmod(0o700)
-    os.chown(folder, owner, owner)
-    disk = folder / "disk"
-    mount_file(folder / "disk.img", disk, size, owner=owner)
-    if (disk / "lost+found").is_dir() and not (disk / "lost+found").is_symlink():
-        with suppress(OSError):  # it has files that e2fsck recovered
-            (disk / "lost+found").rmdir()  # databases refuse a folder that is not empty
-            disk.chmod(0o777)  # for the programs of this customer that do not run as root
-    return disk
+def allocate(file: Path, marker: Path, size: int) -> None:
+    """Begin a resize: enlarge the file, and leave a marker that tells the next agent to finish it."""
+    before = file.stat().st_size
+    was_started = marker.exists()
+    marker.touch()
+    run("sync", marker, marker.parent)
+    try:
+        run("fallocate", "--length", max(size, before), file)
+    except RuntimeError as error:
+        os.truncate(file, before)
+        if not was_started:
+            marker.unlink()
+        raise RuntimeError("the disk of its node has no space") from error
+
+
+def grow_mounted(disk: Path) -> bool:
+    """Try an online resize, which needs ``CAP_SYS_RESOURCE``. Return whether it worked."""
+    device = run("findmnt", "--noheadings", "--output", "SOURCE", "--mountpoint", disk).split()[-1]
+    try:
+        run("losetup", "--set-capacity", device)
+        run("resize2fs", device, timeout=_RESIZE_TIMEOUT)
+    except RuntimeError:
+        return False
+    return True
+
+
+def grow_unmounted(file: Path) -> None:
+    """Resize offline. Under ``flock``, the programs outlive a killed agent, and the next agent waits for them."""
+    deadline = time.monotonic() + _RELEASE_TIMEOUT
+    while run("losetup", "--associated", file).strip():
+        if time.monotonic() > deadline:
+            raise RuntimeError("it is still in use")
+        time.sleep(0.05)
+    with suppress(RuntimeError):  # e2fsck exits with 1 after a repair; resize2fs refuses a broken file system
+        run("flock", file, "e2fsck", "-f", "-y", file, timeout=_RESIZE_TIMEOUT)
+    run("flock", file, "resize2fs", file, timeout=_RESIZE_TIMEOUT)
+
+
+def mount_after_check(file: Path, disk: Path) -> None:
+    """Mount a disk after any resize, and remove the ``lost+found`` of e2fsck, or `mount_disk` would take it for new."""
+    if not disk.is_mount():
+        run("flock", file, "true", timeout=_RESIZE_TIMEOUT)
+    mount_file(file, disk, 0)
+    with suppress(OSError):
+        (disk / "lost+found").rmdir()
 
 
 class Fill(NamedTuple):
@@ -94,6 +133,10 @@ class Fill(NamedTuple):
     max_bytes: int
     used_files: int
     max_files: int
+
+    def compute_needed_size(self) -> int:
+        """Return the GiB of a volume that holds these files, and is not nearly full with them."""
+        return math.ceil(max(self.used_bytes, self.used_files * _BYTES_PER_INODE) * _HEADROOM / GIB)
 
 
 def measure_fill(mountpoint: Path) -> Fill:

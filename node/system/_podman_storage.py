@@ -27,6 +27,7 @@ from ...errors import InputError, Unavailable
 from ...private_files import replace_private_file
 from ._loop_disks import GIB, grow_file, make_traversable, mount_file, remove_folder
 from ._podman import Podman
+from ._pool import Pool
 from ._process import run, short_hash
 
 logger = logging.getLogger(__name__)
@@ -35,6 +36,7 @@ MACHINE_SHARE = 0.1  # of the disk, which the machine keeps for itself
 
 # The default size, from the usable disk.
 _IMAGE_SHARE = 0.2
+_IMAGE_SHARE_BESIDE_POOL = 1 / 3  # more apps fit there, and each brings its images
 _MIN_IMAGE_SPACE = 2**26
 _MAX_IMAGE_SPACE = 20 * GIB
 
@@ -221,7 +223,7 @@ def cgroup_manager() -> str:
 
 
 def usable_disk(node_folder: Path) -> int:
-    """Return the bytes that the node can use for images, roots and volumes, including those already allocated."""
+    """Return the bytes that the node can use for images, roots and volumes, allocated or not, beside its pool."""
     total, _, free = disk_usage(node_folder)
     files = (*node_folder.glob("workloads/*/disk.*"), *node_folder.glob("podman/images.*"))  # also unfinished ones
     return max(int(free + sum(each.stat().st_blocks * 512 for each in files) - total * MACHINE_SHARE), 0)
@@ -231,8 +233,20 @@ def default_image_space(node_folder: Path) -> int:
     """Return the default size of the image storage in bytes: its current size, or else a share of the disk."""
     for file in node_folder.glob("podman/images.img"):
         return file.stat().st_size
-    mebibytes = int(min(usable_disk(node_folder) * _IMAGE_SHARE, disk_usage(node_folder).free / 2)) >> 20
-    return min(max(mebibytes << 20, _MIN_IMAGE_SPACE), _MAX_IMAGE_SPACE)
+    usable = usable_disk(node_folder)
+    pool = Pool(node_folder)
+    if pool.exists:
+        return _round_image_space(min(share_for_images(usable + pool.size), usable))
+    return _round_image_space(min(usable * _IMAGE_SHARE, disk_usage(node_folder).free / 2))
+
+
+def share_for_images(usable: int) -> int:
+    """Return how many of the usable bytes of a node with a pool are for its images, by default."""
+    return _round_image_space(usable * _IMAGE_SHARE_BESIDE_POOL)
+
+
+def _round_image_space(size: float) -> int:
+    return min(max(int(size) >> 20 << 20, _MIN_IMAGE_SPACE), _MAX_IMAGE_SPACE)
 
 
 def run_podman(node_folder: Path, argv: Sequence[str]) -> int:

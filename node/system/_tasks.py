@@ -1,6 +1,7 @@
 """Runs the work on each workload in its own thread, so that it blocks neither other workloads nor the polls."""
 
 import logging
+import math
 import os
 import select
 import threading
@@ -67,6 +68,7 @@ class Task:
         self.is_copying = False  # whether the node is populating its volumes, or moving its data
         self.is_ending = False  # whether the node is waiting for its program to end
         self.thawed = 0.0  # when a backup last thawed its volumes, by `time.monotonic`; infinite during a freeze
+        self.intervened = 0.0  # when `intervening` last ended, likewise
         self._changed = changed
         self._news = news
         self._is_cancelled = False
@@ -76,12 +78,36 @@ class Task:
     def state(self) -> State:
         return self.status[0]
 
+    @property
+    def is_frozen(self) -> bool:
+        """Whether a backup has frozen its volumes, or paused its container."""
+        return self.thawed == math.inf
+
     def set(self, state: State, message: str = "") -> None:
         with self._changed:
             if self.status != (state, message):
                 self.status = state, message
                 self._news.set()
             self._changed.notify_all()
+
+    @contextmanager
+    def intervening(self) -> Iterator[None]:
+        """Tell backups that the node writes to its volumes, or starts a program. Pausing containers holds neither."""
+        self.intervened = math.inf
+        try:
+            yield
+        finally:
+            self.intervened = time.monotonic()
+
+    @contextmanager
+    def copying(self) -> Iterator[None]:
+        """Tell backups that its volumes are not whole."""
+        self.is_copying = True
+        try:
+            with self.intervening():
+                yield
+        finally:
+            self.is_copying = False
 
     def cancel(self) -> None:
         """End the work at its next wait. Containers that it started keep running."""

@@ -9,7 +9,8 @@ from typing import Any
 import msgspec
 
 from ...private_files import replace_private_file
-from ...rules import Healthcheck, WorkloadOptions, options_in
+from ...rules import Healthcheck, Resources, WorkloadOptions, container_resources, options_in
+from ._disks import find_pool
 from ._process import short_hash
 
 FIRST_UID = 2**31  # the user ids of customers begin here
@@ -68,6 +69,18 @@ class LocalWorkload:
         """The host UID that UID 0 maps to in this customer's containers."""
         # Each customer has a different range, so a container escape gives no access to other customers' files.
         return FIRST_UID + UIDS_PER_CUSTOMER * (int(self.customer) % 32_767)
+
+    @cached_property
+    def is_on_pool_node(self) -> bool:
+        return find_pool(self.folder).exists
+
+    @property
+    def limits(self) -> Resources:
+        """The cores and the memory of a container. On a node with a pool, what is not stated is 0, for no limit."""
+        capacity = self.spec["capacity"]
+        if self.is_on_pool_node and not self.options.backup:
+            return Resources(capacity["cpu"], capacity["memory"])
+        return container_resources(capacity)
 
     @property
     def hostname(self) -> str:

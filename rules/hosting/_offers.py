@@ -9,6 +9,7 @@ from ...models.documents import Container
 from ..reservation._case import WorkloadRef
 from ..reservation._enums import WorkloadKind
 from ..reservation._options import OPTION_FEATURES
+from ._pools import Pool
 from ._registries import may_pull_from, registry_of
 from ._uploads import UPLOAD_FEATURE, is_uploaded
 
@@ -36,11 +37,12 @@ class Availability(msgspec.Struct, frozen=True, omit_defaults=True):
     name_price: str = ""  # of a name for 30 days, in the currency of its farm; empty for nothing
     ssh_port: int = 0  # the TCP port of its SSH server for customers; 0 for none
     bandwidth: int = 0  # the limit of each network, in kbit/s; 0 for none
-    warnings: tuple[str, ...] = ()  # what it has found wrong with its machine: disk, firewall
+    warnings: tuple[str, ...] = ()  # what it has found wrong with its machine: disk, firewall, pool, memory
     boot_ids: tuple[str, ...] = ()  # those of its last starts, the latest last
     is_cloned: bool = False  # whether two machines have reported with its key since it was last resumed
     reason: str = ""  # why it is paused, for its customers
     retires: int = 0  # from when nothing runs on it, in Unix time; 0 for never
+    pool: Pool | None = None
 
     @property
     def offer(self) -> str:

@@ -163,12 +163,20 @@ def _describe_route_changes(before: list[Route], after: list[Route]) -> dict[str
     return descriptions
 
 
+class _Unset(msgspec.Struct, frozen=True):
+    """An amount that is signed as 0. It differs from what it counts as: on a node with a pool, it is no limit."""
+
+    counts_as: float
+
+
 def _flatten_fields(ref: WorkloadRef) -> dict[str, object]:
     """Return the fields of a workload and its options, flattened: each variable, file and node's peers is one."""
     options = msgspec.structs.asdict(ref.options or WorkloadOptions())
     fields = {**options, **msgspec.structs.asdict(ref.workload)}
     if ref.kind is WorkloadKind.container:
-        fields |= {"cpu": compute_resources(ref).cpu, "memory": compute_resources(ref).memory}
+        resources = compute_resources(ref)
+        fields["cpu"] = resources.cpu if ref.workload.capacity.cpu else _Unset(resources.cpu)
+        fields["memory"] = resources.memory if ref.workload.capacity.memory else _Unset(resources.memory)
         fields["entrypoint"] = (ref.workload.entrypoint, options["entrypoint"])
     for resource in fields.get("network_resources", ()):
         fields[f"peers.{resource.node_id}"] = resource.peers
@@ -232,6 +240,8 @@ def _format_field(field: str, value: object) -> str:
 
 def _format_value(field: str, value: object) -> str:
     """Format a size with its unit, or an image without ``docker://``."""
+    if isinstance(value, _Unset):
+        return "not set"
     return brief(str(value).removeprefix("docker://"), 400) + _UNITS[field]
 
 

@@ -49,6 +49,7 @@ class Snapshot(msgspec.Struct, frozen=True, omit_defaults=True):
     size: int = 0  # bytes of its files
     pause: float = 0  # seconds for which the app could not write
     stopped: bool = False  # whether all other containers were stopped, so that it has the last write
+    sizes: dict[str, int] = {}  # the GiB for the volumes that have outgrown their sizes in a pool, by their folders
 
 
 class BackupReport(msgspec.Struct, frozen=True, omit_defaults=True):
@@ -102,6 +103,7 @@ class Manifest(msgspec.Struct, frozen=True):
     earlier: tuple[EarlierText, ...] = ()
     unstarted: tuple[int, ...] = ()  # the ids of the services in `json` that had never run
     running_revision: int = 0  # an earlier one, if the whole app still ran as that says
+    sizes: dict[str, int] = {}  # as in `Snapshot`
 
     @property
     def listed_revision(self) -> int:

@@ -22,6 +22,9 @@ from ._terms import Stamp
 FULL = "nearly_full"
 """The field in the result of a volume that says what is nine tenths used: ``bytes`` or ``files``."""
 
+POOLED = "pooled"
+"""The field in the result of a volume that is a folder in a pool, and of each container on such a node."""
+
 INTERIM_FIELD = "waits_for"
 """The field in an interim result with the `Stamp.since` of the version that has not begun yet."""
 
@@ -39,6 +42,7 @@ _BEFORE_LOGS = "; its last output: "
 _BETWEEN_LINES = " | "
 
 _MAX_QUOTED = 600  # characters of logs
+_MAX_VOLUME_SIZE = 2**20  # GiB
 _MAX_SIZE = 2**63  # bytes of a snapshot
 
 _decode_report = msgspec.json.Decoder(ContainerReport).decode
@@ -138,12 +142,29 @@ def reverted(case: Case) -> list[Placement]:
 
 
 class _Fill(msgspec.Struct):
-    """The field `FULL` in the ``data_json`` of a volume's result."""
+    """What the ``data_json`` of a result says of a disk."""
 
     used_up: Literal["", "bytes", "files"] = msgspec.field(default="", name=FULL)
+    is_pooled: bool = msgspec.field(default=False, name=POOLED)
 
 
 _decode_fill = msgspec.json.Decoder(_Fill).decode
+
+
+def is_in_pool(result: Result | None) -> bool:
+    """Return whether a node says that a workload shares its pool."""
+    if result is None or POOLED not in result.data_json:
+        return False
+    with suppress(ValueError, RecursionError):
+        return _decode_fill(result.data_json).is_pooled
+    return False
+
+
+def list_pool_nodes(case: Case) -> set[str]:
+    """Return the nodes whose pools a reservation shares."""
+    if not any(POOLED in result.data_json for result in case.reservation.results):
+        return set()
+    return {placement.node_id for placement, result in case.reports() if is_in_pool(result)}
 
 
 def full_volumes(case: Case) -> dict[int, str]:
@@ -188,6 +209,8 @@ def read_backup_report(result: Result) -> BackupReport | None:
 
 def _is_possible(snapshot: Snapshot) -> bool:
     has_amounts = 0 <= snapshot.size < _MAX_SIZE and 0 <= snapshot.pause <= DAY
+    if not all(0 < size <= _MAX_VOLUME_SIZE for size in snapshot.sizes.values()):
+        return False
     return has_amounts and snapshot.time > 0 and snapshot.revision > 0 and bool(SNAPSHOT_ID.fullmatch(snapshot.id))
 
 

@@ -22,7 +22,7 @@ class Exit(msgspec.Struct, frozen=True, omit_defaults=True):
     time: _Number
     code: Annotated[int, msgspec.Meta(ge=0, le=255)] | None = None  # None if its machine went down
     out_of_memory: bool = False
-    memory: _Number = 0  # its limit then, in MiB
+    memory: _Number = 0  # its limit then, in MiB; 0 for none
     revision: _Number = 1  # the one that had last changed the container
     on_trial: bool = False  # whether this exit made that revision fail
     ran_on: bool = False  # whether only one of its processes ended

@@ -60,7 +60,7 @@ def explain_uptime(status: WorkloadStatus | StatusWorkload, result: Result | Non
 
 def explain_exit(ended: Exit) -> ExplainedExit:
     """Return an exit with its cause."""
-    out_of_memory = f"out of memory at {size(ended.memory, 'MiB')}"
+    out_of_memory = f"out of memory at {size(ended.memory, 'MiB')}" if ended.memory else "out of memory"
     if ended.ran_on:
         return ExplainedExit(ended.time, None, f"one of its processes was killed, {out_of_memory}")
     if ended.code is None:
@@ -81,6 +81,8 @@ def advise_on_exit(ended: Exit) -> str:
     if ended.code is None:
         return "If that happens often, ask the farmer."
     if ended.out_of_memory or ended.code == KILLED:
+        if not ended.memory:
+            return "The apps on its node need more memory than that has. Stop one, or give one a mem_limit."
         return f"Give it more memory, as with mem_limit: {2 * ended.memory}m in a Compose file."
     if ended.code == 0:
         return "Keep its program in the foreground. If it is a job, give it restart: no."

@@ -1,6 +1,6 @@
 """What can be wrong with a node that is online (``docs/reference/nodes.md``, "Reports")."""
 
-from typing import NamedTuple
+from typing import Literal, NamedTuple
 
 from ..hosting._offers import Availability
 from ..reservation._case import with_fields
@@ -14,6 +14,7 @@ class NodeWarning(NamedTuple):
 
     problem: str  # a sentence about the node, without its full stop
     advice: str
+    resource: Literal["", "disk", "memory"] = ""  # what the apps in its pool have nearly used up
 
 
 NODE_WARNINGS = {
@@ -28,6 +29,16 @@ NODE_WARNINGS = {
     "node_firewall": NodeWarning(
         "Its firewall keeps containers from the internet",
         "On the machine, sudo workloadmanager node doctor prints the fix.",
+    ),
+    "node_pool": NodeWarning(
+        "Its pool is nearly full",
+        "When it is full, no app can write. Delete files or an app, or give the node a larger --pool.",
+        "disk",
+    ),
+    "node_memory": NodeWarning(
+        "Its memory is nearly full",
+        "When it is full, the largest process is killed. Stop an app, or give one a mem_limit.",
+        "memory",
     ),
 }
 """The warnings by the names of their tasks."""

@@ -62,6 +62,13 @@ class KnownEntries(msgspec.Struct, frozen=True):
             for node_id in node_ids
         )
 
+    def is_closed_pool(self, node_id: str, customer_tid: int) -> bool:
+        """Return whether a node has a pool, and a customer is neither its farmer nor accepted by name."""
+        offer = self.availability.get(node_id)
+        if offer is None or offer.pool is None or self.farmers.get(node_id) == customer_tid:
+            return False
+        return customer_tid not in self.accept_rules.get(node_id, AcceptRule()).customers
+
     def roots(self) -> dict[str, Resources]:
         """Return the disk space of a container's root, for each node that counts it."""
         return {

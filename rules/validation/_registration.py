@@ -31,6 +31,7 @@ from ..reservation._settings import Settings
 from ._known import KnownEntries
 from ._workloads import check_kept_mounts, check_user, check_workload
 
+_CLOSED_POOL = "its pool is only for the customers whom its farmer accepts by name"
 _UNSET = frozenset((0, NOT_SET))
 
 
@@ -65,7 +66,7 @@ def check_registration(
     problems += check_networks(data)
     if known.needs.sites:
         problems += check_sites(known.needs.sites, data, known.availability)
-    if known.accept_rules:
+    if known.accept_rules or known.free_nodes:
         problems += _check_refusals(reservation.customer_tid, refs, known)
     problems += _check_expirations(data, now, settings)
     problems += _find_private_keys(reservation)
@@ -75,11 +76,14 @@ def check_registration(
 def _check_refusals(customer_tid: int, refs: Sequence[WorkloadRef], known: KnownEntries) -> list[Problem]:
     """Return a problem for each node whose farm refuses a customer."""
     paths = {node_id: ref.node_path(place) for ref in refs for place, node_id in enumerate(ref.node_ids)}
-    return [
-        Problem(f"the farm of node {node_id!r} refuses this customer; choose a node of another farm", path)
-        for node_id, path in paths.items()
-        if node_id in known.accept_rules and customer_tid in known.accept_rules[node_id].refused
-    ]
+    problems = []
+    for node_id, path in paths.items():
+        if node_id in known.accept_rules and customer_tid in known.accept_rules[node_id].refused:
+            message = f"the farm of node {node_id!r} refuses this customer; choose a node of another farm"
+            problems.append(Problem(message, path))
+        elif known.is_closed_pool(node_id, customer_tid):
+            problems.append(Problem(f"node {node_id!r} takes no order, as {_CLOSED_POOL}; choose another node", path))
+    return problems
 
 
 def check_revision(case: Case, proposal: Proposal, text: str, known: KnownEntries, settings: Settings) -> list[Problem]:
@@ -134,6 +138,8 @@ def check_revision_nodes(case: Case, proposal: Proposal, known: KnownEntries) ->
             reason = _explain_closed_node(node, is_sold=known.farmers.get(node_id) != case.owner_of(node_id))
             if node_id in case.terms.refusing:
                 reason = "its farmer refuses this customer"
+            elif known.is_closed_pool(node_id, case.reservation.customer_tid):
+                reason = _CLOSED_POOL
             if reason:
                 yield Problem(f"node {node_id!r} gives no more capacity, as {reason}", "data_reservation")
     if added and known.hardware:

@@ -70,6 +70,7 @@ def warnings_of(
     others = list(others)
     warnings = [
         *_warn_of_full_volumes(case, wording),
+        *_warn_of_full_pools(nodes.values(), wording),
         *_warn_of_shared_volumes(case, others, wording),
         *_warn_of_borrowing(case, others, wording),
         *_warn_of_image_volumes(case, wording),
@@ -101,6 +102,15 @@ def label_of(case: Case, workload_id: int) -> str:
     number = format_gwid(case.reservation.id, workload_id) if case.reservation.id else str(workload_id)
     name = next((options.name for options in case.options if options.workload_id == workload_id), "")
     return f"{number} ({name})" if name else number
+
+
+def _warn_of_full_pools(nodes: Iterable[Availability], wording: Wording) -> Iterator[str]:
+    """Yield a warning for each resource that the apps on a node have nearly used up together."""
+    noun = wording.noun("node")
+    for node in nodes:
+        for part in ("pool", "memory"):
+            if part in node.warnings:
+                yield f"the {part} of its {noun} is nearly full; the page of that {noun} shows what each app uses"
 
 
 def _warn_of_full_volumes(case: Case, wording: Wording) -> Iterator[str]:

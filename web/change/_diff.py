@@ -349,8 +349,8 @@ def _container(
     resources = rules.container_resources(to_dict(container.capacity), options.millicores)
     yield "flist", "image", [as_typed(container.flist)]
     yield "hub_url", "hub", [container.hub_url] if container.hub_url else []
-    yield "cpu", "cores", [f"{resources.cpu:g}"]
-    yield "memory", "memory", [_memory(resources.memory)]
+    yield "cpu", "cores", [f"{resources.cpu:g}" if container.capacity.cpu else "not set"]
+    yield "memory", "memory", [_memory(resources.memory) if container.capacity.memory else "not set"]
     mounts = [f"volume {disks.get(each.volume_id, each.volume_id)} at {each.mountpoint}" for each in container.volumes]
     yield "volumes", "mounts", mounts
     addresses = [

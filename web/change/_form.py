@@ -206,8 +206,8 @@ def _fields_of(service: Entry) -> dict[str, str]:
     resources = container_resources(fields["capacity"], options.get("millicores", 0))
     return {
         "image": as_typed(fields["flist"]),
-        "cpu": f"{resources.cpu:g}",
-        "memory": f"{resources.memory / 1024:g}",
+        "cpu": f"{resources.cpu:g}" if fields["capacity"]["cpu"] else "",
+        "memory": f"{resources.memory / 1024:g}" if fields["capacity"]["memory"] else "",
         "command": shlex.join(options.get("command", ())),
         "variables": "\n".join(f"{name}={text}" for name, text in fields["environment"].items() if _fits(name, text)),
         "secrets": "\n".join(f"{name}=" for name in fields["secret_environment"] if _fits(name)),

@@ -6,6 +6,7 @@ from ...errors import Conflict, InputError
 from ...models.documents import NodeEntry
 from ...words import as_sentence, span
 from ..page._farm_access import ask_to_manage
+from ..page._pools import list_pool_meters
 from ..page._site import PageData, PageRequest, Redirect, node_path
 from ..page._state import OFFLINE
 
@@ -54,17 +55,18 @@ def machine_of(page: PageRequest, node: NodeCapacity) -> PageData:
         ("SSD", ordered.ssd, total.ssd, " GiB"),
         ("Hard disk", ordered.hdd, total.hdd, " GiB"),
     )
+    meters = [
+        (title, min(round(100 * part / whole), 100), f"{_number(part)} of {_number(whole)}{unit}")
+        for title, part, whole, unit in amounts
+        if whole
+    ]
     return {
         "id": node.node_id,
         "path": node_path(node.node_id),
         "state": {"word": word, "mark": _MARKS[word]},
         "notes": list(filter(None, notes)),
         "offer": offer,
-        "usage": [
-            (title, min(round(100 * part / whole), 100), f"{_number(part)} of {_number(whole)}{unit}")
-            for title, part, whole, unit in amounts
-            if whole
-        ],
+        "usage": list_pool_meters([offer.pool]) if offer.pool else meters,
     }
 
 

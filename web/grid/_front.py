@@ -109,7 +109,7 @@ def _offers_of(context: Context) -> list[Offer]:
     gateways = list[NodeCapacity]()
     for node in capacity_of_nodes(context):
         offer = node.availability
-        if not (offer.waits or offer.paused or node.is_silent):
+        if not (offer.waits or offer.paused or offer.pool or node.is_silent):
             if offer.gateway:
                 gateways.append(node)
             if node.farm_id not in able and _runs_a_small_app(node):

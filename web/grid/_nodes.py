@@ -5,11 +5,13 @@ from collections.abc import Sequence
 
 from ...bcdb import Filter
 from ...directory import NodeCapacity, capacity_of_nodes, total_capacity
+from ...rules.hosting._pools import label_app
 from ...rules.hosting._traffic import describe_traffic
 from ...rules.status._node_warnings import NODE_WARNINGS, list_warnings
-from ...words import count, span
+from ...words import count, size, span
 from ..farm._machines import liveness_of
 from ..page._farm_access import manages
+from ..page._pools import list_pool_meters
 from ..page._site import PageData, PageRequest, node_path
 from ._reservation_list import list_rows
 
@@ -92,6 +94,10 @@ def _square(page: PageRequest, node: NodeCapacity, liveness: str) -> PageData:
     """Return the square of a node, which shows how much of its memory is reserved."""
     share = min(100 * node.reserved.memory // node.total.memory, 100) if node.total.memory else 0
     label = f"{share} % of the memory reserved"
+    pool = node.availability.pool
+    if pool and pool.memory:
+        share = min(100 * pool.used_memory // pool.memory, 100)
+        label = f"{share} % of the memory in use"
     if liveness:
         label = "never seen" if liveness == "never" else f"offline for {span(page.now - node.seen)}"
     if node.availability.paused:
@@ -115,6 +121,9 @@ def _meters(nodes: Sequence[NodeCapacity]) -> list[PageData]:
             used, reserved = (min(int(100 * part // capacity), 100) for part in (busy, booked))
             free = f"{_amount(max(round(capacity - booked, 3), 0), unit)} free"
             meters.append({"title": title, "used": used, "reserved": reserved, "free": free})
+    pools = [node.availability.pool for node in nodes if node.availability.pool]
+    for title, used, text in list_pool_meters(pools):
+        meters.append({"title": title, "used": used, "reserved": 0, "free": text})
     return meters
 
 
@@ -126,6 +135,12 @@ def _amount(amount: float, unit: str) -> str:
         amount = amount // 1024
         unit = "GiB"
     return f"{amount / 1024:,.1f} TiB" if unit == "GiB" and amount >= 10_000 else f"{amount:,} {unit}"
+
+
+def _list_pool_apps(node: NodeCapacity) -> list[tuple[int, str, str, str]]:
+    """Return the id, the name, the memory and the disk of each app in the pool of a node."""
+    apps = node.availability.pool.apps if node.availability.pool else ()
+    return [(app.reservation_id, label_app(app), size(app.memory, "MiB"), size(app.disk, "MiB")) for app in apps]
 
 
 def node_page(page: PageRequest) -> PageData:
@@ -154,6 +169,7 @@ def node_page(page: PageRequest) -> PageData:
         "seen": 0 if liveness == "never" else node.seen,
         "others": others,
         "meters": _meters([node]),
+        "apps": _list_pool_apps(node) if manages(page, location.farmer_tid) else [],
         "rows": rows,
         "older": older,
     }

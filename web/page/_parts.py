@@ -6,6 +6,7 @@ from typing import NamedTuple
 from ... import rules
 from ...actors import sees_secrets
 from ...rules import Case, NextAction, WorkloadKind, WorkloadRef, WorkloadStatus
+from ...rules.reservation._reports import is_in_pool
 from ...rules.status._exits import Uptime, explain_uptime
 from ...schema import NOT_SET
 from ...words import count
@@ -25,6 +26,7 @@ class Item(NamedTuple):
     name: str  # its own, or else its kind and id
     since: int  # when its node last reported on it; 0 for never
     uptime: Uptime
+    is_pooled: bool
 
     @property
     def id(self) -> str:
@@ -75,7 +77,7 @@ class Item(NamedTuple):
         if ref.kind is WorkloadKind.kubernetes:
             return f"{'worker' if ref.kubernetes.master_ips else 'master'}, size {ref.kubernetes.size}"
         if ref.kind is WorkloadKind.volume:
-            return f"{ref.volume.size:,} GiB"
+            return "no limit" if self.is_pooled else f"{ref.volume.size:,} GiB"
         if ref.kind is WorkloadKind.zdb:
             return f"{ref.zdb.size:,} GiB"
         capacity = ref.container.capacity
@@ -101,6 +103,7 @@ def items_of(page: PageRequest, case: Case) -> list[Item]:
             part_name(case, status),
             result.epoch if result else 0,
             explain_uptime(status, result),
+            is_in_pool(result),
         )
         for (placement, result), status in zip(case.reports(), rules.statuses_of(case), strict=True)
     ]
@@ -129,6 +132,8 @@ def part_data(page: PageRequest, case: Case, items: Sequence[Item]) -> PageData:
 
 
 def _kind_of_disk(disk: Item) -> str:
+    if disk.is_pooled:
+        return "pool"
     return "SSD" if str(disk.ref.volume.type) == "SSD" else "hard disk"
 
 

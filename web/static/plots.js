@@ -20,7 +20,7 @@ function drawPlot(figure, samples, answer, exits) {
   figure.hidden = !samples.length;
   if (figure.hidden) return;
   const {resource} = figure.dataset;
-  const limit = answer[resource];
+  const limit = answer[resource];  // 0 for none
   const peak = samples.reduce((highest, each) => each[resource] > highest[resource] ? each : highest);
   const start = Math.min(samples[0].time, answer.now - 1);
   const top = Math.max(limit, peak[resource], 1);  // an earlier revision can have had a higher limit
@@ -37,13 +37,14 @@ function drawPlot(figure, samples, answer, exits) {
   const isCurrent = answer.now - last.time <= MAX_GAP;
   if (isCurrent) steps.push(`H${PLOT_SIZE}`);
   $(".usage", figure).setAttribute("d", steps.join(""));
-  $(".limit", figure).setAttribute("d", `M0 ${y(limit)}H${PLOT_SIZE}`);
+  $(".limit", figure).setAttribute("d", limit ? `M0 ${y(limit)}H${PLOT_SIZE}` : "");
   const marks = exits.filter(time => start <= time && time <= answer.now).map(time => `M${x(time)} 0V${PLOT_SIZE}`);
   $(".exits", figure).setAttribute("d", marks.join(""));
   $(".marks", figure).hidden = !marks.length;
 
   const format = AMOUNT_FORMATS[resource];
-  $(".amount", figure).textContent = `${format(isCurrent ? last[resource] : 0)} of ${format(limit)}`;
+  const amount = format(isCurrent ? last[resource] : 0);
+  $(".amount", figure).textContent = limit ? `${amount} of ${format(limit)}` : amount;
   $(".peak", figure).textContent = `Peak: ${format(peak[resource])} at ${formatMoment(new Date(peak.time * 1000))}`;
   $(".start", figure).textContent = formatMoment(new Date(start * 1000));
 }

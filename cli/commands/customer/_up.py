@@ -62,8 +62,8 @@ class UpFlags:
     image: Annotated[Several, Option(metavar="SERVICE=IMAGE", help="The image of a service; can be repeated.")] = None
     build: Annotated[bool, Option("--build", help=BUILD)] = False
     registry: Annotated[str, Option(metavar="HOST/NAMESPACE", help=REGISTRY)] = ""
-    cpu: Annotated[Several, Option(metavar="SERVICE=N", help="Its cores; default: 0.25.")] = None
-    memory: Annotated[Several, Option(metavar="SERVICE=SIZE", help="Its memory; default: 1GiB.")] = None
+    cpu: Annotated[Several, Option(metavar="SERVICE=N", help="Its cores; default: 0.25, or none in a pool.")] = None
+    memory: Annotated[Several, Option(metavar="SERVICE=SIZE", help="Its memory; default: 1GiB, or none there.")] = None
     volume_size: Annotated[Several, Option(metavar="VOLUME=SIZE", help="The size of a volume; default: 5GiB.")] = None
     backup: Annotated[str, Option(metavar="STORE|URL|none", help=BACKUP)] = ""
     backup_every: Annotated[str, Option(metavar="TIME", help="The time between two backups; default: 1h.")] = ""

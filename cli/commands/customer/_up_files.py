@@ -193,7 +193,7 @@ def _say_project(session: Session, file: apps.File, project: drafts.Project) -> 
         Column("service", lambda service: service.name),
         Column("image", _describe_image),
         Column("cores", lambda service: f"{service.millicores / 1000:g}", right=True),
-        Column("memory", lambda service: f"{service.memory} MiB", right=True),
+        Column("memory", lambda service: f"{service.memory} MiB" if service.memory else "none", right=True),
         Column(
             "volumes", lambda service: ", ".join(f"{name}:{mountpoint}" for mountpoint, name in service.volumes.items())
         ),

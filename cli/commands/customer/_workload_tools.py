@@ -127,7 +127,7 @@ def usage(session: Session, gwid: Gwid, *, key: OwnKey = "") -> None:
     columns: list[Column[tuple[str, str, str, client.ssh_protocol.Amount]]] = [
         Column("", lambda row: row[0]),
         Column("used", lambda row: row[1], right=True),
-        Column("of", lambda row: row[2], right=True),
+        Column("of", lambda row: f"{row[2]} for all apps" if row[3].shared else row[2], right=True),
         Column("share", lambda row: f"{row[3].used / (row[3].limit or 1):.0%}", right=True),
     ]
     session.result({"workload_id": connection.gwid, **msgspec.to_builtins(report)}, table(columns, rows))

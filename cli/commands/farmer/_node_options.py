@@ -31,7 +31,8 @@ OVERCOMMIT = "Offer N times the cores and the memory. The memory of a container 
 ADDRESS = "Where other nodes and customers reach this machine; by default the source address of its default route."
 PUBLIC = "Give containers that ask for it a public address of this IPv6 CIDR range, as 2001:db8:1::/64."
 ROOT = "The root file system of each container; by default 2GiB."
-IMAGES = "The disk for images, which is not offered; by default a fifth, up to 20 GiB."
+POOL = "For your own apps: one disk of this size for all new volumes and roots, and only the limits that files state."
+IMAGES = "The disk for images, which is not offered; by default a fifth, or a third beside a pool, up to 20 GiB."
 REGISTRY = "Let customers pull from this registry on this machine or in its LAN. It can be repeated."
 TRIAL = "How long a changed container has to run before its earlier revision is removed."
 ZDB = "Offer 0-db, with this image."
@@ -40,6 +41,8 @@ MAIL = "Whether containers can connect to port 25. On a new node, they cannot."
 BANDWIDTH = "Limit each network to this in each direction, as 20Mbit."
 SshPort = Annotated[int, Option(metavar="PORT", min=0, max=65_535, help=SSH)]
 SSH_PORT = 2222
+RATIONS = ("cpu", "memory", "ssd", "hdd", "overcommit", "root_size")
+"""The options that have no meaning beside a pool."""
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -54,6 +57,7 @@ class NodeOptions:
     address: Annotated[str, Option(metavar="ADDRESS", help=ADDRESS)] = ""
     public_ip6: Annotated[str, Option("--public-ip6", metavar="RANGE", help=PUBLIC)] = ""
     root_size: Annotated[str, Option(metavar="SIZE", help=ROOT)] = ""
+    pool: Annotated[str, Option(metavar="SIZE", help=POOL)] = ""
     image_space: Annotated[str, Option(metavar="SIZE", help=IMAGES)] = ""
     allow_registry: Annotated[list[str] | None, Option(metavar="HOST[:PORT]", help=REGISTRY)] = None
     zdb_image: Annotated[str, Option(metavar="IMAGE", help=ZDB)] = ""
@@ -75,19 +79,36 @@ class NodeOptions:
 
     def checked(self) -> "tuple[Options, dict[str, int]]":
         """Return the options of the node, and the capacity that it offers. This makes its folder."""
-        from ....node import Options, capacity_of, default_root_size
+        from ....node import Options, capacity_of, check_pool_size, default_root_size
 
         root = _gibibytes(self.root_size, "--root-size")
         images = _gibibytes(self.image_space, "--image-space")
         registries = tuple(map(_registry, self.allow_registry or ()))
         bandwidth = parse_bandwidth(self.bandwidth, path="--bandwidth")
+        pool = self._read_pool()
         folder = _folder(self.data_dir)
+        if pool:
+            check_pool_size(folder, pool, images)
         root = root or default_root_size(folder)
         resolver = _resolver(self.nameserver)
         public = _range(self.public_ip6)
-        more = self.trial_time, self.gateway(), self.ssh_port, self.allow_mail, bandwidth
+        more = self.trial_time, self.gateway(), self.ssh_port, self.allow_mail, bandwidth, pool
         options = Options(folder, root, self.zdb_image, resolver, public, images, registries, *more)
         return options, _limit_capacity(capacity_of(folder, images, self.overcommit), self)
+
+    @property
+    def has_pool(self) -> bool:
+        """Whether it asks for a pool."""
+        return self.pool.strip().lower() not in ("", "none")
+
+    def _read_pool(self) -> str:
+        if not self.has_pool:
+            return ""
+        for name in RATIONS:
+            if getattr(self, name) != getattr(NodeOptions, name):
+                message = "has no use beside --pool, where apps share the whole machine; leave it out"
+                raise InputError(message, path=f"--{name.replace('_', '-')}")
+        return _gibibytes(self.pool, "--pool")
 
     def measure_offer(self, options: "Options") -> dict[str, int]:
         """Return the capacity that the node offers now, beside the other files on its disk."""

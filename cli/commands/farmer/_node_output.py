@@ -10,14 +10,14 @@ from typing import TYPE_CHECKING
 
 from ....errors import printable
 from ....models.node_lookup import look_up_node
-from ....words import date, duration, size
+from ....words import count, date, duration, size
 from ..._lazy import rules, schema
 from ..._session import Session
-from ..._text import NOT_SET, Column, describe
+from ..._text import NOT_SET, Column, describe, indented_rows
 
 if TYPE_CHECKING:
     from ....models.documents import NodeEntry
-    from ....models.replies import FoundNode, NodeResources
+    from ....models.replies import FoundNode, NodeResources, Pool
 
 
 def print_node(session: Session, node: NodeEntry) -> None:
@@ -44,6 +44,7 @@ def print_node(session: Session, node: NodeEntry) -> None:
         "warnings": found.warnings,
         "reason": found.reason,
         "retires": found.retires,
+        "pool": schema.to_dict(found.pool) if found.pool.disk else None,
     }
     session.result({"name": found.name, **schema.to_dict(node), **offer, "paused": found.paused}, text)
     if found.kinds:
@@ -59,6 +60,8 @@ def print_node(session: Session, node: NodeEntry) -> None:
         session.note(f"The root of each container takes {root_size} GiB of its disk.")
     if found.registries:
         session.note(f"Beside public registries, it pulls from {', '.join(found.registries)}.")
+    if found.pool.disk:
+        _note_pool(session, found.pool)
     _note_traffic_and_warnings(session, found)
     if not found.approved:
         session.note("It gets no reservations until its farmer or the operator approves it.")
@@ -71,6 +74,17 @@ def print_node(session: Session, node: NodeEntry) -> None:
         return
     if session.may_act_as(f"user:{manager.directory.get_farm(node.farm_id).threebot_id}"):
         session.next_step(f"node {'resume' if found.approved else 'approve'} {quote(found.name or node.node_id)}")
+
+
+def _note_pool(session: Session, pool: Pool) -> None:
+    from ....rules.hosting._pools import label_app
+
+    memory = f"{size(pool.used_memory, 'MiB')} of {size(pool.memory, 'MiB')}"
+    disk = f"{size(pool.used_disk, 'MiB')} of {size(pool.disk, 'MiB')}"
+    session.note(f"Its apps share {count(pool.cores, 'core')}, and use {memory} of memory, and {disk} of its pool.")
+    rows = [(label_app(app), f"memory {size(app.memory, 'MiB')}", f"disk {size(app.disk, 'MiB')}") for app in pool.apps]
+    for line in indented_rows(rows):
+        session.note(line, "")
 
 
 def _note_traffic_and_warnings(session: Session, found: FoundNode) -> None:
@@ -90,7 +104,7 @@ def label_node(node: FoundNode) -> str:
 
 def _name_price(session: Session, node: FoundNode) -> str:
     """Return what a gateway asks for a name; empty for nothing, as in a farm without prices."""
-    if not node.name_price or session.manager.directory.get_node(node.node_id).free_to_use:
+    if not node.name_price or node.pool.disk or session.manager.directory.get_node(node.node_id).free_to_use:
         return ""
     currency = session.manager.farms_terms(farm_id=node.farm_id).currency
     return f"{node.name_price} {currency} each for 30 days" if currency else ""
@@ -114,18 +128,39 @@ def _describe_capacity(node: FoundNode, get_amount: Callable[[NodeResources], fl
     if not node.known:
         return f"? ({size(reserved, unit)} reserved)" if reserved else "?"
     overbooked = f" ({size(reserved, unit)} reserved)" if reserved > total else ""
-    left = size(free, unit)
+    return _describe_free(free, total, unit) + overbooked
+
+
+def _describe_free(free: float, total: float, unit: str) -> str:
     there = size(total, unit)
-    return f"{left.removesuffix(there.lstrip('0123456789.'))} of {there}{overbooked}"
+    return f"{size(free, unit).removesuffix(there.lstrip('0123456789.'))} of {there}"
+
+
+def _describe_resources(node: FoundNode) -> dict[str, str]:
+    """Return what is free on a node: unreserved, or in a pool, unused."""
+    pool = node.pool
+    if pool.disk:
+        return {
+            "cores": f"{pool.cores} shared",
+            "memory": _describe_free(max(pool.memory - pool.used_memory, 0), pool.memory, "MiB"),
+            "hdd": "",
+            "ssd": f"{_describe_free(max(pool.disk - pool.used_disk, 0), pool.disk, 'MiB')} (pool)",
+        }
+    return {
+        "cores": _describe_capacity(node, _count_cores),
+        "memory": _describe_capacity(node, lambda resources: resources.memory, "MiB"),
+        "hdd": _describe_capacity(node, lambda resources: resources.hdd, "GiB"),
+        "ssd": _describe_capacity(node, lambda resources: resources.ssd, "GiB"),
+    }
 
 
 COLUMNS: Sequence[Column[FoundNode]] = (
     Column("node", label_node, folds=True),
     Column("farm", lambda node: node.farm),
-    Column("free cores", lambda node: _describe_capacity(node, _count_cores)),
-    Column("free memory", lambda node: _describe_capacity(node, lambda resources: resources.memory, "MiB")),
-    Column("free hdd", lambda node: _describe_capacity(node, lambda resources: resources.hdd, "GiB")),
-    Column("free ssd", lambda node: _describe_capacity(node, lambda resources: resources.ssd, "GiB")),
+    Column("free cores", lambda node: _describe_resources(node)["cores"]),
+    Column("free memory", lambda node: _describe_resources(node)["memory"]),
+    Column("free hdd", lambda node: _describe_resources(node)["hdd"]),
+    Column("free ssd", lambda node: _describe_resources(node)["ssd"]),
     Column("seen", lambda node: f"{duration(max(int(time.time() - node.seen), 0))} ago"),
 )
 """The columns of a list of nodes with their capacity."""

@@ -74,14 +74,20 @@ def _print_usage(session: Session, connections: Mapping[str, client.SshConnectio
 
     columns: list[Column[str]] = [
         Column("service", lambda service: service),
-        Column("cores", lambda service: f"{reports[service].cores.used:.2f} of {reports[service].cores.limit:g}"),
+        Column("cores", lambda service: _describe_cores(reports[service].cores)),
         Column("memory", lambda service: _describe_share(reports[service].memory)),
         Column("disks", describe_disks, folds=True),
     ]
     session.rows({"services": msgspec.to_builtins(reports)}, list(reports), columns=columns, empty="")
 
 
+def _describe_cores(cores: client.ssh_protocol.Amount) -> str:
+    return f"{cores.used:.2f}" if cores.shared else f"{cores.used:.2f} of {cores.limit:g}"
+
+
 def _describe_share(amount: client.ssh_protocol.Amount) -> str:
+    if amount.shared:
+        return describe_bytes(amount.used)
     return f"{describe_bytes(amount.used)} of {describe_bytes(amount.limit)}"
 
 

@@ -35,6 +35,7 @@ def set_up(session: Session, grid: SingleHost, owner: str, node_options: dict[st
     """Install a single host, or bring it up to date, and print the invitation of its owner."""
     typed = grid.choose_node_options(node_options)
     prepare_machine(session, grid.host, typed, yes=yes)
+    typed = grid.add_default_pool(typed)
     if is_behind_nat(typed):
         typed = replace(typed, address=find_public_address(typed))
     options, _ = typed.checked()
@@ -61,7 +62,7 @@ def set_up(session: Session, grid: SingleHost, owner: str, node_options: dict[st
 
     manager = session.with_resource(client.connect(LOCAL_SERVER, role="operator", secret=grid.secret))
     farm = _provide_farm(manager, node_id, owner, grid.url)
-    session.note("Starting the node…")
+    session.note(f"Starting the node, with {typed.pool} for all apps…" if typed.has_pool else "Starting the node…")
     start_node(manager, LOCAL_SERVER, node_id, options.folder, node_command(LOCAL_SERVER, farm.id, typed.argv()))
     if not _has_backups():  # each further one would push a nightly backup out
         systemctl("start", BACKUP)

@@ -11,10 +11,10 @@ import msgspec
 import tomlkit
 
 from ....errors import Conflict, InputError
-from ....node import CaddyService
+from ....node import CaddyService, default_pool_size
 from ..._files import CONFIGURATION
 from .._systemd import UNITS, authority_variables, format_command, format_environment, quote_value
-from ..farmer._node_options import NodeOptions
+from ..farmer._node_options import RATIONS, NodeOptions
 from ..farmer._node_unit import NAME as NODE
 from ._server_files import SERVICE, SINGLE_HOST, Installation, read_shipped
 from ._single_host_options import SingleHostOptions
@@ -109,11 +109,26 @@ class SingleHost(Installation):
 
     def choose_node_options(self, given: dict[str, Any]) -> NodeOptions:
         """Return the options of the node: those that are given now, those of earlier setups, and the defaults."""
+        had_pool = NodeOptions(**self._choices.node).has_pool
         self._choices.node |= given
         options = replace(_NODE_DEFAULTS, **self._choices.node)
+        if options.has_pool:
+            earlier = {name: value for name, value in self._choices.node.items() if name not in RATIONS}
+            self._choices.node = earlier | given
+            options = NodeOptions(**self._choices.node)
+        elif had_pool:
+            raise InputError("this host has a pool, and keeps it: the data of its apps is there", path="--pool")
         folder = Path(options.data_dir).absolute()
         self._choices.node["data_dir"] = str(folder)
         return replace(options, data_dir=folder, gateway_domain=options.gateway_domain.strip() or self.host)
+
+    def add_default_pool(self, options: NodeOptions) -> NodeOptions:
+        """Return the options with a pool for a new host, unless its owner has sized that or anything else herself."""
+        is_new = not self._choices.version and not any(options.data_dir.glob("workloads/*"))
+        if not is_new or not self._choices.node.keys().isdisjoint(("pool", *RATIONS)):
+            return options
+        checked, _ = options.checked()
+        return self.choose_node_options({"pool": default_pool_size(checked.folder, checked.image_space)})
 
     def write_gateway(self, caddy: CaddyService) -> list[Path]:
         """Write all that Caddy needs to get the dashboard's certificate, and return the files."""

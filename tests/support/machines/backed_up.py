@@ -11,7 +11,7 @@ from workloadmanager.signing import seal
 from ..waiting import until
 from .images import busybox, entry, folder
 from .node_grids import application
-from .real_node import Revisions, shell
+from .real_node import SMALL, Revisions, pool_of, shell
 from .repositories import LOGIN, PASSWORD, RESTIC_IMAGE, RestServer
 
 ROWS, FILES, WRITER, BACKUP = 2, 3, 4, 5
@@ -29,9 +29,12 @@ while [ -e /cache/hold-$step ]; do touch /cache/held-$step; sleep 0.05; done
 _numbers = itertools.count(1)
 
 
-def prepare_grid(make_grid):
+def prepare_grid(make_grid, pool=""):
     """Make a grid of one node, with the images of such apps, and a `RestServer` as its ``store``."""
-    grid = make_grid(1, "--cpu", "2", "--trial-time", "1")
+    grid = make_grid(0)
+    grid.add_node("--trial-time", "1", sizes=pool_of(pool) if pool else (*SMALL, "--cpu", "2")).start_agent()
+    if pool:
+        grid.accept_alice()
     grid.registry.push("restic/restic:0.18.0", application("restic").but({"/usr/local/bin/restic": _RESTIC}))
     files = {"/rows": folder(uid=1000, gid=50, mode=0o750), "/rows/note": entry("new\n", uid=1000)}
     grid.registry.push("library/writer:1", busybox(files))

@@ -1,8 +1,6 @@
 """Two farms with a gateway, and an app for them with PostgreSQL and files under constant writes."""
 
 import json
-import shlex
-import subprocess
 import threading
 import time
 from contextlib import closing, contextmanager, suppress
@@ -74,16 +72,11 @@ class Farms:
 
     def start(self, line):
         """Start a command of Alice."""
-        own, dashes, inside = line.partition(" -- ")
-        words = shlex.split(f"{own} --key ./alice.seed{dashes}{inside}")
-        return self.grid.laptop.start("workloadmanager", *words, stdout=subprocess.PIPE, stderr=subprocess.STDOUT)
+        return self.grid.start_as_alice(line)
 
     def type(self, line, status=0):
         """What a command of Alice prints."""
-        process = self.start(line)
-        printed = process.communicate(timeout=2 * PATIENCE)[0].decode()
-        assert process.returncode == status, f"{line}\n{printed}"
-        return printed
+        return self.grid.type_as_alice(line, status, 2 * PATIENCE)
 
     def sign(self, line, status=0):
         return self.type(f"{line} --yes --timeout {PATIENCE}", status)

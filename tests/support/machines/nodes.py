@@ -208,6 +208,10 @@ class RealNode(PodmanHost):
                 for disk in disks:
                     with suppress(OSError):  # it is not frozen
                         fcntl.ioctl(disk, _FITHAW)
+                for note in self.folder.glob("workloads/*/paused"):
+                    with suppress(OSError):  # in version 2 of cgroups, paused processes can be killed
+                        for freezer in filter(Path.exists, map(Path, note.read_text().split())):
+                            freezer.write_text("THAWED")
                 return has_ended
 
             self._init.stdin.close()

@@ -6,6 +6,7 @@ import itertools
 import json
 import shlex
 import shutil
+import subprocess
 import time
 from contextlib import ExitStack, contextmanager
 from ipaddress import ip_network
@@ -39,6 +40,11 @@ def configure_podman(folder):
         "CONTAINERS_CONF": str(folder / "containers.conf"),
         "CONTAINERS_STORAGE_CONF": str(folder / "storage.conf"),
     }
+
+
+def pool_of(size):
+    """The ``sizes`` of a node with a pool."""
+    return "--pool", size, "--image-space", "1GiB"
 
 
 def shell(script):
@@ -243,6 +249,24 @@ class RealGrid:
         seed.touch(mode=0o600)
         seed.write_text(self.world.alice.key.seed_hex())
         self.laptop.environment["WORKLOADMANAGER_CONNECT"] = self.address
+
+    def accept_alice(self):
+        """Let the farm accept her by name, as a node with a pool needs it."""
+        manager = self.world.manager
+        manager.farms_accept(farm_id=manager.directory.find_farm(self.farm).id, add=[self.world.alice.tid])
+
+    def start_as_alice(self, line):
+        """Start a command on her computer, after `give_laptop_to_alice`."""
+        own, dashes, inside = line.partition(" -- ")
+        words = shlex.split(f"{own} --key ./alice.seed{dashes}{inside}")
+        return self.laptop.start("workloadmanager", *words, stdout=subprocess.PIPE, stderr=subprocess.STDOUT)
+
+    def type_as_alice(self, line, status=0, timeout=1200):
+        """What such a command prints."""
+        process = self.start_as_alice(line)
+        printed = process.communicate(timeout=timeout)[0].decode()
+        assert process.returncode == status, f"{line}\n{printed}"
+        return printed
 
     def connect_laptop(self):
         """Connect the customer's computer to the network ``shop``."""

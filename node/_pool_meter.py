@@ -1,0 +1,109 @@
+"""Measures what each app uses on a node with a pool, and notices when its disk or its memory is nearly full."""
+
+import logging
+import math
+import os
+import re
+import threading
+import time
+from collections import Counter
+from contextlib import suppress
+from pathlib import Path
+from typing import NamedTuple
+
+from ..errors import in_words
+from ..rules.hosting import _pools as reports
+from ._volume_alarm import find_shortage, get_alarm_level
+from .backups._apps import Apps
+from .ssh._inside import runs
+from .system._cgroup import container_memory, find_cgroups, read_held_memory
+from .system._loop_disks import Fill, measure_fill
+from .system._pool import Pool
+from .system._tasks import Tasks
+
+logger = logging.getLogger(__name__)
+
+_MIB = 2**20
+_WALK_INTERVAL = 900.0  # seconds between two walks through all files
+_WALK_STEP = 0.01  # if the use changes by this share of the pool, the next walk comes at once
+_WORKLOAD_FOLDER = re.compile(r"[0-9]+-[0-9]+\.[0-9]+\.[0-9]+")
+
+
+class Reading(NamedTuple):
+    """What the node tells the server."""
+
+    report: reports.Pool
+    warnings: tuple[str, ...] = ()
+
+
+class PoolMeter:
+    """It runs in a thread of its own, as a walk through a million files must not hold up a poll."""
+
+    def __init__(self, pool: Pool, tasks: Tasks, apps: Apps) -> None:
+        self._pool = pool
+        self._tasks = tasks
+        self._apps = apps
+        self._folders: dict[str, int] = {}  # their bytes at the last walk
+        self._walked = -math.inf
+        self._used_at_walk = 0
+        self.reading = self._read(measure_fill(pool.mountpoint), ())
+
+    def run(self, closed: threading.Event, interval: float) -> None:
+        """Update `reading` until ``closed`` is set."""
+        while not closed.is_set():
+            try:
+                fill = measure_fill(self._pool.mountpoint)
+                self._walk_if_due(fill)
+                self.reading = self._read(fill, self.reading.warnings)
+            except (OSError, RuntimeError) as error:
+                logger.warning("the pool could not be measured: %s", in_words(error))
+            closed.wait(interval)
+
+    def _walk_if_due(self, fill: Fill) -> None:
+        names = {path.name for path in self._pool.mountpoint.iterdir() if _WORKLOAD_FOLDER.fullmatch(path.name)}
+        has_moved = abs(fill.used_bytes - self._used_at_walk) >= _WALK_STEP * fill.max_bytes
+        if has_moved or names != self._folders.keys() or time.monotonic() - self._walked >= _WALK_INTERVAL:
+            self._folders = self._pool.count_bytes(names)
+            self._walked = time.monotonic()
+            self._used_at_walk = fill.used_bytes
+
+    def _read(self, fill: Fill, earlier_warnings: tuple[str, ...]) -> Reading:
+        memory = self._measure_memory()
+        report = reports.Pool(
+            cores=os.cpu_count() or 1,
+            memory=container_memory() // _MIB,
+            used_memory=memory.total() // _MIB,
+            disk=fill.max_bytes // _MIB,
+            used_disk=fill.used_bytes // _MIB,
+            apps=self._list_apps(memory, fill),
+        )
+        warnings = []
+        if find_shortage(fill, is_raised="pool" in earlier_warnings):
+            warnings.append("pool")
+        if 0 < report.memory * get_alarm_level(is_raised="memory" in earlier_warnings) <= report.used_memory:
+            warnings.append("memory")
+        return Reading(report, tuple(warnings))
+
+    def _measure_memory(self) -> Counter[int]:
+        """Return the bytes that the containers of each reservation hold."""
+        memory = Counter[int]()
+        for task in filter(runs, self._tasks):
+            with suppress(OSError):  # it has just ended
+                memory[task.workload.reservation_id] += read_held_memory(find_cgroups(Path(f"/proc/{task.pid}")))
+        return memory
+
+    def _list_apps(self, memory: Counter[int], fill: Fill) -> tuple[reports.PoolApp, ...]:
+        """Return the apps that take the largest shares of the disk or of the memory, in that order."""
+        disk = Counter[int]()
+        for folder, amount in self._folders.items():
+            disk[int(folder.partition("-")[0])] += amount
+
+        def measure_share(number: int) -> float:
+            return max(disk[number] / fill.max_bytes, memory[number] / (container_memory() or math.inf))
+
+        names = {app.origin.reservation_id: app.revision.name for app in self._apps}
+        largest = sorted(disk.keys() | memory.keys(), key=measure_share, reverse=True)[: reports.MAX_POOL_APPS]
+        return tuple(
+            reports.PoolApp(number, names.get(number, ""), memory[number] // _MIB, disk[number] // _MIB)
+            for number in largest
+        )

@@ -1,0 +1,118 @@
+"""The pool: one disk, in which the new volumes and roots of a node are folders. A node that has one keeps it.
+
+In the node's folder::
+
+    pool.img        fully allocated, so that apps cannot fill the machine, and the machine cannot damage their data
+    pool/NAME/      the files of a workload; ``workloads/NAME/disk`` is a bind mount of this
+    pool.growing    exists until a resize has ended
+"""
+
+import logging
+import os
+from collections.abc import Collection
+from pathlib import Path
+
+from ...errors import Unavailable
+from ...private_files import sync
+from ._loop_disks import GIB, allocate, grow_mounted, grow_unmounted, mount_after_check, mount_file, unmount
+from ._process import run, spawn
+
+logger = logging.getLogger(__name__)
+
+_ROOT_RESERVE = 2  # percent; with these blocks, the node can still start containers when volumes have filled the pool
+_REMOVE_TIMEOUT = 3600.0  # seconds
+
+
+class Pool:
+    """The pool of the node in a folder. It need not exist."""
+
+    def __init__(self, node_folder: Path) -> None:
+        self.mountpoint = node_folder / "pool"
+        self._file = node_folder / "pool.img"
+        self._marker = node_folder / "pool.growing"
+
+    @property
+    def exists(self) -> bool:
+        """Whether the node has a pool."""
+        return self._file.exists()
+
+    @property
+    def size(self) -> int:
+        """The bytes that it takes of the machine's disk."""
+        return self._file.stat().st_size if self.exists else 0
+
+    def open(self, size: int) -> None:
+        """Mount it, after creating it or growing it to ``size`` bytes. With 0, only one that exists is mounted."""
+        if not (size or self.exists):
+            return
+        try:
+            if self.exists:
+                self._resize(size or self.size)
+            mount_file(self._file, self.mountpoint, size, "-m", _ROOT_RESERVE)
+        except RuntimeError as error:
+            raise Unavailable(f"the pool {self._file} cannot be mounted: {error}") from error
+        sync(self._file.parent)
+        self.mountpoint.chmod(0o700)  # no user of the machine reaches the setuid files of customers
+
+    def _resize(self, size: int) -> None:
+        if size < self.size:
+            logger.warning("the pool stays at %g GiB, as it never shrinks", self.size / GIB)
+        if size <= self.size and not self._marker.exists():
+            return
+        is_in_use = self.mountpoint.is_mount()
+        try:
+            allocate(self._file, self._marker, size)
+            mount_after_check(self._file, self.mountpoint)
+            if not grow_mounted(self.mountpoint):
+                if is_in_use:
+                    logger.warning("the pool grows when the machine restarts, as its kernel cannot do that now")
+                    return
+                unmount(self.mountpoint)
+                grow_unmounted(self._file)
+            self._marker.unlink()
+        except RuntimeError as error:
+            logger.warning("the pool cannot grow: %s", error)
+
+    def mount_folder(self, name: str, target: Path, owner: int) -> None:
+        """Mount a folder of the pool. A new one belongs to the UID ``owner``, and all users can write to it."""
+        if target.is_mount():
+            return
+        folder = self._locate(name)
+        if not folder.exists():
+            fresh = self._locate(f"{name}.new")
+            fresh.mkdir(exist_ok=True)
+            fresh.chmod(0o777)
+            os.chown(fresh, owner, owner)
+            fresh.rename(folder)
+            sync(self.mountpoint)
+        target.mkdir(exist_ok=True)
+        run("mount", "--bind", "--make-private", folder, target)
+
+    def remove_folder(self, name: str) -> None:
+        """Delete a folder that is not mounted. `shutil.rmtree` would fail on a very deep tree."""
+        run("rm", "-rf", "--one-file-system", self._locate(name), self._locate(f"{name}.new"), timeout=_REMOVE_TIMEOUT)
+
+    def _locate(self, name: str) -> Path:
+        if not self.mountpoint.is_mount():  # the data would be out of sight once it is
+            raise RuntimeError("the pool of its node is not mounted; its farmer has to restart the node")
+        return self.mountpoint / name
+
+    def count_bytes(self, names: Collection[str]) -> dict[str, int]:
+        """Return the bytes that some folders take. One that is gone has 0."""
+        return self._count(names, "--block-size=1")
+
+    def count_files(self, names: Collection[str]) -> dict[str, int]:
+        """Return how many files, folders and symlinks some folders have."""
+        return self._count(names, "--inodes")
+
+    def _count(self, names: Collection[str], unit: str) -> dict[str, int]:
+        """Run ``du``, and ignore its status: it fails if a file vanishes meanwhile. It keeps no bind mount busy."""
+        amounts = dict.fromkeys(names, 0)
+        if not names:
+            return amounts
+        with spawn(["du", "--summarize", "--one-file-system", "--null", unit, *map(self._locate, names)]) as process:
+            output, _ = process.communicate()
+        for line in filter(None, os.fsdecode(output).split("\0")):
+            amount, _, path = line.partition("\t")
+            amounts[Path(path).name] = int(amount)
+        return amounts

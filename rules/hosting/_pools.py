@@ -1,0 +1,48 @@
+"""What a node with a pool has and uses. Nothing is reserved or sold there (``docs/reference/nodes.md``, "Pool")."""
+
+from collections.abc import Sequence
+from operator import attrgetter
+from typing import Literal
+
+import msgspec
+
+from ...errors import printable
+from ...models import replies
+from ...words import size
+
+MAX_POOL_APPS = 100
+"""The apps that a report lists."""
+_NAMED_APPS = 3
+
+
+class PoolApp(msgspec.Struct, frozen=True):
+    """The MiB that one app uses."""
+
+    reservation_id: int
+    name: str
+    memory: int
+    disk: int
+
+
+class Pool(msgspec.Struct, frozen=True):
+    """A node's last report, in MiB. ``models/_replies.toml`` describes its fields."""
+
+    cores: int
+    memory: int
+    used_memory: int
+    disk: int
+    used_disk: int
+    apps: tuple[PoolApp, ...] = ()
+
+
+def label_app(app: "PoolApp | replies.PoolApp") -> str:
+    """Return the name of an app with its id, as ``choir (7)``."""
+    return f"{printable(app.name)} ({app.reservation_id})" if app.name else f"reservation {app.reservation_id}"
+
+
+def name_largest(apps: "Sequence[PoolApp | replies.PoolApp]", resource: Literal["disk", "memory"]) -> str:
+    """Return a sentence that names the apps which use most of a resource; empty if there are none."""
+    get_amount = attrgetter(resource)
+    largest = sorted(filter(get_amount, apps), key=get_amount, reverse=True)[:_NAMED_APPS]
+    listed = ", ".join(f"{label_app(app)} with {size(get_amount(app), 'MiB')}" for app in largest)
+    return f"The largest apps: {listed}." if listed else ""

@@ -1,0 +1,148 @@
+"""A real node with a pool: its apps share disk and memory, and their backups pause them."""
+
+import json
+import mmap
+import signal
+
+import pytest
+from support.machines.backed_up import FILES, ROWS, WRITER, Writer, prepare_grid
+from support.machines.releases import command_of_release
+from support.waiting import TIMEOUT, until
+
+from workloadmanager.client import ssh_protocol
+
+pytestmark = pytest.mark.node
+
+FILL = "for size in 99999 999 4; do while fallocate -l ${size}k /rows/big$((i+=1)); do :; done; done 2>&1"
+
+
+@pytest.fixture(scope="module")
+def app(shared_grid):
+    """An app that has its first snapshot. Afterwards, only the empty pool may be left."""
+    grid = prepare_grid(shared_grid, pool="1GiB")
+    with Writer(grid) as app:
+        app.wait()
+        yield app
+    assert [path.name for path in app.node.path(app.node.folder / "pool").iterdir()] == ["lost+found"]
+    assert grid.traces() == [f"{app.node.folder}/pool", *app.node.disks()]
+
+
+def find(node, grid):
+    (found,) = grid.world.manager.nodes_find(node_id=node.node_id).nodes
+    return found
+
+
+def test_a_backup_pauses_the_app_and_has_both_folders_from_one_moment(app):
+    with app.holding("final") as await_pause:
+        asked = app.back_up_meanwhile()
+        await_pause()
+        paused_at = app.count()
+        app.list_good()
+        assert app.count() == paused_at
+    files = app.list_files(asked.result())
+    assert files["/volumes/rows/count"]["size"] == paused_at
+    assert paused_at - files["/volumes/files/count"]["size"] in (0, 1)
+    assert (files["/volumes/rows"]["uid"], files["/volumes/rows"]["permissions"]) == (1000, "drwxr-x---")
+    app.wait_for_writes()
+
+
+def test_a_full_pool_is_reported_with_its_largest_app_and_the_app_can_be_restarted_and_cleaned_up(app):
+    assert not list(app.node.folder.glob("workloads/*/disk.img"))
+    assert "No space left" in app.inside(FILL)
+    until(lambda: find(app.node, app.grid).warnings == ["node_pool"], "the warning")
+    until(lambda: find(app.node, app.grid).pool.apps[0].disk > 900, "the size of the app")
+    assert [warning.partition(";")[0] for warning in app.status().warnings] == ["the pool of its node is nearly full"]
+    disks = json.loads(app.ask(WRITER, ssh_protocol.Usage()))["disks"]
+    assert disks["/rows"]["used"] > 900 * 2**20 > 2**20 > disks["/files"]["used"]
+
+    written = app.count()
+    app.ask(WRITER, ssh_protocol.Restart())
+    app.ask(WRITER, ssh_protocol.Exec((b"sh", b"-c", b"rm /rows/big*")))
+    app.wait_for_writes()
+    assert app.count() > written
+    until(lambda: not find(app.node, app.grid).warnings, "the end of the warning")
+
+
+def test_a_service_has_only_the_limits_that_are_signed(app):
+    limits = "inspect --format {{.HostConfig.NanoCpus}},{{.HostConfig.Memory}}"
+    assert app.grid.podman(app.reservation, WRITER, limits) == f"{10**9},{64 * 2**20}"
+    app.run({WRITER: {"capacity": {"cpu": 0, "memory": 0}}})
+    assert app.grid.podman(app.reservation, WRITER, limits) == "0,0"
+    assert json.loads(app.ask(WRITER, ssh_protocol.Usage()))["memory"]["shared"]
+
+
+@pytest.mark.long
+def test_the_next_snapshot_has_a_write_to_a_mapped_page_that_was_dirty_during_the_pause(app):
+    app.inside("head -c 8 /dev/zero > /rows/mapped")
+    with (app.disk(ROWS) / "mapped").open("r+b") as file, mmap.mmap(file.fileno(), 0) as page:
+        with app.holding("backup") as await_warm_pass:
+            asked = app.back_up_meanwhile()
+            await_warm_pass()
+            page[:] = b"earlier."
+        asked.result()
+        page[:] = b"the last"
+        snapshot = app.back_up()
+    assert app.restic("dump", "--no-lock", snapshot["id"], "/volumes/rows/mapped") == "the last"
+
+
+@pytest.mark.long
+def test_the_next_agent_resumes_an_app_whose_freezer_was_killed_with_the_last_one(app):
+    with app.holding("final") as await_pause:
+        asked = app.back_up_meanwhile()
+        await_pause()
+        with app.node.agent_paused():
+            freezer = app.node.run("pgrep", "--full", "_freezer.py")
+            app.node.run("kill", "-KILL", freezer)
+            app.node.process.send_signal(signal.SIGKILL)
+    assert asked.exception()
+    app.node.restart_agent()
+    app.wait_for_writes()
+
+
+@pytest.mark.long
+def test_after_a_power_cut_during_the_pause_the_app_has_its_data_in_a_larger_pool(app):
+    app.grid.wait(app.reservation)
+    until(lambda: not app.back_up_meanwhile().exception(), "the tools of the node")
+    with app.holding("final") as await_pause:
+        asked = app.back_up_meanwhile()
+        await_pause()
+        written = app.count()
+        app.node.reboot().start_agent("--pool", "2GiB")
+    until(lambda: (app.disk(ROWS) / "count").exists() and app.count() > written, "a write of the app")
+    assert app.starts()[-1] == "1:new"
+    assert asked.exception()
+    until(lambda: find(app.node, app.grid).pool.disk > 1800, "the size of the pool")
+
+
+@pytest.mark.long
+def test_a_live_node_of_0_18_gets_a_pool_beside_its_disks_and_that_version_then_refuses_its_folder(grid, tmp_path):
+    here = prepare_grid(grid)
+    (node,) = here.nodes
+    current = node.program
+    released = command_of_release("b86d8ad1", tmp_path)
+    node.program = released
+    node.restart_agent()
+    app = Writer(here)
+    app.wait()
+
+    earlier_options = node.options
+    node.program = current
+    node.options = [*earlier_options[: earlier_options.index("--root-size")], "--image-space", "1GiB"]
+    node.restart_agent("--pool", "1GiB", "--trial-time", "1")
+    here.accept_alice()
+    until(lambda: find(node, here).pool.disk, "the pool")
+    assert app.starts() == ["1:new"]
+    draft = app.draft()
+    draft["volumes"].append({**draft["volumes"][0], "workload_id": 6})
+    for container, parent in zip(draft["containers"], ("", "/volumes"), strict=True):
+        container["volumes"].append({"volume_id": "-6", "mountpoint": f"{parent}/new"})
+    assert app.run(draft=draft) == "ok"
+    assert [app.grid.report(app.reservation, number).get("pooled") for number in (FILES, 6)] == [None, True]
+    app.inside("echo letter > /new/letter")
+    assert {"/volumes/rows/count", "/volumes/new/letter"} <= app.list_files(app.back_up()).keys()
+    app.wait_for_writes()
+
+    node.program = released
+    node.options = earlier_options
+    assert node.restart_agent().process.wait(TIMEOUT) == 1
+    assert "is the folder of a later version" in node.log.read_text()
