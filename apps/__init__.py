@@ -78,6 +78,8 @@ if TYPE_CHECKING:
     from .local._receipts import Resent as Resent
     from .local._receipts import parse_receipts as parse_receipts
     from .local._receipts import resend_receipts as resend_receipts
+    from .local._tar_streams import pack_files as pack_files
+    from .local._tar_streams import require_end as require_end
     from .operations._ordering import review_draft as review_draft
     from .operations._ordering import warn_of_offline_nodes as warn_of_offline_nodes
     from .operations._renewing import check_renewal as check_renewal
@@ -93,6 +95,7 @@ else:
         "._tools": ["advising_of_older_node", "ask_node"],
         "._waiting": ["await_running", "follow", "has_status"],
         ".local._receipts": ["ReceiptFolder", "Resent", "parse_receipts", "resend_receipts"],
+        ".local._tar_streams": ["pack_files", "require_end"],
         ".operations._ordering": ["review_draft", "warn_of_offline_nodes"],
         ".operations._renewing": ["check_renewal", "read_last_end"],
     }

@@ -52,6 +52,12 @@ def is_live(app: ReservationWithStatus) -> bool:
     return app.reservation.next_action in rules.LIVE
 
 
+def has_cosigners(app: ReservationWithStatus) -> bool:
+    """Return whether others may have to sign the revisions of an app."""
+    data = app.reservation.data_reservation
+    return bool(data.signing_request_provision.signers or data.signing_request_delete.signers)
+
+
 def label_workload(workload: StatusWorkload) -> str:
     """Return how messages name a workload: ``7/db``, or ``7-2`` if it has no name."""
     if not workload.name:

@@ -124,6 +124,7 @@ class Client:
         delete_data: Names = (),
         no_access: bool = False,
         renew: bool = False,
+        from_docker: bool = False,
     ) -> Plan[App]:
         """Plan to order a file, or to change its app to match it. This builds its images; `Plan.apply` uploads them."""
         choices = drafts.Choices(
@@ -132,6 +133,7 @@ class Client:
             profiles=read_names(profile, "profile"),
             publish=read_published(publish),
             registry=registry,
+            from_docker=from_docker,
         )
         choices = _add_overrides(choices, image, cpu, memory, volume_size)
         schedule = {"every": backup_every, "max_pause": max_pause, "keep": backup_keep}

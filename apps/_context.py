@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterable, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from inspect import iscoroutinefunction
 from threading import Event
@@ -68,9 +68,14 @@ class Context:
         """Raise `Cancelled` if the caller has asked for that."""
         check_cancelled(self.cancel)
 
-    def connect(self, gwid: str) -> client.SshConnection:
-        """Log in at the node of one of her workloads."""
-        return RemoteWorkload(self.manager, gwid).connect(self.customer, self.check_cancelled)
+    def connect(self, gwid: str, meanwhile: Callable[[], None] = lambda: None) -> client.SshConnection:
+        """Log in at the node of one of her workloads. ``meanwhile`` is called often while the connection waits."""
+
+        def interrupt() -> None:
+            self.check_cancelled()
+            meanwhile()
+
+        return RemoteWorkload(self.manager, gwid).connect(self.customer, interrupt)
 
     def warn(self, warnings: Iterable[str]) -> None:
         """Tell the customer the warnings that she has not got yet."""

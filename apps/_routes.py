@@ -120,7 +120,7 @@ class RemoteWorkload:
         return error
 
 
-def require_route(manager: Manager, reservation: Reservation) -> None:
+def require_route(manager: Manager, reservation: Reservation, *, is_for_code: bool = True) -> None:
     """Refuse an upload if no route to its node begins at an open port. The reservation need not run yet."""
     node_id = list_hosts(reservation.data_reservation)[0]
     routes = _list_routes(manager, _list_networks(manager, reservation, node_id), node_id, gwid="")
@@ -131,7 +131,8 @@ def require_route(manager: Manager, reservation: Reservation) -> None:
     tried = " or ".join(f"{host} port {port}" for host, port in addresses) or "any known address"
     error = NodeUnreachable(f"its node cannot be reached for the upload at {tried}, so nothing is signed")
     error.add_note(_NO_HUB if _are_private(routes) else _NO_ANSWER)
-    error.add_note("With --registry, the node pulls the image itself.")
+    if is_for_code:
+        error.add_note("With --registry, the node pulls the image itself.")
     raise error
 
 

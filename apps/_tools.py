@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import os
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from contextlib import contextmanager
 from typing import TypeVar
 
@@ -29,7 +29,7 @@ def advising_of_older_node(advice: str) -> Iterator[None]:
         raise Unavailable(f"its node has an older version, which cannot do this; {advice}") from error
 
 
-def run_tool(connection: client.SshConnection, request: ssh_protocol.Request) -> bytes:
+def run_tool(connection: client.SshConnection, request: ssh_protocol.Request, stdin: Iterable[bytes] = ()) -> bytes:
     """Run a tool, and return its output. If it fails, the notes of the error have its diagnostics."""
     output = bytearray()
     diagnostics = bytearray()
@@ -40,11 +40,13 @@ def run_tool(connection: client.SshConnection, request: ssh_protocol.Request) ->
     def keep_diagnostics(data: bytes) -> None:
         diagnostics.extend(data[: _MAX_DIAGNOSTICS - len(diagnostics)])
 
-    if status := connection.run(request, keep_output, keep_diagnostics):
-        error = Unavailable(f"the node of {connection.gwid} has answered with status {status}")
+    try:
+        if status := connection.run(request, keep_output, keep_diagnostics, stdin=stdin):
+            raise Unavailable(f"the node of {connection.gwid} has answered with status {status}")
+    except Unavailable as error:
         for line in diagnostics.decode(errors="replace").splitlines():
             error.add_note(printable(line))
-        raise error
+        raise
     return bytes(output)
 
 

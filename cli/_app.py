@@ -48,6 +48,7 @@ MODULES = {
     "clock": "operator._top",
     "completion": "operator._top",
     "config": "inspecting._project",
+    "cp": "customer._cp",
     "demo": "operator._top",
     "doctor": "operator._top",
     "down": "customer._down",

@@ -53,6 +53,7 @@ SUMMARIES = {
     "logs": "Print the logs of an app, or of some of its services.",
     "exec": "Run a command or a shell in the container of a service.",
     "run": "Run a one-off command with a service's image and volumes.",
+    "cp": "Copy files between a service and this computer.",
     "stop": "Stop an app, or some of its services.",
     "start": "Start an app again, or some of its services.",
     "restart": "Restart an app, or some of its services.",
@@ -69,7 +70,7 @@ SUMMARIES = {
 """The first line of the help of commands that are slow to load. Their docstrings have the rest."""
 ROLES = {
     "For customers": (
-        *("up", "down", "ps", "logs", "exec", "run", "stop", "start", "restart"),
+        *("up", "down", "ps", "logs", "exec", "run", "cp", "stop", "start", "restart"),
         *("backup", "restore", "move", "reservation", "workload"),
     ),
     "For inspection": ("ls", "events", "stats", "top", "port", "config", "version"),

@@ -22,8 +22,6 @@ COMMAND_WAYS = {
     "commit": "put the change into a Dockerfile, and run up",
     "compose": "leave that word out, as in workloadmanager up",
     "convert": "use config",
-    "cp": "workload export APP/SERVICE FOLDER FILE copies a folder out as tar, and workload import copies one in; "
-    "for one file, use exec SERVICE cat PATH > FILE",
     "create": "up --dry-run shows the plan, and up orders and starts the app",
     "export": "use workload export APP/SERVICE / FILE",
     "images": "ps shows the image of each service",

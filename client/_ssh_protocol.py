@@ -75,6 +75,7 @@ class Export(_Request, frozen=True):
 
     path: bytes
     pause: bool = False
+    only: tuple[bytes, ...] | None = None  # the names of some of its entries; with none, this only tests the folder
 
 
 class Import(_Request, frozen=True):
@@ -83,6 +84,14 @@ class Import(_Request, frozen=True):
     path: bytes
     stop: bool = False
     replace: bool = False  # whether the other files of the folder are deleted, once all of the input has arrived
+    quiet: bool = False  # whether the other files go unnamed
+
+
+class Fill(_Request, frozen=True):
+    """Empties a folder on a volume, and unpacks its input there. Only an app that awaits its data allows this."""
+
+    path: bytes
+    revision: int  # the current one; a later one ends the tool
 
 
 class Usage(_Request, frozen=True):
@@ -119,7 +128,7 @@ class Upload(_Request, frozen=True):
     blobs: tuple[str, ...]
 
 
-Request = Exec | Run | Logs | Restart | Export | Import | Usage | Top | Written | Backup | Offer | Upload
+Request = Exec | Run | Logs | Restart | Export | Import | Fill | Usage | Top | Written | Backup | Offer | Upload
 
 
 class Amount(msgspec.Struct, frozen=True, omit_defaults=True):

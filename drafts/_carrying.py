@@ -54,6 +54,8 @@ def carry_over_options(made: Plan, present: RevisionBase, project: Project, *, p
     """Copy the options that no file can set. Retry a failed container that is otherwise unchanged."""
     listed = {entry["workload_id"]: entry for entry in made.data["options"]}
     current = present.current.of("containers")
+    if project.from_docker:
+        made.data["awaits_data"] = True
     for container in made.spec.select("containers"):
         fields = container.get_fields(made.data)
         number = fields["workload_id"]

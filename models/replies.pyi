@@ -137,6 +137,8 @@ class StatusSite(Protocol):
     status: str
     message: str
     cname: str
+    proxy: str
+    speaks_tls: bool
 
 class StatusBackup(Protocol):
     workload_id: str

@@ -20,6 +20,7 @@ from ..models.manager import Manager
 from ..models.node_lookup import look_up_node
 from ..rules import BACKUP_FEATURE, INVENTORY_FEATURE, RECOVERY_FEATURE
 from ..rules.hosting._grants import LIVE_FEATURE
+from ..rules.hosting._moving_in import FILL_FEATURE
 from ..rules.hosting._traffic import MAIL_FEATURE, TRAFFIC_FEATURE
 from ..rules.hosting._uploads import UPLOAD_FEATURE
 from ._inventory import Inventory, group_by_reservation
@@ -237,7 +238,7 @@ class Node(NodeAgent):
             kinds.append("zdb")
         features = list(FEATURES)
         if self._machine.ssh_ports.port:
-            features.append(ssh_protocol.FEATURE)
+            features += [ssh_protocol.FEATURE, FILL_FEATURE]
         if self._machine.allows_mail:
             features.append(MAIL_FEATURE)
         warnings = self._find_warnings()

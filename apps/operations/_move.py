@@ -16,7 +16,7 @@ from ...models.manager import Manager
 from ...models.replies import ReservationWithStatus, StatusSnapshot
 from ...rules.hosting._uploads import is_uploaded, list_uploaded_digests
 from ...rules.reservation._backups import REPAIRED
-from .._app import App, as_app, describe_dead_node, is_live, select_own_workloads
+from .._app import App, as_app, describe_dead_node, has_cosigners, is_live, select_own_workloads
 from .._context import Context
 from .._events import Progress, Question, Step
 from .._guards import require_backups, require_uploads
@@ -80,7 +80,7 @@ class _Move:
             self.context.on_event(Progress(f"Waiting for the first backup of reservation {old.id}."))
         snapshot_id = self._await_code_snapshot(old)
         copy, warnings = self._make_copy(old)
-        if _has_cosigners(old):
+        if has_cosigners(old.reply):
             warnings.append("Warning: the app is down while its co-signers sign the start of the new reservation.")
         source = self._find_source()
         return CopyOrder(
@@ -123,7 +123,7 @@ class _Move:
             began = monotonic()
             old = self._read_movable()
             new = self._read(new_id)
-            if not new.unsuccessful() and (_has_cosigners(new) or _is_down(old)):
+            if not new.unsuccessful() and (has_cosigners(new.reply) or _is_down(old)):
                 break
             self.context.on_event(Progress("The new node fetches what has changed."))
             fresh = self._take_snapshot(old)
@@ -305,11 +305,6 @@ class _Move:
 def _get_sizes(app: ReservationWithStatus) -> Sizes:
     snapshots = app.status.backup.snapshots
     return snapshots[-1].sizes if snapshots else {}
-
-
-def _has_cosigners(base: drafts.RevisionBase) -> bool:
-    data = base.reply.reservation.data_reservation
-    return bool(data.signing_request_provision.signers or data.signing_request_delete.signers)
 
 
 def _is_down(base: drafts.RevisionBase) -> bool:

@@ -9,6 +9,8 @@ from ... import drafts, rules
 from ...drafts.building._key_files import KeyDetector, withhold_copied_keys
 from ...errors import Conflict, InputError, Unavailable
 from ...models.documents import Reservation
+from ...rules.hosting._moving_in import FILL_FEATURE
+from ...rules.hosting._signed_text import AWAITS_DATA, append_field, read_awaits_data
 from .._app import App
 from .._context import Context
 from .._events import Progress
@@ -18,8 +20,10 @@ from .._plans import FurtherPlan, Plan, attach_steps
 from .._routes import require_route
 from .._waiting import await_deletion
 from ..local._files import File, describe_note, draft_file, read_project
+from ..local._old_project import OldProject
 from ..local._sources import Logins, make_sources, read_backup_choice
 from ._builds import Builds, BuiltImages
+from ._moving_in import can_take_over, find_old_project, move_in, plan_wait_for_start
 from ._ordering import Placement, admit, check_placement, make_order_plan, review_backups
 from ._renewing import include_renewal, sign_included_renewal
 from ._uploading import upload_images
@@ -53,6 +57,10 @@ def plan_up(context: Context, file: File, options: UpOptions) -> Plan[App]:
     project = read_project(file, options.choices, context.variables, find_deployed)
     placement = options.placement.with_defaults(project.defaults if project else {})
     requirements = placement.read_requirements(manager)
+    if options.choices.from_docker:
+        if options.choices.services:
+            raise InputError("brings a whole app; name no services", path="--from-docker")
+        requirements = replace(requirements, features=requirements.features | {FILL_FEATURE})
     sources = make_sources(file.folder, context.variables, requirements, options.logins)
     sources = replace(sources, key_detector=KeyDetector(manager))
     if project:
@@ -70,14 +78,26 @@ def plan_up(context: Context, file: File, options: UpOptions) -> Plan[App]:
     existing = draft.find(tid, listing)
     draft.refuse_unprotected()
     context.warn(map(describe_note, draft.notes))
-    if existing is not None and existing.next_action in rules.LIVE:
+    is_live = existing is not None and existing.next_action in rules.LIVE
+    if project and project.from_docker:
+        base = context.read_base(existing.id) if existing and is_live else None
+        if base and not read_awaits_data(base.newest.text):
+            return plan_wait_for_start(context, base)
+        if base and can_take_over(base):
+            up = replace(up, options=replace(up.options, force_recreate=True))
+        up = replace(up, old=find_old_project(context, project, draft.name, file.folder, sources))
+    if existing and is_live:
         check_placement(context, existing, requirements, has_duration=bool(options.placement.duration))
         return up.plan_change(context, existing.id)
-    if options.consent.delete_data:
-        raise InputError(f"you have no reservation {draft.name}, so it has no data", path="--delete-data")
-    if options.unpublish:
-        raise InputError(f"you have no reservation {draft.name}, so it has no names", path="--unpublish")
+    _refuse_removals(options, draft.name)
     return up.plan_order(context, seconds, existing)
+
+
+def _refuse_removals(options: UpOptions, name: str) -> None:
+    if options.consent.delete_data:
+        raise InputError(f"you have no reservation {name}, so it has no data", path="--delete-data")
+    if options.unpublish:
+        raise InputError(f"you have no reservation {name}, so it has no names", path="--unpublish")
 
 
 def _read_names(texts: Sequence[str]) -> list[str]:
@@ -96,6 +116,7 @@ class _Up:
     backups: drafts.BackupChoice
     builds: Builds | None
     project: drafts.Project | None
+    old: OldProject | None = None  # from which it gets its data
 
     def plan_order(self, context: Context, seconds: int, ending: Reservation | None) -> Plan[App]:
         """Plan a new reservation. ``ending`` is an earlier one of that name, which is being deleted."""
@@ -109,11 +130,14 @@ class _Up:
             built = self.builds.provide(context, draft, host)
         make_order = partial(draft.plan_order, customer, seconds, take_over=self.options.take_over, backup=container)
         order = self._place(context, make_order, ending)
+        if self.old:
+            order.dry_run.reservation.json = append_field(order.dry_run.reservation.json, AWAITS_DATA, value=True)
         plan = make_order_plan(context, draft.name, order)
+        plan.warnings += self.old.lines if self.old else []
         plan.warnings += review_backups(context.manager, order)
         plan.built = built.names
-        if built.uploads:
-            require_route(context.manager, order.dry_run.reservation)
+        if built.uploads or self.old:
+            require_route(context.manager, order.dry_run.reservation, is_for_code=not self.old)
         if self.options.renew:
             include_renewal(plan, order.dry_run.status)
 
@@ -121,7 +145,7 @@ class _Up:
             admit(context, admission)
             app = sign_included_renewal(context, plan, context.sign_order(order))
             upload_images(context, app, built.uploads)
-            return context.wait(app)
+            return move_in(context, app, self.old) if self.old else context.wait(app)
 
         return attach_steps(plan, context, carry_out)
 
@@ -163,6 +187,10 @@ class _Up:
         planner = replace(make_planner(context, change.present, options.consent), uploading=built.names or ())
         plan = planner.plan(drafts.add_review(manager, change))
         plan.built = built.names
+        if self.old:
+            plan.warnings += self.old.lines
+            plan.needs_confirmation = True
+            plan.summary = f"Reservation {reservation_id} still awaits its data"
         if built.uploads:
             require_route(manager, change.present.reply.reservation)
         if options.renew:
@@ -173,6 +201,8 @@ class _Up:
             admit(context, admission)
             app = sign_included_renewal(context, plan, context.sign_planned(plan.change))
             upload_images(context, app, built.uploads)
+            if self.old:
+                return move_in(context, app, self.old)
             if change.postponed:
                 return self._delete_volumes(context, app)
             return context.wait(app)

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from time import monotonic
 
 from ... import client
@@ -38,7 +38,7 @@ def upload_images(context: Context, app: App, images: Mapping[str, SavedImage]) 
         context.warn(["Its node takes your code only once all have signed. Run up again then, to upload it."])
         raise
     try:
-        with _connect(context, gwids[-1]) as connection:
+        with connect_when_ready(context, gwids[-1]) as connection:
             for service, image in images.items():
                 _upload(context, connection, service, image, app.status.revision)
     except WorkloadManagerError as error:
@@ -49,11 +49,14 @@ def upload_images(context: Context, app: App, images: Mapping[str, SavedImage]) 
             return
 
 
-def _connect(context: Context, gwid: str) -> client.SshConnection:
+def connect_when_ready(
+    context: Context, gwid: str, meanwhile: Callable[[], None] = lambda: None
+) -> client.SshConnection:
+    """Do as `Context.connect` does, for an app whose network may be new."""
     deadline = monotonic() + CONNECT_TIMEOUT
     while True:
         try:
-            return context.connect(gwid)
+            return context.connect(gwid, meanwhile)
         except NodeUnreachable:
             if monotonic() > deadline:
                 raise

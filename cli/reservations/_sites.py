@@ -51,6 +51,8 @@ def say_site_status(session: Session, reply: ReservationWithStatus) -> None:
     )
     if sites := reply.status.sites:
         session.show(table(columns, sites))
+        if proxies := ", ".join(dict.fromkeys(site.proxy for site in sites if site.proxy)):
+            session.note(f"The requests of visitors come from {proxies}, which an app can trust as its proxy.")
         say_records(session, [site for site in sites if site.status in ("waiting", "pending", "error")])
 
 
@@ -82,7 +84,7 @@ def say_urls(session: Session, reply: ReservationWithStatus) -> None:
     away = {workload.workload_id for workload in reply.status.workloads if workload.stopped or workload.offline}
     offline = {workload.node_id for workload in reply.status.workloads if workload.offline}
     sites = [site for site in reply.status.sites if site.workload_id not in away and site.node_id not in offline]
-    served = [site.url for site in sites if site.status == "ok"]
+    served = [site.url for site in sites if site.status == "ok" and not site.speaks_tls]
     if urls := ", ".join(dict.fromkeys(served)):
         name = reply.status.name
         session.show(printable(f"{name} runs at {urls}" if name else f"It answers everybody at {urls}"))

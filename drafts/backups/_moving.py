@@ -27,6 +27,7 @@ from ._sizes import Sizes, grow_volumes
 
 def check_movable(old: RevisionBase, agreed: Collection[str]) -> None:
     """Refuse an app that would not arrive whole. ``agreed`` names the services whose loose data can stay behind."""
+    old.refuse_unfilled()
     if any(old.current.data[kind] for kind in FIXED_KINDS):
         error = Conflict(
             f"reservation {old.id} has a 0-db or a Kubernetes machine, whose data cannot move",

@@ -157,6 +157,16 @@ def is_built_in(reader: Reader, service: Service, source: str, target: str) -> b
     return Dockerfile(_read_build_file(reader, build, dockerfile)).read_stage(build.target).has_code_at(target)
 
 
+def is_built_code(reader: Reader, service: Service, source: str, target: str) -> bool:
+    """Return whether a mounted folder is code that the built image of a service has, and does not look like data."""
+    try:
+        if not is_built_in(reader, service, source, target):
+            require_code_in_image(reader, service, source, target, "")
+    except InputError:
+        return False
+    return True
+
+
 def require_code_in_image(reader: Reader, service: Service, source: str, target: str, reason: str) -> None:
     """Raise `InputError` unless the built image can replace a mount that cannot be copied for some ``reason``."""
     build = service.build

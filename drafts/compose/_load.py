@@ -178,6 +178,7 @@ def _merge_file(reader: Reader, name: str, text: str) -> None:
 def _read_project(reader: Reader, choices: Choices) -> None:
     top = reader.top
     project = reader.project
+    project.from_docker = choices.from_docker
     reader.table(top, keys.TOP)
     with reader.at(top.get(_EXTENSION)):
         _read_extension(reader)

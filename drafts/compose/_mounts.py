@@ -13,23 +13,15 @@ from ...rules import MAX_FILES_BYTES, File
 from ...schema import brief, near_miss
 from . import _keys as keys
 from ._folder import joined
-from ._image_keys import advise_on_code, is_built_in, require_code_in_image
+from ._image_keys import advise_on_code, is_built_code, is_built_in, require_code_in_image
+from ._mount_names import CLOCK_PATH, SYSTEM_PATH, is_data, is_file_name, volume_names
 from ._project import Reading, Service, Volume
 from ._reader import Reader
 from ._tree import Part
-from ._volume_names import volume_names
 
 _SHORT = re.compile(r"(?:((?:[A-Za-z]:(?=[\\/].*:/))?[^:]*):)?([^:]*)(?::([\w, ]*))?", re.DOTALL)
 _WINDOWS = re.compile(r"[A-Za-z]:[\\/]|\.{1,2}\\")
-_SYSTEM = re.compile(
-    r"/(?:etc|home|root|var|var/lib|tmp)?|~|.*\.sock|/etc/(?:passwd|group|shadow|hosts|machine-id|os-release)"
-    r"|/(?:dev|proc|sys|run|boot|bin|sbin|lib|lib64|usr|pipe|\./pipe|var/(?:run|log|lib/docker))(?:/.*)?"
-)
-_CLOCK = re.compile(r"/etc/(?:localtime|timezone)|/usr/share/zoneinfo/.*")
-_FILE_NAME = re.compile(r"(?i:.*[^.]\.(?!d$)[a-z][a-z0-9]{0,9})|[A-Z][a-z]+file|\.(?:env|ht[a-z]+|[a-z]+rc)")
-"""The name of a file, as nginx.conf or Caddyfile. For a missing source, only its name tells a file from a folder."""
 _OCTAL = re.compile(r"0o?[0-7]{1,4}|1?[4-7][04-7]{2}|[67][0-7]{2}")  # other numbers are what YAML makes of these
-_SETTINGS = re.compile(r".*\.(?:conf|cfg|cnf|ini|env|json|toml|xml|ya?ml|properties|sh|sql|pem|crt|key)")
 _DEPENDENCIES = ("node_modules", ".venv", "venv", "vendor", ".next", ".nuxt", "__pycache__")
 """Files for development mount volumes at these folders of the code. After an update, they would have old content."""
 _MAX_FILES = 128
@@ -64,6 +56,18 @@ class Mounts:
         self._sources: set[str] = set()
         with reader.at(skipped):
             self._skipped = {_normalize(self._text(part)): part for part in skipped.items()}
+        self._is_moving_in = reader.project.from_docker
+        self._data_folders = set(self._find_data_folders()) if self._is_moving_in else set()
+
+    def _find_data_folders(self) -> Iterator[str]:
+        """Yield the folders of the project to which any service can write, except for code that its image has."""
+        for service in self._reader.project.services.values():
+            for target, mount in self._mounts_of(service):
+                name, written = self._locate(mount.source)
+                is_writable = mount.source and not (mount.is_volume or mount.is_read_only)
+                is_folder = is_writable and name and self._reader.folder.kind(name) == "folder"
+                if is_folder and not is_built_code(self._reader, service, written, target):
+                    yield written
 
     def read(self, service: Service) -> None:
         """Add the mounts of a service. As in Docker, a later one replaces one at its path, and hides what is below."""
@@ -72,7 +76,7 @@ class Mounts:
             if target in mounts and (earlier := mounts[target].part).source == mount.part.source:
                 self._reader.note(earlier, f"is ignored: {mount.part.path} mounts {brief(target)}, too")
             mounts[target] = mount
-        left_out = set[str]()
+        left_out = service.left_out
         for target, mount in sorted(mounts.items()):
             source = _normalize(mount.source or target)
             self._sources.add(source)
@@ -90,8 +94,9 @@ class Mounts:
         try:
             mount.add(target)
         except _CannotCopy as error:
-            _, written = self._locate(mount.source)
-            require_code_in_image(self._reader, service, written, target, str(error))
+            name, written = self._locate(mount.source)
+            advice = "" if mount.is_read_only or service.build else self._advise_on_data(name or "")
+            require_code_in_image(self._reader, service, written, target, f"{error}{advice}")
             return False
         if mount.is_read_only and (target in service.volumes or target in service.copies):
             service.settings.setdefault("read_only", []).append(target)
@@ -105,7 +110,7 @@ class Mounts:
         name, _ = self._locate(mount.source)
         kind = self._reader.folder.kind(name) if name else "folder"
         was_fixed = target in self._reader.deployed.fixed_code.get(service.name, ())
-        is_file = kind == "file" or (kind == "missing" and was_fixed and _is_file_name(mount.source, target))
+        is_file = kind == "file" or (kind == "missing" and was_fixed and is_file_name(mount.source, target))
         if mount.is_read_only or is_file:
             service.fixed_code.append(target)
         else:
@@ -222,10 +227,9 @@ class Mounts:
         if name not in self._volumes:
             about = declared[name]
             self._reader.table(about, keys.VOLUME)
-            if self._is_external(about):
-                self._reader.refuse(
-                    about.get("external"), "a node has none of your volumes; leave it out for a new one"
-                )
+            if self._is_external(about) and not (self._is_moving_in or self._is_volume_already(name)):
+                advice = "leave it out for a new one, or bring it with up --from-docker"
+                self._reader.refuse(about.get("external"), f"a node has none of your volumes; {advice}")
             if self._text(about.get("driver")) not in ("", "local"):
                 self._reader.refuse(about.get("driver"), keys.VOLUME.refused["driver_opts"])
         return self._add_volume(service, part, name, target)
@@ -256,32 +260,39 @@ class Mounts:
 
     def _bind(self, service: Service, part: Part, source: str, target: str, *, is_read_only: bool) -> None:
         name, written = self._locate(source)
-        if _CLOCK.fullmatch(written):
+        if CLOCK_PATH.fullmatch(written):
             self._reader.note(part, "is ignored: containers have UTC; set the variable TZ for another zone")
-        elif _SYSTEM.fullmatch(written):
+        elif SYSTEM_PATH.fullmatch(written):
             raise part.error(f"{brief(written)}: {keys.SHARED}")
         elif self._is_volume_already(written):
             self._add_volume(service, part, written, target)
-            self._reader.note(part, f"{brief(written)} stays the volume {service.volumes[target]}; nothing is copied")
+            self._note_empty(part, f"{brief(written)} stays the volume {service.volumes[target]}; nothing is copied")
         elif name and self._reader.folder.kind(name) == "missing" and self._is_copy_already(service, target):
             self._missing(service, part, written, target)
         elif name and (paths := self._copy_mounted(service, part, name, target)):
             service.copies[target] = written
-            if not is_read_only and (paths != [""] or _is_data(name, service.files[target])):
-                self._reader.note(
-                    part, f"{brief(written)} is copied, and is not a volume: for data, use a named volume"
-                )
-        elif _is_file_name(source, target) and not (name and self._reader.folder.kind(name) == "folder"):
+            if not is_read_only and (paths != [""] or is_data(name, service.files[target])):
+                note = f"{brief(written)} is copied, and is not a volume: for data, use a named volume"
+                self._reader.note(part, note + self._advise_on_data(name))
+        elif is_file_name(source, target) and not (name and self._reader.folder.kind(name) == "folder"):
             self._missing(service, part, written, target)
         else:
             self._add_volume(service, part, written, target)
             note = f"{brief(written)} becomes the volume {service.volumes[target]}; nothing is copied"
-            self._reader.note(part, note if name else note + advise_on_code(service, written))
+            self._note_empty(part, note if name else note + advise_on_code(service, written))
+
+    def _advise_on_data(self, name: str) -> str:
+        is_new_folder = self._reader.folder.kind(name) == "folder" and not self._reader.deployed.memory
+        return "; up --from-docker makes it one, with its files" if is_new_folder else ""
+
+    def _note_empty(self, part: Part, note: str) -> None:
+        if not self._is_moving_in:
+            self._reader.note(part, note)
 
     def _is_volume_already(self, written: str) -> bool:
         """Return whether a folder has become a volume. Files that appear in it later must not take that away."""
-        name, _ = volume_names(written, ())
-        return name in self._reader.deployed.volumes
+        name, _ = volume_names(written, self._host_names)
+        return name in self._reader.deployed.volumes or written in self._data_folders
 
     def _is_copy_already(self, service: Service, target: str) -> bool:
         """Return whether a service has files at a path. A computer that lacks them must not put a volume there."""
@@ -373,19 +384,6 @@ class Mounts:
 
 def _normalize(source: str) -> str:
     return posixpath.normpath(source.replace("\\", "/"))
-
-
-def _is_file_name(source: str, target: str) -> bool:
-    """Guess whether a source that is missing is a file. A domain, as in ``./example.org:/srv/www``, is a folder."""
-    name = posixpath.basename(source)
-    inner = posixpath.basename(target)
-    is_domain = name.endswith((".com", ".org", ".net", ".io")) and "." not in inner
-    return bool(name and (_FILE_NAME.fullmatch(name) or _SETTINGS.fullmatch(inner))) and not is_domain
-
-
-def _is_data(name: str, file: File) -> bool:
-    """Guess whether a program writes to a file."""
-    return not file.content or name.endswith((".db", ".sqlite", ".sqlite3", ".log"))
 
 
 def _mode(text: str) -> int:

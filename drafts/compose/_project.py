@@ -40,6 +40,7 @@ class Choices:
     profiles: Sequence[str] = ()
     registry: str = ""  # to which built images are pushed
     services: Sequence[str] = ()  # the only ones to deploy, with what they depend on
+    from_docker: bool = False  # whether its volumes get the data of its old containers
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -118,6 +119,7 @@ class Service:
     fixed_code: list[str] = field(default_factory=list)  # the other such mounts: files, and read-only folders
     access_rule: Part | None = field(default=None, repr=False)  # the setting by which a proxy would keep visitors out
     has_cpu_limit: bool = True
+    left_out: set[str] = field(default_factory=set)  # the paths of all mounts that it does not get
 
     def container(self) -> dict[str, Any]:
         """Return its fields in the model, with plaintext secrets. Empty values stay public: podman refuses them."""
@@ -190,6 +192,7 @@ class Project:
     secret_files: list[str] = field(default_factory=list)  # those of ``files`` with sealed variables or ``secrets``
     named: set[str] = field(default_factory=set)  # `Choices.services`, in lower case
     selected: set[str] = field(default_factory=set)  # those, and what they depend on
+    from_docker: bool = False  # as in `Choices`
 
     def is_selected(self, service: str) -> bool:
         """Return whether a service may change. Unless some are named, all may."""

@@ -20,13 +20,16 @@ def read_project_spec(project: Project) -> Spec:
 def _read_service(project: Project, index: int, service: Service) -> WorkloadSpec:
     fields = service.container()
     secrets = fields["secret_environment"]
+    options = service.options()
+    if project.from_docker:
+        options.public["stopped"] = True
     return WorkloadSpec(
         "containers",
         index,
         {**fields, "secret_environment": dict.fromkeys(secrets, "")},
         names=[service.name],
         stated=service.stated,
-        options=service.options(),
+        options=options,
         secrets=secrets,
         needs=[_read_need(reading) for reading in project.readings if reading.service == service.name],
     )

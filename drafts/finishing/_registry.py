@@ -41,6 +41,7 @@ class Answer(NamedTuple):
     architectures: frozenset[str] = frozenset()  # for Linux; empty if they are not known
     ports: tuple[int, ...] = ()  # the TCP ports that it exposes, if the question asks for them
     folders: tuple[str, ...] | None = None  # likewise its ``VOLUME`` folders
+    parts: frozenset[str] = frozenset()  # the digests in its manifest: of each architecture, or of its settings
 
 
 def ask(questions: Iterable[Question]) -> dict[Question, Answer]:
@@ -95,11 +96,13 @@ def _answer(question: Question) -> Answer:
             platforms = [repository.read(f"blobs/{manifest['config']['digest']}")]
     found = (each.get("architecture") for each in platforms if each.get("os") == "linux")
     architectures = frozenset(each for each in found if re.fullmatch(r"[a-z0-9_]{1,20}", each or ""))
+    entries = manifest.get("manifests") or [manifest.get("config", {})]
+    parts = frozenset(entry["digest"] for entry in entries if "digest" in entry)
     if not question.with_config:
-        return Answer("found", architectures)
+        return Answer("found", architectures, parts=parts)
     config = _read_config(repository, manifest)
     folders = tuple(posixpath.normpath(f"/{path.lstrip('/')}") for path in config.get("Volumes") or ())
-    return Answer("found", architectures, tcp_ports_in(config.get("ExposedPorts") or ()), folders)
+    return Answer("found", architectures, tcp_ports_in(config.get("ExposedPorts") or ()), folders, parts)
 
 
 def _read_config(repository: Repository, manifest: Mapping[str, Any]) -> Mapping[str, Any]:

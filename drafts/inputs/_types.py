@@ -43,6 +43,7 @@ class _ExtraFields(HeadingFields, total=False):
     prices: list[PriceFields]
     kept: dict[str, str]  # the customer's copies of sealed values
     resume: list[int]  # the containers that only a move has stopped
+    awaits_data: bool
 
 
 class SignedFields(DataFields, _ExtraFields):

@@ -38,6 +38,7 @@ OFFERS = {
     "hostname": "host names",
     "backup": "backups",
     "upload": "images without a registry",
+    "fill": "moving in from Docker, which needs version 0.19 and its SSH port",
 }
 """What a node can offer: kinds of workloads, forms of images and features, each with its name in messages."""
 

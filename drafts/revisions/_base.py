@@ -8,6 +8,7 @@ from typing import Any, NamedTuple, Self
 
 import msgspec
 
+from ...errors import Conflict
 from ...models.documents import Data
 from ...models.fields import DataFields, ListedOptions, WrittenData
 from ...models.manager import Manager
@@ -23,6 +24,8 @@ from ...rules import (
     parse_gwid,
     read_kept,
 )
+from ...rules.hosting._moving_in import NOT_FILLED
+from ...rules.hosting._signed_text import read_awaits_data
 from ...schema import to_dict
 from ...signing import Key, verify
 from ..finishing._secret_digests import Entry
@@ -183,6 +186,11 @@ class RevisionBase:
     def newest(self) -> Version:
         """The pending revision if there is one, or else the current one."""
         return self.waiting or self.current
+
+    def refuse_unfilled(self) -> None:
+        """Raise `Conflict` if the app still awaits its data."""
+        if read_awaits_data(self.current.text):
+            raise Conflict(f"reservation {self.id} stays stopped, as {NOT_FILLED}")
 
     def latest(self, kind: str) -> dict[int, Entry]:
         """Return the workloads of a list by id. The pending revision wins over the current one."""

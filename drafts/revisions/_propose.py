@@ -120,6 +120,8 @@ def propose(
 
     Deleting a volume is postponed while a container may still mount it. Without ``devices``, named devices stay.
     """
+    if "awaits_data" not in data:
+        present.refuse_unfilled()
     if "devices" not in data:
         data = with_devices(present, data)
     if present.waiting and present.waiting.delete_data:  # a later run need not repeat --delete-data

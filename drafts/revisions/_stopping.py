@@ -10,8 +10,9 @@ from ...models.manager import Manager
 from ...rules import format_gwid, image_form, parse_gwid
 from ..backups._line import check_sole_writer
 from ._base import RevisionBase
-from ._edits import Edit, Edits, edit
-from ._propose import Change, label_of
+from ._edits import Edit, Edits, copy_current, edit
+from ._entries import ensure_options
+from ._propose import Change, label_of, propose
 
 
 def find_containers(present: RevisionBase, names: Iterable[str], *, with_dependencies: bool = False) -> set[int]:
@@ -93,6 +94,15 @@ def start_containers(manager: Manager, present: RevisionBase, numbers: Collectio
         if number in numbers and workload.stopped:
             edits.setdefault(number, Edit(is_new_attempt=True))
     return _propose_edits(manager, present, edits, now)
+
+
+def start_with_data(manager: Manager, present: RevisionBase, now: int) -> Change:
+    """Build the revision that starts an app for the first time, now that it has all of the data that it awaited."""
+    data = copy_current(present)
+    data["awaits_data"] = False
+    for workload_id in present.current.services:
+        ensure_options(data, workload_id)["stopped"] = False
+    return propose(manager, present, data, (), now)
 
 
 def stays_stopped(present: RevisionBase, number: int) -> bool:

@@ -27,7 +27,7 @@ from ...rules import (
     parse_gwid,
     workloads_of,
 )
-from ...rules.hosting._signed_text import read_name
+from ...rules.hosting._signed_text import read_awaits_data, read_name
 from ...rules.hosting._uploads import find_code_volume, list_uploaded_digests
 from ..system._tasks import Task, Tasks
 from ..system._workload import LocalWorkload
@@ -49,6 +49,7 @@ class Revision:
     uploads: frozenset[str]  # the digests of its uploaded images
     published: frozenset[tuple[str, int]]  # each published port, after the global id of its container
     name: str  # of the app
+    awaits_data: bool
     arrived: float = field(default_factory=time.monotonic)
 
 
@@ -63,8 +64,10 @@ def read_revision(text: Text, case: Case) -> Revision:
     code = find_code_volume(workloads_of(data, case.options))
     code_id = format_gwid(case.reservation.id, code.workload_id) if code else ""
     published = frozenset((format_gwid(case.reservation.id, site.workload_id), site.port) for site in case.terms.sites)
+    uploads = list_uploaded_digests(data)
     name = read_name(text.json)
-    return Revision(text, services, backup_id, backup.restore, code_id, list_uploaded_digests(data), published, name)
+    awaits_data = bool(read_awaits_data(text.json))
+    return Revision(text, services, backup_id, backup.restore, code_id, uploads, published, name, awaits_data)
 
 
 def origin_of(workload: LocalWorkload) -> Origin:

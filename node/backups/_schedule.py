@@ -55,6 +55,8 @@ class Schedule:
         restore = self._workload.options.restore
         if restore and restore.preload:
             return "it is not backed up until its move has ended"
+        if self._app.revision.awaits_data:
+            return "it is not backed up until it has all of its data"
         return self._app.obstacle
 
     def find_rest(self) -> tuple[int, bool] | None:

@@ -1,8 +1,9 @@
-"""Probes a running container: runs its health check, and finds the ports that answer HTTP."""
+"""Probes a running container: runs its health check, and finds the ports that answer HTTP or TLS."""
 
 import os
 import select
 import socket
+import ssl
 import subprocess
 import sys
 from collections.abc import Iterator
@@ -10,6 +11,7 @@ from contextlib import suppress
 from ipaddress import IPv6Address, ip_address
 from pathlib import Path
 from secrets import token_hex
+from typing import Literal
 
 import msgspec
 
@@ -27,8 +29,12 @@ _MAX_OUTPUT = 2**24  # bytes
 _CANCEL_INTERVAL = 0.2  # seconds
 _HTTP_TIMEOUT = 2.0  # seconds
 _MAX_PORTS = 8
-NOT_HTTP = frozenset((21, 22, 25, 53, 443, 465, 587, 993, 1883, 3306, 5432, 5672, 6379, 8443, 11211, 27017))
+NOT_HTTP = frozenset((21, 22, 25, 53, 465, 587, 993, 1883, 3306, 5432, 5672, 6379, 11211, 27017))
 """Ports of other protocols, whose servers would log an error for a request."""
+_USUALLY_TLS = (443, 8443)
+_TLS_RECORDS = (b"\x15\x03", b"\x16\x03")  # an alert, and a handshake
+
+Protocol = Literal["http", "tls", "other"]
 
 
 def healthcheck_of(requested: Healthcheck | None, of_image: Healthcheck) -> Healthcheck | None:
@@ -101,15 +107,35 @@ def _listening(pid: int) -> Iterator[int]:
                     yield int(port, 16)
 
 
-def answers_http(netns_path: str, address: str, port: int) -> bool | None:
-    """Return whether a container answers HTTP on a port, from inside its network; None if there is no answer yet."""
+def find_protocol(netns_path: str, address: str, port: int) -> Protocol | None:
+    """Return what a container speaks on a port, asked from inside its network; None if there is no answer yet."""
+    answer = b""
     try:
-        with enter_netns(netns_path):
-            connection = socket.socket(socket.AF_INET6 if ":" in address else socket.AF_INET)
-        with connection:
-            connection.settimeout(_HTTP_TIMEOUT)
-            connection.connect((address, port))
-            connection.sendall(b"HEAD / HTTP/1.0\r\nUser-Agent: workloadmanager-node\r\n\r\n")
-            return connection.recv(5, socket.MSG_WAITALL) == b"HTTP/"
+        if port not in _USUALLY_TLS:
+            with _connect(netns_path, address, port) as connection, suppress(ConnectionResetError):
+                connection.sendall(b"HEAD / HTTP/1.0\r\nUser-Agent: workloadmanager-node\r\n\r\n")
+                answer = connection.recv(len(b"HTTP/"), socket.MSG_WAITALL)
+                if answer == b"HTTP/":
+                    answer += connection.recv(len(b"1.1 200"), socket.MSG_WAITALL)
+        may_be_tls = not answer or answer.startswith(_TLS_RECORDS) or answer.endswith(b" 400")
+        if may_be_tls and _answers_tls(netns_path, address, port):
+            return "tls"
     except OSError:
         return None
+    return "http" if answer.startswith(b"HTTP/") else "other"
+
+
+def _answers_tls(netns_path: str, address: str, port: int) -> bool:
+    """Send the first message of a handshake. An alert counts, too, as a server can insist on its name."""
+    hello = ssl.MemoryBIO()
+    with suppress(ssl.SSLWantReadError):
+        ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT).wrap_bio(ssl.MemoryBIO(), hello).do_handshake()
+    with suppress(OSError), _connect(netns_path, address, port) as connection:
+        connection.sendall(hello.read())
+        return connection.recv(2, socket.MSG_WAITALL).startswith(_TLS_RECORDS)
+    return False
+
+
+def _connect(netns_path: str, address: str, port: int) -> socket.socket:
+    with enter_netns(netns_path):
+        return socket.create_connection((address, port), _HTTP_TIMEOUT)

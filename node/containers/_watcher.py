@@ -19,7 +19,7 @@ from ..system._podman import ContainerState, Podman
 from ..system._tasks import KeyedSemaphore, Task, Trial, seconds_until
 from ..system._workload import Image, LocalWorkload, Record
 from ._arguments import normal_path
-from ._probes import NOT_HTTP, answers_http, find_closed_ports, listening_ports, run_healthcheck
+from ._probes import NOT_HTTP, Protocol, find_closed_ports, find_protocol, listening_ports, run_healthcheck
 from ._volume_anonymous import unmounted_volumes
 
 _SETTLE_TIME = 3.0  # seconds that a program without a health check has to run, unless it answers HTTP
@@ -44,7 +44,9 @@ class Unhealthy(RuntimeError):
     """A new version has not passed its health check, or opened its published ports, in time."""
 
 
-def report_of(workload: LocalWorkload, record: Record, http_ports: tuple[int, ...] = ()) -> dict[str, object]:
+def report_of(
+    workload: LocalWorkload, record: Record, http_ports: tuple[int, ...] = (), tls_ports: tuple[int, ...] = ()
+) -> dict[str, object]:
     """Return the data of a container's result, without its addresses."""
     image = record.image or Image("")
     in_root = unmounted_volumes(workload, image)
@@ -55,6 +57,7 @@ def report_of(workload: LocalWorkload, record: Record, http_ports: tuple[int, ..
         image_digest=image.digest,
         ports=_shorten(image.ports),
         http_ports=http_ports,
+        tls_ports=tls_ports,
         image_volumes=_shorten(in_root),
         done=record.is_done,
         stopped=workload.options.stopped,
@@ -122,7 +125,7 @@ class Watcher:
     _check_slots: KeyedSemaphore  # for health checks
     _published_ports: Callable[[], set[int]]
     _started: float = field(default_factory=time.monotonic)
-    _speaks_http: dict[int, bool] = field(default_factory=dict)  # by port
+    _protocols: dict[int, Protocol] = field(default_factory=dict)  # by port
     _trial: Trial | None = None  # until it has passed
     _was_healthy: bool = False
     _failures: int = 0  # of its health check, in a row
@@ -188,7 +191,7 @@ class Watcher:
             if self._task.sleep(_EARLY_PROBE_INTERVAL, pidfd=pidfd):
                 break
             self._probe_http(netns)
-            if any(self._speaks_http.values()):
+            if "http" in self._protocols.values():
                 return time.monotonic()
         return until
 
@@ -268,13 +271,14 @@ class Watcher:
     def _probe_http(self, netns: Namespace | None) -> float:
         """Find the ports that answer HTTP, and return when to probe again, by `time.monotonic`."""
         workload = self._task.workload
-        for port in set(listening_ports(self._pid)) - self._speaks_http.keys() if netns else ():
+        for port in set(listening_ports(self._pid)) - self._protocols.keys() if netns else ():
             address = workload.spec["network_connection"][0]["ipaddress"]
-            if netns and (answer := answers_http(netns.path, address, port)) is not None:
-                self._speaks_http[port] = answer
-        http_ports = tuple(sorted(port for port, speaks in self._speaks_http.items() if speaks))
-        self._task.result_data = {**report_of(workload, self._record, http_ports), **self._addresses}
+            if netns and (answer := find_protocol(netns.path, address, port)) is not None:
+                self._protocols[port] = answer
+        http_ports = tuple(sorted(port for port, protocol in self._protocols.items() if protocol == "http"))
+        tls_ports = tuple(sorted(port for port, protocol in self._protocols.items() if protocol == "tls"))
+        self._task.result_data = {**report_of(workload, self._record, http_ports, tls_ports), **self._addresses}
         exposed = [each.removesuffix("/tcp") for each in self._record.image.ports] if self._record.image else []
-        unanswered = {int(each) for each in exposed if each.isdecimal()} - NOT_HTTP - self._speaks_http.keys()
-        limit = _PROBE_TIMEOUT if unanswered else 0 if exposed or self._speaks_http else _UNEXPOSED_PROBE_TIMEOUT
+        unanswered = {int(each) for each in exposed if each.isdecimal()} - NOT_HTTP - self._protocols.keys()
+        limit = _PROBE_TIMEOUT if unanswered else 0 if exposed or self._protocols else _UNEXPOSED_PROBE_TIMEOUT
         return time.monotonic() + max(self._age / 2, 1) if self._age < limit else math.inf

@@ -15,7 +15,7 @@ LETS_ENCRYPT = "https://acme-v02.api.letsencrypt.org/directory"
 _NO_IDLE_TIMEOUTS = "read_body_idle -1s\nwrite_idle -1s"  # uploads and streams can pause for any time
 
 # A reload would close all WebSockets, so the configuration has no names: each request looks up NAME/ADDRESS:PORT.
-# That file name is dialled as it is, which saves a regular expression and a nested route per request.
+# That file name is dialled as it is, which saves a regular expression per request.
 CADDYFILE = Template(r"""
 {
     admin off
@@ -53,6 +53,18 @@ CADDYFILE = Template(r"""
     }
 }
 
+(to_container) {
+    header_up X-Real-IP {remote_host}
+    header_up X-Forwarded-Port 443
+    header_up -Forwarded
+    # Some servers read X_Real_IP as X-Real-IP.
+    header_up -*_*
+    transport http {
+        dial_timeout 3s
+        compression off
+    }
+}
+
 http://127.0.0.1:$ask {
     bind 127.0.0.1
     @published {
@@ -82,14 +94,19 @@ https:// {
         # Twice, as the file can be renamed during a lookup.
         try_files /* /* =404
     }
-    reverse_proxy @published tcp{file_match.relative} {
-        header_up X-Real-IP {remote_host}
-        header_up -Forwarded
-        # Some servers read X_Real_IP as X-Real-IP.
-        header_up -*_*
-        transport http {
-            dial_timeout 3s
-            compression off
+    # A read waits while its container is replaced. Caddy 2.6 would repeat other requests without their bodies.
+    @read {
+        method GET HEAD
+        header !Content-Length
+    }
+    route @published {
+        reverse_proxy @read tcp{file_match.relative} {
+            import to_container
+            lb_try_duration 20s
+            lb_try_interval 500ms
+        }
+        reverse_proxy tcp{file_match.relative} {
+            import to_container
         }
     }
     handle_errors {

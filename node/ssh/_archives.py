@@ -1,17 +1,20 @@
 """Exports folders of a container as tar, and imports them. Neither needs a program from the image."""
 
+import math
 import os
 import sys
-from collections.abc import Callable
+from collections.abc import Callable, Mapping, Sequence
 from contextlib import ExitStack, suppress
 from dataclasses import dataclass
 from pathlib import Path, PurePosixPath
 
 from ...errors import Conflict, InputError, NotFound, Unavailable, WorkloadManagerError
 from ..containers._arguments import normal_path
-from ..containers._volume_populate import COPY_TIMEOUT, open_folder
+from ..containers._volume_copy import empty_folder
+from ..containers._volume_populate import COPY_TIMEOUT, open_folder, path_to
 from ..files._copies import Copy, load_copies
 from ..system._cgroup import find_cgroups
+from ..system._loop_disks import GIB, measure_fill
 from ..system._process import run
 from ..system._tasks import Task
 from ..system._workload import UIDS_PER_CUSTOMER, LocalWorkload
@@ -22,6 +25,7 @@ from ._work import Work
 
 _TAR_CREATE = ("tar", "--create", "--file=-", "--numeric-owner", "--sparse", "--warning=no-file-ignored", "--anchored")
 _EXCLUDE_KERNEL_PATHS = ("--exclude=./proc", "--exclude=./sys", "--exclude=./dev")
+_MAX_FILL = 0.95
 _FILES_CHANGED = 1  # the exit status of tar if files changed while it read them
 
 
@@ -33,6 +37,7 @@ class Archives:
     _work: Work
     _find_task: Callable[[], Task]
     _path: str  # in the container
+    _entries: Sequence[str] = (".",)  # the names in it that are exported
 
     def find_volume(self, workload: LocalWorkload) -> tuple[Path, str] | None:
         """Return the volume that has the whole folder, and the path within it; None if there is no such volume."""
@@ -40,10 +45,7 @@ class Archives:
         path = PurePosixPath(self._path)
         if any(path in PurePosixPath(mountpoint).parents for mountpoint in folders):
             return None
-        for mountpoint in map(str, (path, *path.parents)):
-            if mountpoint in folders:
-                return folders[mountpoint], str(path.relative_to(mountpoint))
-        return None
+        return _locate(folders, path)
 
     def list_copies(self, workload: LocalWorkload) -> list[Copy]:
         """Return the copied files in the folder. A volume has only their empty mount points."""
@@ -69,7 +71,12 @@ class Archives:
             except OSError as error:
                 raise InputError(f"{self._path} in {workload.gwid} cannot be exported: {error.strerror}") from error
             is_root = root.name == "root" and os.path.samestat(os.fstat(folder), root.stat())
-            argv = [*_TAR_CREATE, *(_EXCLUDE_KERNEL_PATHS if is_root else ()), "."]
+            for name in self._entries:
+                if not os.path.lexists(path_to(folder) / name):
+                    raise NotFound(f"{workload.gwid} has no {PurePosixPath(self._path, name)}")
+            if not self._entries:
+                return
+            argv = [*_TAR_CREATE, *(_EXCLUDE_KERNEL_PATHS if is_root else ()), "--no-unquote", "--", *self._entries]
             job = Job(0, argv, folder, f"0 {workload.uid_base} {UIDS_PER_CUSTOMER}", frozen, on_host=True)
             watch = self._watch(is_there, "export")
             status = self._work.run(job, self._inside.podman_of(workload).env, watch, reads=False)
@@ -92,11 +99,13 @@ class Archives:
             names = ", ".join(writer.options.name or writer.gwid for writer in writers)
             raise Conflict(f"other running containers can write to {path}: {names}; stop them first, or use --live")
 
-    def unpack(self, task: Task, *, replaces: bool) -> None:
+    def unpack(self, task: Task, *, replaces: bool, is_quiet: bool) -> None:
         """Unpack the input in a running or idle container. If it ``replaces``, nothing changes before its end."""
+        merge: _unpacker.Step = "add" if is_quiet else "merge"
+        step: _unpacker.Step = "stage" if replaces else merge
         with process_of(task) as (process, is_there):
             try:
-                self._receive(process, is_there, replaces=replaces)
+                self._receive(process, is_there, step)
             except WorkloadManagerError:
                 with suppress(RuntimeError, OSError):  # the container has ended; the next import cleans up
                     run(*self._build_argv("discard", process), env=_unpacker_env(), timeout=COPY_TIMEOUT)
@@ -104,10 +113,52 @@ class Archives:
             if replaces:
                 self._swap(task, process)
 
-    def _receive(self, process: Path, is_there: Callable[[], bool], *, replaces: bool) -> None:
-        job = Job(0, self._build_argv("stage" if replaces else "merge", process), on_host=True)
+    def fill(self, task: Task, check: Callable[[], None]) -> None:
+        """Put the input in the place of a folder, through its volume: that can be mounted read-only.
+
+        ``check`` raises if the app no longer awaits its data.
+        """
+        found = _locate(self._inside.persistent_folders(task.workload), PurePosixPath(self._path))
+        if found is None:
+            raise Conflict(f"the image has no VOLUME at {self._path} any more; mount a volume there in the file")
+        volume, inner = found
+        with process_of(task) as (process, is_there):
+            watch_container = self._watch(is_there, "copy")
+
+            def watch() -> None:
+                check()
+                watch_container()
+                self._require_room(task.workload, volume)
+
+            check()
+            _empty(volume, inner)
+            job = Job(0, self._build_argv("fill", process, found), on_host=True)
+            try:
+                status = self._work.run(job, _unpacker_env(), watch, reads=True)
+                watch()
+                if status:
+                    raise Unavailable(f"{self._path} could not be filled")
+            except WorkloadManagerError:
+                check()
+                _empty(volume, inner)  # other apps may need that space
+                raise
+
+    def _require_room(self, workload: LocalWorkload, volume: Path) -> None:
+        """Give up before a disk is quite full, as other apps can share it."""
+        fill = measure_fill(volume)
+        if fill.used_bytes < _MAX_FILL * fill.max_bytes and fill.used_files < _MAX_FILL * fill.max_files:
+            return
+        advice = "mount a volume there in the file"
+        if workload.is_on_pool_node:
+            advice = "delete something in the pool of its node, or enlarge that with --pool"
+        elif volume in self._inside.volumes_of(workload).values():
+            advice = f"give its volume more than {math.ceil(fill.max_bytes / GIB)} GiB with --volume-size"
+        raise Conflict(f"there is too little space for the data of {self._path}; {advice}")
+
+    def _receive(self, process: Path, is_there: Callable[[], bool], step: _unpacker.Step) -> None:
+        job = Job(0, self._build_argv(step, process), on_host=True)
         status = self._work.run(job, _unpacker_env(), self._watch(is_there, "import"), reads=True)
-        if status and replaces:
+        if status and step == "stage":
             raise Unavailable(f"nothing is imported, and {self._path} is as before: it ended with status {status}")
         if status:
             raise Unavailable(f"the import into {self._path} is incomplete: it ended with status {status}")
@@ -121,12 +172,13 @@ class Archives:
             raise Unavailable(f"the import into {self._path} is incomplete: {error}") from error
         self._work.write(remarks.encode())
 
-    def _build_argv(self, step: _unpacker.Step, process: Path) -> list[str]:
+    def _build_argv(self, step: _unpacker.Step, process: Path, volume: tuple[Path, str] | None = None) -> list[str]:
         groups = find_cgroups(process)
         limits = [groups[name] for name in ("memory", "cpu", "freezer") if name in groups] or [groups[""]]
         shared = f"/proc/{os.getpid()}/fd/{process.name}"
         python = [sys.executable, "-I", "-S", "-X", "utf8"]
-        return [*python, _unpacker.__file__, step, shared, self._path, *map(str, limits)]
+        root, folder = volume or (Path(shared, "root"), self._path)
+        return [*python, _unpacker.__file__, step, shared, str(root), folder, *map(str, limits)]
 
     def _watch(self, is_there: Callable[[], bool], what: str) -> Callable[[], None]:
         """Return a check that raises to abort. An open folder would block the resize or the deletion of a volume."""
@@ -137,6 +189,18 @@ class Archives:
                 raise Conflict(f"{task.workload.gwid} was stopped during the {what}")
 
         return watch
+
+
+def _locate(folders: Mapping[str, Path], path: PurePosixPath) -> tuple[Path, str] | None:
+    for mountpoint in map(str, (path, *path.parents)):
+        if mountpoint in folders:
+            return folders[mountpoint], str(path.relative_to(mountpoint))
+    return None
+
+
+def _empty(volume: Path, inner: str) -> None:
+    with suppress(FileNotFoundError), open_folder(volume, inner) as folder:
+        empty_folder(folder)
 
 
 def _unpacker_env() -> dict[str, str]:

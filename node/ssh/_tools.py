@@ -74,9 +74,11 @@ class Tools:
             case protocol.Restart():
                 self._restart(work, task)
             case protocol.Export():
-                self._export(work, task, _folder_in(request.path), pauses=request.pause)
+                self._export(work, task, request)
             case protocol.Import():
-                self._import(work, task, _folder_in(request.path), stops=request.stop, replaces=request.replace)
+                self._import(work, task, request)
+            case protocol.Fill():
+                self._fill(work, task, _folder_in(request.path), request.revision)
             case _:
                 self._write_report(work, task, request)
         return 0
@@ -235,8 +237,10 @@ class Tools:
         if state != "ok":
             raise Conflict(f"{self.gwid} did not come back: {message or 'it is being changed or deleted'}")
 
-    def _export(self, work: Work, task: Task, path: str, *, pauses: bool) -> None:
-        archives = Archives(self._inside, work, self._task, path)
+    def _export(self, work: Work, task: Task, request: protocol.Export) -> None:
+        pauses = request.pause
+        entries = ["."] if request.only is None else list(map(_entry_in, request.only))
+        archives = Archives(self._inside, work, self._task, _folder_in(request.path), entries)
         may_write = task.state != "ok" or not task.is_finished  # unlike one that is stopped, or a job that is done
         volume = None if is_up(task) or (pauses and may_write) else archives.find_volume(task.workload)
         copies = archives.list_copies(task.workload)
@@ -253,18 +257,37 @@ class Tools:
             else:
                 archives.export_from_container(entered, pauses=pauses)
 
-    def _import(self, work: Work, task: Task, path: str, *, stops: bool, replaces: bool) -> None:
+    def _import(self, work: Work, task: Task, request: protocol.Import) -> None:
         self._require_consent()
-        archives = Archives(self._inside, work, self._task, path)
+        stops = request.stop
+        archives = Archives(self._inside, work, self._task, _folder_in(request.path))
         was_up = is_up(task)
         if stops:
             archives.check_quiet(task.workload)
         with self._inside.importing(task.workload, work.wait), self._entered(work, stops=stops) as entered:
-            archives.unpack(entered, replaces=replaces)
+            archives.unpack(entered, replaces=request.replace, is_quiet=request.quiet)
         while was_up and entered.state == "pending" and not entered.is_finished:
             work.wait(POLL_INTERVAL)
         if was_up and entered.state == "failed":
             raise Conflict(f"the archive is imported, but {self.gwid} did not come back: {entered.status[1]}")
+
+    def _fill(self, work: Work, task: Task, path: str, revision: int) -> None:
+        """Fill a volume of a new app. Its co-signers have consented by signing that it awaits its data."""
+        self._refuse_suspended()
+        app = self._inside.apps.find(task.workload)
+        own = f"{task.workload.reservation_id}-"
+        if not all(mount["volume_id"].startswith(own) for mount in task.workload.spec["volumes"]):
+            raise Conflict(f"{self.gwid} mounts a volume of another reservation, so it cannot be filled")
+
+        def check() -> None:
+            if app is None or not app.revision.awaits_data or not self._task().workload.options.stopped:
+                raise Conflict(f"{self.gwid} awaits no data, so its volumes are not overwritten")
+            if app.revision.text.number > revision:
+                raise Conflict("a later run of this command has taken over")
+
+        check()
+        with self._inside.importing(task.workload, work.wait), self._entered(work, stops=True) as entered:
+            Archives(self._inside, work, self._task, path).fill(entered, check)
 
     def _jump(self, task: Task, host: str, port: int) -> socket.socket:
         workload = task.workload
@@ -316,6 +339,12 @@ def _decode(argument: bytes) -> str:
     if b"\0" in argument:
         raise InputError("no argument and no path can have a zero byte")
     return os.fsdecode(argument)
+
+
+def _entry_in(name: bytes) -> str:
+    if b"/" in name or name in (b"", b".."):
+        raise InputError("an entry of a folder needs a plain name")
+    return _decode(name)
 
 
 def _folder_in(path: bytes) -> str:

@@ -2,7 +2,8 @@
 
 The archive is untrusted. Before it reads a byte, it joins the container's cgroups, makes the container's root its own,
 and becomes the container's root user. So it reaches only what the container reaches, and needs nothing from the image.
-Its arguments are a `Step`, the /proc folder of the container, the target folder, and the folders of the cgroups.
+Its arguments are a `Step`, the /proc folder of the container, its root or one of its volumes, the target folder in
+that, and the folders of the cgroups.
 """
 
 import ctypes
@@ -21,8 +22,8 @@ from itertools import islice
 from pathlib import Path, PurePosixPath
 from typing import Literal
 
-Step = Literal["merge", "stage", "swap", "discard"]
-"""An import merges, or it stages and then swaps. One that has failed discards."""
+Step = Literal["merge", "add", "stage", "swap", "discard", "fill"]
+"""An import merges, adds quietly, or stages and then swaps. One that has failed discards. An empty volume is filled."""
 Members = Iterator[tarfile.TarInfo]
 
 _STAGING = Path(".workloadmanager-import")  # in the target folder, and so on its file system
@@ -37,13 +38,13 @@ _CLONE_NEWUSER = 0x10000000
 _CHUNK = 2**16  # bytes
 
 
-def _confine(process: Path, cgroups: list[str]) -> None:
+def _confine(process: Path, root: str, cgroups: list[str]) -> None:
     """Enter a container. No module can be imported afterwards, as it would come from the customer's files."""
     for cgroup in cgroups:
         Path(cgroup, "cgroup.procs").write_text(str(os.getpid()), "ascii")
     users = os.open(process / "ns/user", os.O_RDONLY)
     sys.meta_path.clear()
-    os.chdir(process / "root")
+    os.chdir(root)
     os.chroot(".")
     os.setgroups([])
     if _LIBC.setns(users, _CLONE_NEWUSER):
@@ -59,14 +60,19 @@ def _list_mountpoints(process: Path) -> set[Path]:
     return {Path(os.fsdecode(path)) for path in paths}
 
 
-def _merge(mounts: set[Path]) -> None:
-    """Unpack the input among the files of the working folder, and name those that stay."""
-    began = time.clock_gettime_ns(_CLOCK_OF_FILES)
+def _add(mounts: set[Path]) -> None:
+    """Unpack the input among the files of the working folder."""
     waiting = dict[str, Path]()
     if _unpack(partial(_merge_members, mounts, waiting)):
         for log, staged in waiting.items():
             _put(staged, Path(log), mounts)
     _discard()
+
+
+def _merge(mounts: set[Path]) -> None:
+    """Add the input, and name the files that stay."""
+    began = time.clock_gettime_ns(_CLOCK_OF_FILES)
+    _add(mounts)
     others = list(islice(_iter_older_files(began, mounts), _MAX_NAMED + 1))
     if others:
         names = ", ".join(others[:_MAX_NAMED])
@@ -152,11 +158,16 @@ def _stage(mounts: set[Path]) -> None:
     _NEW.mkdir(parents=True)
     _copy_status(Path().stat(), _NEW)
     os.chdir(_NEW)
-    if not _unpack(_stage_members):
-        raise tarfile.ReadError("the archive is cut off")
+    _fill()
     for copy in mounts:
         if copy.is_dir() or any(parent.is_symlink() or parent.is_file() for parent in copy.parents):
             raise ValueError(f"the archive leaves no place for {copy}, which is a copied file of the service")
+
+
+def _fill() -> None:
+    """Unpack all of the input into the working folder, which is empty."""
+    if not _unpack(_stage_members):
+        raise tarfile.ReadError("the archive is cut off")
 
 
 def _stage_members(members: Members) -> Members:
@@ -301,6 +312,10 @@ def carry_out(step: str, folder: Path, mountpoints: set[Path]) -> None:
     match step:
         case "merge":
             _merge(mounts)
+        case "add":
+            _add(mounts)
+        case "fill":
+            _fill()
         case "stage":
             _stage(mounts)
         case "swap":
@@ -308,11 +323,11 @@ def carry_out(step: str, folder: Path, mountpoints: set[Path]) -> None:
     _sync_working_folder()
 
 
-def main(step: str, process: str, folder: str, *cgroups: str) -> str | None:
+def main(step: str, process: str, root: str, folder: str, *cgroups: str) -> str | None:
     """Do a step in a container, and return why that failed, if it did."""
     try:
         mountpoints = _list_mountpoints(Path(process))
-        _confine(Path(process), list(cgroups))
+        _confine(Path(process), root, list(cgroups))
         carry_out(step, Path(folder), mountpoints)
     except (OSError, ValueError, KeyError, OverflowError, tarfile.TarError) as error:
         return str(error)

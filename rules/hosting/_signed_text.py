@@ -5,7 +5,7 @@ The models keep their md5, so newer fields travel only in the JSON text that the
 - ``name``, ``devices``, and the `Heading` of a revision
 - ``options``, whose entries `read_options` reads
 - ``publish``, whose entries `read_sites` reads
-- ``prices``, ``grace``, ``kept``, ``replaces`` and ``resume``
+- ``prices``, ``grace``, ``kept``, ``replaces``, ``resume`` and ``awaits_data``
 
 ``docs/reference/registration.md`` describes them.
 """
@@ -29,6 +29,7 @@ from ._sites import read_sites
 
 DIFFERS_FROM_JSON = "differs from the json text, which is signed; leave out json to order something else"
 MAX_DEVICE_NAME = 60
+AWAITS_DATA = "awaits_data"
 
 _LISTS: Mapping[str, Callable[[object], tuple[Any, list[Problem]]]] = {"options": read_options, "publish": read_sites}
 _IN_DATA = ("name", "grace", "replaces", *_LISTS)  # clients can send these in ``data_reservation``, too
@@ -145,6 +146,12 @@ def read_resumed(json: str) -> set[int]:
     """Return the containers that a revision has stopped only for a move: the ids in its field ``resume``."""
     listed = parse_json_object(json or "{}", "json").get("resume")
     return {number for number in listed if isinstance(number, int)} if isinstance(listed, list) else set()
+
+
+def read_awaits_data(json: str) -> bool | None:
+    """Return whether a text says that its app awaits its data, or has just got it; None if it says neither."""
+    value = parse_json_object(json, "json").get(AWAITS_DATA) if AWAITS_DATA in json else None
+    return value if isinstance(value, bool) else None
 
 
 def digest_of(json: str) -> str:

@@ -141,6 +141,7 @@ class ContainerReport(msgspec.Struct, frozen=True, omit_defaults=True):
     suspended: bool = False  # whether it is stopped because the manager has suspended it
     written_copies: tuple[str, ...] | None = None  # the ``files`` that it has written to; None if that is not known
     written_folders: tuple[str, ...] = ()  # the copied folders in which it has made files of its own
+    tls_ports: tuple[int, ...] = ()  # where TLS answered
 
     @property
     def written(self) -> list[str]:

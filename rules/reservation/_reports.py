@@ -17,7 +17,7 @@ from ._enums import CATEGORY_OF, ResultState, WorkloadKind
 from ._formats import is_port, read_address
 from ._options import ContainerReport
 from ._runs import RUNS_FIELD
-from ._terms import Stamp
+from ._terms import Site, Stamp
 
 FULL = "nearly_full"
 """The field in the result of a volume that says what is nine tenths used: ``bytes`` or ``files``."""
@@ -68,6 +68,7 @@ def report_of(result: Result | None) -> ContainerReport:
         image_digest=report.image_digest if _DIGEST.fullmatch(report.image_digest) else "",
         ports=tuple(filter(_PORT.fullmatch, report.ports[:_MAX_LISTED])),
         http_ports=tuple(filter(is_port, report.http_ports[:_MAX_LISTED])),
+        tls_ports=report.tls_ports[:_MAX_LISTED],
         image_volumes=report.image_volumes[:_MAX_LISTED],
         mounted_image_volumes=report.mounted_image_volumes[:_MAX_LISTED],
         mounts=report.mounts[:_MAX_LISTED],
@@ -149,6 +150,14 @@ class _Fill(msgspec.Struct):
 
 
 _decode_fill = msgspec.json.Decoder(_Fill).decode
+
+
+def list_tls_sites(case: Case) -> list[Site]:
+    """Return the public names whose ports speak TLS. A gateway sends them plain HTTP."""
+    if not any("tls_ports" in result.data_json for result in case.reservation.results):
+        return []
+    ports = {placement.workload_id: report_of(result).tls_ports for placement, result in case.reports()}
+    return [site for site in case.terms.sites if site.port in ports.get(site.workload_id, ())]
 
 
 def is_in_pool(result: Result | None) -> bool:

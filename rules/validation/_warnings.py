@@ -12,7 +12,7 @@ from ..lifecycle._backing_up import describe_long_pause
 from ..reservation._case import Case, is_deletion
 from ..reservation._enums import NextAction
 from ..reservation._formats import Gwid, format_gwid, read_gwid, read_local_id
-from ..reservation._reports import full_volumes, report_of
+from ..reservation._reports import full_volumes, list_tls_sites, report_of
 from ..status._backups import build_backup_status
 from ._known import iter_foreign_mounts, list_foreign_members
 
@@ -78,6 +78,9 @@ def warnings_of(
     ]
     if case.terms.backups:
         warnings += _warn_of_backups(case, now, wording)
+    for site in list_tls_sites(case):
+        advice = "the gateway does that, so publish a port with plain HTTP, or turn TLS off in the app"
+        warnings.append(f"visitors of {site.name} get an error, as its port {site.port} speaks TLS; {advice}")
     for answer in case.terms.declined:
         reason = f" ({answer.reason})" if answer.reason else ""
         warnings.append(f"{wording.person(answer.tid)} declined the extension{reason}")

@@ -39,6 +39,7 @@ FILE_OR_SERVICES = f"{FILE} Or the only services to deploy, with those that they
 BUILD = "Build each service that has build, even if its code is unchanged or its image can be pulled."
 REGISTRY = """Where to push the images that it builds, as ghcr.io/alice; by default where image says. Without one, or
 with none, they are uploaded to the node."""
+FROM_DOCKER = "Give a new app the data of its stopped containers under Docker or podman."
 PUBLISH = "Serve a service over HTTPS, by default under the name of the reservation; can be repeated."
 UNPUBLISH = "Remove a name; can be repeated."
 TAKE_OVER = "Take a name, with its visitors, from another of your reservations; can be repeated."
@@ -52,6 +53,7 @@ class UpFlags:
     name: Name = ""
     duration: Duration = ""
     renew: Renew = False
+    from_docker: Annotated[bool, Option("--from-docker", help=FROM_DOCKER)] = False
     farm: Farm = ""
     node: Annotated[str, Option(metavar="NODE", help="Its node; by default a gateway, or any with capacity.")] = ""
     publish: Annotated[Several, Option(metavar="SERVICE[:PORT][=NAME]", help=PUBLISH)] = None
@@ -88,6 +90,7 @@ class UpFlags:
     "",
     "--publish web=choir --backup vault",
     "compose.yaml --for 90d --memory db=2GiB --volume-size data=20GiB",
+    "--from-docker --publish web",
     "--registry ghcr.io/alice --publish web",
     "--image web=ghcr.io/alice/shop:2 --yes",
     "-f compose.yaml -f compose.prod.yaml",
@@ -133,6 +136,7 @@ def _read_choices(typed: UpFlags, services: list[str]) -> drafts.Choices:
     return drafts.Choices(
         name=typed.name,
         services=services,
+        from_docker=typed.from_docker,
         profiles=typed.profile or (),
         publish=typed.publish or (),
         registry=typed.registry,
@@ -153,6 +157,7 @@ def _make_plan(client: apps.Client, file: apps.File, typed: UpFlags, choices: dr
         gateway=typed.gateway,
         duration=typed.duration,
         renew=typed.renew,
+        from_docker=typed.from_docker,
         publish=choices.publish,
         unpublish=typed.unpublish or (),
         take_over=typed.take_over or (),

@@ -16,8 +16,9 @@ from typing import BinaryIO, TextIO
 from ....errors import InputError, printable
 from ..._command import PROGRAM
 from ..._files import STANDARD, open_output, refuse_existing
+from ..._lazy import apps
 
-Write = Callable[[bytes], None]
+Write = Callable[[bytes], object]
 
 _CHUNK = 2**18  # bytes
 _BLOCK = 512  # bytes, in tar
@@ -150,10 +151,6 @@ class Archive:
             raise InputError(f"{name} is cut off: it lacks the end of a tar archive; nothing is imported")
 
     def __iter__(self) -> Iterator[bytes]:
-        """Yield its bytes. Raise if a pipe ends early: tar notices that only inside of a file."""
-        tail = b""
-        for data in chain([self._head], self._chunks):
-            tail = (tail + data[-len(_END) :])[-len(_END) :]
-            yield data
-        if tail != _END:
-            raise InputError(f"{self._name} is cut off: it lacks the end of a tar archive; import a whole one")
+        """Yield its bytes, and raise if a pipe ends early."""
+        error = InputError(f"{self._name} is cut off: it lacks the end of a tar archive; import a whole one")
+        return apps.require_end(chain([self._head], self._chunks), error)

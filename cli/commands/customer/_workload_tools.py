@@ -5,7 +5,7 @@ from __future__ import annotations
 import os
 import re
 import sys
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from contextlib import contextmanager
 from typing import Annotated
 
@@ -29,6 +29,7 @@ from ._workload_streams import (
 from ._workload_target import Gwid, Target
 
 Folder = Annotated[str, Argument(metavar="FOLDER", help="The folder in the container, as /data.")]
+Live = Annotated[bool, Option("--live", help="Write under the running program, and do not stop it.")]
 PORTS = "A port of this computer and one of the container, as 8080:80. One number is both; 0:80 takes a free port."
 MAX_PORT = 65_535
 
@@ -85,7 +86,7 @@ def import_archive(
     folder: Folder,
     file: Annotated[str, Argument(metavar="FILE", help="The tar archive; by default stdin.")] = STANDARD,
     *,
-    live: Annotated[bool, Option("--live", help="Write under the running program, and do not stop it.")] = False,
+    live: Live = False,
     replace: Annotated[bool, Option("--replace", help="Delete the files that the archive does not have.")] = False,
     key: OwnKey = "",
 ) -> None:
@@ -173,7 +174,7 @@ def run_tool(
     connection: client.SshConnection,
     request: client.ssh_protocol.Request,
     write: Write | None = None,
-    stdin: Archive | tuple[()] = (),
+    stdin: Iterable[bytes] = (),
 ) -> None:
     """Run a built-in tool of the node. Its diagnostics go to stderr."""
     remarks = escaping_writer_of(sys.stderr)

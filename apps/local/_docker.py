@@ -1,0 +1,167 @@
+"""Reads the containers of Docker or podman, and the files in their mounts. No command here changes anything."""
+
+import os
+import posixpath
+import shutil
+import subprocess
+from collections.abc import Iterator
+from contextlib import contextmanager
+from tempfile import TemporaryFile
+from typing import Any, TypeVar
+
+import msgspec
+
+from ...errors import Conflict, Unavailable, printable
+from ._tar_streams import require_end
+
+Answer = TypeVar("Answer")
+
+_PROGRAMS = ("docker", "podman")
+_TIMEOUT = 120  # seconds for a command that moves no data
+_CHUNK = 2**20  # bytes
+_LABEL = "com.docker.compose."
+_AT_REST = ("created", "configured", "exited", "stopped", "dead")
+
+
+class Mount(msgspec.Struct, rename="pascal"):
+    """A mount of a container."""
+
+    type: str
+    destination: str
+    source: str = ""  # its path on the host
+    name: str = ""  # of a volume
+    is_writable: bool = msgspec.field(default=True, name="RW")
+
+    @property
+    def label(self) -> str:
+        """What a plan calls it."""
+        return printable(f"volume {self.name}" if self.name else self.source)
+
+
+class _State(msgspec.Struct, rename="pascal"):
+    status: str
+    started_at: str = ""
+
+
+class _Config(msgspec.Struct, rename="pascal"):
+    labels: dict[str, str] | None = None
+
+
+class Container(msgspec.Struct, rename="pascal"):
+    """What ``inspect`` says of a container."""
+
+    id: str
+    name: str
+    image: str  # its id
+    state: _State
+    config: _Config
+    mounts: list[Mount] = []
+    host_config: dict[str, Any] = {}
+
+    def __post_init__(self) -> None:
+        """Spell names and paths in one way."""
+        self.name = printable(self.name.removeprefix("/"))
+        self.mounts = [mount for mount in self.mounts if mount.type != "tmpfs"]
+        for mount in self.mounts:
+            mount.destination = posixpath.normpath(mount.destination)
+
+    def get_label(self, name: str) -> str:
+        """Return one of Compose's labels, such as ``project``; empty if it lacks that."""
+        return (self.config.labels or {}).get(f"{_LABEL}{name}", "")
+
+    @property
+    def runs(self) -> bool:
+        """Whether it runs, is paused, or is about to restart."""
+        return self.state.status not in _AT_REST
+
+
+class _Image(msgspec.Struct, rename="pascal"):
+    repo_digests: list[str] | None = None
+
+
+class Engine:
+    """Docker or podman. ``DOCKER_HOST`` can name a Docker on another computer."""
+
+    def __init__(self, program: str) -> None:
+        self.program = program
+        self._is_podman = self._ask("--version").startswith(b"podman")  # also under the name docker
+
+    def list_containers(self) -> list[Container]:
+        """Return all its containers."""
+        ids = self._ask("ps", "--all", "--quiet", "--no-trunc").decode().split()
+        return self._read(list[Container], "container", "inspect", *ids) if ids else []
+
+    def list_image_names(self, container: Container) -> list[str]:
+        """Return the image of a container as ``NAME@DIGEST``, for each registry that it came from."""
+        (image,) = self._read(list[_Image], "image", "inspect", container.image)
+        return image.repo_digests or []
+
+    def build_reader(self, container: Container, mount: Mount) -> list[str]:
+        """Return the command that prints a mounted folder as tar, with the owners that its container sees."""
+        if not self._is_podman:
+            return [self.program, "cp", f"{container.id}:{mount.destination}/.", "-"]
+        # podman cp would give all files to one user.
+        settings = self._ask("info", "--format", "{{.Host.ServiceIsRemote}} {{.Host.Security.Rootless}}")
+        is_remote, is_rootless = (word == b"true" for word in settings.split())
+        if is_remote:
+            raise Conflict("a podman on another machine does not tell the owners of files; run this command there")
+        if container.host_config.get("IDMappings"):
+            advice = "deploy without --from-docker, and bring its data with cp"
+            raise Conflict(f"{container.name} has user ids of its own, so its files would get wrong owners; {advice}")
+        tar = ["tar", "--create", "--numeric-owner", "--sparse", "--file=-", f"--directory={mount.source}", "."]
+        return [self.program, "unshare", *tar] if is_rootless else tar
+
+    def _read(self, kind: type[Answer], *arguments: str) -> Answer:
+        try:
+            return msgspec.json.decode(self._ask(*arguments), type=kind)
+        except ValueError as error:
+            raise Unavailable(f"the answer of {self.program} cannot be read: {error}") from error
+
+    def _ask(self, *arguments: str) -> bytes:
+        command = [self.program, *arguments]
+        try:
+            done = subprocess.run(  # noqa: S603 - no shell
+                command, stdin=subprocess.DEVNULL, capture_output=True, env=_variables(), timeout=_TIMEOUT, check=False
+            )
+        except (OSError, subprocess.TimeoutExpired) as error:
+            raise Unavailable(f"{self.program} does not answer") from error
+        if done.returncode:
+            raise _quote_failure(self.program, done.stderr)
+        return done.stdout
+
+
+def list_programs() -> list[str]:
+    """Return those of docker and podman that are installed."""
+    return list(filter(shutil.which, _PROGRAMS))
+
+
+@contextmanager
+def open_archive(command: list[str]) -> Iterator[Iterator[bytes]]:
+    """Run a command of `Engine.build_reader`, and yield its output. That raises at its end, unless it is whole."""
+    with TemporaryFile() as errors:
+        process = subprocess.Popen(  # noqa: S603 - no shell
+            command, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=errors, env=_variables()
+        )
+
+        def read() -> Iterator[bytes]:
+            while process.stdout and (chunk := process.stdout.read(_CHUNK)):
+                yield chunk
+            if process.wait():
+                errors.seek(0)
+                raise _quote_failure(command[0], errors.read())
+
+        with process:
+            try:
+                yield require_end(read(), Unavailable(f"the archive from {command[0]} is cut off"))
+            finally:
+                process.kill()
+
+
+def _variables() -> dict[str, str]:
+    """Return the environment without her key and her passphrase."""
+    return {name: text for name, text in os.environ.items() if not name.startswith("WORKLOADMANAGER_")}
+
+
+def _quote_failure(program: str, stderr: bytes) -> Unavailable:
+    words = " ".join(stderr.decode(errors="replace").split())
+    return Unavailable(f'{program} says "{printable(words)}"' if words else f"{program} has ended early")

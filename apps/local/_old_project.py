@@ -1,0 +1,189 @@
+"""Finds a Compose project under Docker or podman, and decides what becomes of each of its mounts."""
+
+import re
+from collections.abc import Iterator, Sequence
+from pathlib import Path, PurePosixPath
+from typing import NamedTuple
+
+from ... import drafts
+from ...drafts.finishing._images import ask_about
+from ...errors import Conflict, NotFound, Unavailable, printable
+from ._docker import Container, Engine, Mount, list_programs
+
+_ANONYMOUS = re.compile("[0-9a-f]{64}")  # the name of a volume that has none in the file
+
+
+class Source(NamedTuple):
+    """A mount whose files go to the same path of the new service."""
+
+    service: str
+    volume: str  # in the app; empty for a ``VOLUME`` folder of the image
+    mount: Mount
+    command: list[str]  # prints it as tar
+    inner_mounts: list[PurePosixPath]  # Docker's archive has their files, too
+
+    @property
+    def label(self) -> str:
+        """Its place in the app, as ``db:/data``."""
+        return printable(f"{self.service}:{self.mount.destination}")
+
+
+class OldProject:
+    """The containers of a Compose file, as they were when it was made.
+
+    Attributes:
+        sources: each before those that are mounted inside of it.
+        lines: what a plan says of all mounts.
+    """
+
+    def __init__(self, project: drafts.Project, name: str, folder: Path) -> None:
+        self._project = project
+        self._engine, self._containers = _find_containers(name, folder)
+        self._compose = f"{self._engine.program} compose"
+        self.sources: list[Source] = []
+        self.lines = [f"Its data comes from the project {printable(self._containers[0].get_label('project'))}:"]
+        services = [container for container in self._containers if container.get_label("oneoff") != "True"]
+        self._require_mounts(services)
+        for container in services:
+            for mount in sorted(container.mounts, key=lambda mount: mount.destination):
+                self._add_mount(container, mount)
+        self.sources.sort(key=lambda source: (not source.volume, source.mount.destination))
+        self.lines.append("What its containers have written outside of mounts stays behind. Nothing changes there.")
+
+    def _require_mounts(self, containers: Sequence[Container]) -> None:
+        """Refuse a file with a volume that would stay empty."""
+        names = {container.get_label("service") for container in containers}
+        if names.isdisjoint(self._project.services):
+            listed = printable(", ".join(sorted(names)))
+            raise Conflict(f"the project under {self._engine.program} is another one, with the services {listed}")
+        for service in self._project.services.values():
+            own = [container for container in containers if container.get_label("service") == service.name]
+            if service.volumes and not own:
+                raise _refuse_missing(f"{self._engine.program} has no container of {service.name}", self._compose)
+            for container in own:
+                if paths := service.volumes.keys() - {mount.destination for mount in container.mounts}:
+                    advice = "move in with the file that it ran with, and change that afterwards"
+                    raise Conflict(f"{container.name} mounts nothing at {min(paths)}, unlike the file; {advice}")
+
+    def _add_mount(self, container: Container, mount: Mount) -> None:
+        service = self._project.services.get(container.get_label("service"))
+        path = mount.destination
+        if service is None:
+            self.lines.append(f"  {mount.label} stays behind, as {container.name} is no service of this app")
+            return
+        place = printable(f"{service.name}:{path}")
+        if path in service.copies:
+            self.lines.append(f"  {place} is copied from {printable(service.copies[path])} on this computer")
+        elif path in service.volumes or (_ANONYMOUS.fullmatch(mount.name) and path not in service.left_out):
+            self._add_source(service, container, mount)
+        else:
+            self.lines.append(f"  {mount.label} stays behind, as the app mounts nothing at {place}")
+
+    def _add_source(self, service: drafts.Service, container: Container, mount: Mount) -> None:
+        path = PurePosixPath(mount.destination)
+        others = [PurePosixPath(other.destination) for other in container.mounts]
+        source = Source(
+            service=service.name,
+            volume=service.volumes.get(mount.destination, ""),
+            mount=mount,
+            command=self._engine.build_reader(container, mount),
+            inner_mounts=[other.relative_to(path) for other in others if path in other.parents],
+        )
+        for index, earlier in enumerate(self.sources):
+            if (earlier.volume or earlier.label) == (source.volume or source.label):
+                self.sources[index] = _choose_view(earlier, source)
+                return
+        self.sources.append(source)
+        origin = "a volume without a name" if _ANONYMOUS.fullmatch(mount.name) else mount.label
+        self.lines.append(f"  {source.label} is filled from {origin}")
+
+    def check_at_rest(self) -> None:
+        """Refuse if anything can write to its data, or may have done so since it was found."""
+        containers = self._engine.list_containers()
+        name = self._containers[0].get_label("project")
+        own = [container for container in containers if container.get_label("project") == name]
+        if running := [container.name for container in own if container.runs]:
+            error = Conflict(f"these containers still run, and can change its data: {', '.join(sorted(running))}")
+            error.add_note(f"Next: {self._compose} stop")
+            raise error
+        paths = {source.mount.source for source in self.sources}
+        for container in containers:
+            shared = [mount for mount in container.mounts if mount.is_writable and mount.source in paths]
+            if container.runs and shared:
+                error = Conflict(f"{container.name} runs, and can write to {shared[0].label}")
+                error.add_note(f"Next: {self._engine.program} stop {container.name}")
+                raise error
+        if _list_starts(own) != _list_starts(self._containers):
+            raise Conflict("its old containers were started or removed meanwhile; run this command again")
+
+    def compare_images(self, logins: drafts.Logins) -> Iterator[str]:
+        """Yield a warning for each service that would get another image than the one that has written its data."""
+        by_service = {container.get_label("service"): container for container in self._containers}
+        for service in self._project.services.values():
+            container = by_service.get(service.name)
+            if container is None or service.build:
+                continue
+            names = self._engine.list_image_names(container)
+            if not names or any(service.image.endswith(name.partition("@")[2]) for name in names):
+                continue
+            latest = ask_about(service.image, logins)
+            ran = (ask_about(drafts.image_address(name), logins) for name in names)
+            if latest and latest.parts and not any(answer and answer.parts == latest.parts for answer in ran):
+                image = service.image.removeprefix("docker://")
+                advice = f"To keep that, give --image {service.name}={printable(names[0])}"
+                yield f"Warning: {image} is now another image than the one that ran, and may convert its data. {advice}"
+
+
+def _choose_view(first: Source, second: Source) -> Source:
+    """Return the mount of a shared volume that shows all that any service sees of it."""
+    if first.mount.source != second.mount.source:
+        raise Conflict(f"{first.label} has two sources, {first.mount.label} and {second.mount.label}; keep one")
+    for view, other in ((first, second), (second, first)):
+        if set(view.inner_mounts) <= set(other.inner_mounts):
+            return view
+    advice = "add a service that mounts only this volume, and create its container"
+    raise Conflict(f"other mounts hide a part of {first.mount.label} from each container; {advice}")
+
+
+def _list_starts(containers: Sequence[Container]) -> dict[str, str]:
+    return {container.id: container.state.started_at for container in containers}
+
+
+def _find_containers(name: str, folder: Path) -> tuple[Engine, list[Container]]:
+    """Return the first of Docker and podman that has a project, with its containers."""
+    programs = list_programs()
+    if not programs:
+        raise Unavailable("needs docker or podman on this computer; run it on the old host", path="--from-docker")
+    failures = []
+    for program in programs:
+        try:
+            engine = Engine(program)
+            containers = _select_project(engine.list_containers(), name, folder)
+        except Unavailable as error:
+            failures.append(error.message)
+            continue
+        if containers:
+            return engine, containers
+    if failures:
+        failure = Unavailable(f"the containers of {name} cannot be read: {'; '.join(failures)}")
+        failure.add_note("Start Docker, or use an account that may use it. DOCKER_HOST=ssh://HOST names another host.")
+        raise failure
+    raise _refuse_missing(f"{programs[0]} has no containers of the project {name}", f"{programs[0]} compose")
+
+
+def _select_project(containers: Sequence[Container], name: str, folder: Path) -> list[Container]:
+    """Return the containers of the only project that was started in a folder, or else of the one with a name."""
+    paths = {str(folder.absolute()), str(folder.resolve())}
+    here = [container for container in containers if container.get_label("project.working_dir") in paths]
+    names = {container.get_label("project") for container in here}
+    chosen = names.pop() if len(names) == 1 else name
+    own = [container for container in containers if container.get_label("project") == chosen]
+    return sorted(own, key=lambda container: (len(container.mounts), container.name))
+
+
+def _refuse_missing(message: str, compose: str) -> NotFound:
+    error = NotFound(message)
+    error.add_note("If the project has another name there, give that with --name. If its containers were removed,")
+    error.add_note("create them again. They get their folders and named volumes back, but no volume without a name.")
+    error.add_note(f"Next: {compose} create")
+    return error

@@ -1,0 +1,113 @@
+"""Writes, checks and filters tar archives on their way to a node. None has to fit into memory."""
+
+import io
+import stat
+import tarfile
+from collections.abc import Collection, Iterable, Iterator, Mapping
+from contextlib import nullcontext
+from pathlib import Path, PurePosixPath
+from typing import IO, Any
+
+from ...errors import Conflict, Unavailable, WorkloadManagerError, printable
+
+TAR_END = bytes(2 * tarfile.BLOCKSIZE)
+_CHUNK = 2**18  # bytes
+
+
+def require_end(chunks: Iterable[bytes], error: WorkloadManagerError) -> Iterator[bytes]:
+    """Yield an archive, and raise an error if it ends early: tar notices that only inside of a file."""
+    tail = b""
+    for chunk in chunks:
+        tail = (tail + chunk[-len(TAR_END) :])[-len(TAR_END) :]
+        yield chunk
+    if tail != TAR_END:
+        raise error
+
+
+def pack_files(entries: Mapping[str, Path], *, keeps_owners: bool) -> Iterator[bytes]:
+    """Yield an archive with some files and folders, by their names in it. By default, all belong to root."""
+    waiting = sorted(entries.items(), reverse=True)
+    with tarfile.open(fileobj=io.BytesIO(), mode="w") as links:  # it only recognises hard links
+        while waiting:
+            name, path = waiting.pop()
+            try:
+                if stat.S_ISSOCK(path.lstat().st_mode):
+                    continue
+                member = links.gettarinfo(path, name)
+                if not keeps_owners:
+                    member.uid = 0
+                    member.gid = 0
+                with path.open("rb") if member.isfile() else nullcontext() as content:
+                    yield from _write_member(member, content)
+                if member.isdir():
+                    waiting += [(f"{name}/{entry.name}", entry) for entry in sorted(path.iterdir(), reverse=True)]
+            except OSError as error:
+                raise Unavailable(f"{printable(str(path))} cannot be read: {error.strerror}") from error
+    yield TAR_END
+
+
+def _write_member(member: tarfile.TarInfo, content: IO[bytes] | None) -> Iterator[bytes]:
+    """Yield the bytes of one member of an archive."""
+    yield member.tobuf()
+    if content is None:
+        return
+    left = member.size
+    while left:
+        chunk = content.read(min(left, _CHUNK))
+        if not chunk:
+            raise Unavailable(f"{printable(member.name)} has shrunk while it was read")
+        left -= len(chunk)
+        yield chunk
+    yield bytes(-member.size % tarfile.BLOCKSIZE)
+
+
+def leave_out(chunks: Iterator[bytes], paths: Collection[PurePosixPath]) -> Iterator[bytes]:
+    """Yield an archive without what is at and below some relative paths."""
+    if not paths:
+        yield from chunks
+        return
+    pending = bytearray()  # each chunk costs a message to the node
+    try:
+        for piece in _copy_other_members(chunks, paths):
+            pending += piece
+            if len(pending) >= _CHUNK:
+                yield bytes(pending)
+                pending.clear()
+    except tarfile.TarError as error:
+        raise Unavailable(f"the archive cannot be read: {error}") from error
+    for chunk in chunks:  # the source fails at its end, if it does
+        if any(chunk):
+            raise Unavailable("the archive is damaged")
+    yield bytes(pending) + TAR_END
+
+
+def _copy_other_members(chunks: Iterator[bytes], paths: Collection[PurePosixPath]) -> Iterator[bytes]:
+    def is_left_out(name: str) -> bool:
+        return any(PurePosixPath(name.lstrip("/")).is_relative_to(path) for path in paths)
+
+    with tarfile.open(fileobj=_Stream(chunks), mode="r|") as archive:
+        while member := archive.next():
+            archive.members.clear()  # type: ignore[attr-defined]  # or they all stay in memory
+            if is_left_out(member.name):
+                continue
+            if member.islnk() and is_left_out(member.linkname):
+                raise Conflict(f"{printable(member.name)} is a hard link into another mount; replace it with a copy")
+            content = archive.extractfile(member) if member.isfile() else None
+            if member.issparse():  # its holes are read as zeros
+                member.type = tarfile.REGTYPE
+            yield from _write_member(member, content)
+
+
+class _Stream(io.RawIOBase):
+    """Some chunks as a file."""
+
+    def __init__(self, chunks: Iterator[bytes]) -> None:
+        self._chunks = chunks
+        self._rest = memoryview(b"")
+
+    def readinto(self, buffer: Any) -> int:  # noqa: ANN401 - the type of buffers has no name before Python 3.12
+        self._rest = self._rest or memoryview(next(self._chunks, b""))
+        piece = self._rest[: len(buffer)]
+        buffer[: len(piece)] = piece
+        self._rest = self._rest[len(piece) :]
+        return len(piece)

@@ -1,0 +1,55 @@
+"""What follows from the name of a mounted path: what it probably is, and what its volume is called.
+
+The names of volumes must be stable, as a later `up` finds each volume by its name.
+"""
+
+import hashlib
+import posixpath
+import re
+from collections.abc import Iterable
+
+from ...rules import MAX_NAME, File, name_problem
+
+SYSTEM_PATH = re.compile(
+    r"/(?:etc|home|root|var|var/lib|tmp)?|~|.*\.sock|/etc/(?:passwd|group|shadow|hosts|machine-id|os-release)"
+    r"|/(?:dev|proc|sys|run|boot|bin|sbin|lib|lib64|usr|pipe|\./pipe|var/(?:run|log|lib/docker))(?:/.*)?"
+)
+CLOCK_PATH = re.compile(r"/etc/(?:localtime|timezone)|/usr/share/zoneinfo/.*")
+_FILE_NAME = re.compile(r"(?i:.*[^.]\.(?!d$)[a-z][a-z0-9]{0,9})|[A-Z][a-z]+file|\.(?:env|ht[a-z]+|[a-z]+rc)")
+"""The name of a file, as nginx.conf or Caddyfile. For a missing source, only its name tells a file from a folder."""
+_SETTINGS = re.compile(r".*\.(?:conf|cfg|cnf|ini|env|json|toml|xml|ya?ml|properties|sh|sql|pem|crt|key)")
+
+
+def volume_names(written: str, host_names: Iterable[str]) -> tuple[str, str]:
+    """Return the name of a volume, and its name if a service or an alias of the same name is added or removed.
+
+    Containers and volumes share their names in a reservation, but not in Compose.
+    """
+    if "/" in written or written.startswith((".", "~")):
+        kind = "volume" if ":" in written else "folder" if written.partition("/")[0] == "." else "host"
+        return _valid(written.lstrip("./~").replace(":", "").replace("/", "."), kind, written), ""
+    longer = _valid(written, "volume", written)
+    if name_problem(written, MAX_NAME):
+        return longer, ""
+    return (longer, written) if written.lower() in map(str.lower, host_names) else (written, longer)
+
+
+def _valid(stem: str, kind: str, written: str) -> str:
+    """Return ``stem.kind``. If that is not a valid name, shorten it and add a hash."""
+    if not name_problem(name := f"{stem}.{kind}", MAX_NAME):
+        return name
+    short = re.sub("[^A-Za-z0-9]+", "-", stem)[-40:].strip("-")
+    return f"{short}-{hashlib.sha256(written.encode()).hexdigest()[:8]}.{kind}".removeprefix("-")
+
+
+def is_file_name(source: str, target: str) -> bool:
+    """Guess whether a source that is missing is a file. A domain, as in ``./example.org:/srv/www``, is a folder."""
+    name = posixpath.basename(source)
+    inner = posixpath.basename(target)
+    is_domain = name.endswith((".com", ".org", ".net", ".io")) and "." not in inner
+    return bool(name and (_FILE_NAME.fullmatch(name) or _SETTINGS.fullmatch(inner))) and not is_domain
+
+
+def is_data(name: str, file: File) -> bool:
+    """Guess whether a program writes to a file."""
+    return not file.content or name.endswith((".db", ".sqlite", ".sqlite3", ".log"))
