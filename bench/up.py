@@ -153,7 +153,7 @@ def _set_up_host(internet: Internet) -> tuple[RentedServer, Terminal]:
     server.mount_disk(server.folder, "37G")
     dns.update(dict.fromkeys((HOST, f"*.{HOST}"), server.address))
     options = ("--single-host", "--owner", "alice", "--acme", authority.url, "--data-dir", server.folder)
-    printed = server.set_up(HOST, *options, SSL_CERT_FILE=str(authority.bundle))
+    printed = server.set_up(HOST, *options, "--pool", "4GiB", SSL_CERT_FILE=str(authority.bundle))
     laptop = Terminal(internet, 200, FAR)
     laptop.timeout = TIMEOUT
     laptop.environment |= dict.fromkeys(("SSL_CERT_FILE", "CURL_CA_BUNDLE"), str(authority.bundle))

@@ -42,10 +42,10 @@ def server(around):
     return server
 
 
-def set_up(around, server, *options, status=0):
+def set_up(around, server, *options, status=0, pool=("--pool", "1GiB")):
     """Run the whole command of the first time. Later runs need neither its options nor its variable."""
     node = ("--acme", around.authority.url, "--data-dir", server.folder, "--image-space", "1GiB")
-    first = ("--single-host", "--owner", "alice", *node, *options)
+    first = ("--single-host", "--owner", "alice", *node, *pool, *options)
     return server.set_up(HOST, *first, status=status, SSL_CERT_FILE=str(around.authority.bundle))
 
 
@@ -100,7 +100,7 @@ def test_one_command_makes_a_private_grid_and_a_second_run_keeps_what_is_there(a
     alice = around.alice
     server.uninstall("wg")
     assert "or with --yes" in set_up(around, server, status=1)
-    printed = set_up(around, server, "--yes", "--title", "Choir", "--ssh-port", "2200")
+    printed = set_up(around, server, "--yes", "--title", "Choir", "--ssh-port", "2200", pool=("--pool", "none"))
     assert server.apt_calls()[-1].endswith(" wireguard-tools")
     assert "does not answer" not in printed
     assert "Choir" in alice.fetch(URL, "--location")
@@ -128,6 +128,17 @@ def test_one_command_makes_a_private_grid_and_a_second_run_keeps_what_is_there(a
     choices.write_text(re.sub('version = ".*"', 'version = "0.1.0"', choices.read_text()))
     assert "its owner is still alicia" in set_up(around, server)
     assert len(server.backups()) == 2
+    assert after["pool"]["disk"] == 0 < list_nodes(alice)[0]["pool"]["disk"]
+
+
+@pytest.mark.long
+def test_a_new_host_gets_a_pool_with_most_of_its_disk_and_keeps_it(around, server):
+    server.mount_disk(server.folder, "20G")
+    assert "with 14GiB for all apps" in set_up(around, server, pool=())
+    assert "--overcommit is ignored" in server.set_up(HOST, "--overcommit", "8")
+    assert "keeps it" in server.set_up(HOST, "--pool", "none", status=1)
+    assert "--pool: is more than the 16 GiB" in server.set_up(HOST, "--pool", "19GiB", status=1)
+    assert server.path(server.folder / "pool.img").stat().st_size == 14 * 2**30
 
 
 @pytest.mark.long

@@ -74,7 +74,10 @@ class Customer:
         grid = self.grid
         manager = grid.world.manager
         grid.wait_for_offers()
-        manager.farms_edit(farm_id=manager.directory.find_farm(grid.farm).id, farmer_tid=grid.world.alice.tid)
+        farm_id = manager.directory.find_farm(grid.farm).id
+        manager.farms_edit(farm_id=farm_id, farmer_tid=grid.world.alice.tid)
+        if any(node.pool.disk for node in manager.nodes_find().nodes):
+            manager.farms_accept(farm_id=farm_id, add=[grid.world.bob.tid])
 
     def _push_images(self):
         push_restic_images(self.grid.registry)

@@ -9,6 +9,7 @@ from data.compose import ComposeCustomer, Project
 from data.customer import ROWS
 from data.sources import FormCustomer, OrderFileCustomer, ProgramCustomer
 from support.machines.node_grids import grid, podman
+from support.machines.real_node import pool_of
 from support.machines.releases import command_of_release
 
 __all__ = ["grid", "podman"]
@@ -16,6 +17,8 @@ __all__ = ["grid", "podman"]
 NODE = ("--trial-time", "2")
 CUSTOMERS = (ComposeCustomer, OrderFileCustomer, FormCustomer, ProgramCustomer, ComposeCustomer, ComposeCustomer)
 """They take turns. The one with a Compose file has the most kinds of steps."""
+POOLS = (1, 2, 1, 0, 2)
+"""How many of an app's two nodes have a pool, by turns."""
 STEPS_OF_AN_APP = 25
 """More steps take more apps, each on its own two nodes: a volume neither shrinks nor becomes new again."""
 LOST_GRIDS = 0.3
@@ -30,7 +33,11 @@ def pytest_generate_tests(metafunc):
 def test_every_acknowledged_record_stays_in_view_through_random_steps(grid, amount, seed, first_step):
     random = chance(seed, "data", first_step)
     customer_class = CUSTOMERS[first_step // STEPS_OF_AN_APP % len(CUSTOMERS)]
-    alice = customer_class(grid(2, *NODE), random)
+    pools = POOLS[first_step // STEPS_OF_AN_APP % len(POOLS)]
+    here = grid(2 - pools, *NODE)
+    for _ in range(pools):
+        here.add_node(*NODE, sizes=pool_of("2GiB")).start_agent()
+    alice = customer_class(here, random)
     ordinary = [getattr(customer_class, name) for name in dir(customer_class) if name.startswith("step_")]
     steps = mishaps.list_mishaps(alice) + ordinary
     alice.begin()

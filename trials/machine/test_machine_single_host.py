@@ -154,7 +154,6 @@ def test_all_works_after_a_reboot(around, machine):
 
 
 def test_containers_that_eat_all_memory_take_down_neither_server_nor_agent_nor_caddy(around, machine, alice):
-    """Each of them stays below its own limit."""
     machine.run("systemctl daemon-reload")
     before = list_processes(machine)
     hold = "(head -c 900M /dev/zero; sleep 600) | tail > /dev/null"

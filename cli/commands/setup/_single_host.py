@@ -18,6 +18,7 @@ from ..._session import Session
 from ..._text import Style
 from .._systemd import is_active, run, systemctl
 from ..farmer._node_join import node_command, start_node
+from ..farmer._node_options import RATIONS
 from ..farmer._node_run import is_behind_nat, key_in
 from ..farmer._node_unit import NAME as NODE
 from ..farmer._node_unit import refuse_another_node
@@ -36,6 +37,9 @@ def set_up(session: Session, grid: SingleHost, owner: str, node_options: dict[st
     typed = grid.choose_node_options(node_options)
     prepare_machine(session, grid.host, typed, yes=yes)
     typed = grid.add_default_pool(typed)
+    if typed.has_pool:
+        for name in sorted(node_options.keys() & RATIONS):
+            session.note(f"Warning: --{name.replace('_', '-')} is ignored, as apps in a pool share the whole machine.")
     if is_behind_nat(typed):
         typed = replace(typed, address=find_public_address(typed))
     options, _ = typed.checked()

@@ -113,8 +113,7 @@ class SingleHost(Installation):
         self._choices.node |= given
         options = replace(_NODE_DEFAULTS, **self._choices.node)
         if options.has_pool:
-            earlier = {name: value for name, value in self._choices.node.items() if name not in RATIONS}
-            self._choices.node = earlier | given
+            self._choices.node = {name: value for name, value in self._choices.node.items() if name not in RATIONS}
             options = NodeOptions(**self._choices.node)
         elif had_pool:
             raise InputError("this host has a pool, and keeps it: the data of its apps is there", path="--pool")

@@ -59,6 +59,7 @@ class Node:
         self.crashing = set()  # the services that fail at their start
         self.down = set()  # the reservations whose containers end again after each start
         self.loose = {}  # the VOLUME folders without a volume, by service
+        self.outgrown = {}  # the GiB that the folders of its snapshots need
         self.failure = ""  # of each further snapshot and restore
         self.apps = defaultdict(dict)  # the content of containers, by reservation and name
         self._reports = {}
@@ -183,6 +184,7 @@ class Node:
         if not self.failure:
             self.grid.snapshots[report["repository"], snapshot_id] = list(self.grid.rows[number])
             self.grid.saved_code[snapshot_id] = dict(self.grid.code.get(number, {}))
+            state["sizes"] = self.outgrown
             report["snapshots"].append({"id": snapshot_id, "time": self.grid.clock.now, "size": 2**20, **state})
 
 

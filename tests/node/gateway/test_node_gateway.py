@@ -10,7 +10,8 @@ from itertools import count, groupby
 from shutil import copytree, rmtree
 
 import pytest
-from support.machines.node_grids import public_around
+from support.machines.hosts import run
+from support.machines.node_grids import application, public_around
 from support.machines.real_node import Revisions, shell
 from support.money import DAY
 from support.waiting import TIMEOUT, until
@@ -116,11 +117,13 @@ def test_a_name_gets_a_certificate_and_its_container_learns_who_the_visitor_is(l
     assert redirect == "308 https://choir.gw.example/a?b"
 
     names = ("X-Forwarded-For", "X-Forwarded-Proto", "X-Forwarded-Host", "X-Real-IP", "Forwarded")
-    names += ("X_Forwarded_For", "X-Forwarded_Proto", "X_Real_IP")
+    names += ("X_Forwarded_For", "X-Forwarded_Proto", "X_Real_IP", "X-Forwarded-Port")
     forged = [f"-H{name}: forged" for name in names] + ["--http1.1", "-HConnection: X-Real-IP, X-Forwarded-For"]
     seen = dict(line.split("=", 1) for line in lab.page("choir.gw.example", "/cgi-bin/env", *forged).splitlines())
     assert (seen["HTTP_HOST"], seen["HTTP_X_FORWARDED_PROTO"]) == ("choir.gw.example", "https")
     assert seen["HTTP_X_FORWARDED_FOR"] == seen["HTTP_X_REAL_IP"] == lab.visitor.address
+    assert seen["HTTP_X_FORWARDED_PORT"] == "443"
+    assert seen["REMOTE_ADDR"] == f"[::ffff:{lab.grid.world.status(reservation).sites[0].proxy}]"
     assert "forged" not in str(seen)
 
     issued = lab.public.authority.issued
@@ -140,6 +143,35 @@ def test_a_name_gets_a_certificate_and_its_container_learns_who_the_visitor_is(l
     assert lab.visitor.status("https://choir.gw.example") == 404
 
 
+def test_no_read_fails_during_a_redeploy(lab):
+    reservation = lab.grid.wait(lab.order(lab.alice, "first", "news.gw.example"))
+    Revisions(lab.grid, reservation).sign({2: {"entrypoint": f"{shell(f'sleep 1; {SERVER}')} second"}})
+    pages = set()
+
+    def read():
+        pages.add(lab.page("news.gw.example", "/", "--max-time", "60"))
+        return "second" in pages
+
+    until(read, "the new version")
+    assert pages <= {"first", "second"}
+    lab.grid.delete(reservation)
+
+
+@pytest.mark.long
+def test_a_read_gets_503_after_its_wait_and_a_port_with_tls_gets_a_warning(lab):
+    reservation = lab.grid.wait(lab.order(lab.alice, "plain", "tls.gw.example"))
+    request = ("req", "-x509", "-newkey", "ed25519", "-nodes", "-subj", "/CN=app", "-keyout", "-")
+    site = "server { listen 80 ssl; ssl_certificate /tls.pem; ssl_certificate_key /tls.pem; }"
+    files = {"/tls.pem": run("openssl", *request), "/etc/nginx/conf.d/default.conf": site}
+    image = lab.grid.registry.push("example/tls:1", application("nginx").but(files))
+    revisions = Revisions(lab.grid, reservation)
+    revisions.run({2: {"flist": image, "entrypoint": ""}})
+    assert "its port 80 speaks TLS" in " ".join(revisions.status().warnings)
+    revisions.run(options={2: {"stopped": True}})
+    assert lab.visitor.status("https://tls.gw.example", "--max-time", "60") == 503
+    lab.grid.delete(reservation)
+
+
 def test_a_revision_changes_names_without_closing_a_connection_and_one_that_fails_brings_none_back(lab):
     reservation = lab.grid.wait(lab.order(lab.alice, "band", "band.gw.example", "old.gw.example"))
     revisions, caddy = Revisions(lab.grid, reservation), lab.node.caddy()
@@ -150,7 +182,7 @@ def test_a_revision_changes_names_without_closing_a_connection_and_one_that_fail
         lab.says(reservation, f"_owner.www.band.example a CNAME of customer-{lab.alice.tid}.gw.example")
         assert lab.sites(reservation) == {"band.gw.example": "ok", "down.gw.example": "ok", "www.band.example": "error"}
         assert lab.page("band.gw.example") == "other band"
-        assert lab.visitor.status("https://down.gw.example") == 503
+        assert lab.visitor.status("https://down.gw.example", "-XPOST") == 503
         assert lab.visitor.status("https://www.band.example", "-k", "--connect-to", f"::{lab.node.address}:") == 0
         lab.restart()
         assert lab.visitor.status("https://old.gw.example") == 404
@@ -292,13 +324,13 @@ def test_neither_a_container_nor_a_stale_route_reaches_another_customer(lab):
         lab.node.ip(f"route show {each}").split()[2] for each in (address, lab.route("outer.gw.example")[0])
     )
     lab.node.ip(f"link delete {veth}")
-    assert lab.visitor.status("https://inner.gw.example") == 503
+    assert lab.visitor.status("https://inner.gw.example", "-XPOST") == 503
     assert "unreachable 198.18.0.0/16" in lab.node.ip("route")
     for netns in lab.node.namespaces():  # as if bob's network had got that address
         lab.node.run("ip", "-netns", netns, "address", "add", address, "dev", "out", check=False)
     lab.node.ip(f"route add {address} dev {bobs_veth}")
     assert lab.node.fetch(f"http://{address}:{lab.route('outer.gw.example')[1]}") == "bob"
-    assert lab.visitor.status("https://inner.gw.example") == 503
+    assert lab.visitor.status("https://inner.gw.example", "-XPOST") == 503
     lab.restart()
     lab.shows("inner.gw.example", "alice")
     assert lab.route("inner.gw.example")[0] != address

@@ -156,6 +156,16 @@ def test_the_pages_show_the_warnings_of_a_node_and_what_it_records(new_world, re
     assert ("Its disk is nearly full" in page, "keeps them for 14 days" in page) == (True, True)
 
 
+def test_the_pages_show_how_full_a_pool_is_and_its_farmer_sees_what_each_app_uses(new_world, read):
+    apps = [{"reservation_id": 7, "name": "choir", "memory": 300, "disk": 900}]
+    pool = {"cores": 2, "memory": 1024, "used_memory": 300, "disk": 2048, "used_disk": 1024, "apps": apps}
+    new_world.call("nodes_offer", node_id=new_world.north.node_id, kinds=["volume"], pool=pool)
+    for path in ("/farm", "/nodes", "/nodes/attic"):
+        assert "Memory 300 MiB of 1 GiB in use Pool 1 GiB of 2 GiB in use" in read(path)
+    assert "choir (7) 300 MiB 900 MiB" in read("/nodes/attic")
+    assert "choir" not in read("/nodes/attic", ALICE)
+
+
 def test_a_machine_that_came_by_itself_is_approved_or_removed(new_world, read, send):
     new_world.call("nodes_approve", node_id=new_world.north.node_id, approved=False)
     page = read("/farm")
