@@ -135,10 +135,9 @@ class Client:
             registry=registry,
             from_docker=from_docker,
         )
-        choices = _add_overrides(choices, image, cpu, memory, volume_size)
         schedule = {"every": backup_every, "max_pause": max_pause, "keep": backup_keep}
         options = _up.UpOptions(
-            choices=choices,
+            choices=_add_overrides(choices, image, cpu, memory, volume_size),
             placement=Placement(node=node, farm=farm, gateway=gateway, duration=duration, no_access=no_access),
             backups={"to": backup, **schedule, "memory": backup_memory, "image": backup_image},
             consent=_read_consent(hide_data, delete_data),

@@ -70,10 +70,10 @@ SUMMARIES = {
 """The first line of the help of commands that are slow to load. Their docstrings have the rest."""
 ROLES = {
     "For customers": (
-        *("up", "down", "ps", "logs", "exec", "run", "cp", "stop", "start", "restart"),
+        *("up", "down", "ps", "logs", "exec", "run", "stop", "start", "restart"),
         *("backup", "restore", "move", "reservation", "workload"),
     ),
-    "For inspection": ("ls", "events", "stats", "top", "port", "config", "version"),
+    "For inspection": ("ls", "events", "stats", "top", "cp", "port", "config", "version"),
     "For farmers": ("node", "farm"),
     "For payments": ("balance",),
     "For operators": ("setup", "serve", "doctor", "bcdb", "recovery", "metrics", "clock"),

@@ -20,9 +20,9 @@ from ..models.manager import Manager
 from ..models.node_lookup import look_up_node
 from ..rules import BACKUP_FEATURE, INVENTORY_FEATURE, RECOVERY_FEATURE
 from ..rules.hosting._grants import LIVE_FEATURE
-from ..rules.hosting._moving_in import FILL_FEATURE
 from ..rules.hosting._traffic import MAIL_FEATURE, TRAFFIC_FEATURE
 from ..rules.hosting._uploads import UPLOAD_FEATURE
+from ..rules.validation._moving_in import FILL_FEATURE
 from ._inventory import Inventory, group_by_reservation
 from ._machine import Machine
 from ._options import Options

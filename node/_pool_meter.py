@@ -12,7 +12,7 @@ from pathlib import Path
 from typing import NamedTuple
 
 from ..errors import in_words
-from ..rules.hosting import _pools as reports
+from ..rules.status import _pools as reports
 from ._volume_alarm import find_shortage, get_alarm_level
 from .backups._apps import Apps
 from .ssh._inside import runs

@@ -5,10 +5,10 @@ from urllib.parse import quote
 
 from ..actors import APPROVE, COMPARE, OUTAGE, Context, NodeTask, read_successor_id
 from ..rules import AVAILABLE, Case, NextAction, is_free
-from ..rules.hosting._pools import name_largest
 from ..rules.lifecycle._renewing import explain_obstacle
 from ..rules.reservation._suspensions import find_retirement, is_wholly_suspended, list_open_suspensions
 from ..rules.status._node_warnings import NODE_WARNINGS
+from ..rules.status._pools import name_largest
 from ..schema import brief
 from ..words import count, date
 from ._delivery import News

@@ -9,8 +9,8 @@ from ... import drafts, rules
 from ...drafts.building._key_files import KeyDetector, withhold_copied_keys
 from ...errors import Conflict, InputError, Unavailable
 from ...models.documents import Reservation
-from ...rules.hosting._moving_in import FILL_FEATURE
 from ...rules.hosting._signed_text import AWAITS_DATA, append_field, read_awaits_data
+from ...rules.validation._moving_in import FILL_FEATURE
 from .._app import App
 from .._context import Context
 from .._events import Progress

@@ -14,9 +14,9 @@ from ...errors import InputError, NotFound, PermissionDenied
 from ...models import replies
 from ...models.documents import Amount, Interface, NodeEntry, Proof
 from ...rules import Availability, with_fields
-from ...rules.hosting._pools import Pool
 from ...rules.reservation._terms import Pause
 from ...rules.status._node_warnings import note_boot_id
+from ...rules.status._pools import Pool
 from .._allowance import MAX_WAITING_PROOF_BYTES, check_waiting_size, is_waiting
 from .._checks import (
     errors_by_argument,

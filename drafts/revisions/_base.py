@@ -24,8 +24,8 @@ from ...rules import (
     parse_gwid,
     read_kept,
 )
-from ...rules.hosting._moving_in import NOT_FILLED
 from ...rules.hosting._signed_text import read_awaits_data
+from ...rules.validation._moving_in import NOT_FILLED
 from ...schema import to_dict
 from ...signing import Key, verify
 from ..finishing._secret_digests import Entry

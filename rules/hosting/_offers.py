@@ -9,7 +9,7 @@ from ...models.documents import Container
 from ..reservation._case import WorkloadRef
 from ..reservation._enums import WorkloadKind
 from ..reservation._options import OPTION_FEATURES
-from ._pools import Pool
+from ..status._pools import Pool
 from ._registries import may_pull_from, registry_of
 from ._uploads import UPLOAD_FEATURE, is_uploaded
 

@@ -2,7 +2,7 @@
 
 from collections.abc import Sequence
 
-from ...rules.hosting._pools import Pool
+from ...rules.status._pools import Pool
 from ...words import size
 
 

@@ -77,7 +77,7 @@ def print_node(session: Session, node: NodeEntry) -> None:
 
 
 def _note_pool(session: Session, pool: Pool) -> None:
-    from ....rules.hosting._pools import label_app
+    from ....rules.status._pools import label_app
 
     memory = f"{size(pool.used_memory, 'MiB')} of {size(pool.memory, 'MiB')}"
     disk = f"{size(pool.used_disk, 'MiB')} of {size(pool.disk, 'MiB')}"

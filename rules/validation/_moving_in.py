@@ -6,9 +6,9 @@ Only meanwhile does its node let the customer fill its volumes, and it takes no 
 from collections.abc import Sequence
 
 from ...errors import Problem
+from ..hosting._signed_text import AWAITS_DATA, read_awaits_data
 from ..reservation._case import WorkloadRef
 from ..reservation._enums import WorkloadKind
-from ._signed_text import AWAITS_DATA, read_awaits_data
 
 FILL_FEATURE = "fill"
 NOT_FILLED = "it has not got all of its data from Docker yet; repeat up --from-docker, or delete it with down"
