@@ -1,6 +1,7 @@
 """The operations on an app. Each ``plan_…`` runs its guards, and attaches the steps of `Plan.apply`. Begin with `_up`.
 
 _up        orders a file, or changes an app to match it; `_builds` provides its images
+_moving_in gives a new app the data of its old containers
 _ordering  what all new reservations share: their place, their plan, and their login at a backup store
 _services  stop, start, restart and rollback
 _lifetime  down and extend

@@ -2,6 +2,7 @@
 
 Begin with `_workload`, a workload with its files, and `_tasks`, which gives it a thread. `_process` runs programs,
 `_podman` and `_podman_storage` run podman on the node's own storage, and `_loop_disks` makes file systems.
+`_disks` gives a workload one of those, or a folder of the `_pool`.
 """
 
 __all__: list[str] = []

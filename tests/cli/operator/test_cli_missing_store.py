@@ -12,6 +12,7 @@ FIRST = {"user add", "serve", "shell", "bcdb import", "bcdb restore"}
 OF_THE_MACHINE = {"node run", "node doctor"}  # they examine it first, and then use the store as `node simulate` does
 WITHOUT_MANAGER = {"whoami", "doctor", "explain", "bcdb copy", "bcdb compact", "bcdb upgrade"}
 VALUES = {"PURPOSE": "farmer", "STATE": "ok", "KEY": "alice", "FILE": "new.yaml", "GWID": "1-1", "SERVICE": "1-1"}
+VALUES |= {"FROM": "1-1:/data"}
 MORE = {"user edit": ["--name", "a"], "farm edit": ["--name", "a"], "node edit": ["--name", "a"], "node add": ["a"]}
 MORE |= {"run": ["--entrypoint", "sh"]}
 MORE |= {"workload logs": ["1-1"], "workload restart": ["1-1"]}

@@ -198,7 +198,6 @@ def test_times_are_never_dropped_for_lack_of_ssh(shop):
 WAYS = {
     "pull": "up --pull",
     "build web": "up --build",
-    "cp web:/a .": "workload export",
     "kill -s HUP web": "stop SERVICE",
     "rm -f web": "out of the file",
     "status": "use ps",

@@ -11,6 +11,7 @@ import pytest
 from support.http_app import SECRET
 from support.world import NOW, key_of
 
+from workloadmanager.actors import HOST
 from workloadmanager.schema import to_dict
 from workloadmanager.signing import unseal
 from workloadmanager.web.page._draft_manager import calls_of
@@ -349,7 +350,8 @@ def test_a_cheap_place_that_is_offline_for_a_day_is_not_chosen(priced, send, mon
 )
 def test_the_form_finds_the_same_nodes_as_the_call(unchanged, wanted):
     """The form answers ``nodes_find`` itself, for speed."""
-    page = SimpleNamespace(site=SimpleNamespace(context=unchanged.manager._runtime.context), call=unchanged.call)
+    site = SimpleNamespace(context=unchanged.manager._runtime.context)
+    page = SimpleNamespace(site=site, call=unchanged.call, caller=HOST)
     fields = attrgetter("node_id", "farm_id", "known", "approved", "paused", "seen", "free.cpu", "free.ssd")
     own, real = calls_of(page).nodes_find(**wanted), unchanged.call("nodes_find", **wanted)
     assert list(map(fields, own.nodes)) == list(map(fields, real.nodes))
