@@ -8,7 +8,9 @@ import posixpath
 import re
 from collections.abc import Iterable
 
+from ...errors import InputError
 from ...rules import MAX_NAME, File, name_problem
+from ._folder import Folder
 
 SYSTEM_PATH = re.compile(
     r"/(?:etc|home|root|var|var/lib|tmp)?|~|.*\.sock|/etc/(?:passwd|group|shadow|hosts|machine-id|os-release)"
@@ -48,6 +50,14 @@ def is_file_name(source: str, target: str) -> bool:
     inner = posixpath.basename(target)
     is_domain = name.endswith((".com", ".org", ".net", ".io")) and "." not in inner
     return bool(name and (_FILE_NAME.fullmatch(name) or _SETTINGS.fullmatch(inner))) and not is_domain
+
+
+def may_be_folder(project: Folder, name: str) -> bool:
+    """Return whether a source in a project is a folder. Where only Docker can look, its name decides."""
+    try:
+        return project.kind(name) == "folder"
+    except InputError:  # it is behind a link, or in a folder of another user
+        return not is_file_name(name, name)
 
 
 def is_data(name: str, file: File) -> bool:

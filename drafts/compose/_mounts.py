@@ -14,7 +14,7 @@ from ...schema import brief, near_miss
 from . import _keys as keys
 from ._folder import joined
 from ._image_keys import advise_on_code, is_built_code, is_built_in, require_code_in_image
-from ._mount_names import CLOCK_PATH, SYSTEM_PATH, is_data, is_file_name, volume_names
+from ._mount_names import CLOCK_PATH, SYSTEM_PATH, is_data, is_file_name, may_be_folder, volume_names
 from ._project import Reading, Service, Volume
 from ._reader import Reader
 from ._tree import Part
@@ -65,7 +65,7 @@ class Mounts:
             for target, mount in self._mounts_of(service):
                 name, written = self._locate(mount.source)
                 is_writable = mount.source and not (mount.is_volume or mount.is_read_only)
-                is_folder = is_writable and name and self._reader.folder.kind(name) == "folder"
+                is_folder = is_writable and name and may_be_folder(self._reader.folder, name)
                 if is_folder and not is_built_code(self._reader, service, written, target):
                     yield written
 
@@ -282,7 +282,7 @@ class Mounts:
             self._note_empty(part, note if name else note + advise_on_code(service, written))
 
     def _advise_on_data(self, name: str) -> str:
-        is_new_folder = self._reader.folder.kind(name) == "folder" and not self._reader.deployed.memory
+        is_new_folder = may_be_folder(self._reader.folder, name) and not self._reader.deployed.memory
         return "; up --from-docker makes it one, with its files" if is_new_folder else ""
 
     def _note_empty(self, part: Part, note: str) -> None:

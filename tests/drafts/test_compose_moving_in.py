@@ -2,7 +2,7 @@
 
 from support.composing import problems_of, project_of
 
-from workloadmanager.drafts import Choices, Deployed
+from workloadmanager.drafts import Choices, Deployed, folder_at
 
 MOVING_IN = Choices(from_docker=True)
 SHARED = """services:
@@ -34,3 +34,12 @@ def test_without_the_flag_a_writable_folder_with_files_is_told_that_way():
     (note,) = project_of(text, FILES).notes
     (refusal,) = problems_of(text, {"data/db.sqlite3": bytes(500_000)})
     assert all("--from-docker" in problem.message for problem in (note, refusal))
+
+
+def test_a_folder_that_only_docker_can_look_into_becomes_a_volume(tmp_path):
+    (tmp_path / "disk").mkdir()
+    (tmp_path / "project").mkdir()
+    (tmp_path / "project/data").symlink_to(tmp_path / "disk")
+    text = "services: {web: {image: vault, volumes: ['./data:/data']}}"
+    project = project_of(text, folder_at(tmp_path / "project"), choices=MOVING_IN)
+    assert project.services["web"].volumes == {"/data": "data.folder"}

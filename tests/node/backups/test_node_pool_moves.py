@@ -49,6 +49,7 @@ def test_a_volume_gets_the_size_of_its_snapshot_in_each_move_and_restore(grid):
     alice("down 1 --yes")
     alice(f"move choir --yes --node {pool}")
     alice("down 2 --yes")
+    alice("backup now choir")
     inside("cp /data/large /data/second")
     assert "2 GiB → 3 GiB" in alice(f"move choir --yes --node {rented}")
     assert inside("stat -c %s /data/*").split() == ["1100000000"] * 2
