@@ -31,7 +31,7 @@ def test_the_example_deploys_changes_moves_and_deletes_an_app_without_the_comman
     assert process.returncode == 0, printed + imports[-3000:]
     assert f"It runs at https://{NAME}" in printed
     assert "It has moved from reservation 2 to 3." in printed
-    assert "workloadmanager.apps._client" in imports.split()
+    assert "workloadmanager.apps._planner" in imports.split()
     assert re.findall(r"workloadmanager\.cli\b.*", imports) == []
     manager = farms.grid.world.manager
     web = manager.reservation_get(reservation_id=3).data_reservation.containers[0]
