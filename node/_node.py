@@ -223,10 +223,15 @@ class Node(NodeAgent):
         return {"address": address, "total_resources": capacity}
 
     def _report_machine(self, facts: dict[str, object]) -> None:
+        """Report the entry and the offer. The first uptime comes last, as it tells ``node join`` that both are new."""
+        is_first = not self._facts
+        uptime = int(time.monotonic())
         entry = {"node_id": self.node_id, "farm_id": self._farm(), "os_version": platform.platform()}
-        self._manager.nodes_add(node={**entry, **facts, "uptime": int(time.monotonic())})
+        self._manager.nodes_add(node={**entry, **facts, "uptime": 0 if is_first else uptime})
         with suppress(NotFound):  # an older server lacks this call
             self._report_offer()
+        if is_first:
+            self._manager.nodes_uptime_update(node_id=self.node_id, uptime=uptime)
         self._facts = facts
 
     def _report_offer(self) -> None:
