@@ -17,11 +17,11 @@ from ..._command import command
 from ..._lazy import address, client, host
 from ..._option_groups import with_option_group
 from ..._session import Session
-from .._systemd import has_systemd, is_active
+from .._systemd import has_systemd, is_active, systemctl
 from ._node_gateway import gateway_warnings
 from ._node_options import NodeOptions
 from ._node_run import CONNECTION, as_root, key_in, own_program, refuse_machine, warn_of_nat
-from ._node_unit import LOG, NAME, last_lines, refuse_another_node, start_unit
+from ._node_unit import LOG, NAME, install_unit, last_lines, refuse_another_node
 
 if TYPE_CHECKING:
     from ....models.manager import Manager
@@ -117,8 +117,8 @@ def node_command(server: str, farm_id: int, options: Sequence[str]) -> list[str]
 
 def start_node(manager: Manager, server: str, node_id: str, folder: Path, argv: Sequence[str]) -> FoundNode:
     """Start the service of a node, wait until it has reported to the server, and return its offer."""
-    begun = int(time.monotonic())  # the uptime of the machine
-    start_unit(server, node_id, folder, argv)
+    install_unit(server, node_id, folder, argv)
+    begun = _restart_node()
     while (runs := is_active(NAME)) and time.monotonic() < begun + START_TIMEOUT:
         with suppress(WorkloadManagerError):  # the server may be unreachable for a moment
             if begun <= manager.nodes_get(node_id=node_id).uptime <= time.monotonic():
@@ -132,3 +132,14 @@ def start_node(manager: Manager, server: str, node_id: str, folder: Path, argv: 
         error.add_note(f"  {printable(line)}")
     error.add_note(f"Next: read the log with sudo {LOG}; then run the same command again")
     raise error
+
+
+def _restart_node() -> int:
+    """Start the service anew. Return an uptime of the machine that the earlier agent cannot have reported."""
+    try:
+        if is_active(NAME):
+            systemctl("stop", NAME)
+            time.sleep(1)  # uptimes are whole seconds
+        return int(time.monotonic())
+    finally:  # Ctrl-C must not leave the node stopped
+        systemctl("restart", NAME)

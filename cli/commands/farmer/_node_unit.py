@@ -55,8 +55,8 @@ def refuse_another_node(server: str, node_id: str) -> None:
         raise error
 
 
-def start_unit(server: str, node_id: str, folder: Path, command: Sequence[str]) -> None:
-    """Write the unit, let it start with the machine, and start it now, or again."""
+def install_unit(server: str, node_id: str, folder: Path, command: Sequence[str]) -> None:
+    """Write the unit, and let it start with the machine."""
     text = _TEXT.format(
         heading=_heading(server, node_id),
         folder=quote_value(str(folder.resolve())),
@@ -70,7 +70,6 @@ def start_unit(server: str, node_id: str, folder: Path, command: Sequence[str]) 
         path.chmod(0o644)  # it has no secret, and systemd warns of other modes
     systemctl("daemon-reload")
     systemctl("enable", NAME)
-    systemctl("restart", NAME)
 
 
 def last_lines() -> list[str]:
