@@ -53,7 +53,7 @@ browsers: install  ## run the tests of the dashboard in Chromium
 	$(TEST) -m "browser and not long" tests/web $(ARGUMENTS)
 
 nodes: install  ## run the tests with real nodes, as root
-	$(TEST) -n $(MORE_WORKERS) -m "node and not long" $(ARGUMENTS)
+	$(TEST) -n $(MORE_WORKERS) --dist loadfile -m "node and not long" $(ARGUMENTS)
 
 sweeps: install  ## run the tests that go through many cases, or through long scenarios
 	$(TEST) -m "sweep and not long" $(ARGUMENTS)

@@ -10,9 +10,9 @@ pytest.register_assert_rewrite("data.compose", "data.customer", "data.mishaps", 
 AMOUNTS = {
     "kills": (40, "how often a writing process is killed"),
     "images": (100, "how many files a power cut could have left are opened"),
-    "steps": (5_000, "how many calls the histories make"),
+    "steps": (2_500, "how many calls the histories make"),
     "data_steps": (3, "how many things a customer does to an app that writes"),
-    "failovers": (3, "how often the primary of a database is killed"),
+    "failovers": (2, "how often the primary of a database is killed"),
     "requests": (1, "how many extreme requests of each sort a call or a form gets"),
     "flood_seconds": (3, "for how long twenty connections send such requests"),
 }

@@ -138,6 +138,7 @@ def test_the_grid_of_the_dashboard_makes_up_snapshots_and_restores_them(grid):
 
 
 @pytest.mark.sweep
+@pytest.mark.long
 def test_the_grid_of_the_dashboard_does_not_fill_up_while_it_is_looked_at(grid):
     """Somebody leaves it open; it still shows what moves, and a few who have to act."""
     before = grid.manager.reservations_attention().counts

@@ -121,6 +121,7 @@ def test_an_image_that_is_not_there_is_pushed_after_a_login_and_only_with_her_co
     wiki.type("down --yes")
 
 
+@pytest.mark.long
 def test_the_fingerprint_has_the_files_that_podman_copies_and_no_others(farm):
     def plan():
         return json.loads(tree.up("--registry registry.example --dry-run --json"))["built"]

@@ -203,6 +203,7 @@ def test_workloads_go_on_while_the_server_is_away(here, node, shop):
     assert starts(node) == 2
 
 
+@pytest.mark.long
 def test_a_second_agent_with_the_same_folder_is_refused(node):
     node.kill_agent()
     node.log.write_text("")

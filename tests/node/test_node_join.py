@@ -85,6 +85,7 @@ def test_a_folder_in_which_podman_cannot_work_is_refused_before_the_token_is_use
     assert (status, "with --data-dir" in printed, used_by(closed, token)) == (1, True, ""), printed
 
 
+@pytest.mark.long
 def test_a_server_that_is_not_trusted_gets_no_token(closed, machine, token):
     del machine.environment["SSL_CERT_FILE"]
     status, printed = machine.join(URL, token.token)

@@ -54,6 +54,7 @@ def run_up(here, registry, name, *wrapper):
     return log.read_text()
 
 
+@pytest.mark.long
 def test_without_a_terminal_the_bytes_are_plain_lines_and_cost_no_second_manifest(here, registry):
     printed = run_up(here, registry, "plain")
     assert re.search(r"^\d/web: pulling the image \S+/site:1: 4.0 of 8.0 MiB \(\d+ s\)$", printed, re.MULTILINE)

@@ -154,6 +154,7 @@ def test_a_key_that_a_released_version_stored_logs_in_and_gives_its_file(world, 
     assert json.loads(download(page))["seed"] == key.seed_hex()
 
 
+@pytest.mark.long
 def test_a_phone_logs_in_with_the_code_that_another_browser_shows(device):
     """Its own camera opens a link, which logs nobody in without a click, and is gone from the address at once."""
     first = device("/", width=1440)

@@ -100,6 +100,7 @@ def test_a_commit_that_is_cancelled_is_no_success(cluster):
         assert answer.result(60) == 2
 
 
+@pytest.mark.long
 def test_a_frozen_primary_that_wakes_up_is_left_alone(cluster):
     """Every change is stored once, and the old primary gets no more reads or writes."""
 

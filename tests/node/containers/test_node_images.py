@@ -52,6 +52,7 @@ def page(here, number=2):
     return here.laptop.fetch(f"http://10.10.1.{number}")
 
 
+@pytest.mark.long
 def test_a_slow_image_holds_up_only_its_own_container(here, faulty, start):
     stays = here.wait(start(IMAGE))
     faulty.is_open.clear()

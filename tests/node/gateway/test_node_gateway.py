@@ -172,6 +172,7 @@ def test_a_read_gets_503_after_its_wait_and_a_port_with_tls_gets_a_warning(lab):
     lab.grid.delete(reservation)
 
 
+@pytest.mark.long
 def test_a_revision_changes_names_without_closing_a_connection_and_one_that_fails_brings_none_back(lab):
     reservation = lab.grid.wait(lab.order(lab.alice, "band", "band.gw.example", "old.gw.example"))
     revisions, caddy = Revisions(lab.grid, reservation), lab.node.caddy()

@@ -186,6 +186,7 @@ def test_a_command_ends_with_its_connection_and_a_freeze_also_with_the_agent(her
     assert inside(here, "rm /data/large; echo thawed") == "thawed"
 
 
+@pytest.mark.long
 def test_a_folder_travels_with_its_owners_and_a_failed_export_leaves_nothing(here):
     inside(
         here,

@@ -58,6 +58,7 @@ def test_a_page_without_the_key_of_the_customer_says_how_to_get_the_log(app, ope
     assert not any("/questions" in each for each in page.sent)
 
 
+@pytest.mark.long
 def test_only_a_visible_page_asks_and_it_shows_no_answer_that_the_node_has_not_signed(app, open_page):
     world = app.world
     offer_change(world, world.north, [*FEATURES, "live"])
