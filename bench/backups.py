@@ -32,6 +32,7 @@ services: {idle: {image: "busybox:1", mem_limit: 64m, volumes: ["files:/data"]}}
 volumes: {files: }
 x-workloadmanager: {volume_size: {files: 3GiB}}
 """
+BULK_TABLE = "create table bulk (n integer, a text, b text)"
 SCATTERED_UPDATE = "update bulk set n = -n where ctid = format('(%s,1)', :page)::tid"
 ROWS_PER_PAGE = 81
 
@@ -47,6 +48,13 @@ def measure_backups(folder: Path, rounds: int, _stored: int) -> Iterator[Row]:
     yield from rows
 
 
+def list_inserts(first: int, last: int) -> list[str]:
+    """Return the statements that add rows to `BULK_TABLE`, and leave its files at rest."""
+    numbers = f"(select generate_series({first}, {last}) n) numbers"
+    insert = f"insert into bulk select n, md5(n::text), md5((-n)::text) from {numbers}"  # noqa: S608 - no input
+    return [insert, "vacuum freeze analyze", "checkpoint"]
+
+
 def _measure_files(bench: _Bench, rounds: int) -> Iterator[Row]:
     bench.order(EMPTY_APP)
     yield within_budget("a restore of an empty volume", 4, [bench.restore_copy() for _ in range(rounds)])
@@ -58,7 +66,7 @@ def _measure_files(bench: _Bench, rounds: int) -> Iterator[Row]:
 
 def _measure_database(bench: _Bench, rounds: int) -> Iterator[Row]:
     bench.order(COMPOSE.replace("rows: 1GiB", "rows: 5GiB"))
-    bench.query("create table bulk (n integer, a text, b text)")
+    bench.query(BULK_TABLE)
     small = bench.add_rows(1, SMALL_ROWS)
     small_rounds = [bench.compare_with_restic() for _ in range(rounds)]
     with bench.app.writing():
@@ -111,10 +119,8 @@ class _Bench:
 
     def add_rows(self, first: int, last: int) -> int:
         """Add rows to the database, and return the bytes of the app's files."""
-        numbers = f"(select generate_series({first}, {last}) n) numbers"
-        self.query(f"insert into bulk select n, md5(n::text), md5((-n)::text) from {numbers}")  # noqa: S608 - no input
-        self.query("vacuum freeze analyze")
-        self.query("checkpoint")
+        for statement in list_inserts(first, last):
+            self.query(statement)
         return int(self._node.run("du", "--bytes", "--summarize", "--total", *self._list_disks()).split()[-2])
 
     @contextmanager

@@ -29,9 +29,11 @@ from calls import measure_calls
 from commands import measure_commands, measure_ordering
 from gateway import measure_gateway
 from growth import measure_growth
+from moving_in import measure_moving_in
 from nomad import measure_nomad
 from page import PAGE, head_of, with_results
 from people import measure_people
+from pool import measure_pool
 from real_nodes import measure_node
 from rows import COLUMNS, Row
 from servers import measure_postgres, measure_server
@@ -61,6 +63,8 @@ BENCHMARKS = {
     "gateway": (measure_gateway, 7),
     "host": (measure_single_host, 7),
     "backups": (measure_backups, 3),
+    "pool": (measure_pool, 7),
+    "moving-in": (measure_moving_in, 3),
 }
 """The function of each benchmark, and its rounds. They are fixed, so that nobody adds rounds until a row holds."""
 
