@@ -26,7 +26,7 @@ mmdebstrap --quiet --variant=important --dpkgopt=force-unsafe-io \
     --chrooted-customize-hook='systemctl mask apt-daily.timer apt-daily-upgrade.timer' \
     --chrooted-customize-hook='mkdir -p /srv/packages/partial' \
     --chrooted-customize-hook='apt-get install -y --install-recommends --download-only \
-        -o Dir::Cache::Archives=/srv/packages {" ".join(PACKAGES)}' \
+        -o Dir::Cache::Archives=/srv/packages {" ".join(PACKAGES)} docker.io firewalld' \
     --chrooted-customize-hook='cd /srv/packages && apt-ftparchive packages . > Packages' \
     trixie root
 echo 'deb [trusted=yes] file:/srv/packages ./' > root/etc/apt/sources.list

@@ -4,6 +4,8 @@ import json
 import re
 import shutil
 import ssl
+import threading
+from contextlib import contextmanager
 from pathlib import Path
 
 import pytest
@@ -11,6 +13,7 @@ from machine.virtual import AUTHORITIES, TIMEOUT, eventually
 from support.machines import applications
 from support.machines.hosts import FAR, Host
 from support.machines.images import busybox
+from support.machines.nodes import COMMAND
 from support.machines.public import DOMAIN
 from support.machines.repositories import LOGIN, RestServer, install_restic
 
@@ -21,6 +24,13 @@ APP = f"https://choir.{DOMAIN}"
 SIGNED = ("--yes", "--timeout", TIMEOUT)
 SERVICES = "workloadmanager workloadmanager-node workloadmanager-gateway"
 PAGE = "Second edition, +PONG, singers: ada bea"
+SMALL_APPS = ("album", "blog", "feeds", "links", "notes", "tasks", "wiki")
+POOL = "/var/lib/workloadmanager-node/pool"
+FILL = "for size in 9999999 99999 999 4; do while fallocate -l ${size}k /files/big$((i+=1)); do :; done; done 2>&1"
+HOLD_PAUSE = """
+until grep -qx 1 $(find /sys/fs/cgroup -name cgroup.freeze) 2>/dev/null; do sleep 0.2; done
+pkill -STOP -x restic
+grep -rlx 'frozen 1' --include cgroup.events /sys/fs/cgroup"""
 
 
 @pytest.fixture(scope="module")
@@ -67,6 +77,41 @@ def wait_for_grid(around):
     assert "cache" in around.alice.type("ps", "choir")
 
 
+def wait_for_small_apps(around):
+    for name in SMALL_APPS:
+        eventually(lambda name=name: around.visit(f"https://{name}.{DOMAIN}") == name, f"the page of {name}")
+
+
+@contextmanager
+def losing_no_row(around):
+    """Let a visitor write rows before, during and after a block. Each acknowledged one has to be there in the end."""
+    acknowledged = []
+    stop = threading.Event()
+
+    def write():
+        while not stop.wait(2):
+            if number := around.visit(f"{APP}/cgi-bin/visit.cgi"):
+                acknowledged.append(number)
+
+    def await_rows():
+        before = len(acknowledged)
+        eventually(lambda: len(acknowledged) > before + 3, "more rows")
+
+    visitor = threading.Thread(target=write)
+    visitor.start()
+    try:
+        await_rows()
+        yield
+        await_rows()
+    finally:
+        stop.set()
+        visitor.join()
+    wait_for_database(around.alice)
+    print(f"{len(acknowledged)} rows were acknowledged")
+    assert len(set(acknowledged)) == len(acknowledged)
+    assert set(acknowledged) <= set(query(around.alice, "select number from visits").split())
+
+
 def list_processes(machine, services=SERVICES):
     return machine.run(f"systemctl show --property MainPID {services}")
 
@@ -92,6 +137,7 @@ def test_up_serves_her_code_with_postgresql_and_redis_without_a_registry(around,
     assert not re.search(r"(?i)\b(pay|paid|price|cost)", printed)
     wait_for_database(alice)
     query(alice, "create table singers (name text); insert into singers values ('ada'), ('bea')")
+    query(alice, "create table visits (number serial, filler text default repeat('x', 1900))")
     assert around.visit(APP) == PAGE.replace("Second", "First")
 
 
@@ -101,6 +147,47 @@ def test_an_edit_goes_live_and_backups_fit_beside_the_three_services(around, ali
     deploy(alice, "--backup", repository, "--max-pause", "5min")  # emulation makes the pause long
     wait_for_grid(around)
     assert json.loads(alice.type("backup", "now", "choir", "--json"))["snapshot_id"]
+
+
+def test_seven_more_apps_with_two_volumes_each_need_no_size(around, machine, alice):
+    for name in SMALL_APPS:
+        folder = alice.home / name
+        folder.mkdir()
+        shutil.copy(Path(__file__).with_name("small.yaml"), folder / "compose.yaml")
+        (folder / ".env").write_text(f"NAME={name}")
+        alice.type("up", "--publish", "web:80", *SIGNED, cwd=folder)
+    wait_for_small_apps(around)
+    print(alice.type("node", "list"), machine.run(f"free -m; df -h / {POOL}"))
+
+
+def test_a_full_pool_loses_no_row_and_she_is_told_and_can_clean_up(around, machine, alice):
+    before = list_processes(machine)
+    with losing_no_row(around):
+        assert "No space left" in alice.type("exec", "album/web", "--", "sh", "-c", FILL)
+        eventually(lambda: not around.visit(f"{APP}/cgi-bin/visit.cgi"), "a refused row")
+        eventually(lambda: "pool of its node is nearly full" in alice.type("ps", "choir"), "the warning")
+        wait_for_small_apps(around)
+        alice.type("exec", "album/web", "--", "sh", "-c", "rm /files/big*")
+    assert list_processes(machine) == before
+
+
+def test_a_power_cut_during_the_pause_of_a_backup_loses_no_row(around, machine, alice):
+    with losing_no_row(around):
+        backup = alice.start(*COMMAND, "backup", "now", "choir")
+        assert machine.run(HOLD_PAUSE)
+        machine.cut_power()
+        backup.kill()
+        machine.switch_on()
+        wait_for_grid(around)
+    wait_for_small_apps(around)
+    eventually(lambda: "snapshot_id" in alice.type("backup", "now", "choir", "--json", status=None), "a backup")
+
+
+def test_down_frees_a_full_pool(machine, alice):
+    assert "No space left" in alice.type("exec", "album/web", "--", "sh", "-c", FILL)
+    for name in SMALL_APPS:
+        alice.type("down", name, *SIGNED)
+    assert int(machine.run(f"df --output=pcent {POOL} | tr -dc 0-9")) < 5
 
 
 def test_a_stranger_can_neither_join_nor_list_anything(around):
@@ -138,10 +225,14 @@ def test_a_new_certificate_reaches_both_ports_and_restarts_no_server(around, mac
     assert list_processes(machine, "workloadmanager") == server
 
 
-def test_setup_again_leaves_caddy_and_the_containers_running(around, machine):
+def test_setup_again_enlarges_the_pool_and_leaves_caddy_and_the_containers_running(around, machine):
     processes = "pgrep -x caddy; pgrep -ox postgres"
     before = machine.run(processes)
-    assert "invitation" not in machine.run(f"workloadmanager setup {DOMAIN}")
+    gibibytes = int(machine.run(f"stat --format %s {POOL}.img")) // 2**30
+    count_blocks = f"stat --file-system --format %b {POOL}"
+    blocks = int(machine.run(count_blocks))
+    assert "invitation" not in machine.run(f"workloadmanager setup {DOMAIN} --pool {gibibytes + 1}GiB")
+    assert int(machine.run(count_blocks)) > blocks
     wait_for_grid(around)
     assert machine.run(processes) == before
     print(machine.run("workloadmanager doctor --config /etc/workloadmanager/serve.toml"))
@@ -156,9 +247,10 @@ def test_all_works_after_a_reboot(around, machine):
 def test_containers_that_eat_all_memory_take_down_neither_server_nor_agent_nor_caddy(around, machine, alice):
     machine.run("systemctl daemon-reload")
     before = list_processes(machine)
-    hold = "(head -c 900M /dev/zero; sleep 600) | tail > /dev/null"
-    for service in ("web", "cache"):
-        alice.type("exec", f"choir/{service}", "--", "setsid", "--fork", "sh", "-c", f"exec >&- 2>&-; {hold}")
+    hold = "exec >&- 2>&-; (head -c 1300M /dev/zero; sleep 1h) | tail > /dev/null"
+    alice.type("exec", "choir/web", "--", "setsid", "--fork", "sh", "-c", hold)
+    eventually(lambda: "memory of its node is nearly full" in alice.type("ps", "choir"), "the warning")
+    alice.type("exec", "choir/cache", "--", "setsid", "--fork", "sh", "-c", hold)
     kills = eventually(lambda: machine.run("dmesg | grep oom-kill:", check=False), "the end of a process")
     print(kills)
     assert "global_oom" not in kills

@@ -12,5 +12,7 @@ services:
     stop_grace_period: 1m
   cache:
     image: redis:7
+    volumes: [queue:/data]
 volumes:
+  queue:
   rows:

@@ -1,0 +1,3 @@
+#!/bin/bash
+printf 'Content-Type: text/plain\r\n\r\n'
+number=$(psql -qAt -c "insert into visits default values returning number") && echo "$number"

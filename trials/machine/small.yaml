@@ -1,0 +1,9 @@
+services:
+  web:
+    image: busybox:1
+    command: sh -c 'test -s /pages/index.html || echo $NAME | tee /pages/index.html /files/name; exec httpd -f -h /pages'
+    init: true
+    volumes: [pages:/pages, files:/files]
+volumes:
+  pages:
+  files:
