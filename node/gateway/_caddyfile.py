@@ -53,16 +53,27 @@ CADDYFILE = Template(r"""
     }
 }
 
+(transport) {
+    transport http {
+        dial_timeout 3s
+        compression off
+    }
+}
+
 (to_container) {
     header_up X-Real-IP {remote_host}
     header_up X-Forwarded-Port 443
     header_up -Forwarded
     # Some servers read X_Real_IP as X-Real-IP.
     header_up -*_*
-    transport http {
-        dial_timeout 3s
-        compression off
-    }
+    import transport
+}
+
+(error_pages) {
+    @down expression {http.error.status_code} >= 500
+    header @down Retry-After 10
+    respond @down "This site does not answer at the moment. Please try again soon." 503
+    respond "Nothing is published under this name." {http.error.status_code}
 }
 
 http://127.0.0.1:$ask {
@@ -94,26 +105,55 @@ https:// {
         # Twice, as the file can be renamed during a lookup.
         try_files /* /* =404
     }
-    # A read waits while its container is replaced. Caddy 2.6 would repeat other requests without their bodies.
-    @read {
-        method GET HEAD
-        header !Content-Length
-    }
-    route @published {
-        reverse_proxy @read tcp{file_match.relative} {
-            import to_container
-            lb_try_duration 20s
-            lb_try_interval 500ms
-        }
-        reverse_proxy tcp{file_match.relative} {
-            import to_container
-        }
+    reverse_proxy @published tcp{file_match.relative} {
+        import to_container
     }
     handle_errors {
-        @down expression {http.error.status_code} >= 500
-        header @down Retry-After 10
-        respond @down "This site does not answer at the moment. Please try again soon." 503
-        respond "Nothing is published under this name." {http.error.status_code}
+        # A read waits while its container is replaced. Caddy 2.6 would repeat other requests without their bodies.
+        @waits {
+            expression {http.error.status_code} >= 500
+            method GET HEAD
+            header !Content-Length
+            # The errors of the farmer's own sites come here too.
+            vars_regexp {file_match.relative} ^/
+        }
+        route {
+            reverse_proxy @waits unix/retry.sock {
+                import to_container
+                header_up Gateway-Name {http.request.tls.server_name}
+                header_up Gateway-Waited {http.request.duration_ms}
+                lb_try_duration 1m
+                lb_try_interval 500ms
+                lb_retry_match {
+                    method GET HEAD
+                }
+            }
+            import error_pages
+        }
+    }
+}
+
+# Each retry passes this server, which looks the name up again: a move gives it another address.
+http://:1 {
+    bind unix/retry.sock
+    @published file {
+        root $names/{header.Gateway-Name}
+        try_files /* /* =404
+    }
+    reverse_proxy @published tcp{file_match.relative} {
+        header_up X-Forwarded-For {header.X-Real-IP}
+        header_up X-Forwarded-Host {hostport}
+        header_up X-Forwarded-Proto https
+        header_up -Gateway-Name
+        header_up -Gateway-Waited
+        import transport
+    }
+    handle_errors {
+        @again expression {http.error.status_code} >= 500 && double({header.Gateway-Waited}) < 20000.0
+        route {
+            abort @again
+            import error_pages
+        }
     }
 }
 

@@ -157,6 +157,17 @@ def test_no_read_fails_during_a_redeploy(lab):
     lab.grid.delete(reservation)
 
 
+def test_a_read_that_waits_follows_its_name_to_another_address(lab):
+    name = "late.gw.example"
+    revisions = Revisions(lab.grid, lab.grid.wait(lab.order(lab.alice, "late", name)))
+    revisions.run(draft=revisions.draft() | {"publish": [lab.site(name, 82)]})
+    with closing(lab.visitor.connect(name)) as connection:
+        connection.request("GET", "/")
+        revisions.sign(draft=revisions.draft() | {"publish": [lab.site(name, 81)]})
+        assert connection.getresponse().read().strip() == b"other late"
+    lab.grid.delete(revisions.reservation)
+
+
 @pytest.mark.long
 def test_a_read_gets_503_after_its_wait_and_a_port_with_tls_gets_a_warning(lab):
     reservation = lab.grid.wait(lab.order(lab.alice, "plain", "tls.gw.example"))
