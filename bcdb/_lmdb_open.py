@@ -6,7 +6,7 @@ import logging
 import os
 import resource
 import time
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Mapping
 from contextlib import ExitStack, contextmanager, suppress
 from math import inf
 from pathlib import Path
@@ -33,6 +33,8 @@ _DROPPED_TABLES = ("states", "node_lanes", "customer_lanes", "epochs", "deadline
 
 MAP_SIZE = 1024**4
 """The default maximum size of a store, in bytes: 1 TiB, which uses only address space."""
+_SMALLER_MAP_SIZES = (64 * 1024**3, 4 * 1024**3)
+"""The defaults where the system refuses that. A process on a Raspberry Pi has only 512 GiB of addresses."""
 _FORMAT = b"workloadmanager.bcdb"
 _LOCK_TIMEOUT = 5.0  # seconds to wait for other processes that use the directory, when a store is created or upgraded
 
@@ -240,8 +242,17 @@ def _address_space(parts: int) -> int:
 
 def _environment(directory: Path, map_size: int, **options: bool) -> lmdb.Environment:
     """Open an environment; without options, LMDB syncs each commit to the disk."""
-    if map_size in (0, MAP_SIZE):  # the default
-        map_size = _address_space(4) or map_size
+    if map_size not in (0, MAP_SIZE):
+        return _map(directory, map_size, options)
+    largest = _address_space(4) or map_size
+    *sizes, last = largest, *(size for size in _SMALLER_MAP_SIZES if size < (largest or MAP_SIZE))
+    for size in sizes:
+        with suppress(lmdb.MemoryError):
+            return _map(directory, size, options)
+    return _map(directory, last, options)
+
+
+def _map(directory: Path, map_size: int, options: Mapping[str, bool]) -> lmdb.Environment:
     try:
         return lmdb.open(
             str(directory), map_size=map_size, max_dbs=32, max_readers=1024, mode=0o600, lib_version=0, **options
