@@ -24,25 +24,25 @@ from tempfile import TemporaryDirectory
 REPOSITORY = Path(__file__).resolve().parent.parent
 sys.path[:0] = [str(REPOSITORY / "bench"), str(REPOSITORY / "tests")]
 
-from backups import measure_backups
 from calls import measure_calls
 from commands import measure_commands, measure_ordering
-from gateway import measure_gateway
 from growth import measure_growth
-from moving_in import measure_moving_in
+from hosting.backups import measure_backups
+from hosting.gateway import measure_gateway
+from hosting.moving_in import measure_moving_in
+from hosting.pool import measure_pool
+from hosting.real_nodes import measure_node
+from hosting.up import measure_single_host, measure_up
+from hosting.uploads import measure_uploads
 from nomad import measure_nomad
 from page import PAGE, head_of, with_results
 from people import measure_people
-from pool import measure_pool
-from real_nodes import measure_node
 from rows import COLUMNS, Row
 from servers import measure_postgres, measure_server
 from start import measure_start
 from support import postgres_server
 from support.machines.hosts import Missing
 from tenfold import measure_tenfold
-from up import measure_single_host, measure_up
-from uploads import measure_uploads
 from waiting import measure_waiting
 
 BENCHMARKS = {

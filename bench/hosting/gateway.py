@@ -8,7 +8,7 @@ import subprocess
 from collections.abc import Iterator
 from pathlib import Path
 
-from real_nodes import BenchGrid, open_grid
+from hosting.real_nodes import BenchGrid, open_grid
 from rows import Row, compared, per_second
 from support.machines import applications, nodes, public
 from support.machines.hosts import Host, Missing, run

@@ -9,7 +9,7 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import NamedTuple
 
-from real_nodes import TIMEOUT, BenchGrid, open_grid
+from hosting.real_nodes import TIMEOUT, BenchGrid, open_grid
 from rows import Row, compared
 from support.machines import applications
 from support.machines.hosts import FAR, Missing

@@ -11,7 +11,7 @@ from contextlib import redirect_stdout
 from functools import partial
 from pathlib import Path
 
-from backups import BULK_TABLE, SMALL_ROWS, list_inserts
+from hosting.backups import BULK_TABLE, SMALL_ROWS, list_inserts
 from measuring import take_turns
 from rows import Row, compared, per_second, within_budget
 from support.machines import nodes

@@ -13,7 +13,7 @@ from collections.abc import Iterable, Iterator
 from contextlib import closing, redirect_stdout
 from pathlib import Path
 
-from real_nodes import TIMEOUT, BenchGrid, open_grid
+from hosting.real_nodes import TIMEOUT, BenchGrid, open_grid
 from rows import Row, beside_podman, mebibytes, within_budget, without_budget
 from support.machines import applications, public
 from support.machines.hosts import FAR, Host, Internet, Missing
@@ -24,7 +24,7 @@ from support.machines.registries import Registry
 from support.machines.terminals import Terminal
 from support.waiting import until
 
-PROJECT = Path(__file__).resolve().parent.parent / "tests/node/orders"
+PROJECT = Path(__file__).resolve().parents[2] / "tests/node/orders"
 EXTRA = 5.0
 """The seconds that it may take longer than the script."""
 PASSWORD = "correct horse"  # noqa: S105 - it protects nothing
