@@ -26,6 +26,8 @@ HOME = "192.168.1"
 """The network behind each `public.HomeRouter`. It has no IPv6."""
 NAMESERVER = f"{FAR}.53"
 """What all computers ask for names. It answers only after `Host.answer_names`, or as a `public.NameServer`."""
+ROUTER_MAC = "02:00:00:00:00:fe"
+"""Without one of its own, a bridge changes its MAC when a computer is added, and others lose their way for seconds."""
 _NOT_INHERITED = re.compile("(?i).*_proxy$|CONTAINERS_|DOCKER_|REGISTRY_|WORKLOADMANAGER_|XDG_")
 
 # The first process of a computer. It reaps orphans, and ends when its input does: also if pytest is killed.
@@ -181,7 +183,7 @@ class Internet(Computer):
         self.folder, self._hosts = folder, ExitStack()
         for network, six in RANGES.items():
             self.ip(
-                f"link add {network} up type bridge",
+                f"link add {network} address {ROUTER_MAC} up type bridge",
                 f"address add {network}.254/24 dev {network}",
                 f"address add {six}254/64 dev {network} nodad",
             )

@@ -20,7 +20,7 @@ from ipaddress import ip_address
 from playwright.sync_api import sync_playwright
 
 from ..waiting import TIMEOUT, until
-from .hosts import FAR, HOME, NAMESERVER, NEAR, Host, Internet, run
+from .hosts import FAR, HOME, NAMESERVER, NEAR, ROUTER_MAC, Host, Internet, run
 from .nodes import RealNode
 
 PROGRAMS = ("caddy", "pebble", "openssl", "certutil")
@@ -187,7 +187,7 @@ class HomeRouter(Host):
     def __init__(self, internet, number):
         super().__init__(internet, number)
         self.folder, self.add = internet.folder, internet.add
-        self.ip(f"link add {HOME} up type bridge", f"address add {HOME}.254/24 dev {HOME}")
+        self.ip(f"link add {HOME} address {ROUTER_MAC} up type bridge", f"address add {HOME}.254/24 dev {HOME}")
         self.set("ipv4/ip_forward", 1)
         rules = """table ip home {
             chain out { type nat hook postrouting priority srcnat; oifname eth0 masquerade random; }
