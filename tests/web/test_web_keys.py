@@ -9,11 +9,13 @@ from base64 import b64decode, b64encode
 from pathlib import Path
 from urllib.parse import quote
 
+import msgspec
 import pytest
 from nacl.public import PrivateKey
 from support.http_app import SECRET
 from support.world import World
 
+from workloadmanager.key_files import KeyFile
 from workloadmanager.server import Gedis, Http
 from workloadmanager.signing import Key
 
@@ -215,6 +217,23 @@ def test_the_file_of_a_key_logs_in_on_another_device_and_works_in_a_terminal(dev
     page.wait_for_url("**/nodes")
     program = [shutil.which("workloadmanager") or str(Path(os.sys.executable).with_name("workloadmanager")), "--keys"]
     subprocess.run([*program, tmp_path / "keys", "key", "import", "mary", file], check=True, capture_output=True)
+
+
+def test_a_key_file_of_the_command_line_logs_in_with_its_passphrase(world, device, tmp_path):
+    file = tmp_path / "alice.key"
+    words = "grüße #1"
+    locked = KeyFile.of("alice.3bot", world.alice.key, passphrase=words)
+    file.write_bytes(msgspec.json.format(msgspec.json.encode(locked)))
+    page = device("/login?next=/nodes")
+    page.get_by_text("Log in with a key of another device").click()
+    expect(page.get_by_label("Its passphrase")).to_be_hidden()
+    page.get_by_label("File…").set_input_files(file)
+    page.get_by_label("Its passphrase").fill("wrong")
+    page.keyboard.press("Enter")
+    expect(page.locator("#problem")).to_contain_text("This is not the passphrase")
+    page.get_by_label("Its passphrase").fill(words)
+    page.keyboard.press("Enter")
+    page.wait_for_url("**/nodes")
 
 
 @pytest.mark.long

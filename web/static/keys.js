@@ -21,7 +21,8 @@ async function keyOf(name) {
   const found = await keys("readonly", store => store.get(name));
   return found?.seed ? imported(found.seed) : found?.key ?? found;
 }
-const library = file => import($("link[rel=stylesheet]").href.replace("page.css", file));
+const staticFile = name => $("link[rel=stylesheet]").href.replace("page.css", name);
+const library = file => import(staticFile(file));
 const signed = async (key, text) => hex(await crypto.subtle.sign("Ed25519", key, new TextEncoder().encode(text)));
 
 async function findSeed(name) {
@@ -58,8 +59,26 @@ async function send(method, path, body, but = "", more = {}) {
 // Read a key from a link, the content of a key file, or its 64 digits.
 function parsed(text) {
   const link = new URLSearchParams(text.split("#")[1]), file = text.trim().startsWith("{") ? JSON.parse(text) : {};
-  if (file.lock) throw new Error("This file has a passphrase. Scan the key instead, or export it with --plain.");
-  return {seed: link.get("key") || file.seed || text.trim(), of: link.get("name") || file.name || ""};
+  return {seed: link.get("key") || file.seed || text.trim(), of: link.get("name") || file.name || "", lock: file.lock};
+}
+
+// Return the seed of the key in the form. A file with a passphrase needs that too, and gets a field for it.
+async function readSeed() {
+  const {seed, lock} = parsed($("#seed").value);
+  const passphrase = $("#passphrase");
+  passphrase.parentElement.hidden = !lock;
+  if (!lock) return seed;
+  passphrase.focus();
+  if (!passphrase.value) throw new Error("This key file has a passphrase. Type it, and send the form again.");
+  const worker = new Worker(staticFile("unlock.js"));
+  const opened = await new Promise((resolve, reject) => {
+    worker.onmessage = event => resolve(event.data);
+    worker.onerror = () => reject(new Error("This browser cannot open that file. Scan the key instead."));
+    worker.postMessage({lock, passphrase: passphrase.value});
+  }).finally(() => worker.terminate());
+  passphrase.value = "";
+  if (!opened) throw new Error("This is not the passphrase of that key file.");
+  return hex(opened);
 }
 
 async function publicKeyOf(seed) {
@@ -217,7 +236,7 @@ async function offerLogin() {
   if (!form) return;  // the front page
   more.hidden = form.hidden = false;
   $("[method=post] .first").classList.toggle("first", !number && !$("#join") && !more.open);
-  on(form, async () => { const of = form.of.value.trim(); await logIn(await store(form.seed.value.trim(), of), of); goOn(); });
+  on(form, async () => { const of = form.of.value.trim(); await logIn(await store(await readSeed(), of), of); goOn(); });
   if (!location.hash || hasInvitation) return;
   const {seed, of} = parsed(location.hash);  // nobody is logged in without a click, as the link may be that of somebody else
   history.replaceState(null, "", location.pathname + location.search);

@@ -88,7 +88,7 @@ async function signDeposit() {
 
 // Store the signer's key.
 async function save() {
-  await store($("#seed").value.trim(), form.dataset.name, form.dataset.key);
+  await store(await readSeed(), form.dataset.name, form.dataset.key);
   $("#add-key").reset();
   await prepare();
   $(".said, #differs").focus();  // not the button, as Enter may be pressed twice
