@@ -15,7 +15,7 @@ from ..errors import Conflict, NotFound, PermissionDenied, Unavailable
 from ..models.documents import Container, Network, NetworkResource, Reservation
 from ..models.manager import Manager, with_current_revision
 from ..models.node_lookup import look_up_node
-from ..models.replies import StatusWorkload
+from ..models.replies import FoundNode, StatusWorkload
 from ..words import is_in
 from ._app import list_hosts, read_app
 from ._errors import NodeUnreachable
@@ -23,7 +23,7 @@ from ._errors import NodeUnreachable
 _MAX_HUBS = 3
 _PROBE_TIMEOUT = 5.0  # seconds for each address
 _NO_HUB = "The node has a private address, and no hub in its network takes SSH; order with --gateway NODE."
-_NO_ANSWER = "Ask its farmer whether the node runs, and whether a firewall closes the port."
+_NO_ANSWER = "Ask its farmer whether the node runs, and whether a firewall closes the port. Your own network can, too."
 _NO_ADDRESS = ("", "0.0.0.0", "::")  # noqa: S104 - nothing is bound
 
 
@@ -124,6 +124,21 @@ def require_route(manager: Manager, reservation: Reservation, *, is_for_code: bo
     """Refuse an upload if no route to its node begins at an open port. The reservation need not run yet."""
     node_id = list_hosts(reservation.data_reservation)[0]
     routes = _list_routes(manager, _list_networks(manager, reservation, node_id), node_id, gwid="")
+    _require_open_port(routes, is_for_code=is_for_code)
+
+
+def require_route_to_new_app(manager: Manager, customer_tid: int, node: FoundNode) -> None:
+    """Do the same before there is an order, as far as that is certain: a gateway can become the hub of its network."""
+    gateways = manager.nodes_find(gateways=True, limit=_MAX_HUBS + 1).nodes
+    if len(gateways) > _MAX_HUBS:
+        return
+    networks = _select_networks(_list_running(manager, customer_tid), node.node_id)
+    routes = _list_routes(manager, networks, node.node_id, gwid="")
+    routes += [(hop,) for gateway in gateways for hop in _list_direct_hops(manager, gateway.node_id, gwid="")]
+    _require_open_port(routes, is_for_code=True)
+
+
+def _require_open_port(routes: list[tuple[ssh_protocol.Hop, ...]], *, is_for_code: bool) -> None:
     addresses = dict.fromkeys((route[0].host, route[0].port) for route in routes)
     for address in addresses:
         with suppress(OSError), socket.create_connection(address, _PROBE_TIMEOUT):
@@ -138,11 +153,18 @@ def require_route(manager: Manager, reservation: Reservation, *, is_for_code: bo
 
 def _list_networks(manager: Manager, own: Reservation, node_id: str) -> list[tuple[Reservation, Network]]:
     """Return the networks with a node: those of one reservation, and of the others that its customer runs."""
-    listed = with_current_revision(manager).reservation_list(customer_tid=own.customer_tid, state="deploy")
-    others = [reservation for reservation in listed.reservations if reservation.id != own.id]
+    others = [reservation for reservation in _list_running(manager, own.customer_tid) if reservation.id != own.id]
+    return _select_networks((own, *others), node_id)
+
+
+def _list_running(manager: Manager, customer_tid: int) -> list[Reservation]:
+    return with_current_revision(manager).reservation_list(customer_tid=customer_tid, state="deploy").reservations
+
+
+def _select_networks(reservations: Iterable[Reservation], node_id: str) -> list[tuple[Reservation, Network]]:
     return [
         (reservation, network)
-        for reservation in (own, *others)
+        for reservation in reservations
         for network in reservation.data_reservation.networks
         if any(resource.node_id == node_id for resource in network.network_resources)
     ]

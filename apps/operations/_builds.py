@@ -1,5 +1,6 @@
 """Builds the images of a Compose project. A plan needs them first, as it signs their digests."""
 
+from collections.abc import Callable
 from dataclasses import dataclass, field
 from functools import partial
 from importlib import import_module
@@ -34,8 +35,13 @@ class Builds:
     build: bool
     pull: bool
 
-    def provide(self, context: Context, draft: drafts.App, host: drafts.Host) -> BuiltImages:
-        """Give a draft its images, and return the new ones. A dry run builds and pushes nothing."""
+    def provide(
+        self, context: Context, draft: drafts.App, host: drafts.Host, require_route: Callable[[], None]
+    ) -> BuiltImages:
+        """Give a draft its images, and return the new ones. A dry run builds and pushes nothing.
+
+        ``require_route`` is called before a build whose image has to be uploaded.
+        """
         plan = drafts.BuildPlan(self.project, self.folder, host, self.sources, build=self.build, pull=self.pull)
         context.warn(plan.remarks)
         for job in plan.jobs:
@@ -44,6 +50,8 @@ class Builds:
         images = dict(plan.images)
         uploads = dict[str, SavedImage]()
         if plan.jobs and not context.dry_run:
+            if any(is_uploaded(job.repository) for job in plan.jobs):
+                require_route()
             for service, image in self._run_jobs(context, plan.jobs).items():
                 images[service] = image.address
                 if image.saved:

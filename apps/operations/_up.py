@@ -17,7 +17,7 @@ from .._events import Progress
 from .._guards import find_suspension, refuse_expired
 from .._planner import Consent, make_planner
 from .._plans import FurtherPlan, Plan, attach_steps
-from .._routes import require_route
+from .._routes import require_route, require_route_to_new_app
 from .._waiting import await_deletion
 from ..local._files import File, describe_note, draft_file, read_project
 from ..local._old_project import OldProject
@@ -127,7 +127,8 @@ class _Up:
         built = BuiltImages()
         if self.builds:
             host = self._place(context, partial(draft.choose_host, customer, container), ending)
-            built = self.builds.provide(context, draft, host)
+            check_route = partial(require_route_to_new_app, context.manager, customer.tid, host.node)
+            built = self.builds.provide(context, draft, host, check_route)
         make_order = partial(draft.plan_order, customer, seconds, take_over=self.options.take_over, backup=container)
         order = self._place(context, make_order, ending)
         if self.old:
@@ -170,7 +171,8 @@ class _Up:
             base = context.read_base(reservation_id)
             if not find_suspension(base.reply):  # it can still get backups
                 refuse_expired(base.reply)
-            built = self.builds.provide(context, self.draft, drafts.find_host(manager, base))
+            check_route = partial(require_route, manager, base.reply.reservation)
+            built = self.builds.provide(context, self.draft, drafts.find_host(manager, base), check_route)
         change = self.draft.revise(
             context.customer,
             reservation_id,
@@ -191,8 +193,6 @@ class _Up:
             plan.warnings += self.old.lines
             plan.needs_confirmation = True
             plan.summary = f"Reservation {reservation_id} still awaits its data"
-        if built.uploads:
-            require_route(manager, change.present.reply.reservation)
         if options.renew:
             include_renewal(plan, change.present.reply.status)
 

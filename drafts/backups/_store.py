@@ -131,7 +131,7 @@ def make_store_spec(name: str, size: int, image: str = "") -> Spec:
         "environment": {STORE_LOGINS: ""},
         "volumes": [{"volume_id": "data", "mountpoint": "/data"}],
     }
-    script = files(__package__).joinpath("store.sh").read_bytes()
+    script = files(__package__).joinpath("store.sh").read_text("utf-8").encode()  # without the CRLF of some clones
     options: OptionFields = {
         "name": "server",
         "entrypoint": [_PROGRAM],

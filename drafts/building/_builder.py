@@ -27,8 +27,11 @@ BUILDER = "WORKLOADMANAGER_BUILDER"
 
 _PROGRAMS = ("docker", "podman")
 _TIMEOUT = 60  # seconds for a command that moves no image
+_KEPT_IMAGES = 3  # of each service
+_BUILDX = "docker builds for another processor only with its plugin buildx, so install docker-buildx"
 _FOREIGN_BASE = re.compile(r'(?:WARNING: image platform \(|was pulled with platform ")(?:\{|linux/)(\w+)')
 """podman and BuildKit only warn of a base image for another architecture, and label the result as they were asked."""
+_NEEDS_BUILDX = re.compile("platform|BuildKit")
 _DIGEST = re.compile(r"digest: (sha256:[0-9a-f]{64})")
 _DENIED = re.compile("denied|unauthorized|authentication required|no basic auth", re.IGNORECASE)
 _VARIABLES = {
@@ -70,6 +73,7 @@ class Built(NamedTuple):
     name: str
     workdir: str
     volumes: list[str]  # its ``VOLUME`` folders
+    architecture: str = ""
 
 
 class Builder:
@@ -79,10 +83,12 @@ class Builder:
         # A build gets no key and no passphrase.
         inherited = {name: text for name, text in os.environ.items() if not name.startswith("WORKLOADMANAGER_")}
         self._environment = inherited | _VARIABLES
-        self.program = self._choose_program()
+        self.program, versions = self._choose_program()
         self._is_podman = self._ask(self.program, "--version").startswith("podman")  # also under the name docker
+        self._is_local_podman = self._is_podman and "Server:" not in versions  # on a Mac, it is in a virtual machine
 
-    def _choose_program(self) -> str:
+    def _choose_program(self) -> tuple[str, str]:
+        """Return the program, and what it says of its versions."""
         named = os.environ.get(BUILDER, "").strip().lower()
         if named and named not in _PROGRAMS:
             raise InputError("must be docker or podman", path=BUILDER)
@@ -90,11 +96,9 @@ class Builder:
         failures = []
         for program in filter(shutil.which, candidates):
             try:
-                self._ask(program, "version")
+                return program, self._ask(program, "version")
             except Unavailable as error:
                 failures.append(error.message)
-            else:
-                return program
         reason = "; ".join(failures) or f"install {' or '.join(candidates)}"
         raise Unavailable(f"this computer cannot build images: {reason}")
 
@@ -118,18 +122,43 @@ class Builder:
         foreign = {image["Architecture"], *_FOREIGN_BASE.findall(output)} - {job.architecture}
         if job.architecture and foreign:
             reason = f"{job.service.name} is built on an image for {min(foreign)}, but its node has {job.architecture}"
-            raise Conflict(f"{reason}; use a base image for linux/{job.architecture}")
+            advice = _BUILDX if self._lacks_buildx() else f"use a base image for linux/{job.architecture}"
+            raise Conflict(f"{reason}; {advice}")
         name = name_image(job.repository, snapshot.fingerprint, image["Id"])
         self._ask(self.program, "tag", draft, name)
         self._ask(self.program, "rmi", draft)
+        self._remove_old_images(job, name)
         config = image.get("Config") or {}
         volumes = [posixpath.normpath(f"/{path.lstrip('/')}") for path in config.get("Volumes") or ()]
-        return Built(name, config.get("WorkingDir") or "/", volumes)
+        return Built(name, config.get("WorkingDir") or "/", volumes, image["Architecture"])
+
+    def _lacks_buildx(self) -> bool:
+        if self._is_podman:
+            return False
+        try:
+            self._ask(self.program, "buildx", "version")
+        except Unavailable:
+            return True
+        return False
+
+    def _remove_old_images(self, job: Job, new_name: str) -> None:
+        """Remove this computer's earlier builds of a service. A rollback uses those of the node or the registry."""
+        needed = {new_name, job.running.removeprefix(SCHEME).partition("@")[0]}
+        with suppress(Unavailable):  # a container uses one
+            tags = self._ask(self.program, "images", "--format={{.Tag}}", job.repository).split()  # the newest first
+            names = [f"{job.repository}:{tag}" for tag in dict.fromkeys(tags) if read_fingerprint(f":{tag}@")]
+            if old := [name for name in names[_KEPT_IMAGES:] if name not in needed]:
+                self._ask(self.program, "rmi", *old)
 
     def _list_options(self, job: Job, *, pull: bool) -> list[str]:
         build = job.context.build
         options = [f"--build-arg={name}={value}" for name, value in build.args.items()]
         options += _name_platform(job.architecture)
+        if job.architecture and "BUILDPLATFORM" in job.context.instructions.read_stage(build.target).platform:
+            # The stage that runs would get this computer's programs. One that only compiles stays native, and fast.
+            options.append(f"--build-arg=BUILDPLATFORM=linux/{job.architecture}")
+        if self._environment.get("BUILDX_BUILDER") and "--load" in self._ask(self.program, "build", "--help"):
+            options.append("--load")  # another builder than the default one keeps the image to itself
         if build.target:
             options.append(f"--target={build.target}")
         if self._is_podman:
@@ -147,6 +176,8 @@ class Builder:
         options = ["--network=none", "--entrypoint=none"]
         if self._is_podman:
             options.append("--image-volume=ignore")  # unlike docker, it fills these volumes only at the start
+        else:
+            options += _name_platform(built.architecture)  # DOCKER_DEFAULT_PLATFORM can name another one
         container = self._ask(self.program, "create", *options, built.name, timeout=None).strip()
         try:
             yield partial(self._has_files, container)
@@ -173,8 +204,8 @@ class Builder:
         return job.choose_address(built.name, self._push(job, built.name, report))
 
     def save(self, name: str) -> SavedImage:
-        """Copy an image to temporary files. Only podman can leave out layers."""
-        if self._is_podman:
+        """Copy an image to temporary files. Only a podman that shares these files can leave out layers."""
+        if self._is_local_podman:
             (inspected,) = json.loads(self._ask(self.program, "image", "inspect", name))
             with explaining_damage():
                 layers = ExportedLayers(inspected, partial(self._export, name))
@@ -241,6 +272,8 @@ class Builder:
                 error.add_note(f"Log in, with a token that can push: {self.program} login {registry_of(job.name)}")
             if "short-name" in reason:
                 error.add_note("Name the registry of each base image, as in FROM docker.io/library/nginx:1.27")
+            if verb == "build" and _NEEDS_BUILDX.search(reason) and self._lacks_buildx():
+                error.add_note(f"Note that {_BUILDX}.")
             if "exec format error" in output.lower():
                 error.add_note(f"Its node has {job.architecture}. Other computers need qemu-user-static to build that.")
             raise error

@@ -21,6 +21,7 @@ from ._key_files import KeyDetector
 from ._names import FINGERPRINT_DIGITS
 
 _GIT = ".git"
+_FINDER_FILE = ".DS_Store"  # a Mac writes it into each folder that its user looks at
 _MODE_BITS = 0o755  # the others depend on the umask of a clone
 
 
@@ -151,14 +152,17 @@ class Context:
         return bool(self._ignore_files) and all(file.ignores(name) for file in self._ignore_files)
 
     def _walk(self, skipped: Collection[str]) -> Iterator[str]:
-        has_exceptions = any(file.has_exceptions for file in self._ignore_files)
         for parent, folders, files in os.walk(self.folder):
             inside = PurePosixPath(parent).relative_to(self.folder)
-            entries = {*folders, *files} - {*skipped}
+            entries = {*folders, *files} - {*skipped, _FINDER_FILE}
             kept = {entry for entry in entries if not self._ignores(str(inside / entry))}
             yield from (str(inside / entry) for entry in kept)
-            entered = entries if has_exceptions else kept
-            folders[:] = entered.intersection(folders)
+            folders[:] = [
+                name for name in entries.intersection(folders) if name in kept or self._may_keep(inside / name)
+            ]
+
+    def _may_keep(self, ignored_folder: PurePosixPath) -> bool:
+        return any(file.has_exception_below(ignored_folder.parts) for file in self._ignore_files)
 
 
 def _find_top(project: Path) -> Path:

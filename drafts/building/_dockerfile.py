@@ -20,6 +20,7 @@ class Stage(NamedTuple):
     workdir: str = "/"
     code: tuple[str, ...] = ()  # where it has the whole context, or the part that was asked for
     destinations: tuple[str, ...] = ()  # of all its copies
+    platform: str = ""  # as its FROM names it
 
     def has_code_at(self, folder: str) -> bool:
         """Return whether it has the code in a folder. A path with a variable, as ``$APP_HOME``, counts as that one."""
@@ -37,6 +38,7 @@ class Dockerfile:
     def __init__(self, content: bytes) -> None:
         text = content.decode("utf-8-sig", "replace")
         text = re.sub(r"(?m)^[ \t]*#.*\n", "", text)
+        text = re.sub(r'--platform="([^"\s]*)"', r"--platform=\1", text)
         self._lines = re.sub(r"\\\r?\n", " ", text).splitlines()[:_MAX_INSTRUCTIONS]
 
     def read_stage(self, target: str, part: str = ".", *, is_file: bool = False) -> Stage:
@@ -47,7 +49,7 @@ class Dockerfile:
             stage = stages[name]
             if verb == "FROM":
                 name = words[-1].lower() if len(words) > 1 else str(len(stages) - 1)
-                stages[name] = stages.get(words[0].lower(), Stage())
+                stages[name] = stages.get(words[0].lower(), Stage(platform=flags.get("--platform", "")))
             elif verb == "WORKDIR":
                 stages[name] = stage._replace(workdir=_join(stage.workdir, words[0]))
             elif verb in ("COPY", "ADD"):
@@ -57,7 +59,7 @@ class Dockerfile:
                 for path, source in product(code, words[:-1]):
                     copies += _follow_copy(path, source, destination, is_file=is_file)
                 code = tuple(dict.fromkeys(copies))[:_MAX_COPIES]
-                stages[name] = Stage(stage.workdir, code, (*stage.destinations, destination))
+                stages[name] = stage._replace(code=code, destinations=(*stage.destinations, destination))
         return stages.get(target.lower() or name, Stage())
 
     @property

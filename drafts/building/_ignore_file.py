@@ -3,6 +3,8 @@
 import os
 import posixpath
 import re
+from collections.abc import Sequence
+from fnmatch import fnmatchcase
 from typing import NamedTuple
 
 from ...errors import InputError
@@ -26,15 +28,28 @@ class IgnoreFile:
     def __init__(self, name: str, content: bytes) -> None:
         lines = os.fsdecode(content).removeprefix("\ufeff").splitlines()
         self._rules = [_read_rule(line.strip(), name) for line in lines if line.strip() and not line.startswith("#")]
-        self.has_exceptions = any(rule.is_exception for rule in self._rules)
 
     def ignores(self, name: str) -> bool:
         last = next((rule for rule in reversed(self._rules) if rule.pattern.fullmatch(name)), None)
         return last is not None and not last.is_exception
 
+    def has_exception_below(self, folder: Sequence[str]) -> bool:
+        """Return whether an exception can match something in a folder, which is given as the parts of its path."""
+        return any(rule.is_exception and _can_reach(rule.text, folder) for rule in self._rules)
+
     def asks_for(self, name: str) -> bool:
         """Return whether an exception has the very name of a file."""
         return any(rule.is_exception and rule.text == name for rule in self._rules)
+
+
+def _can_reach(pattern: str, folder: Sequence[str]) -> bool:
+    parts = pattern.split("/")
+    for part, name in zip(parts, folder, strict=False):
+        if "**" in part or "[" in part or "\\" in part:  # each of these can stand for a slash
+            return True
+        if not fnmatchcase(name, part):
+            return False
+    return len(parts) > len(folder)
 
 
 def _read_rule(line: str, file_name: str) -> _Rule:

@@ -20,6 +20,7 @@ CHUNK = 2**18  # bytes
 _CONFIG_TYPE: Final = "application/vnd.oci.image.config.v1+json"
 _LAYER_TYPE: Final = "application/vnd.oci.image.layer.v1.tar"
 _GZIP = b"\x1f\x8b"
+_ZSTD = b"\x28\xb5\x2f\xfd"
 _COMPRESSION_LEVEL = 3  # higher ones are slower than many lines, and save little
 _DAMAGE = (OSError, EOFError, ValueError, LookupError, TypeError, tarfile.TarError, zlib.error)
 
@@ -51,7 +52,7 @@ class SavedImage:
         config = json.loads(layers.config)
         digests = config["rootfs"]["diff_ids"]
         if set(digests) != layers.sizes.keys():
-            raise Conflict("the saved image has a layer that is damaged, or compressed with zstd; give --registry")
+            raise Conflict("the saved image has a damaged layer; build it again with --pull, or give --registry")
         if len(digests) > MAX_LAYERS:
             reason = f"the image has {len(digests)} layers, and a node takes {MAX_LAYERS}"
             raise Conflict(f"{reason}; join some of its steps")
@@ -136,8 +137,22 @@ class _ArchivedLayers:
         file = self._archive.extractfile(member)
         if file is None:
             raise KeyError(member)
-        is_compressed = file.read(len(_GZIP)) == _GZIP
+        beginning = file.read(len(_ZSTD))
         file.seek(0)
-        read = gzip.GzipFile(fileobj=file, mode="rb").read if is_compressed else file.read
+        if beginning == _ZSTD:
+            yield from _decompress_zstd(file)
+            return
+        read = gzip.GzipFile(fileobj=file, mode="rb").read if beginning.startswith(_GZIP) else file.read
         while chunk := read(CHUNK):
             yield chunk
+
+
+def _decompress_zstd(file: IO[bytes]) -> Iterator[bytes]:
+    import zstandard  # few images need it
+
+    reader = zstandard.ZstdDecompressor().stream_reader(file, read_across_frames=True)
+    try:
+        while chunk := reader.read(CHUNK):
+            yield chunk
+    except zstandard.ZstdError as error:
+        raise ValueError(str(error)) from error

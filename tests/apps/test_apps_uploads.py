@@ -157,10 +157,11 @@ def test_the_server_refuses_an_uploaded_image_without_its_volume_or_on_an_older_
     assert "runs no uploaded images" in grid.sign(f"up --image web={image}", 1)
 
 
-def test_a_node_that_cannot_be_reached_is_refused_before_she_signs(alice, line):
+def test_a_node_that_cannot_be_reached_is_refused_before_the_build(alice, line, builder):
     line.listener.close()
     with pytest.raises(Unavailable, match="nothing is signed"):
         alice.plan_up()
+    assert builder.builds == 0
 
 
 def test_the_volume_grows_ahead_of_a_large_image_and_never_shrinks(alice, builder):

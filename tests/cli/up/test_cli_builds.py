@@ -1,9 +1,11 @@
 """What `up` gives to its builder. A script stands in for docker; tests/node has builds with podman."""
 
+import os
 import shlex
 import shutil
 import tempfile
 from pathlib import Path
+from unittest.mock import Mock
 
 import pytest
 from support.steps.built_apps import REGISTRY, plan, run_as_built
@@ -17,6 +19,8 @@ DOCKER = """\
 #!/bin/sh
 home=$(dirname "$0")
 digest() { cd "$home/context" && find . -type f | sort | xargs cat ../options | sha256sum | cut -c-64; }
+echo "$*" >> "$home/calls"
+eval "$AT_EACH_CALL"
 case $1 in
 build)
     eval "$DURING_BUILD"
@@ -171,3 +175,64 @@ def test_no_cache_and_pull_reach_the_builder(shop):
     shop.edit("build: .", "build: {no_cache: true, pull: true}")
     shop.up(REGISTRY)
     assert Path("../options").read_text().split() == ["--pull", "--no-cache"]
+
+
+def list_calls(verb):
+    return [line for line in Path("../calls").read_text().splitlines() if line.startswith(f"{verb} ")]
+
+
+def give_node_an_architecture(shop, architecture):
+    for node in shop.manager.nodes_find().nodes:
+        offer = {name: getattr(node, name) for name in ("node_id", "kinds", "images", "features")}
+        shop.manager.nodes_offer(**offer, architecture=architecture)
+
+
+@pytest.mark.parametrize(
+    ("dockerfile", "is_for_the_node"),
+    [
+        ("FROM --platform=$BUILDPLATFORM python:3", True),
+        ('from --platform="${BUILDPLATFORM}" python:3 as base\nCOPY . /app\nFROM base', True),
+        ("FROM --platform=$BUILDPLATFORM golang:1 AS build\nFROM busybox\nCOPY --from=build /app /", False),
+    ],
+)
+def test_the_stage_that_runs_is_never_built_for_her_own_processor(shop, dockerfile, is_for_the_node):
+    give_node_an_architecture(shop, "amd64")
+    shop.write(dockerfile, "Dockerfile")
+    shop.up(REGISTRY)
+    assert ("BUILDPLATFORM=linux/amd64" in list_calls("build")[0]) == is_for_the_node
+
+
+def test_a_docker_without_buildx_does_not_blame_the_base_image(shop, monkeypatch):
+    give_node_an_architecture(shop, "arm64")
+    assert "use a base image" in shop.up(REGISTRY, 1).err
+    monkeypatch.setenv("AT_EACH_CALL", "[ $1 = buildx ] && exit 1")
+    assert "install docker-buildx" in shop.up(REGISTRY, 1).err
+
+
+def test_her_own_builder_loads_the_image_and_her_default_platform_does_not_count(shop, monkeypatch):
+    monkeypatch.setenv("BUILDX_BUILDER", "mine")
+    monkeypatch.setenv("AT_EACH_CALL", '[ "$2" = --help ] && echo --load && exit')
+    shop.write("services: {web: {build: ., volumes: ['data:/data']}}\nvolumes: {data: }")
+    shop.up(REGISTRY)
+    assert "--load" in list_calls("build")[-1]
+    assert "--platform=linux/amd64" in list_calls("create")[0]
+
+
+def test_only_its_own_builds_before_the_last_three_are_removed(shop, monkeypatch):
+    tags = [f"build-{number:012}-abcdef" for number in range(5)]
+    monkeypatch.setenv("AT_EACH_CALL", f"[ $1 = images ] && echo {' '.join(tags)} build-7 latest")
+    shop.up(REGISTRY)
+    assert [name.rpartition(":")[2] for name in list_calls("rmi")[-1].split()[1:]] == tags[3:]
+
+
+def test_the_finders_file_is_no_code_and_an_exception_opens_no_other_ignored_folder(shop, monkeypatch):
+    shop.write("node_modules\ndist\n!dist/*.js\n!README.md", ".dockerignore")
+    for name in ("node_modules", "dist"):
+        Path(name).mkdir()
+        shop.write("", f"{name}/{name}.js")
+    shop.up(REGISTRY)
+    assert list_built_files() == {*CODE, ".dockerignore", "dist", "dist.js"}
+    shop.write("icons", ".DS_Store")
+    monkeypatch.setattr(os, "scandir", Mock(wraps=os.scandir))
+    assert plan(shop) == {}
+    assert {Path(call.args[0]).name for call in os.scandir.call_args_list} & {"dist", "node_modules"} == {"dist"}
