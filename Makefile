@@ -159,7 +159,7 @@ comma := ,
 TESTS := all$(comma)test$(comma)lint
 # The tests of the core, and for each library that the core does not use, a file of tests that does.
 LIBRARY_TESTS := tests/schema tests/rules tests/actors tests/bcdb/test_bcdb_archive.py tests/bcdb/test_bcdb_contract.py \
-	tests/cli/test_cli_keys.py tests/cli/customer/test_cli_order_files.py tests/cli/operator/test_cli_shell.py \
+	tests/cli/keys/test_cli_keys.py tests/cli/customer/test_cli_order_files.py tests/cli/operator/test_cli_shell.py \
 	tests/client/test_client_calls.py tests/server/test_notifications.py tests/web/test_web_person.py
 # A requirement from setup.cfg, for a library that few targets need.
 wanted = '$(shell sed -n 's/^    \($(1) .*\)/\1/p' setup.cfg)'

@@ -6,6 +6,7 @@ As a program, it reads the arguments of `Repository` and a tag as JSON, and prin
 import base64
 import json
 import re
+import ssl
 import sys
 from collections.abc import Mapping
 from contextlib import suppress
@@ -14,10 +15,11 @@ from ipaddress import ip_address
 from typing import Any, NamedTuple
 from urllib.error import HTTPError
 from urllib.parse import urlencode, urlsplit
-from urllib.request import HTTPRedirectHandler, ProxyHandler, Request, build_opener
+from urllib.request import HTTPRedirectHandler, HTTPSHandler, ProxyHandler, Request, build_opener
 
 import msgspec
 
+from .root_certificates import find_fallback_file
 from .rules import RegistryLogin, may_pull_from
 
 __all__: list[str] = []  # nothing here is for other programs
@@ -57,7 +59,9 @@ class Repository(HTTPRedirectHandler):
         self._authorization = ""
         pair = f"{login.username}:{login.password}" if login else ""
         self._basic = pair and f"Basic {base64.b64encode(pair.encode()).decode()}"
-        self._opener = build_opener(self, ProxyHandler({} if _is_loopback(origin) else None))
+        roots = find_fallback_file()
+        https = HTTPSHandler(context=ssl.create_default_context(cafile=roots) if roots else None)
+        self._opener = build_opener(self, https, ProxyHandler({} if _is_loopback(origin) else None))
 
     def read(self, path: str) -> Any:  # noqa: ANN401 - plain data
         """Return a JSON document."""

@@ -70,5 +70,6 @@ def import_postgres() -> ModuleType:
     try:
         return import_module(".postgres", __package__)
     except ImportError as error:
-        needed = f"a store on PostgreSQL needs {error.name}, which is not installed"
-        raise InputError(f"{needed}: pip install 'workloadmanager[postgres]'") from error
+        from ..extras import describe_missing
+
+        raise InputError(describe_missing("a store on PostgreSQL", error.name, "postgres")) from error

@@ -24,6 +24,11 @@ def main(arguments: Sequence[str] | None = None) -> int:
         0 if it is done, 1 if it was refused, 2 if the command line is wrong, 130 after Ctrl-C, 141 if the
         reader of the output has closed it.
     """
+    if sys.platform == "win32":
+        sys.stderr.write(
+            "workloadmanager does not run on Windows itself. Run `wsl --install`, and install it in WSL.\n"
+        )
+        return 1
     gc.set_threshold(_YOUNG_OBJECTS)
     atexit.register(gc.freeze)  # skips the last collection, which takes a fifth of the time of a short command
     from ._app import run

@@ -19,7 +19,8 @@ from ..errors import WorkloadManagerError
 from ._compose_habits import respell
 from ._file_option import READS_COMPOSE, apply_app_options, make_app_options
 from ._plain_values import skip_needless_checks
-from ._session import LOCAL, REMOTE, Session
+from ._session import REMOTE, Session
+from ._target import find_target_conflict, use_local_server
 from ._text import Column, Style, on_screen, paint, table
 
 PROGRAM = "workloadmanager"
@@ -344,8 +345,9 @@ class Command(_Common, TyperCommand):
     def invoke(self, ctx: Any) -> None:  # noqa: ANN401 - as above
         """Run the function, unless the shared options contradict each other."""
         try:
-            if problem := _format_conflict(ctx) or _target_conflict(ctx):
+            if problem := _format_conflict(ctx) or find_target_conflict(ctx):
                 ctx.fail(problem)
+            use_local_server(ctx)
             apply_app_options(ctx)
             super().invoke(ctx)
             ctx.update_login()
@@ -363,24 +365,6 @@ def _format_conflict(session: Session) -> str:
     if unknown := forms - {option.name for option in session.command.params}:
         return f"{session.command_path} does not take --{unknown.pop().removeprefix('as_')}"
     return "--json and --csv are different forms; give only one of them" if len(forms) > 1 else ""
-
-
-def _target_conflict(session: Session) -> str:
-    """Return what is wrong with the options that choose a store or a server; empty if nothing is."""
-    taken = {option.name for option in session.command.params}
-    targets = {*LOCAL, "connect"} & session.obj.keys()
-    remote = sorted({*REMOTE} & session.obj.keys())
-    if remote and "store" in taken and "connect" not in taken:
-        return f"{session.command_path} works on the store itself, and does not take --{remote[0]}"
-    if "connect" not in taken:
-        return ""
-    if "connect" in targets and len(targets) > 1:
-        return f"--{max(targets - {'connect'})} opens a store here, --connect uses a server; give only one of them"
-    if not targets and session.given("store") and session.option("connect"):
-        return "WORKLOADMANAGER_STORE and WORKLOADMANAGER_CONNECT are both set; choose with --store or --connect"
-    if session.server and "settings" in session.obj:
-        return "--set has no effect on a server, which has its own settings; leave it out"
-    return f"--{remote[0]} needs a server; give its address with --connect" if remote and not session.server else ""
 
 
 InFarm = Annotated[str, Option(metavar="ID|NAME", help="The farm it is in.")]

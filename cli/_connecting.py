@@ -12,6 +12,7 @@ from ._lazy import address, client, signing
 
 KEY_VARIABLE = "WORKLOADMANAGER_KEY"
 """The variable with the content of a key file, as in CI. It is also the name of that key."""
+CONNECT_TIMEOUT = 10  # seconds
 
 
 class Login(NamedTuple):
@@ -35,7 +36,7 @@ class Login(NamedTuple):
             secret = os.environ.get("WORKLOADMANAGER_SECRET") or None
             if self.role and not secret:
                 secret = _ask_for_secret(self.role, key_flag)
-        return client.connect(self.server, secret=secret, role=self.role, key=key)
+        return client.connect(self.server, secret=secret, role=self.role, key=key, connect_timeout=CONNECT_TIMEOUT)
 
 
 def try_guessed_role(connected: client.Client) -> None:

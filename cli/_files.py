@@ -14,6 +14,8 @@ from ..text_files import text_of
 from ._lazy import bcdb
 
 STANDARD = "-"  # the name of stdin as an input, and of stdout as an output
+SECRETS = Path("/etc/workloadmanager/secrets.toml")
+SINGLE_HOST = Path("/etc/workloadmanager/single-host.toml")  # only a single host has it
 CONFIGURATION = Path("/etc/workloadmanager/serve.toml")  # where setup writes that of a server
 
 
@@ -84,6 +86,7 @@ class Logins(TypedDict):
 
     current: str  # the name of the grid that commands use; empty if they use the store
     grids: dict[str, Grid]
+    key_chain: NotRequired[list[str]]  # the public keys whose passphrases are in the system's key chain
 
 
 def read_logins(path: Path) -> Logins:

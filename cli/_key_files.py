@@ -75,11 +75,12 @@ class Keyring:
             self.make_folder()
             (replace_private_file if replace else write_private_file)(path, json_file(key))
 
-    def add_new(self, name: str, key: signing.Key, *, no_passphrase: bool) -> None:
-        """Store a new key pair. Its owner chooses a passphrase, unless `no_passphrase` is set."""
+    def add_new(self, name: str, key: signing.Key, *, no_passphrase: bool) -> str:
+        """Store a new key pair, and return the passphrase that its owner chooses, unless `no_passphrase` is set."""
         self.require_free(name)
         passphrase = "" if no_passphrase else choose_passphrase(name)
         self.add(KeyFile.of(name, key, created=int(time.time()), passphrase=passphrase))
+        return passphrase
 
     def ensure(self, name: str, *, no_passphrase: bool) -> bool:
         """Create a key unless there is one of this name, and return whether it is new."""
@@ -127,14 +128,9 @@ def _is_name(text: str) -> bool:
     return printable(spaced) == spaced and NAME.fullmatch(spaced) is not None
 
 
-def open_key(file: KeyFile, name: str) -> signing.Key:
-    """Return the key pair in a file. The passphrase of an encrypted one is asked for by this name."""
-    if file.lock is None:
-        return file.open()
-    passphrase = _given()
-    if passphrase is None:
-        passphrase = ask_secret(f"Passphrase of the key {name}: ", VARIABLE)
-    return file.open(passphrase)
+def ask_passphrase(name: str) -> str:
+    """Ask for the passphrase of a key."""
+    return ask_secret(f"Passphrase of the key {name}: ", VARIABLE)
 
 
 def ask_secret(question: str, variable: str) -> str:
@@ -151,7 +147,7 @@ def ask_secret(question: str, variable: str) -> str:
 
 def choose_passphrase(name: str, *, again: bool = False) -> str:
     """Return a passphrase for a new key, or a new one for an old key (`again`); it is typed twice."""
-    given, variable = (os.environ.get(NEW_VARIABLE), NEW_VARIABLE) if again else (_given(), VARIABLE)
+    given, variable = (os.environ.get(NEW_VARIABLE), NEW_VARIABLE) if again else (find_given_passphrase(), VARIABLE)
     chosen = given if given is not None else ask_secret(f"Passphrase for the new key {name}: ", variable)
     if not chosen:
         raise InputError("the passphrase is empty; use --no-passphrase for a key without one")
@@ -160,7 +156,7 @@ def choose_passphrase(name: str, *, again: bool = False) -> str:
     return chosen
 
 
-def _given() -> str | None:
+def find_given_passphrase() -> str | None:
     """Return the passphrase from the environment, or from the file that it names; None if there is none."""
     given = os.environ.get(VARIABLE)
     file = os.environ.get(FILE_VARIABLE)

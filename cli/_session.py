@@ -38,6 +38,7 @@ if TYPE_CHECKING:
     from ..key_files import KeyFile
     from ..models.calls import CallMethods
     from ..models.manager import Manager
+    from ._key_chain import KeyChain
     from ._key_files import Keyring
 
 FIRST = frozenset({"user add"})
@@ -298,17 +299,14 @@ class Session(typer.Context):
 
     def key(self, name: str) -> signing.Key:
         """Return a key, by name or path. If it is encrypted, ask for the passphrase, once for each command."""
-        from ._key_files import open_key
-
-        file = self.key_file(name)
-        if file not in self.opened_keys:
-            self.opened_keys[file] = open_key(file, name)
-        return self.opened_keys[file]
+        return self.key_chain.open(self.key_file(name), name)
 
     @cached_property
-    def opened_keys(self) -> dict[KeyFile, signing.Key]:
-        """The keys whose passphrases this command need not ask for again."""
-        return {}
+    def key_chain(self) -> KeyChain:
+        """Finds or asks for passphrases."""
+        from ._key_chain import KeyChain
+
+        return KeyChain(self.logins)
 
     def result(self, document: object, text: str | Callable[[], str] = "") -> None:
         """Print the result: as JSON for programs, or as a text, which is made from the document by default."""

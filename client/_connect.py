@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import importlib.util
 import re
 import threading
 from dataclasses import replace
@@ -29,6 +28,7 @@ def connect(
     timeout: float = 60.0,
     attempts: int = 5,
     certificate_authority: str | Path | None = None,
+    connect_timeout: float | None = None,
 ) -> Client:
     """Return a client of a workload manager in another process or on another machine.
 
@@ -44,12 +44,11 @@ def connect(
         attempts: the maximum number of attempts.
         certificate_authority: the file of the certificates that the server's is verified with over ``tls://``;
             the system's by default.
+        connect_timeout: a call fails at once if the client's first connection takes more seconds than this.
     """
-    if importlib.util.find_spec("redis") is None:
-        needed = "a client needs redis-py, which is not installed"
-        raise InputError(f"{needed}: pip install 'workloadmanager[server]'")
-    if type(timeout) not in (int, float) or not 0 < timeout <= threading.TIMEOUT_MAX:
-        raise InputError(f"must be a number of seconds above 0, not {shown(timeout)}", path="timeout")
+    _check_seconds(timeout, "timeout")
+    if connect_timeout is not None:
+        _check_seconds(connect_timeout, "connect_timeout")
     if type(attempts) is not int or attempts < 1:
         raise InputError(f"must be a whole number from 1, not {shown(attempts)}", path="attempts")
     where = parse_address(address, path="address")
@@ -67,7 +66,12 @@ def connect(
     from ._client import Client
     from ._connections import Link
 
-    return Client(Link(where, key, authority), timeout=timeout, attempts=attempts)
+    return Client(Link(where, key, authority, connect_timeout), timeout=timeout, attempts=attempts)
+
+
+def _check_seconds(seconds: float, name: str) -> None:
+    if type(seconds) not in (int, float) or not 0 < seconds <= threading.TIMEOUT_MAX:
+        raise InputError(f"must be a number of seconds above 0, not {shown(seconds)}", path=name)
 
 
 def _check_login(secret: str, role: str, key: Key | None) -> None:

@@ -17,12 +17,14 @@ import redis.asyncio
 from redis.backoff import EqualJitterBackoff
 
 from .. import errors, signing
-from ..address import Address
+from ..address import Address, is_loopback
 from ..errors import InputError, Internal, Problem, Unavailable, WorkloadManagerError
+from ..root_certificates import find_fallback_file
 from ..schema import brief
 
 _MAX_CONNECTIONS = 16  # per client; further calls wait for a free one
 _BACKOFF = EqualJitterBackoff(cap=2, base=0.025)
+_OTHER_WAYS = "if this network lets only web pages out, use the dashboard, a VPN or another network"
 _CLASSES = {
     "tcp": redis.asyncio.Connection,
     "tls": redis.asyncio.SSLConnection,
@@ -48,6 +50,7 @@ class Link(NamedTuple):
     address: Address  # includes secret and role; without a role, the secret decides it
     key: signing.Key | None = None  # logs in by signing a challenge
     certificate_authority: Path | None = None  # verifies the server's certificate; None for the system's authorities
+    connect_timeout: float | None = None  # seconds
 
 
 class _Refusal(msgspec.Struct):
@@ -117,7 +120,7 @@ class Connections:
                         raise read_error(str(error), call=call, location=self._location) from error
                     except (redis.RedisError, OSError) as error:
                         cause = error
-                        reason, is_final = _reason(error)
+                        reason, is_final = self._explain(error)
                     if is_final or (was_sent and not repeatable):
                         break
         except TimeoutError as error:
@@ -132,6 +135,21 @@ class Connections:
             outcome = f"did not answer: {reason}, and it is not known whether the call was carried out; "
             outcome += "look at what is stored before you try again"
         raise Unavailable(f"{self._location} {outcome}", call=call, next_step=next_step) from cause
+
+    def _explain(self, error: BaseException) -> tuple[str, bool]:
+        """Do as `_reason` does. If no connection has worked yet, also name what the network of an office can do."""
+        reason, is_final = _reason(error)
+        address = self._link.address
+        if is_final or self.opened or address.scheme == "unix":
+            return reason, is_final
+        if isinstance(error, redis.TimeoutError) and self._link.connect_timeout:
+            reason = f"port {address.port} is silent for {self._link.connect_timeout:g} s"
+            is_final = True
+        if (os.environ.get("HTTPS_PROXY") or os.environ.get("https_proxy")) and not is_loopback(address.host):
+            reason += f", and this connection cannot use the proxy of HTTPS_PROXY ({_OTHER_WAYS})"
+        elif is_final:
+            reason += f" ({_OTHER_WAYS})"
+        return reason, is_final
 
     def close(self) -> Future[None] | None:
         """Start closing the connections, from any thread. Connections in use are closed after their reply."""
@@ -159,13 +177,14 @@ class Connections:
         link = self._link
         address = self._link.address
         # `send` limits the total time.
-        options: dict[str, Any] = {"protocol": 2, "socket_timeout": None, "socket_connect_timeout": None}
+        options: dict[str, Any] = {"protocol": 2, "socket_timeout": None}
+        options["socket_connect_timeout"] = link.connect_timeout
         if address.scheme == "unix":
             options["path"] = address.path
         else:
             options |= {"host": address.host, "port": address.port, "socket_keepalive": True}
         if address.scheme == "tls":
-            authority = link.certificate_authority
+            authority = link.certificate_authority or find_fallback_file()
             options |= {"ssl_check_hostname": True, "ssl_ca_certs": str(authority) if authority else None}
         if link.key is not None or address.secret:  # else only that round trip shows that the server answers
             options |= _WITHOUT_LIBRARY_NAME

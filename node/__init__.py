@@ -17,6 +17,7 @@ The rest, by topic::
     backups/                 snapshots and restores, with restic
     uploads/                 the images that customers upload in place of a registry
     network/                 customer networks
+    firewalls/               what Docker, ufw and other firewalls block of their traffic
     traffic/                 what they send and where to; port 25, and suspensions
     gateway/                 publishing containers over HTTPS with Caddy
     ssh/                     the customer's tools: logs, exec, export, import, forward
@@ -35,14 +36,20 @@ from ._node import Node
 from ._options import Options
 from .doctor._gateway import examine_gateway as examine_gateway
 from .doctor._machine import check_containers_once, examine, problems
+from .doctor._machine import check_firewall as check_firewall
 from .doctor._machine import check_mail as check_mail
 from .doctor._machine import find_missing_packages as find_missing_packages
 from .doctor._single_host import check_free_ports as check_free_ports
 from .doctor._single_host import check_records as check_records
 from .doctor._single_host import check_size as check_size
 from .doctor._single_host import check_ssh_port as check_ssh_port
-from .doctor._single_host import check_ufw as check_ufw
 from .doctor._single_host import find_public_address as find_public_address
+from .firewalls._openings import Needs as Needs
+from .firewalls._openings import describe_blockages as describe_blockages
+from .firewalls._openings import find_blockages as find_blockages
+from .firewalls._openings import has_openings as has_openings
+from .firewalls._openings import open_blockages as open_blockages
+from .firewalls._rules import Blockage as Blockage
 from .gateway._caddyfile import GatewayOptions
 from .gateway._service import CaddyService as CaddyService
 from .system._podman_storage import run_podman

@@ -15,7 +15,7 @@ import msgspec
 
 from .. import signing
 from ..client import NodeAgent, Round, Workload, ssh_protocol
-from ..errors import NotFound, PermissionDenied, in_words
+from ..errors import NotFound, PermissionDenied
 from ..models.manager import Manager
 from ..models.node_lookup import look_up_node
 from ..rules import BACKUP_FEATURE, INVENTORY_FEATURE, RECOVERY_FEATURE
@@ -30,9 +30,10 @@ from ._pool_meter import Reading
 from ._progress import note_cancelled_restore, note_versions
 from .backups._app import App
 from .containers._images import ARCHITECTURE
-from .doctor._machine import is_disk_full, is_firewall_closed
+from .doctor._machine import is_disk_full
+from .firewalls._keeper import FirewallKeeper
+from .gateway._certificates import find_expiring
 from .live import Questions
-from .network._firewall import ChangeMonitor
 from .network._wireguard import used_udp_ports
 from .ssh import SshServer
 from .system._layout import claim_layout
@@ -62,7 +63,6 @@ FEATURES = (
 _REPORT_INTERVAL = 600.0  # seconds; a node that sends no report counts as offline
 _MEASURE_INTERVAL = 60.0  # seconds between two looks at the traffic, the address and the free disk
 _MEASURE_ROUNDS = 12  # the same in polls, if that is sooner
-_FIREWALL_INTERVAL = 60.0  # seconds between syncs of the firewall if netlink reports no change
 _FIRST_EPHEMERAL_PORT = 32_768
 
 
@@ -85,7 +85,7 @@ class Node(NodeAgent):
     ) -> None:
         self._manager = manager
         self._farm = farm
-        self._address = address
+        self._get_address = address if callable(address) else lambda: address
         self._capacity = capacity
         self._options = options
         self._reported = -math.inf
@@ -93,13 +93,14 @@ class Node(NodeAgent):
         self._measure_interval = min(_MEASURE_INTERVAL, _MEASURE_ROUNDS * interval)
         self._facts: dict[str, object] = {}  # the address and the capacity, as last reported
         self._pool_reading: Reading | None = None  # likewise
-        self._is_firewall_closed = False
-        self._firewall_checked = -math.inf
+        self._slow_checks: dict[str, bool] = {}  # whether each of these warnings applies
+        self._checked = -math.inf
         self._boot_id = secrets.token_hex(8)  # not the kernel's, which a copy on the same host would share
         self._ports: list[int] | None = None  # as last reported; the server can have others from an earlier agent
         self._closed = threading.Event()
         claim_layout(options.folder, has_pool=bool(options.pool))
         self._machine = machine = Machine(key.node_id, partial(signing.unseal, key), options, self._hosts_of)
+        self._firewalls = FirewallKeeper(options, machine.firewall, machine.networks, self._get_address)
         self._ssh = SshServer(manager, key, options.folder, machine.ssh_ports, machine.inside)
         with ExitStack() as undo:
             undo.callback(self._ssh.close)
@@ -142,7 +143,7 @@ class Node(NodeAgent):
 
     def _start_threads(self) -> None:
         machine = self._machine
-        threading.Thread(target=self._maintain_firewall, args=(ChangeMonitor(),), name="firewall", daemon=True).start()
+        self._firewalls.start(self._closed)
         threading.Thread(target=machine.sampler.run, args=(self._closed,), name="samples", daemon=True).start()
         save_traffic = partial(machine.traffic.run, self._closed, self._measure_interval)
         threading.Thread(target=save_traffic, name="traffic", daemon=True).start()
@@ -215,7 +216,7 @@ class Node(NodeAgent):
         return super()._wait_for_workloads(seconds) if workloads is None else workloads
 
     def _measure(self) -> dict[str, object]:
-        address = self._address() if callable(self._address) else self._address
+        address = self._get_address()
         try:
             capacity = self._capacity() if callable(self._capacity) else self._capacity
         except FileNotFoundError:  # a volume was deleted meanwhile
@@ -277,11 +278,12 @@ class Node(NodeAgent):
             logger.warning("the server knows no pools, so it rations this node and may sell it; upgrade the server")
 
     def _find_warnings(self) -> list[str]:
-        """Return what is wrong with the machine. Reading the firewall takes a program, so early reports skip that."""
-        if time.monotonic() - self._firewall_checked >= _REPORT_INTERVAL:
-            self._firewall_checked = time.monotonic()
-            self._is_firewall_closed = is_firewall_closed()
-        found = {"disk": is_disk_full(self._options.folder), "firewall": self._is_firewall_closed}
+        """Return what is wrong with the machine. Early reports skip the checks that take long."""
+        if time.monotonic() - self._checked >= _REPORT_INTERVAL:
+            self._checked = time.monotonic()
+            self._slow_checks["firewall"] = self._firewalls.is_blocked()
+            self._slow_checks["certificate"] = bool(find_expiring(self._options.folder / "gateway"))
+        found = {"disk": is_disk_full(self._options.folder), **self._slow_checks}
         return [name for name, is_wrong in found.items() if is_wrong]
 
     def _verify(self, workload: Workload) -> Workload:
@@ -336,13 +338,3 @@ class Node(NodeAgent):
         found = [node.address, node.public_config.ipv4, node.public_config.ipv6]
         found += [address for interface in node.ifaces for address in interface.addrs]
         return [text.partition("/")[0] for text in found if text]
-
-    def _maintain_firewall(self, monitor: ChangeMonitor) -> None:
-        """Rewrite the nftables rules when the routes change, or when another program flushes them."""
-        with closing(monitor):
-            while not self._closed.is_set():
-                try:
-                    self._machine.firewall.sync()
-                except (RuntimeError, OSError) as error:
-                    logger.warning("the firewall could not be updated: %s", in_words(error))
-                monitor.wait(_FIREWALL_INTERVAL)

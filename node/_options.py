@@ -24,3 +24,5 @@ class Options:
     allow_mail: bool | None = None  # whether port 25 is open; by default only on a node where it always was
     bandwidth: int = 0  # of each network and in each direction, in kbit/s; 0 for no limit
     pool: str = ""  # the size of one disk for all new volumes and roots; a node that has one keeps it
+    open_firewall: bool | None = None  # whether it keeps rules in the machine's other firewalls; False removes them
+    server_port: int = 0  # of a server on this machine, which has to pass these firewalls too

@@ -18,6 +18,7 @@ from typing import TYPE_CHECKING
 
 from ..directory import ADDRESS, sends_mail, url_for
 from ..errors import InputError
+from ..extras import describe_missing
 from ..schema import brief
 from ._logs import log_unexpected
 
@@ -90,7 +91,7 @@ def validate_services(services: object) -> Iterator[tuple[str, str]]:
         elif unknown := re.search(r"\{\w*\}", text.replace(ADDRESS, "")):
             yield name, f"{unknown[0]} is neither in the environment, nor below [notify] in the file of secrets"
         elif find_spec("apprise") is None:
-            yield name, "this needs apprise, which is not installed: pip install 'workloadmanager[notify]'"
+            yield name, describe_missing("this", "apprise", "notify")
         elif all(_open(text, sample) is None for sample in _SAMPLES):
             yield name, "apprise does not take this URL; https://github.com/caronc/apprise has that of each service"
 

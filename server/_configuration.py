@@ -11,7 +11,6 @@ from collections.abc import Callable, Mapping
 from contextlib import suppress
 from dataclasses import dataclass, field, fields, replace
 from functools import partial
-from importlib.util import find_spec
 from pathlib import Path
 from typing import Any, NamedTuple, TypeVar
 from urllib.parse import quote
@@ -21,6 +20,7 @@ from ..bcdb import is_folder
 from ..configuration import OPTIONS, Configuration, Option, resolved
 from ..directory import address_for
 from ..errors import Conflict, InputError, NotFound, Problem, Unavailable, WorkloadManagerError
+from ..extras import require_library
 from ..host import TomlFile, default_path, folder_at, read_fields, read_manifest, read_settings
 from ..private_files import is_open_to_others
 from ..released import with_released
@@ -231,8 +231,8 @@ def _check_address(address: Address) -> None:
 def _check_store(location: object) -> None:
     """Refuse a folder that cannot be opened or created, and a database without its library."""
     if location is not None and not is_folder(_path(location)):
-        if location != ":memory:" and find_spec("psycopg_pool") is None:
-            raise InputError("a store in a database needs more packages: pip install 'workloadmanager[postgres]'")
+        if location != ":memory:":
+            require_library("a store on PostgreSQL", "psycopg_pool", "postgres")
         return
     folder = default_path() if location is None else folder_at(_path(location))
     _check_folder(next(each for each in (folder, *folder.parents) if each.exists()), "a store")

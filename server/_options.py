@@ -7,7 +7,6 @@ import os
 import re
 from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass, field, fields, replace
-from importlib.util import find_spec
 from pathlib import Path
 from types import MappingProxyType, NoneType
 from typing import Any
@@ -15,6 +14,7 @@ from typing import Any
 from ..address import Address, parse_address, parse_http_address
 from ..configuration import ADDRESS
 from ..errors import InputError, Problem
+from ..extras import require_library
 from ..schema import shown
 from ._access import safe_name, validate_secrets
 from ._apprise import validate_services
@@ -298,9 +298,7 @@ def read_options(gedis: Any, http: Any) -> tuple[Gedis, Http]:  # noqa: ANN401 -
     served = Gedis(listen=()) if gedis is None else Gedis.of(gedis)
     web = http if isinstance(http, Http) else Http(listen=() if http is None else http)
     for library in ("uvloop", "uvicorn") if web.addresses else ("uvloop",):
-        if find_spec(library) is None:
-            needed = f"a server needs {library}, which is not installed"
-            raise InputError(f"{needed}: pip install 'workloadmanager[server]'")
+        require_library("a server", library, "server")
     schemes = {address.scheme for address in (*served.addresses, *web.addresses)}
     if not schemes:
         raise InputError("give at least one address", path="gedis.listen")

@@ -24,6 +24,7 @@ REPOSITORY = Path(__file__).resolve().parent.parent
 
 # No test asks a real registry, or reads the logins of whoever runs it.
 os.environ |= {"WORKLOADMANAGER_CHECK_IMAGES": "no", "REGISTRY_AUTH_FILE": os.devnull}
+os.environ["PYTHON_KEYRING_BACKEND"] = "keyring.backends.fail.Keyring"
 
 # However busy a machine is, and whatever a module shares, properties hold. Each run tries the same examples.
 settings.register_profile(

@@ -24,6 +24,8 @@ LAYERS = {
     "errors": 0,
     "configuration": 1,
     "private_files": 1,
+    "extras": 1,
+    "root_certificates": 0,
     "words": 0,
     "lazy_names": 0,
     "amounts": 1,

@@ -12,13 +12,14 @@ from ...models.replies import InvitedUser
 from ...signing import Key
 from ...words import date
 from .._command import naming_option
+from .._connecting import CONNECT_TIMEOUT
 from .._session import Session
-from ._local_server import use_local_server
+from .._target import names_grid
 
 
 def invite_user(session: Session, name: str, farm: str, url: str) -> None:
     """Invite a user, admit her to the private farms, and print her link."""
-    if not use_local_server(session):
+    if not names_grid(session) and session.grid.get("role") != "operator":
         raise PermissionDenied(
             "only the operator can invite: run this with sudo on the server, or log in with --operator"
         )
@@ -81,7 +82,7 @@ class Accepted(NamedTuple):
 def accept_link(session: Session, link: str, key_name: str, *, no_passphrase: bool) -> Accepted:
     """Accept an invitation. A new key is stored first and never removed, so the command can be repeated."""
     address, invitation = invitations.read_link(link)
-    with client.connect(server_beside(address)) as grid:
+    with client.connect(server_beside(address), connect_timeout=CONNECT_TIMEOUT) as grid:
         user = grid.users_get_invitation(invitation=invitation.public_key)
         if user.public_key:
             return Accepted(address, user.name, _find_accepted_key(session, address, user, key_name))
@@ -106,8 +107,8 @@ def _ensure_key(session: Session, name: str, *, no_passphrase: bool) -> str:
         session.note(f"This uses your key {name}, which is in {path}.")
         return name
     key = Key.generate()
-    keyring.add_new(name, key, no_passphrase=no_passphrase)
-    session.opened_keys[keyring.get(name)] = key
+    passphrase = keyring.add_new(name, key, no_passphrase=no_passphrase)
+    session.key_chain.note_new_key(keyring.get(name), key, passphrase)
     session.note(f"Your new key is in {path}. Keep a copy of it elsewhere: your apps and their backups need it.")
     return name
 

@@ -11,7 +11,7 @@ from ...errors import InputError, WorkloadManagerError
 from ...key_files import KeyFile, key_of
 from .._command import NewFile, NoPassphrase, command
 from .._files import STANDARD, json_file, open_input, open_output
-from .._key_files import choose_passphrase, open_key
+from .._key_files import choose_passphrase
 from .._lazy import server, signing
 from .._session import Session
 from .._text import Column, describe_mapping, draw_qr_code, time_text
@@ -85,7 +85,7 @@ def import_key(session: Session, name: Name, file: Exported, *, no_passphrase: N
     if key.created:
         session.keyring().add(replace(key, name=name))
     else:  # a seed, which has no date
-        session.keyring().add_new(name, open_key(key, name), no_passphrase=no_passphrase)
+        session.keyring().add_new(name, session.key_chain.open(key, name), no_passphrase=no_passphrase)
     show(session, name)
 
 

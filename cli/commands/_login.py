@@ -3,7 +3,8 @@
 import os
 import re
 import shlex
-from collections.abc import Mapping, Sequence
+import sys
+from collections.abc import Iterable, Mapping, Sequence
 from contextlib import suppress
 from itertools import chain, count
 from pathlib import Path
@@ -12,7 +13,7 @@ from typing import Annotated, Any, Literal
 import typer
 from typer import Argument, Option
 
-from ...errors import InputError, NotFound, PermissionDenied, WorkloadManagerError, printable
+from ...errors import InputError, NotFound, PermissionDenied, Unavailable, WorkloadManagerError, printable
 from .._command import NO_SETTINGS, REFUSED, NoPassphrase, command
 from .._files import Grid, Logins, read_logins, write_logins
 from .._lazy import address, bcdb, schema
@@ -67,8 +68,8 @@ def log_in(
     another one, such as the key of your earlier backups.
 
     With the name of an earlier login, commands use that one again, and --name or --key changes it. Without anything,
-    all logins are listed. Secrets and passphrases are not stored. Shared options and variables, such as --store and
-    WORKLOADMANAGER_STORE, override the login.
+    all logins are listed. It offers to keep your passphrase in the system's key chain, and stores no secret itself.
+    Shared options and variables, such as --store and WORKLOADMANAGER_STORE, override the login.
     """
     logins = read_logins(session.logins)
     grids = logins["grids"]
@@ -120,6 +121,18 @@ def _use(session: Session, logins: Logins, name: str, login: Grid) -> None:
     if replaced and not _is_same(replaced, login):
         session.note(f"It replaces {_described(name, replaced)}.", Style.WARNING)
     _say_limits(session, login)
+    _offer_key_chain(session)
+
+
+def _offer_key_chain(session: Session) -> None:
+    key_chain = session.key_chain
+    question = "Keep the passphrase in this system's key chain, until you log out?"
+    for public_key in list(key_chain.typed):
+        if session.can_ask and key_chain.exists() and typer.confirm(question, default=True, err=True):
+            try:
+                key_chain.keep(public_key)
+            except Unavailable as error:
+                session.note(f"Warning: {error.message}. Each command will ask for it.", Style.WARNING)
 
 
 def _say_limits(session: Session, login: Grid) -> None:
@@ -127,11 +140,20 @@ def _say_limits(session: Session, login: Grid) -> None:
     if login["role"] and not login["login"]:
         session.note("The secret is not stored: give it to each command, or set WORKLOADMANAGER_SECRET.")
     if not (login["role"] or session.given("secret")):
-        session.note("To order, you need a user. If you have one, log in again with --user NAME --key KEY.")
-        session.next_step("user add NAME")
+        _advise_guest(session, login["connect"])
     for variable in ("WORKLOADMANAGER_STORE", "WORKLOADMANAGER_CONNECT"):
         if os.environ.get(variable):
             session.note(f"But {variable} is set, and wins: unset {variable}")
+
+
+def _advise_guest(session: Session, server: str) -> None:
+    names = session.keyring().names()
+    if len(names) != 1:
+        session.note("To order, you need a user. If you have one, log in again with --user NAME --key KEY.")
+        session.next_step("user add NAME")
+        return
+    session.note("You are a guest there. To order, log in with your key; if you are new there, run `user add` first.")
+    session.next_step(shlex.join(("login", server, "--user", names[0], "--key", names[0])))
 
 
 def _with_key(session: Session, login: Grid, key: str) -> Grid:
@@ -225,10 +247,11 @@ def _stored_role(session: Session, identity: str) -> str:
 
 @command("logout", "", "home", "--all", shared=("as_json",))
 def log_out(session: Session, name: Name = "", *, forget_all: All = False) -> None:
-    """Forget a login. Without one, commands use the store again."""
+    """Forget a login, and its passphrase in the key chain. Without one, commands use the store again."""
     if forget_all:
         if name:
             raise InputError("give a name or --all, but not both")
+        _forget_passphrases(session, ())
         session.logins.unlink(missing_ok=True)
         session.say({"forgotten": "all"}, "All logins are forgotten.")
         return
@@ -240,4 +263,19 @@ def log_out(session: Session, name: Name = "", *, forget_all: All = False) -> No
     del logins["grids"][name]
     logins["current"] = "" if name == logins["current"] else logins["current"]
     write_logins(session.logins, logins)
+    _forget_passphrases(session, logins["grids"].values())
     session.say({"forgotten": name}, f"The login {name} is forgotten.")
+
+
+def _forget_passphrases(session: Session, remaining: Iterable[Grid]) -> None:
+    """Take the passphrases out of the key chain that no remaining login needs."""
+    unneeded = set(session.key_chain.list_kept())
+    for login in remaining:
+        with suppress(WorkloadManagerError):  # it has no key, or its file is gone
+            unneeded.discard(session.key_file(login["login"]).public_key)
+    for public_key in sorted(unneeded):
+        try:
+            session.key_chain.forget(public_key)
+        except Unavailable as error:
+            advice = f"delete the entry of workloadmanager for {public_key} there"
+            sys.stderr.write(f"Warning: a passphrase stays in the key chain, as {error.message}; {advice}.\n")

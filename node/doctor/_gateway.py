@@ -9,7 +9,9 @@ from shutil import which
 
 from ...host import Check, State
 from ..gateway._caddy import FREE_PORTS, INSTALL, PORTS, find_caddy, is_own_address, port_problem, read_setup
+from ..gateway._caddy_log import CaddyLog
 from ..gateway._caddyfile import GatewayOptions, adapt
+from ..gateway._certificates import find_expiring
 from ..gateway._dns import NoAnswer, look_up
 from ..system._process import run
 
@@ -34,6 +36,12 @@ def examine_gateway(node_folder: Path, options: GatewayOptions | None = None) ->
     if setup and own is None and ports.state == OK:
         yield Check("gateway", WARNING, "the gateway's Caddy does not run", "start the node, which starts Caddy")
     yield _dns(options)
+    for name, end in find_expiring(folder).items():
+        sentence = f"the certificate of {name} was not renewed, and is valid until {end:%Y-%m-%d %H:%M} UTC"
+        if reason := CaddyLog(folder / "caddy").find_refusal(name, since=0):
+            sentence += f"; the authority says: {reason}"
+        advice = f"check its DNS record and TCP 80 and 443, and read {folder}/caddy/caddy.log"
+        yield Check("certificate", WARNING, sentence, advice)
 
 
 def _dns(options: GatewayOptions) -> Check:

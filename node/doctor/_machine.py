@@ -15,6 +15,8 @@ from tempfile import mkdtemp
 from packaging.version import Version
 
 from ...host import Check, State
+from ..firewalls._openings import Needs, UnknownRule, describe_blockages, find_blockages
+from ..gateway._caddy import PORTS, read_setup
 from ..ssh import check_port
 from ..system._loop_disks import GIB
 from ..system._podman_storage import MACHINE_SHARE, machine_settings
@@ -57,14 +59,6 @@ KERNEL = {
     ),
 }
 """Files that have to be writable, each with the problem and the advice if it is not."""
-UFW_FORWARDING = "ufw route allow in on wmh+ && ufw route allow out on wmh+ && ufw allow in on wmh+"
-FIREWALLS = {
-    "table inet firewalld ": "firewall-cmd --permanent --zone=trusted --add-interface=wmh+ && firewall-cmd --reload",
-    "chain ufw-": UFW_FORWARDING,
-    "chain FORWARD ": "iptables -I FORWARD -i wmh+ -j ACCEPT && iptables -I FORWARD -o wmh+ -j ACCEPT",
-    "": "let the chain with the policy drop accept iifname wmh* and oifname wmh*, as in /etc/nftables.conf",
-}
-"""How to let a firewall forward the traffic of containers, by a marker in its nftables table."""
 
 
 def problems(*, as_root: str, system: Path = Path("/")) -> list[Check]:
@@ -77,26 +71,26 @@ def problems(*, as_root: str, system: Path = Path("/")) -> list[Check]:
     return [check for check in _quick_checks(as_root, system) if check.state == WRONG]
 
 
-def examine(folder: Path, *, as_root: str, system: Path = Path("/"), ssh_port: int = 0) -> Iterator[Check]:
+def examine(
+    folder: Path, *, as_root: str, system: Path = Path("/"), ssh_port: int = 0, server_port: int = 0
+) -> Iterator[Check]:
     """Run all checks, including the slow ones that `problems` skips. This starts and removes a test container."""
     found = list(_quick_checks(as_root, system))
     yield from found
     if all(check.state != WRONG for check in found if check.name in ("rights", "programs", "podman")):
         yield _container(Path(mkdtemp(prefix="workloadmanager-", dir="/var/tmp")).resolve())
-        yield _firewall()
+        web_ports = PORTS if read_setup(folder / "gateway") else ()
+        yield check_firewall(Needs((*web_ports, ssh_port, server_port)))
         yield from [check_port(ssh_port)] if ssh_port else ()
     yield from _users(system)
     yield from _folder(folder)
     yield _space(folder)
+    yield from _file_system(folder)
     yield _clock(system)
 
 
 def is_disk_full(folder: Path) -> bool:
     return _space(folder).state == WARNING
-
-
-def is_firewall_closed() -> bool:
-    return _firewall().state == WARNING
 
 
 def check_mail(folder: Path) -> Iterator[Check]:
@@ -112,12 +106,19 @@ def _quick_checks(as_root: str, system: Path) -> Iterator[Check]:
         yield Check("rights", WRONG, "only root can mount disks and make networks", as_root)
         return
     yield Check("rights", OK, "this is root, who can mount disks and make networks")
-    tunnels = _kernel_has_wireguard(system)
     yield from _programs(system)
-    for name, (sentence, advice) in KERNEL.items():
-        if not os.access(system / name, os.W_OK) and not (tunnels and name == "dev/net/tun"):
-            yield Check("kernel", WRONG, sentence, advice)
+    yield from _kernel(system)
     yield _limits(system / "sys/fs/cgroup")
+
+
+def _kernel(system: Path) -> list[Check]:
+    needed = [name for name in KERNEL if name != "dev/net/tun" or not _kernel_has_wireguard(system)]
+    failures = [Check("kernel", WRONG, *KERNEL[name]) for name in needed if not os.access(system / name, os.W_OK)]
+    marker = system / "run/systemd/container"
+    if failures and marker.exists():
+        sentence = f"it is a container ({marker.read_text('utf-8').strip()}), in which {failures[0].sentence}"
+        return [Check("kernel", WRONG, sentence, "use a virtual machine (KVM) or a whole server")]
+    return failures
 
 
 def _run(*argv: str) -> str:
@@ -217,6 +218,14 @@ def _space(folder: Path) -> Check:
     return Check("space", OK, sentence)
 
 
+def _file_system(folder: Path) -> Iterator[Check]:
+    """Warn of a file system on which the disks of apps do not keep their space."""
+    with suppress(RuntimeError):
+        if _run("stat", "--file-system", "--format=%T", str(nearest_existing(folder))).strip() == "zfs":
+            sentence = "ZFS reserves no space for the disks of apps, so a full ZFS pool can damage their data"
+            yield Check("disk", WARNING, sentence, "make a zvol with ext4, and name a folder on it with --data-dir")
+
+
 def _folder(folder: Path) -> Iterator[Check]:
     for parent in filter(Path.exists, folder.resolve().parents):
         if not parent.stat().st_mode & stat.S_IXOTH:
@@ -253,18 +262,19 @@ def check_containers_once(folder: Path) -> list[Check]:
     return []
 
 
-def _firewall() -> Check:
-    """Check for nftables tables that drop forwarded traffic and do not mention the node's interfaces."""
+def check_firewall(needs: Needs) -> Check:
+    """Check that the machine's other firewalls let some traffic pass."""
     try:
-        tables = re.split("^(?=table )", _run("nft", "list", "ruleset"), flags=re.MULTILINE)
+        blockages = find_blockages(needs)
     except RuntimeError as error:
-        return Check("firewall", WRONG, f"the rules of the firewall cannot be read: {error}", "run nft list ruleset")
-    for table in tables:
-        drops = "table inet firewalld " in table or re.search("hook forward [^\n]*policy drop", table)
-        if drops and '"wmh*"' not in table:
-            advice = next(command for marker, command in FIREWALLS.items() if marker in table)
-            return Check("firewall", WARNING, "the firewall keeps containers from the internet", advice)
-    return Check("firewall", OK, "the firewall forwards the traffic of containers")
+        state = WARNING if isinstance(error, UnknownRule) else WRONG
+        return Check("firewall", state, f"the rules of the firewall cannot be read: {error}", "run nft list ruleset")
+    if not blockages:
+        return Check("firewall", OK, "no firewall of this machine blocks containers or their visitors")
+    advice = "run setup, node join or node run with --open-firewall"
+    if labels := dict.fromkeys(blockage.label for blockage in blockages if not blockage.command):
+        advice = f"change your own rules for {', '.join(labels)}, which the node does not override"
+    return Check("firewall", WARNING, describe_blockages(blockages), advice)
 
 
 def _clock(system: Path) -> Check:

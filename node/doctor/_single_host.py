@@ -1,24 +1,26 @@
 """The checks of a machine that is to be a whole grid. They need none of the programs that a node runs."""
 
 import os
-import re
 from collections.abc import Iterable, Iterator
-from ipaddress import ip_address
+from ipaddress import ip_address, ip_network
 from pathlib import Path
 from secrets import token_hex
-from shutil import disk_usage, which
+from shutil import disk_usage
 
 from ...address import DEFAULT_PORT, is_loopback
 from ...host import Check, State
-from ..gateway._caddy import PORTS, is_own_address, port_problem
+from ..gateway._caddy import is_own_address, port_problem
 from ..gateway._dns import NoAnswer, ipv6_addresses, look_up
+from ..network._lan import own_resolver
 from ..ssh import check_port
 from ..system._loop_disks import GIB
-from ..system._process import run
-from ._machine import UFW_FORWARDING, nearest_existing
+from ._machine import nearest_existing
 
 MIN_MEMORY = 1.5  # GiB that the kernel reports; a machine that is sold with 2 GiB has a little less than that
 MIN_DISK = 15  # GiB, for images and one built service with a volume and backups
+
+_CLOUDFLARE = ("104.16.0.0/13", "104.24.0.0/14", "162.158.0.0/15", "172.64.0.0/13", "188.114.96.0/20")
+"""The ranges in which Cloudflare's proxy answers for its customers' names."""
 
 
 def find_public_address(name: str) -> str:
@@ -36,9 +38,13 @@ def check_records(names: Iterable[str], public_address: str) -> Iterator[Check]:
         name = record.replace("*", f"check-{token_hex(4)}")
         target = public_address or "the public address of this machine"
         try:
-            addresses = look_up(name).addresses
+            addresses = _ask_name_server(name)
         except NoAnswer:
             yield _failure("dns", f"DNS gives no answer for {record}", "check /etc/resolv.conf and the name servers")
+            continue
+        if any(ip_address(address) in ip_network(cidr) for address in addresses for cidr in _CLOUDFLARE):
+            sentence = f"{record} is behind Cloudflare's proxy, which does not pass port {DEFAULT_PORT} on"
+            yield _failure("dns", sentence, 'set its proxy status at Cloudflare to "DNS only"')
             continue
         others = [each for each in addresses if each != public_address and not is_own_address(each)]
         if not addresses:
@@ -52,6 +58,18 @@ def check_records(names: Iterable[str], public_address: str) -> Iterator[Check]:
                 yield _failure("dns", sentence, f"remove the AAAA record of {record}, or correct it")
 
 
+def _ask_name_server(name: str) -> list[str]:
+    """Return the A records that others get. systemd-resolved answers for the machine's own name from /etc/hosts."""
+    from dns import exception, resolver  # only a server has this library
+
+    try:
+        return [record.to_text() for record in resolver.resolve_at(own_resolver() or "127.0.0.1", f"{name}.", "A")]
+    except (resolver.NXDOMAIN, resolver.NoAnswer):
+        return []
+    except exception.DNSException:  # the machine may have another way to ask, such as DNS over TLS
+        return look_up(name).addresses
+
+
 def check_free_ports(address: str, ports: Iterable[int]) -> Iterator[Check]:
     """Yield a failed check for each TCP port that is in use."""
     for port in ports:
@@ -63,21 +81,6 @@ def check_ssh_port(port: int) -> Iterator[Check]:
     """Yield a failed check if the node cannot have its SSH port, through which the owner sends her code."""
     if port and (check := check_port(port)).state is not State.ok:
         yield _failure(check.name, check.sentence, "name a free port with --ssh-port PORT")
-
-
-def check_ufw(ssh_port: int) -> Iterator[Check]:
-    """Yield a failed check if ufw, which many providers switch on, keeps visitors out."""
-    if not which("ufw"):
-        return
-    try:
-        status = run("env", "LC_ALL=C", "ufw", "status", "verbose")
-    except RuntimeError:  # then it has not loaded any rules either
-        return
-    ports = [str(port) for port in (*PORTS, ssh_port, DEFAULT_PORT) if port]
-    closed = [port for port in ports if not re.search(rf"\b{port}\b.* ALLOW ", status)]
-    if closed and re.search(r"(deny|reject) \(incoming\)", status):
-        advice = f"ufw allow {','.join(closed)}/tcp && ufw allow 2000:8999/udp && {UFW_FORWARDING}"
-        yield _failure("firewall", f"ufw has no rule that allows TCP {', '.join(closed)}", advice)
 
 
 def check_size(node_folder: Path) -> Iterator[Check]:

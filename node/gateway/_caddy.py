@@ -2,6 +2,7 @@
 
 import errno
 import json
+import logging
 import os
 import select
 import signal
@@ -19,9 +20,13 @@ from ...errors import Unavailable
 from ...private_files import replace_private_file
 from ..system._loop_disks import make_traversable
 from ..system._process import run, short_hash
+from ._caddy_log import CaddyLog
 from ._caddyfile import CADDYFILE, GatewayOptions, adapt, hosts_in
 
+logger = logging.getLogger(__name__)
+
 PORTS = (80, 443)
+REFUSAL_PAUSE = 1800.0  # seconds without a request for a name that the authority has refused
 INSTALL = "apt-get install caddy && systemctl disable --now caddy"
 FREE_PORTS = (
     "stop it (for Debian's own Caddy: systemctl disable --now caddy), or name a second address with --gateway-listen"
@@ -33,19 +38,11 @@ UNIT_FILE = "unit"  # in the gateway's folder: the name of the systemd unit that
 _ASK_PORTS = range(2020, 2120)  # for Caddy's `ask` endpoint, which allows certificates on demand
 _START_TIMEOUT = 30.0  # seconds
 _STOP_TIMEOUT = 10.0  # seconds
-_ACME_ERROR = "urn:ietf:params:acme:error:"
-_MAX_REASON_LENGTH = 300  # characters
+_PANIC_PAUSES = (10, 60, 300, 1800)  # seconds until the first restart of a day, the second, and so on
+_DAY = 86_400  # seconds
 _GO_TUNING = {"GOGC": "400", "GOMEMLIMIT": "512MiB"}
 """Caddy's heap is small, so with Go's defaults it spends much of its time on garbage collection."""
 _INHERITED_VARIABLES = ("SSL_CERT_FILE", "SSL_CERT_DIR")
-
-
-class _IssuerError(msgspec.Struct):
-    """A line of Caddy's log about a certificate that it did not get."""
-
-    ts: float
-    identifier: str
-    error: str
 
 
 class Setup(NamedTuple):
@@ -54,6 +51,7 @@ class Setup(NamedTuple):
     options: GatewayOptions
     ask_port: int
     digest: str  # of all settings whose change needs a restart
+    names: str = ""  # the folder of the published names
 
 
 def names_folder(node_id: str) -> Path:
@@ -105,7 +103,7 @@ def accepts(address: str, port: int, timeout: float = 2) -> bool:
 
 
 class Caddy:
-    """Starts, finds and stops a gateway's Caddy. Call `configure`, `ensure_running` and `stop` from one thread."""
+    """Starts, finds and stops a gateway's Caddy. Only `log` and `has_certificate` are for other threads."""
 
     def __init__(self, folder: Path, names: Path) -> None:
         self._folder = folder
@@ -113,6 +111,9 @@ class Caddy:
         self.home = folder / "caddy"
         self._child: subprocess.Popen[bytes] | None = None  # None if systemd or an earlier agent started it
         self.hosts: frozenset[str] = frozenset()  # of the farmer's own sites; they can have wildcards
+        self.log = CaddyLog(self.home)
+        self._program_time = 0.0  # of the file that it was last configured for
+        self._restarts: list[float] = []  # after panics, by `time.monotonic`
 
     def configure(self, options: GatewayOptions) -> None:
         """Make Caddy run with these options. It is restarted only if its configuration changes.
@@ -128,12 +129,14 @@ class Caddy:
         (self._folder / "sites").mkdir(exist_ok=True)
         sites = [(path.name, path.read_bytes()) for path in sorted(self._folder.glob("sites/*.caddy"))]
         settings = CADDYFILE.template, options.listen, options.acme, self._names, sites, _environment()
-        digest = short_hash(*settings, Path(program).stat().st_mtime)
+        self._program_time = Path(program).stat().st_mtime
+        digest = short_hash(*settings, self._program_time)
         setup = read_setup(self._folder)
         if setup and setup.digest == digest and find_caddy(self._folder):
             setup = setup._replace(options=options)
         else:
-            setup = Setup(options, next(port for port in _ASK_PORTS if not port_problem("127.0.0.1", port)), digest)
+            ask_port = next(port for port in _ASK_PORTS if not port_problem("127.0.0.1", port))
+            setup = Setup(options, ask_port, digest, str(self._names))
             self._replace_configuration(setup)
         replace_private_file(self._folder / "setup.json", msgspec.json.encode(setup))
         self.hosts = frozenset(hosts_in(json.loads((self._folder / "caddy.json").read_bytes())))
@@ -147,6 +150,26 @@ class Caddy:
             self._start_unit(unit, setup)
         else:
             self._start_child(setup)
+
+    def follow_upgrade(self, options: GatewayOptions) -> None:
+        """Start the new Caddy if its package was upgraded. That upgrade restarts only Debian's own service."""
+        program = which("caddy")
+        if program and Path(program).stat().st_mtime != self._program_time:
+            self.configure(options)
+
+    def stop_if_stuck(self) -> None:
+        """End a Caddy that has panicked over a busy authority: it would never ask for that certificate again."""
+        panic = self.log.find_last_panic()
+        if not find_caddy(self._folder) or panic < (self._folder / "caddy.pid").stat().st_mtime:
+            return
+        self._restarts = [restart for restart in self._restarts if time.monotonic() - restart < _DAY]
+        if time.time() - panic < _PANIC_PAUSES[min(len(self._restarts), len(_PANIC_PAUSES) - 1)]:
+            return
+        if any(self.log.find_refusal(host, since=time.time() - REFUSAL_PAUSE) for host in self.hosts):
+            return  # a new Caddy would ask for these at once, and the authority allows only a few failures in an hour
+        logger.warning("restarting Caddy, which has given up on a certificate")
+        self._restarts.append(time.monotonic())
+        self._end_process()
 
     def command(self) -> list[str]:
         """Return the command with which root starts Caddy, in its `home`."""
@@ -169,28 +192,18 @@ class Caddy:
 
     def stop(self) -> None:
         """Stop Caddy if it runs. Its certificates are kept."""
+        self._end_process()
+        for name in ("caddy.pid", "setup.json"):
+            (self._folder / name).unlink(missing_ok=True)
+
+    def _end_process(self) -> None:
         if unit := self._read_unit():
             _systemctl("stop", unit)
         if (pid := find_caddy(self._folder)) and not _has_ended(pid, _STOP_TIMEOUT, signal.SIGTERM):
             _has_ended(pid, _STOP_TIMEOUT, signal.SIGKILL)
-        for name in ("caddy.pid", "setup.json"):
-            (self._folder / name).unlink(missing_ok=True)
 
     def has_certificate(self, name: str) -> bool:
         return any(self.home.glob(f"certificates/*/{name}/{name}.crt"))
-
-    def find_refusal(self, name: str, since: float) -> str:
-        """Return the latest reason that the authority gave against a certificate after a Unix time, or ""."""
-        try:
-            lines = (self.home / "caddy.log").read_bytes().splitlines()
-        except FileNotFoundError:
-            return ""
-        for line in (each for each in reversed(lines) if _ACME_ERROR.encode() in each):
-            with suppress(ValueError):  # it is of another kind, or still being written
-                entry = msgspec.json.decode(line, type=_IssuerError)
-                if entry.identifier == name and entry.ts >= since and _ACME_ERROR in entry.error:
-                    return entry.error.partition(_ACME_ERROR)[2][:_MAX_REASON_LENGTH]
-        return ""
 
     def _replace_configuration(self, setup: Setup) -> None:
         try:

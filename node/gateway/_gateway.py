@@ -25,7 +25,7 @@ from ...rules import MAX_SITES, RESERVED_PREFIX, Route, is_below, is_host_name, 
 from ...schema import brief
 from ..network._networks import NetworkManager
 from ..system._workload import LocalWorkload
-from ._caddy import Caddy, accepts, is_own_address, names_folder
+from ._caddy import REFUSAL_PAUSE, Caddy, accepts, is_own_address, names_folder
 from ._caddyfile import GatewayOptions
 from ._claims import Claim, Claims, Key
 from ._dns import NoAnswer, find_foreign_ipv6, find_proof
@@ -36,7 +36,6 @@ logger = logging.getLogger(__name__)
 _POLL_INTERVAL = 2.0  # seconds between reads of the file ``blocked``, and between restarts of a failing Caddy
 _PROBE_TIMEOUT = 0.7  # seconds; nothing answers for a stopped container, and a new probe is quicker than TCP's retry
 _CERTIFICATE_TIMEOUT = 60.0  # seconds
-_REFUSAL_PAUSE = 1800.0  # seconds without a request for a name that the authority has refused
 _CADDY_TIMEOUT = 10.0  # seconds for Caddy to come back after it exited
 
 
@@ -86,7 +85,7 @@ class Gateway:
         self._routes.open()
         with self._changing():
             self._blocked = self._read_blocked()
-        threading.Thread(target=self._supervise, args=(closed,), name="gateway", daemon=True).start()
+        threading.Thread(target=self._supervise, args=(self._options, closed), name="gateway", daemon=True).start()
 
     def claim(self, workload: LocalWorkload) -> None:
         """Claim the names of a network's version. Names that it dropped stop at once, even if the others fail."""
@@ -173,8 +172,8 @@ class Gateway:
         self._raise_if_refused(name)
 
     def _raise_if_refused(self, name: str) -> None:
-        if reason := self._caddy.find_refusal(name, since=time.time() - _REFUSAL_PAUSE):
-            advice = f"the gateway asks again after {_REFUSAL_PAUSE / 60:g} minutes"
+        if reason := self._caddy.log.find_refusal(name, since=time.time() - REFUSAL_PAUSE):
+            advice = f"the gateway asks again after {REFUSAL_PAUSE / 60:g} minutes"
             raise RuntimeError(f"{name} has no certificate yet, as the authority says: {reason}; {advice}")
 
     def _problem_of(self, route: Route, iprange: str) -> str:
@@ -281,14 +280,16 @@ class Gateway:
             return ""
         return f"{name}.{self._domain}" if name and "." not in name else name
 
-    def _supervise(self, closed: threading.Event) -> None:
-        """Restart Caddy when it exits, and apply the farmer's file ``blocked``."""
+    def _supervise(self, options: GatewayOptions, closed: threading.Event) -> None:
+        """Restart Caddy when it exits, is stuck or was upgraded, and apply the farmer's file ``blocked``."""
         last_warning = ""
         while not closed.is_set():
             try:
                 if (blocked := self._read_blocked()) != self._blocked:
                     with self._changing():
                         self._blocked = blocked
+                self._caddy.follow_upgrade(options)
+                self._caddy.stop_if_stuck()
                 self._restart_caddy()
                 last_warning = ""
             except Exception as error:  # noqa: BLE001 - nothing may end this thread

@@ -32,6 +32,11 @@ class CaddyService:
         self._caddy.stop()
         self._caddy.configure(options)
 
+    def restart_if_stuck(self) -> None:
+        """Start Caddy anew if it has given up on a certificate. A node that runs does that by itself."""
+        self._caddy.stop_if_stuck()
+        self._caddy.ensure_running()
+
     def find_refusal(self, name: str, since: float) -> str:
         """Return the latest reason that the authority gave against a certificate after a Unix time, or ""."""
-        return self._caddy.find_refusal(name, since)
+        return self._caddy.log.find_refusal(name, since)

@@ -5,12 +5,9 @@ programs, so the firewall stays closed after an ``nft flush ruleset`` on the hos
 """
 
 import json
-import os
 import re
-import select
 import socket
 import threading
-import time
 from collections.abc import Mapping
 from contextlib import suppress
 from pathlib import Path
@@ -32,8 +29,6 @@ _FORWARDING = "ipv4/ip_forward"
 _FORWARDING_6 = "ipv6/conf/all/forwarding"
 _DNS_MARK = "0x776d6e73"  # marks DNS queries of containers; other ports of the gateway can be DNATed to the LAN
 _CONNECTION_SHARE = 16  # one network may use 1/16 of the host's conntrack table
-_NETLINK_NETFILTER = 12
-_DEBOUNCE = 1.0  # seconds
 _LOCK = threading.Lock()  # nodes in one process share the host
 
 _HOST_RULES = Template(f"""
@@ -43,6 +38,7 @@ table inet workloadmanager {{
   $sets
   chain dns {{ type nat hook prerouting priority dstnat;
     iifname "wmh*" ip daddr {HOST_GATEWAY} meta l4proto {{ tcp, udp }} th dport 53 ct mark set {_DNS_MARK} $to
+    $hairpin
   }}
   chain loopback_dns {{ type nat hook input priority 100;
     ct mark {_DNS_MARK} ip daddr 127.0.0.0/8 snat ip to 127.0.0.1
@@ -51,6 +47,7 @@ table inet workloadmanager {{
     meta nfproto ipv4 iifname "wmh*" oifname != "wmh*" masquerade
   }}
   chain forward {{ type filter hook forward priority filter;
+    iifname "wmh*" tcp flags syn tcp option maxseg size set rt mtu comment "for an uplink with a small MTU"
     ct state established,related accept
     iifname "wmh*" ct mark {_DNS_MARK} accept
     iifname "wmh*" fib saddr . iif oif missing drop
@@ -150,6 +147,7 @@ class Firewall:
         self._has_public_addresses = has_public_addresses
         self._written: dict[str, str] = {}  # the rules by the path of their namespace
         self._closures: dict[str, Closure] = {}  # by the same paths
+        self._published: set[str] = set()  # the IPv4 addresses at which visitors reach this gateway
 
     def protect(self, netns_path: str) -> None:
         """Write the rules of a new namespace, and keep them up to date from now on."""
@@ -168,6 +166,12 @@ class Firewall:
             self._closures[netns_path] = closure
             self.sync()
 
+    def set_published_addresses(self, addresses: set[str]) -> None:
+        """Note the IPv4 addresses at which visitors reach this gateway."""
+        if addresses != self._published:
+            self._published = addresses
+            self.sync()
+
     def sync(self, *, only: str = "") -> None:
         """Write the rules that are missing or outdated: those of the host, and of all namespaces or of one."""
         with _LOCK:
@@ -184,7 +188,7 @@ class Firewall:
             _save_original(original | {name: now for name, value in wanted.items() if (now := _read(name)) != value})
             if "table inet workloadmanager\n" not in run("nft", "list", "tables"):
                 self._written.pop(CURRENT_NETNS, None)
-            self._write(CURRENT_NETNS, _host_rules(lan, resolver, web))
+            self._write(CURRENT_NETNS, _host_rules(lan, resolver, web, self._hairpin_rule(lan)))
             for name, value in (wanted | _veth_sysctls(resolver)).items():
                 _set(name, value)
 
@@ -215,6 +219,14 @@ class Firewall:
             return ""
         return f"ip daddr {nft_list(addresses)} tcp dport {{ 80, 443 }} accept"
 
+    def _hairpin_rule(self, lan: Lan) -> str:
+        """Return the rule that keeps such visits on this machine, as many routers do not send them back."""
+        routers = sorted(self._published.difference(lan.own))
+        if not routers or not lan.own:
+            return ""
+        caddy = self._gateway_listen or lan.own[0]
+        return f'iifname "wmh*" ip daddr {nft_list(routers)} tcp dport {{ 80, 443 }} dnat ip to {caddy}'
+
     def _sysctls(self, lan: Lan, resolver: str) -> dict[str, str]:
         """Return the sysctls of the farmer's interfaces. ``ip_forward`` stays as it is, for programs such as Docker."""
         interfaces = {*lan.uplinks, *_interface_towards(resolver)}
@@ -241,7 +253,7 @@ def _namespace_rules(lan: Lan, web: str, mail: str, closure: Closure) -> str:
     )
 
 
-def _host_rules(lan: Lan, resolver: str, web: str) -> str:
+def _host_rules(lan: Lan, resolver: str, web: str, hairpin: str) -> str:
     """Return the host's rules. On interfaces where the node enabled forwarding, only customer traffic is forwarded."""
     original = _original_sysctls()
     others = []
@@ -252,7 +264,7 @@ def _host_rules(lan: Lan, resolver: str, web: str) -> str:
         others += [f"meta nfproto ipv6 iifname {json.dumps(uplink)} drop" for uplink in lan.uplinks6]
         others += ['meta iifkind "bridge" accept', "meta nfproto ipv6 drop"]  # those of the farmer's own containers
     to = f"dnat ip to {resolver}" if resolver else ""
-    return _HOST_RULES.substitute(sets=lan.nft_sets(), to=to, web=web, others="\n".join(others))
+    return _HOST_RULES.substitute(sets=lan.nft_sets(), to=to, web=web, hairpin=hairpin, others="\n".join(others))
 
 
 def _veth_sysctls(resolver: str) -> dict[str, str]:
@@ -306,35 +318,3 @@ def _save_original(sysctls: Mapping[str, str]) -> None:
     if not file.exists() or file.read_bytes() != text:
         make_traversable(file.parent)
         replace_private_file(file, text)
-
-
-class ChangeMonitor:
-    """Listens on netlink for changes of the host's addresses, routes, forwarding and nftables rules."""
-
-    def __init__(self) -> None:
-        # The multicast groups of netlink.
-        addresses_and_routes = 0x550
-        forwarding = 1 << 23
-        rules = 1 << 6
-        self._sockets = list[socket.socket]()
-        self._poll = select.poll()
-        for protocol, groups in (
-            (socket.NETLINK_ROUTE, addresses_and_routes | forwarding),
-            (_NETLINK_NETFILTER, rules),
-        ):
-            listener = socket.socket(socket.AF_NETLINK, socket.SOCK_RAW | socket.SOCK_NONBLOCK, protocol)
-            listener.bind((0, groups))
-            self._sockets.append(listener)
-            self._poll.register(listener, select.POLLIN)
-
-    def wait(self, timeout: float) -> None:
-        """Return shortly after a change, or after the timeout."""
-        if self._poll.poll(timeout * 1000):
-            time.sleep(_DEBOUNCE)
-        while events := self._poll.poll(0):
-            with suppress(OSError):  # the kernel has dropped messages
-                os.read(events[0][0], 65_536)
-
-    def close(self) -> None:
-        for each in self._sockets:
-            each.close()

@@ -33,6 +33,7 @@ class Namespace:
     gateway_cidr: str = ""  # the node's address on the bridge, such as 10.20.1.1/24
     cidr: str = ""  # of the whole network, on all nodes; empty until the setup is complete
     egress: str = ""  # its source address on the host; empty once it is deleted
+    tunnel_port: int = 0  # the UDP port that WireGuard has got on the host
     members: dict[str, LocalWorkload] = field(default_factory=dict)  # the last container that had each address
     _lock: threading.Lock = field(default_factory=threading.Lock)  # threads share the file offset of `net_dev`
 

@@ -62,6 +62,10 @@ class NetworkManager:
     def list_all(self) -> list[Namespace]:
         return [netns for netns in list(self._namespaces.values()) if netns.cidr]
 
+    def list_tunnel_ports(self) -> list[int]:
+        """Return the ports that tunnels have. One that was ordered, but that another program has, is not among them."""
+        return sorted(netns.tunnel_port for netns in list(self._namespaces.values()) if netns.tunnel_port)
+
     def list_by_customer(self, customer: str) -> list[Namespace]:
         prefix = self._netns_name(customer, "").rpartition("-")[0]
         return [netns for name, netns in sorted(self._namespaces.items()) if name.startswith(prefix) and netns.cidr]
@@ -88,6 +92,7 @@ class NetworkManager:
                     create_tunnel(netns.wireguard_interface, netns.name)
                 key = self._unseal(resource["wireguard_private_key_encrypted"])
                 configure_tunnel(netns.wireguard_interface, netns.path, resource, key)
+                netns.tunnel_port = resource["wireguard_listen_port"]
                 _ensure_egress(netns)
                 exits = (EGRESS, netns.wireguard_interface, BRIDGE)  # the bridge gets what comes from the tunnel
                 limit_bandwidth(self._bandwidth, netns.host_veth, netns.path, exits)

@@ -38,6 +38,7 @@ _SETTINGS: dict[str, Any] = {
     "max_startups": None,  # asyncssh would turn new connections away, so that a few idle ones lock everybody out
     "keepalive_interval": 15,
     "window": 2**20,
+    "max_pktsize": 2**17,  # each packet costs time in Python at both ends; OpenSSH sends at most 2**18
     "encoding": None,
     "line_editor": False,
     "agent_forwarding": False,

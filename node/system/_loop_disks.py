@@ -44,6 +44,8 @@ def mount_file(file: Path, mountpoint: Path, size: int, *mkfs_options: object, o
         fresh = file.with_suffix(".new")
         try:
             fresh.touch(mode=0o600)
+            with suppress(RuntimeError):  # only btrfs has this flag; without it, each write would need new space
+                run("chattr", "+C", fresh)
             run("fallocate", "--length", size, fresh)
             extended = f"nodiscard,lazy_itable_init,lazy_journal_init,root_owner={owner}:{owner}"
             run("mkfs.ext4", "-q", "-F", "-m", 0, "-E", extended, *mkfs_options, fresh)

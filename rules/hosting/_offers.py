@@ -37,7 +37,7 @@ class Availability(msgspec.Struct, frozen=True, omit_defaults=True):
     name_price: str = ""  # of a name for 30 days, in the currency of its farm; empty for nothing
     ssh_port: int = 0  # the TCP port of its SSH server for customers; 0 for none
     bandwidth: int = 0  # the limit of each network, in kbit/s; 0 for none
-    warnings: tuple[str, ...] = ()  # what it has found wrong with its machine: disk, firewall, pool, memory
+    warnings: tuple[str, ...] = ()  # what it has found wrong with its machine, such as disk or firewall
     boot_ids: tuple[str, ...] = ()  # those of its last starts, the latest last
     is_cloned: bool = False  # whether two machines have reported with its key since it was last resumed
     reason: str = ""  # why it is paused, for its customers

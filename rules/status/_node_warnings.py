@@ -27,8 +27,12 @@ NODE_WARNINGS = {
         "It has no room for new volumes and containers. Delete other files, until more than a tenth is free.",
     ),
     "node_firewall": NodeWarning(
-        "Its firewall keeps containers from the internet",
+        "Its firewall keeps containers from the internet, or visitors out",
         "On the machine, sudo workloadmanager node doctor prints the fix.",
+    ),
+    "node_certificate": NodeWarning(
+        "A certificate of its gateway was not renewed, and ends within two weeks",
+        "On the machine, sudo workloadmanager node doctor prints the name and the reason.",
     ),
     "node_pool": NodeWarning(
         "Its pool is nearly full",

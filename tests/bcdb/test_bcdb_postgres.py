@@ -304,7 +304,7 @@ def test_what_is_needed_to_reach_a_database_is_named(monkeypatch):
     monkeypatch.setitem(sys.modules, "psycopg_pool", None)
     for name in [name for name in sys.modules if name.startswith("workloadmanager.bcdb.postgres")]:
         monkeypatch.delitem(sys.modules, name)
-    with pytest.raises(InputError, match=re.escape("pip install 'workloadmanager[postgres]'")):
+    with pytest.raises(InputError, match=re.escape("pip install 'psycopg[binary,pool]")):
         open_store("postgresql://localhost/grid")
 
 

@@ -62,7 +62,7 @@ def folder(tmp_path, monkeypatch):
     monkeypatch.setenv("PROMPT_TOOLKIT_NO_CPR", "1")  # the prompt does not ask a terminal that nobody draws
     monkeypatch.setattr("workloadmanager.key_files.MEMORY", 8192)  # argon2id at its lowest cost
     installed = tmp_path / "etc/serve.toml"
-    for module in ("_session", "commands._local_server"):
+    for module in ("_session", "_target"):
         finder = f"workloadmanager.cli.{module}.find_server_configuration"
         monkeypatch.setattr(finder, lambda: installed if installed.exists() else None)
     monkeypatch.chdir(tmp_path)

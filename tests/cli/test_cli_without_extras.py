@@ -13,16 +13,31 @@ def run(*arguments):
 
 @pytest.mark.process
 @pytest.mark.parametrize(
-    ("arguments", "extra"),
+    ("arguments", "library"),
     [
-        (("serve", "--store", "{folder}/grid"), "server"),
-        (("reservation", "list", "--connect", "tcp://127.0.0.1:8901"), "server"),
-        (("user", "list", "--store", "postgresql:///grid"), "postgres"),
+        (("serve", "--store", "{folder}/grid"), "uvloop"),
+        (("user", "list", "--store", "postgresql:///grid"), "psycopg"),
     ],
-    ids=["a server", "a client", "a database"],
+    ids=["a server", "a database"],
 )
-def test_what_needs_an_extra_names_it(tmp_path, arguments, extra):
+def test_what_needs_an_extra_names_its_libraries_and_not_this_package(tmp_path, arguments, library):
     done = run(*(argument.format(folder=tmp_path) for argument in arguments))
-    assert f"which is not installed: pip install 'workloadmanager[{extra}]'" in done.stderr
+    advice = done.stderr.partition(f"which is not installed: {sys.executable} -m pip install ")[2]
+    assert library in advice
+    assert "workloadmanager" not in advice
     assert "fault" not in done.stderr
     assert done.returncode == 1
+
+
+@pytest.mark.process
+def test_a_client_needs_no_extra(start):
+    manager = start(gedis="tcp://127.0.0.1:0")
+    done = run("reservation", "list", "--connect", str(manager.addresses[0]))
+    assert (done.returncode, done.stderr) == (0, "")
+
+
+def test_an_installation_by_pipx_is_told_to_inject_the_libraries(cli, tmp_path, monkeypatch):
+    (tmp_path / "pipx_metadata.json").touch()
+    monkeypatch.setattr(sys, "prefix", str(tmp_path))
+    monkeypatch.setitem(sys.modules, "uvloop", None)
+    assert f"pipx inject {tmp_path.name} 'dnspython" in cli("serve").err

@@ -202,13 +202,12 @@ def test_the_server_says_who_it_is_and_how_it_runs(client):
 
 @pytest.mark.process
 def test_redis_is_needed_by_clients_alone():
-    """The package imports without it; a client says how to get it."""
+    """The package imports without it."""
     code = """
 import sys, workloadmanager.client
 assert 'redis' not in sys.modules and 'hiredis' not in sys.modules
-sys.modules['redis'] = None
-try: workloadmanager.connect('tcp://localhost')
-except workloadmanager.errors.InputError as error: print('[server]' in str(error))
+workloadmanager.connect('tcp://localhost')
+print('redis' in sys.modules)
 """
     done = subprocess.run([sys.executable, "-c", code], capture_output=True, text=True, check=False)
     assert (done.stdout, done.stderr) == ("True\n", "")

@@ -7,6 +7,7 @@ from support.machines.applications import FILES
 from support.machines.clones import Clone
 from support.machines.hosts import FAR
 from support.machines.images import busybox
+from support.machines.joining import RentedServer
 from support.machines.node_grids import application, public_around
 from support.machines.nodes import PodmanHost
 from support.machines.registries import LOGIN, Registry
@@ -199,3 +200,26 @@ def test_neither_a_volume_nor_the_cache_keeps_old_code_unnoticed(farm):
     assert blog.read_page() == "second"
     assert blog.computer.run("podman", "ps", "--all", "--quiet") == ""
     blog.type("down --yes")
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("builder", ["rootless", "remote"])
+def test_a_user_who_is_not_root_deploys_her_code(farm, builder):
+    """A remote podman is what a Mac has."""
+    laptop = RentedServer(farm.internet, {"rootless": 202, "remote": 203}[builder])
+    laptop.run("useradd", "--create-home", "--home-dir", "/var/lib/ada", "ada")
+    laptop.run("chmod", "666", farm.folder / "socket")
+    if builder == "remote":
+        laptop.start("podman", "system", "service", "--time=0", "unix:///run/podman.sock")
+        until(laptop.path("/run/podman.sock").exists, "the socket of podman")
+        laptop.run("chown", "ada", "/run/podman.sock")
+        laptop.environment["CONTAINER_HOST"] = "unix:///run/podman.sock"
+    laptop.run("install", "--directory", "--owner=ada", "/run/ada")
+    as_ada = "runuser -u ada -- env XDG_RUNTIME_DIR=/run/ada /opt/workloadmanager/bin/python -m workloadmanager.cli"
+    laptop.add_program("workloadmanager", f'exec {as_ada} "$@"')
+    site = Clone(farm, laptop, builder, {"compose.yaml": "services: {web: {build: .}}", "Dockerfile": SITE})
+    for edition in ("first", "second"):
+        site.write({"index.html": edition})
+        site.up()
+        assert site.read_page() == edition
+    site.type("down --yes")

@@ -7,6 +7,7 @@ from pathlib import Path
 
 import pytest
 from support.closed_grid import URL, closed_grid
+from support.machines.firewalls import DOCKER
 from support.waiting import until
 
 from workloadmanager.signing import Key
@@ -69,6 +70,17 @@ def test_one_command_makes_an_approved_node_and_a_second_one_changes_its_options
     status, printed = machine.join(URL, token.token, "--allow-registry", "10.0.0.6", "--allow-registry", "10.0.0.7")
     assert (status, "until you resume it" in printed) == (0, True), printed
     assert offer_of(closed, machine).registries == ["10.0.0.6", "10.0.0.7"]
+
+
+@pytest.mark.long
+def test_beside_docker_it_names_the_rules_and_a_later_join_keeps_her_consent(machine, token):
+    machine.run("iptables-restore", input=DOCKER)
+    _, printed = machine.join(URL, token.token)
+    assert "iptables -w -A FORWARD -i wmh+ -j ACCEPT" in printed
+    assert "but the firewall blocks traffic from containers" in printed
+    for options in (["--open-firewall"], []):
+        assert "and polls for workloads" in machine.join(URL, token.token, *options)[1]
+        assert "--open-firewall" in (machine.units / UNIT).read_text()
 
 
 @pytest.mark.long

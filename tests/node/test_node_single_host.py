@@ -10,9 +10,13 @@ from tempfile import TemporaryDirectory
 from types import SimpleNamespace
 
 import pytest
-from support.machines.hosts import FAR, HOME, Internet
+from support.machines.busy_authority import BusyFront, age_certificate
+from support.machines.firewalls import REJECTS
+from support.machines.hosts import FAR, HOME, Host, Internet
+from support.machines.images import busybox
 from support.machines.joining import NewMachine, RentedServer
 from support.machines.public import Authority, HomeRouter, NameServer
+from support.machines.registries import Registry
 from support.machines.terminals import Terminal
 from support.waiting import until
 
@@ -21,6 +25,7 @@ pytestmark = pytest.mark.node
 HOST = "grid.example"
 URL = f"https://{HOST}"
 ETC = "/etc/workloadmanager"
+ASK_OWN_NAME = f"printf 'GET / HTTP/1.0\\r\\nHost: choir.{HOST}\\r\\n\\r\\n' | nc -w 5 choir.{HOST} 80"
 
 
 @pytest.fixture
@@ -53,6 +58,13 @@ def link_in(printed):
     return re.search(f"{URL}/login#invitation=[^']+", printed)[0]
 
 
+def deploy(around):
+    Registry(Host(around.internet, 5, FAR)).push("library/busybox:1", busybox({"/srv/index.html": "sings"}))
+    (around.alice.home / "compose.yaml").write_text("name: choir\nservices: {web: {image: 'busybox:1'}}")
+    around.alice.type("up", "--yes", "--publish", "web:80")
+    assert around.alice.fetch(f"https://choir.{HOST}") == "sings"
+
+
 def list_nodes(alice):
     return json.loads(alice.type("node", "find", "--json"))["nodes"]
 
@@ -66,7 +78,7 @@ def test_all_that_a_machine_lacks_is_named_at_once_and_nothing_is_changed(around
     server.serve("another web server")
     server.uninstall("wg")
     server.mount_disk(server.folder, "4G")
-    server.show_ufw("22,80,4430")
+    server.run("iptables-restore", input=REJECTS.replace("22", "22,80,4430"))
     around.dns.clear()
     around.dns.update({HOST: f"{FAR}.77", f"{HOST}/AAAA": "2001:db8:b::77"})
     printed = set_up(around, server, "--yes", "--ssh-port", "80", status=1)
@@ -75,7 +87,7 @@ def test_all_that_a_machine_lacks_is_named_at_once_and_nothing_is_changed(around
     assert f"add an A record for *.{HOST} with {server.address}" in printed
     assert "another program has TCP port 80" in printed
     assert "name a free port with --ssh-port" in printed
-    assert "ufw allow 443,8901/tcp" in printed
+    assert "the firewall blocks TCP 443, TCP 8901, traffic from containers" in printed
     assert "only 3 GiB of disk are free" in printed
     assert "packages are missing: wireguard-tools" in printed
     assert (server.path(ETC).exists(), list(server.units.iterdir()), server.apt_calls()) == (False, [], [])
@@ -99,10 +111,12 @@ def test_the_server_of_a_public_grid_is_not_taken_over(around, server):
 def test_one_command_makes_a_private_grid_and_a_second_run_keeps_what_is_there(around, server):
     alice = around.alice
     server.uninstall("wg")
+    server.run("iptables-restore", input=REJECTS)
     assert "or with --yes" in set_up(around, server, status=1)
     printed = set_up(around, server, "--yes", "--title", "Choir", "--ssh-port", "2200", pool=("--pool", "none"))
     assert server.apt_calls()[-1].endswith(" wireguard-tools")
     assert "does not answer" not in printed
+    assert "--dport 2200 -j ACCEPT" in printed
     assert "Choir" in alice.fetch(URL, "--location")
     assert "only the operator adds users" in alice.type(
         "user", "add", "mallory", "--no-passphrase", "--connect", URL, status=1
@@ -112,6 +126,8 @@ def test_one_command_makes_a_private_grid_and_a_second_run_keeps_what_is_there(a
     (before,) = list_nodes(alice)
     assert (before["farm"], before["approved"], before["gateway"]) == ("home", True, HOST)
 
+    server.run("iptables-restore", input=REJECTS)
+    until(lambda: "8901" in server.run("iptables", "--list-rules"), "the return of the rules")
     caddy = server.caddy()
     configuration = server.path(f"{ETC}/serve.toml")
     configuration.write_text(edited := f"# Mine.\n{configuration.read_text()}")
@@ -175,3 +191,61 @@ def test_behind_a_firewall_with_nat_it_fails_until_the_ports_are_open_and_then_u
     router.run("nft", f"table ip forwarding {{ chain inward {{ {forward} }}; }}")
     around.alice.type("login", link_in(set_up(around, server)), "--no-passphrase")
     assert f"--address={router.address}" in (server.units / "workloadmanager-node.service").read_text()
+    deploy(around)
+    assert "308" in around.alice.type("exec", "web", "--", "sh", "-c", ASK_OWN_NAME)
+
+
+@pytest.mark.long
+def test_cloudflare_and_a_wrong_record_that_the_machines_resolver_hides_are_named(around, server):
+    server.answer_names("127.0.1.1", "127.0.0.53")
+    server.path("/run/systemd/resolve").mkdir()
+    shutil.copy(server.home / "resolv.conf", server.path("/run/systemd/resolve"))
+    (server.home / "resolv.conf").write_text("nameserver 127.0.0.53\n")
+    around.dns.update({HOST: f"{FAR}.77", f"*.{HOST}": "104.21.0.7"})
+    printed = set_up(around, server, status=1)
+    assert f"{HOST} leads to {FAR}.77" in printed
+    assert f"*.{HOST} is behind Cloudflare's proxy" in printed
+    assert "--address 104." not in printed
+
+
+@pytest.mark.long
+def test_a_firewall_stays_closed_without_her_consent_and_the_grid_is_not_said_to_run(around, server):
+    server.run("iptables-restore", input=REJECTS.replace("22", "80,443"))
+    before = server.run("iptables", "--list-rules")
+    assert "--dport 8901 -j ACCEPT" in set_up(around, server, status=1)
+    printed = set_up(around, server, "--yes", "--no-open-firewall")
+    assert f"The grid is installed at {URL}, but the firewall blocks TCP 2222, TCP 8901" in printed
+    assert "the firewall blocks TCP 2222, TCP 8901" in server.run(*server.program, "doctor")
+    assert server.run("iptables", "--list-rules") == before
+
+
+@pytest.mark.long
+def test_a_grid_gets_another_domain_as_the_manual_says(around, server):
+    alice = around.alice
+    alice.type("login", link_in(set_up(around, server, "--title", "Choir")), "--no-passphrase")
+    deploy(around)
+    around.dns.update(dict.fromkeys(("home.example", "*.home.example"), server.address))
+    assert "change url in that file" in server.set_up("home.example", status=1)
+    server.run("sed", "-i", f"s,{URL},https://home.example,", f"{ETC}/serve.toml")
+    server.set_up("home.example")
+    alice.type("login", "https://home.example", "--user", "alice", "--key", "alice")
+    alice.type("up", "--yes", "--publish", "web:80=choir", "--unpublish", f"choir.{HOST}")
+    assert alice.fetch("https://choir.home.example") == "sings"
+    assert "Choir" in alice.fetch("https://home.example", "--location")
+
+
+@pytest.mark.long
+def test_the_dashboard_and_an_app_get_and_renew_their_certificates_although_the_authority_is_busy(around, server):
+    front = BusyFront(around.authority)
+    with front.busy_once():
+        around.alice.type("login", link_in(set_up(around, server)), "--no-passphrase")
+    with front.busy_once():
+        deploy(around)
+    for name in (f"choir.{HOST}", HOST):
+        (certificate,) = server.folder.glob(f"gateway/caddy/certificates/*/{name}/{name}.crt")
+        age_certificate(certificate)
+        assert f"the certificate of {name} was not renewed" in server.run(*server.program, "doctor")
+        with front.busy_once():
+            server.kill_caddy()
+            until(lambda name=name: around.alice.fetch(f"https://{name}", "--head"), "a valid certificate", 400)
+        assert "not renewed" not in server.run(*server.program, "doctor")

@@ -10,10 +10,8 @@ from ..page._site import PageData, PageRequest
 from ._form import FarmForm
 
 _INSTALL = """\
-sudo apt-get install podman catatonit wireguard-tools nftables python3-venv
-sudo python3 -m venv /opt/workloadmanager
-sudo /opt/workloadmanager/bin/pip install '.[server]'
-sudo ln -s /opt/workloadmanager/bin/workloadmanager /usr/local/bin/"""
+sudo apt-get update && sudo apt-get install podman catatonit wireguard-tools nftables git pipx
+sudo pipx install --global git+URL-OF-THIS-REPOSITORY"""
 
 
 def offer_page(page: PageRequest) -> PageData:

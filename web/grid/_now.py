@@ -144,6 +144,9 @@ _FOR_NODES = {
     "node_clone": ("has a node that runs on two machines", "has {} nodes that run on two machines"),
     "node_disk": ("has a node whose disk is nearly full", "has {} nodes whose disks are nearly full"),
     "node_firewall": ("has to fix the firewall of a node", "has to fix the firewalls of {} nodes"),
+    "node_certificate": ("has a gateway whose certificate ends soon", "has {} gateways whose certificates end soon"),
+    "node_pool": ("has a node whose pool is nearly full", "has {} nodes whose pools are nearly full"),
+    "node_memory": ("has a node whose memory is nearly full", "has {} nodes whose memory is nearly full"),
 }
 
 

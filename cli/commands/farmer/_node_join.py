@@ -6,6 +6,7 @@ import socket
 import time
 from collections.abc import Iterable, Sequence
 from contextlib import suppress
+from dataclasses import replace
 from pathlib import Path
 from shlex import join
 from typing import TYPE_CHECKING, Annotated
@@ -14,10 +15,12 @@ from typer import Argument
 
 from ....errors import InputError, Unavailable, WorkloadManagerError, printable
 from ..._command import command
+from ..._connecting import CONNECT_TIMEOUT
 from ..._lazy import address, client, host
 from ..._option_groups import with_option_group
 from ..._session import Session
 from .._systemd import has_systemd, is_active, systemctl
+from ._node_firewall import offer_to_open
 from ._node_gateway import gateway_warnings
 from ._node_options import NodeOptions
 from ._node_run import CONNECTION, as_root, key_in, own_program, refuse_machine, warn_of_nat
@@ -52,10 +55,10 @@ def join_farm(
     `node run`. After a failure, or to change them, run it again.
     """
     from ....directory import token_in
-    from ....node import problems
+    from ....node import Needs, check_firewall, problems
 
     token = token_in(token)
-    argv = typed.argv()
+    typed.argv()  # which refuses what a unit cannot hold
     server = str(address.parse_address(address.server_beside(url.strip()), path="URL"))
     typed.gateway()  # invalid options are reported before problems of the machine
     _refuse(problems(as_root=as_root()))
@@ -63,14 +66,19 @@ def join_farm(
     key = key_in(options.folder)
     if has_systemd():
         refuse_another_node(server, key.node_id)
-    manager = session.with_resource(client.connect(server, role=f"node:{key.node_id}", key=key))
+    manager = session.with_resource(
+        client.connect(server, role=f"node:{key.node_id}", key=key, connect_timeout=CONNECT_TIMEOUT)
+    )
     _examine(session, manager, server, options)
+    needs = Needs.of_node(options)
+    typed = replace(typed, open_firewall=offer_to_open(session, needs, choice=typed.open_firewall))
+    firewall = check_firewall(needs)
     warn_of_nat(session, typed)
     try:
         joined = manager.nodes_join(node_id=key.node_id, token=token, hostname=socket.gethostname())
     except InputError:  # an older server does not take the host name
         joined = manager.nodes_join(node_id=key.node_id, token=token)
-    run = node_command(server, joined.farm_id, argv)
+    run = node_command(server, joined.farm_id, typed.argv())
     result = {"node_id": key.node_id, "farm_id": joined.farm_id, "command": run, "polls": has_systemd()}
     said = f'This machine is node {key.node_id} of the farm "{joined.farm_name}"'
     if not has_systemd():
@@ -80,7 +88,10 @@ def join_farm(
         return
     session.note("The server has taken the token. Starting the node…")
     found = start_node(manager, server, key.node_id, options.folder, run)
-    session.say(result, f"{said}, and polls for workloads.")
+    if firewall.state is host.State.ok:
+        session.say(result, f"{said}, and polls for workloads.")
+    else:
+        session.say(result | {"problem": firewall.sentence}, f"{said}, but {firewall.sentence}: {firewall.next}.")
     if options.gateway:
         for warning in gateway_warnings(manager, str(joined.farm_id), key.node_id, typed.name_price):
             session.note(f"Warning: {warning}")
@@ -102,7 +113,7 @@ def _examine(session: Session, remote: client.Client, server: str, options: Opti
     _refuse(check for check in found if check.state is host.State.wrong)
     _refuse(check_containers_once(options.folder))  # as the node would at its start
     for check in found:
-        if check.state is host.State.warning:
+        if check.state is host.State.warning and check.name != "firewall":
             session.note(f"Warning: {check.sentence}; {check.next}")
 
 

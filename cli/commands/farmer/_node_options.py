@@ -12,7 +12,8 @@ from typer import Option
 from ....amounts import address_in, parse_bandwidth, size_in
 from ....errors import InputError, printable
 from ..._command import Interval
-from ..._lazy import rules
+from ..._files import SINGLE_HOST
+from ..._lazy import address, rules
 from ._node_gateway import Acme, Domain, Listen, NamePrice, gateway_options
 
 if TYPE_CHECKING:
@@ -38,6 +39,7 @@ TRIAL = "How long a changed container has to run before its earlier revision is 
 ZDB = "Offer 0-db, with this image."
 SSH = "The TCP port at which customers get logs, a shell and their data; 0 turns that off."
 MAIL = "Whether containers can connect to port 25. On a new node, they cannot."
+FIREWALL = "Keep rules for its own ports and interfaces in other firewalls, such as Docker's; or remove them."
 BANDWIDTH = "Limit each network to this in each direction, as 20Mbit."
 SshPort = Annotated[int, Option(metavar="PORT", min=0, max=65_535, help=SSH)]
 SSH_PORT = 2222
@@ -63,6 +65,7 @@ class NodeOptions:
     zdb_image: Annotated[str, Option(metavar="IMAGE", help=ZDB)] = ""
     nameserver: Annotated[str, Option(metavar="ADDRESS", help="The DNS server of containers.")] = ""
     allow_mail: Annotated[bool | None, Option("--allow-mail/--no-allow-mail", help=MAIL)] = None
+    open_firewall: Annotated[bool | None, Option("--open-firewall/--no-open-firewall", help=FIREWALL)] = None
     bandwidth: Annotated[str, Option(metavar="RATE", help=BANDWIDTH)] = ""
     trial_time: Annotated[int, Option(metavar="SECONDS", min=1, max=3600, help=TRIAL)] = 10
     gateway_domain: Domain = ""
@@ -89,11 +92,23 @@ class NodeOptions:
         folder = _folder(self.data_dir)
         if pool:
             check_pool_size(folder, pool, images)
-        root = root or default_root_size(folder)
-        resolver = _resolver(self.nameserver)
-        public = _range(self.public_ip6)
-        more = self.trial_time, self.gateway(), self.ssh_port, self.allow_mail, bandwidth, pool
-        options = Options(folder, root, self.zdb_image, resolver, public, images, registries, *more)
+        options = Options(
+            folder=folder,
+            root_size=root or default_root_size(folder),
+            zdb_image=self.zdb_image,
+            nameserver=_resolver(self.nameserver),
+            public_ip6=_range(self.public_ip6),
+            image_space=images,
+            registries=registries,
+            trial_time=self.trial_time,
+            gateway=self.gateway(),
+            ssh_port=self.ssh_port,
+            allow_mail=self.allow_mail,
+            bandwidth=bandwidth,
+            pool=pool,
+            open_firewall=self.open_firewall,
+            server_port=find_server_port(),
+        )
         return options, _limit_capacity(capacity_of(folder, images, self.overcommit), self)
 
     @property
@@ -133,6 +148,11 @@ class NodeOptions:
                     raise InputError(f'"{printable(text)}" has a control character', path=option)
                 argv.append(f"{option}={text}")
         return argv
+
+
+def find_server_port() -> int:
+    """Return the port of the server on a single host; 0 on other nodes."""
+    return address.DEFAULT_PORT if SINGLE_HOST.exists() else 0
 
 
 def _folder(folder: Path) -> Path:

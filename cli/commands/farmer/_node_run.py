@@ -30,7 +30,7 @@ from ..._option_groups import with_option_group
 from ..._session import Session
 from ..._text import is_journal
 from ._node_gateway import Domain, Listen, gateway_options, gateway_warnings
-from ._node_options import NODE_FOLDER, SSH_PORT, NodeFolder, NodeOptions, SshPort
+from ._node_options import NODE_FOLDER, SSH_PORT, NodeFolder, NodeOptions, SshPort, find_server_port
 
 if TYPE_CHECKING:
     from ....models.manager import Manager
@@ -88,7 +88,7 @@ def diagnose(
     report(
         session,
         [
-            *examine(folder, as_root=as_root(), ssh_port=ssh_port),
+            *examine(folder, as_root=as_root(), ssh_port=ssh_port, server_port=find_server_port()),
             *check_mail(folder),
             *examine_gateway(folder, gateway),
             *manager,
@@ -290,11 +290,12 @@ def warn_of_nat(session: Session, typed: NodeOptions) -> None:
 
 def key_in(folder: Path) -> signing.Key:
     """Return the key of the node in a folder. The first call makes it."""
-    from ..._key_files import Keyring, open_key
+    from ..._key_files import Keyring, ask_passphrase, find_given_passphrase
 
     keyring = Keyring(folder)
     keyring.ensure(KEY, no_passphrase=True)
-    return open_key(keyring.get(KEY), KEY)
+    file = keyring.get(KEY)
+    return file.open(find_given_passphrase() or ask_passphrase(KEY)) if file.lock else file.open()
 
 
 def manager_for_node(session: Session, key: signing.Key, farm: str) -> Manager:

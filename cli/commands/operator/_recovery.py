@@ -14,7 +14,6 @@ from ..._command import REFUSED, command
 from ..._lazy import bcdb
 from ..._session import Session
 from ..._text import Column
-from .._local_server import use_local_server
 
 if TYPE_CHECKING:
     from ....models.replies import ForgottenReservation
@@ -51,7 +50,6 @@ def begin(session: Session) -> None:
 
     Run it before the server starts, after you have loaded an outdated archive, database dump or disk snapshot.
     """
-    use_local_server(session)
     with session.store() as store:
         store.write(bcdb.mark_restored)
     session.say({"unconfirmed": True}, f"The store is marked as restored. {AFTER_RESTORE}")
@@ -62,7 +60,6 @@ def begin(session: Session) -> None:
 @command("recovery show")
 def show(session: Session) -> None:
     """List what nodes run although the server has forgotten it."""
-    use_local_server(session)
     reply = session.manager.recovery_get()
     session.rows(reply, reply.forgotten, columns=COLUMNS, empty="No node reports anything forgotten.")
     if reply.silent_nodes:
@@ -80,7 +77,6 @@ def adopt(session: Session, reservations: Ids = None, *, node: BelievedNode = ""
 
     The exit status is 1 if one of them is refused. The others are adopted all the same.
     """
-    use_local_server(session)
     manager = session.manager
     reservation_ids = reservations or [entry.reservation_id for entry in manager.recovery_get().forgotten]
     chosen_node = _choose_node(session, node)
@@ -116,7 +112,6 @@ def discard(
 
     Nodes delete a reservation with its data. They keep a revision until its customer signs the next one.
     """
-    use_local_server(session)
     chosen_node = _choose_node(session, node)
     discarded = session.manager.recovery_discard(reservation_id=reservation, delete_data=delete_data, **chosen_node)
     if discarded.known_revision:
@@ -133,7 +128,6 @@ def confirm(session: Session) -> None:
 
     Reservations that have expired are then deleted within a day.
     """
-    use_local_server(session)
     reply = session.manager.recovery_confirm()
     if reply.was_unconfirmed:
         session.say(reply, "The recovery is over. Deadlines delete expired data again.")

@@ -14,10 +14,10 @@ from typer import Argument, Option
 
 from ....words import count, duration
 from ..._command import COMPLETE, NO_JSON, NO_SETTINGS, PROGRAM, command
+from ..._files import CONFIGURATION, SINGLE_HOST
 from ..._lazy import rules
 from ..._session import Session
 from ..._text import Column, time_text
-from .._local_server import use_local_server
 
 if TYPE_CHECKING:
     from ....models.replies import AttentionActor
@@ -46,6 +46,9 @@ DOES = {
     "node_clone": "shut down the copy of a node, then resume it",
     "node_disk": "free space on the disk of nodes",
     "node_firewall": "fix the firewall of nodes",
+    "node_certificate": "find why a certificate is not renewed at",
+    "node_pool": "free space in the pool of nodes",
+    "node_memory": "free memory on nodes",
     "compare_payments": "compare `farm earnings` with the payments received",
 }
 """The actions by the call that performs them."""
@@ -54,7 +57,7 @@ DOES_FREE = {
     "sign_extend_paid": "accept a free extension",
     "sign_change_paid": "accept more capacity, which is free",
 }
-SHOWN_BY_NODE = ("nodes_approve", "node_clone", "node_disk", "node_firewall")  # `node show` has advice for these
+SHOWN_BY_NODE = ("nodes_approve", "node_")  # how the tasks begin for which `node show` has advice
 MAX_SHOWN = 5  # how many reservations are listed for each actor
 SHORT_ID = 12  # how much of a node's id is shown; commands take its beginning
 
@@ -116,7 +119,7 @@ def attention(session: Session) -> None:
         session.note(reply.clock)
         if session.may_act_as("operator"):
             session.next_step("clock confirm")
-    elif waiting := [actor for actor in reply.actors if actor.does in SHOWN_BY_NODE]:
+    elif waiting := [actor for actor in reply.actors if actor.does.startswith(SHOWN_BY_NODE)]:
         session.next_step(f"node show {shlex.quote(waiting[0].nodes[0])}")
 
 
@@ -126,7 +129,6 @@ def confirm(session: Session) -> None:
 
     From then on, deadlines follow the clock again, so reservations can end at once.
     """
-    use_local_server(session)
     reply = session.manager.clock_confirm()
     hours = count(abs(reply.gap) // 3600, "hour")
     if reply.gap > 0:
@@ -173,7 +175,12 @@ def doctor(session: Session, *, full: Full = False) -> None:
     """
     from ._doctor import check_manager, report  # not at the top, as the help of all commands does not need the store
 
-    report(session, check_manager(session, full=full))
+    checks = check_manager(session, full=full)
+    if session.given("config") == str(CONFIGURATION) and SINGLE_HOST.exists() and not os.geteuid():
+        from ..setup._single_host import check_installed
+
+        checks += check_installed()
+    report(session, checks)
 
 
 @command(
@@ -190,7 +197,7 @@ def shell(session: Session, *, code: Code = "") -> None:
     With --store, --config or --set, wm is a workload manager that starts here; with --connect, wm is a client of that
     server. Without a terminal, the code on stdin runs. Leaving the shell stops everything that it started.
     """
-    from ..._shell import run
+    from ._shell import run
 
     raise typer.Exit(run(session, code))
 

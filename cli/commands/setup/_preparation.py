@@ -3,6 +3,7 @@
 import os
 import subprocess
 import sys
+import time
 from collections.abc import Iterable, Iterator, Sequence
 from shutil import which
 
@@ -12,15 +13,19 @@ from .... import node
 from ....address import DEFAULT_PORT
 from ....errors import Unavailable, printable
 from ....host import Check, State
+from ..._files import SINGLE_HOST
 from ..._session import Session
 from .._systemd import UNITS, has_systemd, is_active, run, systemctl
+from ..farmer._node_firewall import offer_to_open
 from ..farmer._node_options import NodeOptions
 from ..farmer._node_run import as_root, is_behind_nat, node_address
 from ._server_files import SERVICE, unreachable_program
 from ._single_host_files import GATEWAY, HTTP_PORT, LOCAL_PORT
 
 _DEBIANS_CADDY = "caddy.service"
-_APT = ("apt-get", "--quiet", "--option", "DPkg::Lock::Timeout=600")  # a new machine may still be installing updates
+_LOCK_TIMEOUT = 600  # seconds; a new machine may still be installing updates
+_LOCK_INTERVAL = 2  # seconds
+_APT = ("apt-get", "--quiet", "--option", f"DPkg::Lock::Timeout={_LOCK_TIMEOUT}")
 
 
 def find_public_address(typed: NodeOptions) -> str:
@@ -39,8 +44,18 @@ def gateway_of(typed: NodeOptions) -> node.GatewayOptions:
     return gateway
 
 
-def prepare_machine(session: Session, host: str, typed: NodeOptions, *, yes: bool) -> None:
-    """Refuse a machine with all that it lacks. If it lacks only packages, install them with the user's consent."""
+def list_needs(typed: NodeOptions) -> node.Needs:
+    """Return what has to pass the firewall of a single host."""
+    ports = (80, 443, typed.ssh_port, DEFAULT_PORT)
+    return node.Needs(ports, has_public_addresses=bool(typed.public_ip6), nameserver=typed.nameserver)
+
+
+def prepare_machine(session: Session, host: str, typed: NodeOptions, *, yes: bool) -> bool | None:
+    """Refuse a machine with all that it lacks. If those are only packages and firewall rules, offer to add them.
+
+    Returns:
+        the value for --open-firewall.
+    """
     session.note("Checking this machine…")
     os.environ["PATH"] = f"{os.environ.get('PATH', os.defpath)}:/usr/sbin:/sbin"  # su without a dash leaves them out
     failures = list(_check_machine(host, typed))
@@ -49,12 +64,21 @@ def prepare_machine(session: Session, host: str, typed: NodeOptions, *, yes: boo
     if packages and (failures or not _may_install(session, packages, yes=yes)):
         advice = "setup installs them if you agree, or with --yes" if which("apt-get") else "install them"
         failures.append(Check("packages", State.wrong, f"packages are missing: {', '.join(packages)}", advice))
+    choice = typed.open_firewall
+    if not failures:
+        choice = offer_to_open(session, list_needs(typed), choice=choice, yes=yes)
+    if choice is not False and not SINGLE_HOST.exists():  # a closed port must not prevent an upgrade
+        firewall = node.check_firewall(list_needs(typed))
+        if firewall.state is State.warning:
+            advice = f"{firewall.next}; --no-open-firewall goes on without that"
+            failures.append(Check("firewall", State.wrong, firewall.sentence, advice))
     _refuse(failures)
     if packages:
         _install(session, packages)
     if _has_unused_caddy():
         systemctl("stop", _DEBIANS_CADDY)
         systemctl("disable", _DEBIANS_CADDY)
+    return choice
 
 
 def examine_node(session: Session, options: node.Options) -> None:
@@ -64,7 +88,7 @@ def examine_node(session: Session, options: node.Options) -> None:
     _refuse(checks)
     _refuse(node.check_containers_once(options.folder))
     for check in checks:
-        if check.state is State.warning:
+        if check.state is State.warning and check.name != "firewall":
             session.note(f"Warning: {check.sentence}; {check.next}")
 
 
@@ -78,7 +102,7 @@ def _check_machine(host: str, typed: NodeOptions) -> Iterator[Check]:
     if not (typed.data_dir / "workloads").exists():  # a disk that apps have filled must not prevent an upgrade
         yield from node.check_size(typed.data_dir)
     if program := unreachable_program():
-        advice = "install the package into /opt/workloadmanager"
+        advice = "install it with sudo pipx install --global"
         yield Check("program", State.wrong, f"the service cannot reach {program}", advice)
     yield from (check for check in node.problems(as_root=as_root()) if check.name != "programs")
 
@@ -91,7 +115,6 @@ def _check_ports(listen: str, ssh_port: int) -> Iterator[Check]:
     if not is_active(SERVICE):
         yield from node.check_free_ports("", [HTTP_PORT, DEFAULT_PORT, LOCAL_PORT])
     yield from node.check_ssh_port(ssh_port)
-    yield from node.check_ufw(ssh_port)
 
 
 def _has_unused_caddy() -> bool:
@@ -114,10 +137,24 @@ def _may_install(session: Session, packages: Sequence[str], *, yes: bool) -> boo
 
 def _install(session: Session, packages: Sequence[str]) -> None:
     session.note(f"Installing {', '.join(packages)}…")
-    variables = os.environ | {"DEBIAN_FRONTEND": "noninteractive"}
-    for arguments in (["update"], ["install", "--yes", "--no-install-recommends", *packages]):
-        if subprocess.call([*_APT, *arguments], env=variables, stdout=sys.stderr):  # noqa: S603
-            raise Unavailable(f"apt-get {arguments[0]} failed: correct what it says above, and run this command again")
+    _update_lists(session)
+    command = [*_APT, "install", "--yes", "--no-install-recommends", *packages]
+    if subprocess.call(command, env=os.environ | {"DEBIAN_FRONTEND": "noninteractive"}, stdout=sys.stderr):  # noqa: S603
+        raise Unavailable("apt-get install failed: correct what it says above, and run this command again")
+
+
+def _update_lists(session: Session) -> None:
+    """Run ``apt-get update``, which has no option to wait for its lock."""
+    for attempt in range(_LOCK_TIMEOUT // _LOCK_INTERVAL):
+        done = run("env", "LC_ALL=C", *_APT, "update")
+        if "Could not get lock" not in done.stderr:
+            break
+        if attempt == 0:
+            session.note("Waiting for another program that updates the lists of packages…")
+        time.sleep(_LOCK_INTERVAL)
+    if done.returncode:
+        sys.stderr.write(done.stderr)
+        raise Unavailable("apt-get update failed: correct what it says above, and run this command again")
 
 
 def _refuse(checks: Iterable[Check]) -> None:

@@ -17,12 +17,10 @@ from ....address import DEFAULT_PORT
 from ....errors import Conflict, InputError, NotFound, Unavailable
 from ....private_files import replace_private_file
 from ....text_files import text_of
-from ..._files import CONFIGURATION
+from ..._files import CONFIGURATION, SECRETS
 from ..._lazy import server
 from .._systemd import UNITS, has_systemd, systemctl
 
-SECRETS = Path("/etc/workloadmanager/secrets.toml")
-SINGLE_HOST = Path("/etc/workloadmanager/single-host.toml")  # only a single host has it
 STATE = Path("/var/lib/workloadmanager")
 MAIL_PASSWORD = "MAIL_PASSWORD"  # noqa: S105 - its name, in the file of secrets and in the environment
 
@@ -92,7 +90,7 @@ class Installation:
             earlier, problems = server.read_configuration(self.path_of(CONFIGURATION))
             InputError.raise_if_any(problems)
             if earlier.url.rstrip("/") != self.url:
-                advice = "move it away to begin anew; the store and the secrets stay"
+                advice = "to give the grid this new name, change url in that file, and run this command again"
                 raise Conflict(f"{self.path_of(CONFIGURATION)} is for another address than {self.url}: {advice}")
         if self.path_of(SECRETS).exists():
             server.read_secrets(self.path_of(SECRETS))
@@ -137,7 +135,7 @@ class Installation:
     def check(self) -> None:
         """Refuse what the server would refuse at its start, and send a test mail if the service for mail is new."""
         if self.is_here and unreachable_program():
-            raise Conflict(f"the service cannot reach {_program()}: install the package into /opt/workloadmanager")
+            raise Conflict(f"the service cannot reach {_program()}: install it with sudo pipx install --global")
         if self.is_here and not has_systemd():
             raise Unavailable("this machine does not run systemd; --root FOLDER only writes the files")
         certificate, key = map(self.path_of, self._certificate())

@@ -11,20 +11,22 @@ from urllib.parse import quote, urlencode
 from typer import Argument, Option
 
 from ....errors import InputError, PermissionDenied, printable
+from ....extras import require_library
 from ..._command import command
-from ..._files import CONFIGURATION
+from ..._files import CONFIGURATION, SECRETS, SINGLE_HOST
 from ..._key_files import ask_secret
 from ..._lazy import address, rules
 from ..._option_groups import with_option_group
 from ..._session import Session
 from ..._text import Style
-from ._server_files import MAIL_PASSWORD, SECRETS, SINGLE_HOST, Installation
+from ..farmer._node_firewall import read_blockages, show_rules
+from ._server_files import MAIL_PASSWORD, Installation
 from ._single_host_options import SingleHostOptions
 
 Host = Annotated[str, Argument(metavar="HOST", help="The name of this machine in DNS, as grid.example.")]
 IsSingleHost = Annotated[bool, Option("--single-host", help="Also run your apps here, and admit only whom you invite.")]
 Owner = Annotated[str, Option(metavar="NAME", help="Your user name at a single host.")]
-Yes = Annotated[bool, Option("--yes", "-y", help="Install the packages that a single host lacks without asking.")]
+Yes = Annotated[bool, Option("--yes", "-y", help="Add the packages and firewall rules that a single host lacks.")]
 Title = Annotated[str | None, Option(metavar="TEXT", help="The name of the grid; by default HOST.")]
 Operator = Annotated[str | None, Option(metavar="TEXT", help="Who runs the grid, for its front page.")]
 Contact = Annotated[str | None, Option(metavar="TEXT", help="How people reach you, for its front page.")]
@@ -36,6 +38,7 @@ KeyFile = Annotated[str, Option(metavar="FILE", help="Its key; by default in the
 Root = Annotated[str, Option(metavar="FOLDER", help="Use this folder as /, and start nothing.")]
 
 _SMTP = re.compile(r"(?P<host>[^:/@\s]+)(:(?P<port>[0-9]{1,5}))?")
+_HTTPS = 443
 
 # The ports of mail servers.
 _STARTTLS = 587
@@ -125,6 +128,8 @@ def _set_up_single_host(
     elif not SINGLE_HOST.exists():
         raise InputError("is needed: choose your user name, as in --owner alice", path="--owner")
     _require_root()
+    for library in ("uvicorn", "dns"):
+        require_library("a server", library, "server")
     grid = SingleHost(host)
     configure(grid)
     set_up(session, grid, owner, node_options, yes=yes)
@@ -135,7 +140,9 @@ def _start_server(session: Session, grid: Installation) -> None:
     grid.check()
     files = grid.write()
     grid.enable()
-    problem = grid.start() if grid.is_here else ""
+    problem = ""
+    if grid.is_here:
+        problem = grid.start() or _find_closed_ports(session)
     document = {"url": grid.url, "files": list(map(str, files)), "started": grid.is_here, "problem": problem}
     outcome = f"The grid runs. Hand out its address: {grid.url}" if grid.is_here else f"Wrote the files to {grid.root}."
     session.say(document, f"The server runs, but {grid.url} does not answer: {problem}." if problem else outcome)
@@ -146,6 +153,15 @@ def _start_server(session: Session, grid: Installation) -> None:
     session.note(
         f"Your secret for logging in is in {grid.path_of(SECRETS)}, all else in {grid.path_of(CONFIGURATION)}."
     )
+
+
+def _find_closed_ports(session: Session) -> str:
+    """Say what the firewall blocks. A request from this machine passes all the same."""
+    from ....node import Needs, describe_blockages
+
+    blockages = read_blockages(session, Needs((_HTTPS, address.DEFAULT_PORT), has_containers=False))
+    show_rules(session, blockages)
+    return describe_blockages(blockages) if blockages else ""
 
 
 def _given_options(session: Session, options: dict[str, Any]) -> dict[str, Any]:

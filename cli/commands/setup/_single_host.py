@@ -7,13 +7,15 @@ import socket
 import time
 from contextlib import ExitStack, suppress
 from dataclasses import replace
+from pathlib import Path
 from typing import Any
 
 from .... import client
 from ....client.invitations import invite
 from ....directory import FarmEntry, same_name
 from ....errors import InputError, NotFound, Unavailable, printable
-from ....node import CaddyService, GatewayOptions
+from ....host import Check, State
+from ....node import CaddyService, GatewayOptions, check_firewall, examine_gateway
 from ..._session import Session
 from ..._text import Style
 from .._systemd import is_active, run, systemctl
@@ -22,9 +24,17 @@ from ..farmer._node_options import RATIONS
 from ..farmer._node_run import is_behind_nat, key_in
 from ..farmer._node_unit import NAME as NODE
 from ..farmer._node_unit import refuse_another_node
-from ._preparation import examine_node, find_public_address, gateway_of, prepare_machine
+from ._preparation import examine_node, find_public_address, gateway_of, list_needs, prepare_machine
 from ._server_files import BACKUP, SERVICE, STATE, TIMER
-from ._single_host_files import CERTIFICATE_TIMER, COPY_CERTIFICATE, GATEWAY, LOCAL_SERVER, TLS_GROUP, SingleHost
+from ._single_host_files import (
+    CERTIFICATE_TIMER,
+    COPY_CERTIFICATE,
+    GATEWAY,
+    LOCAL_SERVER,
+    TLS_GROUP,
+    SingleHost,
+    read_node_options,
+)
 
 _FARM = "home"
 _CERTIFICATE_TIMEOUT = 120  # seconds
@@ -35,7 +45,9 @@ _POLL_INTERVAL = 1  # seconds
 def set_up(session: Session, grid: SingleHost, owner: str, node_options: dict[str, Any], *, yes: bool) -> None:
     """Install a single host, or bring it up to date, and print the invitation of its owner."""
     typed = grid.choose_node_options(node_options)
-    prepare_machine(session, grid.host, typed, yes=yes)
+    opens_firewall = prepare_machine(session, grid.host, typed, yes=yes)
+    if opens_firewall:
+        typed = grid.choose_node_options({"open_firewall": True})
     typed = grid.add_default_pool(typed)
     if typed.has_pool:
         for name in sorted(node_options.keys() & RATIONS):
@@ -73,9 +85,15 @@ def set_up(session: Session, grid: SingleHost, owner: str, node_options: dict[st
 
     farmer = manager.phonebook.get(farm.threebot_id).name
     result = {"files": list(map(str, files)), "started": True, "node_id": node_id, "farm_id": farm.id}
-    _report(session, grid, farmer, invite(manager, farmer, grid.url).link, result)
+    _report(session, grid, farmer, invite(manager, farmer, grid.url).link, result, check_firewall(list_needs(typed)))
     if owner and same_name(owner) != same_name(farmer):
         session.note(f"Warning: its owner is still {farmer}. `workloadmanager user invite` admits others.")
+
+
+def check_installed() -> list[Check]:
+    """Check what keeps visitors from this single host: its firewall, DNS and certificates."""
+    typed = read_node_options()
+    return [check_firewall(list_needs(typed)), *examine_gateway(Path(typed.data_dir))]
 
 
 def _has_backups() -> bool:
@@ -102,6 +120,8 @@ def _obtain_certificate(caddy: CaddyService, options: GatewayOptions, host: str)
         caddy.restart(options)
     deadline = time.monotonic() + _CERTIFICATE_TIMEOUT
     while not _copy_certificate():
+        if not is_active(NODE):
+            caddy.restart_if_stuck()
         refusal = caddy.find_refusal(host, begun)
         if refusal:
             deadline = min(deadline, time.monotonic() + _REFUSAL_TIMEOUT)
@@ -132,11 +152,17 @@ def _provide_farm(manager: client.Client, node_id: str, owner: str, url: str) ->
     return farm
 
 
-def _report(session: Session, grid: SingleHost, owner: str, link: str | None, result: dict[str, object]) -> None:
-    problem = grid.find_problem()
+def _report(
+    session: Session, grid: SingleHost, owner: str, link: str | None, result: dict[str, object], firewall: Check
+) -> None:
+    is_blocked = firewall.state is State.warning
+    problem = firewall.sentence if is_blocked else grid.find_problem()
     document = {"url": grid.url, "owner": owner, "invitation": link or "", "problem": problem, **result}
-    session.say(document, f"The grid runs at {grid.url}")
-    if problem:
+    if is_blocked:
+        session.say(document, f"The grid is installed at {grid.url}, but {problem}: {firewall.next}.")
+    else:
+        session.say(document, f"The grid runs at {grid.url}")
+    if problem and not is_blocked:
         session.note(f"Warning: from this machine, that address does not answer: {problem}.", Style.WARNING)
     if link:
         session.note(f"This invitation for {owner} works once, for a day. Use it on your own computer.")

@@ -12,11 +12,11 @@ import tomlkit
 
 from ....errors import Conflict, InputError
 from ....node import CaddyService, default_pool_size
-from ..._files import CONFIGURATION
+from ..._files import CONFIGURATION, SINGLE_HOST
 from .._systemd import UNITS, authority_variables, format_command, format_environment, quote_value
 from ..farmer._node_options import RATIONS, NodeOptions
 from ..farmer._node_unit import NAME as NODE
-from ._server_files import SERVICE, SINGLE_HOST, Installation, read_shipped
+from ._server_files import SERVICE, Installation, read_shipped
 from ._single_host_options import SingleHostOptions
 
 GATEWAY = "workloadmanager-gateway.service"
@@ -174,6 +174,11 @@ class SingleHost(Installation):
 
     def _service_settings(self) -> str:
         return _OF_SERVICE
+
+
+def read_node_options() -> NodeOptions:
+    """Return the options that earlier setups were given for the node."""
+    return NodeOptions(**_read_choices().node)
 
 
 def _read_choices() -> Choices:

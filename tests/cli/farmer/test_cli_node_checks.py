@@ -21,31 +21,6 @@ FILES = {
     "proc/sys/net/ipv4/ip_forward": "0\n",
     "sys/fs/cgroup/cgroup.controllers": "cpuset cpu io memory hugetlb pids rdma misc\n",
 }
-FIREWALLS = {
-    "docker": """table ip filter {
-	chain FORWARD {
-		type filter hook forward priority filter; policy drop;
-	}
-}""",
-    "nftables": """table inet filter {
-	chain forward {
-		type filter hook forward priority filter; policy drop;
-	}
-}""",
-    "ufw": """table ip filter {
-	chain ufw-before-forward {
-	}
-	chain FORWARD {
-		type filter hook forward priority filter; policy drop;
-	}
-}""",
-    "firewalld": """table inet firewalld {
-	chain filter_FORWARD {
-		type filter hook forward priority filter + 10; policy accept;
-		reject with icmpx admin-prohibited
-	}
-}""",
-}
 needs_root = pytest.mark.skipif(os.geteuid() != 0, reason="only root can start a container with other users")
 
 
@@ -102,6 +77,20 @@ def test_another_user_than_root_gets_the_command_with_sudo_and_nothing_else(mach
     monkeypatch.setattr("os.geteuid", lambda: 1000)
     machine.remove("sbin/nft")  # which may well not be on the PATH of others
     assert machine.problems() == [("only root can mount disks and make networks", "sudo node")]
+
+
+def test_an_lxc_container_is_not_told_to_load_a_module(machine):
+    machine.remove("dev/loop-control", "dev/net/tun")
+    machine.write("run/systemd/container", "lxc\n")
+    ((sentence, advice),) = machine.problems()
+    assert (sentence.startswith("it is a container (lxc)"), advice.startswith("use a virtual machine")) == (True, True)
+
+
+@pytest.mark.process
+@needs_root
+def test_zfs_gets_a_warning(machine):
+    machine.install("stat", "echo zfs")
+    assert machine.find("disk")[0] == "warning"
 
 
 def test_one_command_installs_all_programs_that_are_missing(machine):
@@ -189,22 +178,6 @@ def test_a_folder_that_the_users_of_containers_cannot_reach_is_told(machine):
         check for check in examine(machine.root / "disks", as_root="", system=machine.root) if check.name == "folder"
     ]
     assert found[0].sentence == f"the users of containers cannot pass through {machine.root}"
-
-
-@pytest.mark.process
-@needs_root
-@pytest.mark.parametrize(
-    ("name", "beginning"),
-    [("docker", "iptables "), ("nftables", "let the chain "), ("ufw", "ufw "), ("firewalld", "firewall-cmd ")],
-)
-def test_a_firewall_that_drops_what_containers_send_is_told(machine, name, beginning):
-    machine.write("rules", FIREWALLS[name])
-    machine.install("nft", f"while read -r line; do echo \"$line\"; done < '{machine.root}/rules'")
-    state, _, advice = machine.find("firewall")
-    assert state == "warning"
-    assert advice.startswith(beginning)
-    machine.write("rules", FIREWALLS[name].replace("chain", 'chain mine { iifname "wmh*" accept; }\nchain', 1))
-    assert machine.find("firewall")[0] == "ok"
 
 
 @pytest.fixture

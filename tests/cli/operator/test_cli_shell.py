@@ -10,8 +10,12 @@ from prompt_toolkit.document import Document
 from prompt_toolkit.input import create_pipe_input
 from prompt_toolkit.output.vt100 import Vt100_Output
 
-from workloadmanager.cli._shell import history_file, make_prompt, names_at_hand  # no doorway: the command line's own
 from workloadmanager.cli._text import describe, describe_mapping, plain
+from workloadmanager.cli.commands.operator._shell import (
+    history_file,
+    make_prompt,
+    names_at_hand,
+)  # no doorway: the command line's own
 from workloadmanager.schema import NOT_SET
 from workloadmanager.threebot import package
 from workloadmanager.words import duration

@@ -32,7 +32,8 @@ def test_what_serves_is_needed_by_those_who_serve_alone():
             print(error)
         """
     )
-    advice = "a server needs uvloop, which is not installed: pip install 'workloadmanager[server]'"
+    libraries = "'dnspython>=2.6' 'jinja2>=3.1' 'starlette>=0.45' 'uvicorn>=0.34' 'uvloop>=0.21'"
+    advice = f"a server needs uvloop, which is not installed: {sys.executable} -m pip install {libraries}"
     assert (done.stdout.splitlines(), done.stderr) == (["[]", advice], "")
 
 

@@ -43,9 +43,9 @@ class NewMachine(Gateway):
         self.path("/run/systemd/system").mkdir(parents=True)
         for name in ("systemctl", "journalctl"):
             command = shlex.join((sys.executable, "-S", str(SYSTEMCTL), str(self.home), name))
-            self._add_program(name, f'exec {command} "$@"')
+            self.add_program(name, f'exec {command} "$@"')
 
-    def _add_program(self, name, script):
+    def add_program(self, name, script):
         program = self.home / "bin" / name
         program.write_text(f"#!/bin/sh\n{script}\n")
         program.chmod(0o755)
@@ -66,23 +66,21 @@ class NewMachine(Gateway):
 class RentedServer(NewMachine):
     """A new machine with an ``/etc`` and a ``/var/lib`` of its own, and with the package in ``/opt``."""
 
-    def __init__(self, internet, number, network=NEAR):
-        super().__init__(internet, number, network=network)
+    def __init__(self, internet, number, *options, network=NEAR):
+        super().__init__(internet, number, *options, network=network)
         self.run("sh", "-ec", _OWN_SYSTEM, sys.prefix)
         self._apt_log = self.home / "apt.log"
         self._apt_log.touch()
-        self._add_program("apt-get", "exit 100")
+        self.add_program("apt-get", "exit 100")
 
     def uninstall(self, program):
-        """Hide a program until ``apt-get install`` is run."""
+        """Hide a program until ``apt-get install`` is run. At the first call, another apt has the lock."""
         path = shutil.which(program)
         self.run("mount", "--bind", "/dev/null", path)
-        self._add_program("apt-get", f'echo "$*" >> {self._apt_log}\ncase "$*" in *install*) umount {path};; esac')
-
-    def show_ufw(self, ports):
-        """Let ``ufw status verbose`` describe a firewall that allows only some TCP ports."""
-        policy = "Default: deny (incoming), allow (outgoing), disabled (routed)"
-        self._add_program("ufw", f"echo 'Status: active\n{policy}\n{ports}/tcp    ALLOW IN    Anywhere'")
+        script = f"""echo "$*" >> {self._apt_log}
+            if [ $(wc -l < {self._apt_log}) = 1 ]; then echo 'E: Could not get lock' >&2; exit 100; fi
+            case "$*" in *install*) umount {path};; esac"""
+        self.add_program("apt-get", script)
 
     def apt_calls(self):
         """The arguments of each call of ``apt-get``."""

@@ -8,7 +8,7 @@ OLD_SPELLINGS = re.compile(
     r"workload (logs|exec|restart)|reservation sign (delete|extend|decline)|reservation delete \S+ --key"
     r"|--(install|show)-completion|--(every|patience)\b|(logs|--tail)\b.* --lines|(node \w+|--data-dir)\b.* --folder"
 )
-EXTRAS = ("hiredis", "psycopg", "psycopg_pool", "ptpython", "redis", "starlette", "uvicorn", "uvloop")
+EXTRAS = ("dns", "jinja2", "psycopg", "psycopg_pool", "ptpython", "starlette", "uvicorn", "uvloop")
 PROGRAM = f"""
 import sys
 sys.modules |= dict.fromkeys({EXTRAS})  # None stands for a module that cannot be imported

@@ -8,6 +8,7 @@ from support.http_app import SECRET, Server
 from support.world import NOW, OPERATOR, World
 
 from workloadmanager.cli import main
+from workloadmanager.rules.status._node_warnings import NODE_WARNINGS
 
 from ..conftest import Page, looking
 
@@ -164,6 +165,13 @@ def test_the_pages_show_how_full_a_pool_is_and_its_farmer_sees_what_each_app_use
         assert "Memory 300 MiB of 1 GiB in use Pool 1 GiB of 2 GiB in use" in read(path)
     assert "choir (7) 300 MiB 900 MiB" in read("/nodes/attic")
     assert "choir" not in read("/nodes/attic", ALICE)
+
+
+@pytest.mark.parametrize("warning", sorted(NODE_WARNINGS.keys() - {"node_clone"}))
+def test_each_warning_of_a_node_is_among_the_tasks_of_the_grid(new_world, read, warning):
+    warnings = [warning.removeprefix("node_")]
+    new_world.call("nodes_offer", node_id=new_world.north.node_id, kinds=["volume"], warnings=warnings)
+    assert warnings[0] in read("/now", SECRET)
 
 
 def test_a_machine_that_came_by_itself_is_approved_or_removed(new_world, read, send):

@@ -13,7 +13,7 @@ from workloadmanager.cli import main
 from workloadmanager.key_files import parse
 from workloadmanager.signing import Key
 
-from .conftest import ALICE, COMMAND, NODE, Finished, key_file, private
+from ..conftest import ALICE, COMMAND, NODE, Finished, key_file, private
 
 SEED = "07" * 32
 KEY = Key.from_hex(SEED)

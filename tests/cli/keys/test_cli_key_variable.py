@@ -2,7 +2,7 @@
 
 import pytest
 
-from .conftest import ALICE, BOB
+from ..conftest import ALICE, BOB
 
 
 @pytest.fixture

@@ -13,19 +13,19 @@ from typing import Any, get_args, get_type_hints
 
 import platformdirs
 
-from .. import errors, signing
-from ..errors import InputError, WorkloadManagerError
-from ..launcher import j, package
-from ..models import FOLDER
-from ..schema import Property, Registry
-from ._command import REFUSED, Misuse
-from ._session import Session
-from ._text import Column, Style, describe, error_lines, model_of, on_screen, paint, plain, table
+from .... import errors, signing
+from ....errors import InputError, WorkloadManagerError
+from ....extras import describe_missing
+from ....launcher import j, package
+from ....models import FOLDER
+from ....schema import Property, Registry
+from ..._command import REFUSED, Misuse
+from ..._session import Session
+from ..._text import Column, Style, describe, error_lines, model_of, on_screen, paint, plain, table
 
 WELCOME = """workloadmanager {version}
 {begin}; fields(Reservation) explains a model; exit leaves and stops everything.
 """
-INSTALL = "pip install 'workloadmanager[shell]'"
 
 
 class Shown(str):
@@ -141,7 +141,7 @@ def _open_prompt(names: dict[str, Any]) -> None:
         library = (error.name or "").partition(".")[0]
         if library not in ("prompt_toolkit", "ptpython"):
             raise
-        raise Misuse(f"the prompt needs {library}, which is not installed: {INSTALL}") from error
+        raise Misuse(describe_missing("the prompt", library, "shell")) from error
     begin = "wm is running" if "wm" in names else "start with wm = package.workloadmanager.start()"
     prompt.app.output.write(WELCOME.format(version=version("workloadmanager"), begin=begin))
     prompt.run()

@@ -1,0 +1,128 @@
+"""Finds what other firewalls block of a node's traffic, and keeps them open if its farmer has agreed."""
+
+import logging
+import shlex
+import threading
+from collections.abc import Iterator, Sequence
+from contextlib import suppress
+from shutil import which
+from typing import NamedTuple
+
+from .._options import Options
+from ..gateway._caddy import PORTS
+from ..network._lan import HOST_VETH_PREFIX, Lan, own_resolver
+from ..system._process import run
+from ._iptables import PROGRAMS, Iptables
+from ._nftables import list_tables
+from ._rules import Blockage, Packet, Table
+
+logger = logging.getLogger(__name__)
+
+_VETH = f"{HOST_VETH_PREFIX}0"
+
+
+class UnknownRule(RuntimeError):
+    """A firewall works, but the node does not understand its rules."""
+
+
+class Needs(NamedTuple):
+    """What has to pass the firewalls of a machine."""
+
+    tcp_ports: Sequence[int] = ()  # 0 stands for one that is turned off
+    udp_ports: Sequence[int] = ()
+    has_containers: bool = True
+    has_public_addresses: bool = False
+    nameserver: str = ""  # of containers; by default that of the machine
+
+    @classmethod
+    def of_node(cls, options: Options) -> "Needs":
+        """Return those of a node that has no tunnels yet."""
+        ports = (*(PORTS if options.gateway else ()), options.ssh_port, options.server_port)
+        return cls(ports, has_public_addresses=options.public_ip6 is not None, nameserver=options.nameserver)
+
+    def list_packets(self) -> Iterator[Packet]:
+        """Yield an example of each kind of this traffic, for each interface that leads to the internet."""
+        lan = Lan.read()
+        for version, uplinks in ((4, lan.uplinks), (6, lan.uplinks6)):
+            for uplink in uplinks:
+                yield from self._list_packets_at(version, uplink)
+        resolver = self.nameserver or own_resolver()
+        if self.has_containers and (resolver.startswith("127.") or resolver in lan.own):
+            yield Packet("DNS queries of containers", 4, _VETH, protocol="udp")
+
+    def _list_packets_at(self, version: int, uplink: str) -> Iterator[Packet]:
+        for protocol, ports in (("tcp", self.tcp_ports), ("udp", self.udp_ports)):
+            for port in filter(None, ports):
+                yield Packet(f"{protocol.upper()} {port}", version, uplink, protocol=protocol, port=port)
+        if self.has_containers and (version == 4 or self.has_public_addresses):
+            yield Packet("traffic from containers", version, _VETH, uplink)
+            yield Packet(
+                "traffic to containers", version, uplink, _VETH, state="new" if version == 6 else "established"
+            )
+
+
+def find_blockages(needs: Needs) -> list[Blockage]:
+    """Return what the firewalls of this machine refuse. Raise `RuntimeError` if they cannot be read."""
+    return _find_blockages(_read_tables(), list(needs.list_packets()))
+
+
+def has_openings() -> bool:
+    """Return whether a firewall has rules of a node, so that its owner has agreed to them before."""
+    with suppress(RuntimeError):
+        return any(any(table.build_removals(())) for table in _read_tables())
+    return False
+
+
+def describe_blockages(blockages: Sequence[Blockage]) -> str:
+    """Return a sentence such as ``the firewall blocks TCP 80, TCP 443 (in iptables)``."""
+    labels = ", ".join(dict.fromkeys(blockage.label for blockage in blockages))
+    firewalls = ", ".join(dict.fromkeys(blockage.firewall for blockage in blockages))
+    return f"the firewall blocks {labels} (in {firewalls})"
+
+
+class Openings:
+    """The rules of a node in other firewalls. They are never saved, so they end with a reboot. Thread-safe."""
+
+    def __init__(self) -> None:
+        self._lock = threading.Lock()
+        self._labels: set[str] | None = None  # at the last removal of stale rules
+
+    def sync(self, needs: Needs) -> None:
+        """Add the rules that are missing, and remove those that are not needed any more."""
+        with self._lock:
+            packets = list(needs.list_packets())
+            labels = {packet.label for packet in packets}
+            if labels != self._labels:
+                for table in _read_tables():
+                    for command in table.build_removals(labels):
+                        run(*command)
+                self._labels = labels
+            open_blockages(_find_blockages(_read_tables(), packets))
+
+
+def open_blockages(blockages: Sequence[Blockage]) -> None:
+    """Add the rules that let some traffic through."""
+    for blockage in blockages:
+        if blockage.command:
+            logger.info("opening the firewall: %s", shlex.join(blockage.command))
+            run(*blockage.command)
+
+
+def _find_blockages(tables: Sequence[Table], packets: Sequence[Packet]) -> list[Blockage]:
+    blockages: list[Blockage] = []
+    for table in tables:
+        for packet in packets:
+            blockages += [blockage for blockage in table.list_blockages(packet) if blockage not in blockages]
+    return blockages
+
+
+def _read_tables() -> list[Table]:
+    tables: dict[int, Table] = {}
+    try:
+        for version, program in PROGRAMS.items():
+            with suppress(RuntimeError):  # the kernel lacks this version of IP, or only nft can read the table
+                if which(program):
+                    tables[version] = Iptables(version)
+        return [*tables.values(), *(list_tables(tables.keys()) if which("nft") else ())]
+    except (ValueError, KeyError) as error:
+        raise UnknownRule(f"a rule has an unknown form: {error}") from error

@@ -1,0 +1,42 @@
+"""Finds the certificates of a gateway that Caddy should have renewed by now."""
+
+import json
+from collections.abc import Iterator
+from contextlib import suppress
+from datetime import UTC, datetime, timedelta
+from pathlib import Path
+
+from ._caddy import read_setup
+from ._caddyfile import hosts_in
+
+_WARNING_TIME = timedelta(days=14)
+_WARNING_SHARE = 0.25  # of a short life; Caddy renews when a third is left
+
+
+def find_expiring(folder: Path) -> dict[str, datetime]:
+    """Return when each such certificate ends, for the farmer's own sites and for published names."""
+    setup = read_setup(folder)
+    if setup is None or not setup.names:
+        return {}
+    names = {route.parent.name for route in Path(setup.names).glob("*/*")}
+    with suppress(FileNotFoundError):
+        names.update(hosts_in(json.loads((folder / "caddy.json").read_bytes())))
+    expiring = {}
+    for name in sorted(names):
+        if lives := list(_list_lives(folder / "caddy", name)):
+            end, length = max(lives)
+            if end - datetime.now(UTC) < min(_WARNING_TIME, length * _WARNING_SHARE):
+                expiring[name] = end
+    return expiring
+
+
+def _list_lives(home: Path, name: str) -> Iterator[tuple[datetime, timedelta]]:
+    """Yield the end and the length of life of a name's certificate from each authority."""
+    from cryptography import x509  # slow to load
+
+    stem = name.replace("*", "wildcard_")
+    for file in home.glob(f"certificates/*/{stem}/{stem}.crt"):
+        with suppress(OSError, ValueError):  # Caddy is replacing it
+            certificate = x509.load_pem_x509_certificate(file.read_bytes())
+            end = certificate.not_valid_after_utc
+            yield end, end - certificate.not_valid_before_utc

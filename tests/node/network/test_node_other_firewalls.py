@@ -1,0 +1,154 @@
+"""A node beside the firewalls that machines already have. What it says of them is compared with real connections."""
+
+import shutil
+import subprocess
+from contextlib import closing
+
+import pytest
+from support.machines.firewalls import DOCKER, REJECTS
+from support.machines.hosts import FAR, NEAR, Host, Internet
+from support.machines.joining import RentedServer
+from support.machines.node_grids import lacks
+from support.waiting import until
+
+from workloadmanager.node import Needs, check_firewall, find_blockages, open_blockages
+
+pytestmark = pytest.mark.node
+
+WEB = Needs([80], has_containers=False)
+BANNED = f"{FAR}.66"
+NFTABLES = """table inet own {
+    chain input { type filter hook input priority 0; policy drop; ct state established,related accept; }
+    chain forward { type filter hook forward priority 0; ct state established,related accept; counter reject; }
+}"""
+
+
+def nft(rules, more=""):
+    return f"nft 'table ip own {{ {more} chain input {{ type filter hook input priority 0; {rules}; }}; }}'"
+
+
+def iptables(*rules):
+    return "; ".join(f"iptables {rule}" for rule in rules)
+
+
+@pytest.fixture
+def server(podman, tmp_path):  # noqa: ARG001 - it stands for root
+    with closing(Internet(tmp_path)) as internet:
+        yield Host(internet, 2).serve("here")
+
+
+def is_reached(server, number=9):
+    return Host(server.internet, number, FAR).fetch(f"http://{server.address}", "--connect-timeout", "0.5") == "here"
+
+
+@pytest.mark.parametrize(
+    "script",
+    [
+        iptables("-P INPUT DROP", "-A INPUT -p tcp -m multiport --dports 22,70:90 -j ACCEPT"),
+        iptables("-A INPUT ! -i eth+ -j DROP", "-A INPUT -p udp -j DROP"),
+        iptables("-N slow", "-A slow -m limit --limit 99/s -j RETURN", "-A slow -j DROP", "-A INPUT -j slow"),
+        iptables("-P INPUT DROP", f"-A INPUT -s {FAR}.9 -p tcp --dport 80 -j ACCEPT"),
+        nft("policy drop; tcp dport @web accept", "set web { type inet_service; elements = { 80, 443 }; };"),
+        nft("policy drop; iifname vmap { eth0 : jump world }", "chain world { tcp dport 1-99 counter accept; };"),
+    ],
+)
+def test_a_port_that_visitors_reach_needs_no_rule(server, script):
+    server.run("sh", "-ec", script)
+    assert is_reached(server)
+    with server.network():
+        assert find_blockages(WEB) == []
+
+
+@pytest.mark.parametrize(
+    "script",
+    [
+        iptables("-P INPUT DROP", f"-A INPUT -s {BANNED} -j REJECT", "-A INPUT -p udp --dport 80 -j ACCEPT"),
+        iptables(f"-A INPUT -s {BANNED} -j REJECT", "-A INPUT -j REJECT", "-A INPUT -p tcp --dport 80 -j ACCEPT"),
+        nft(f"ip saddr {BANNED} reject; tcp dport 8080 accept; goto rest", "chain rest { reject; };"),
+    ],
+)
+def test_a_closed_port_is_opened_but_not_for_a_banned_address(server, script):
+    server.run("sh", "-ec", script)
+    assert not is_reached(server)
+    with server.network():
+        assert "--open-firewall" in check_firewall(WEB).next
+        open_blockages(find_blockages(WEB))
+        assert find_blockages(WEB) == []
+    assert (is_reached(server, 10), is_reached(server, 66)) == (True, False)
+
+
+@pytest.mark.parametrize("rule", ["-I INPUT -p tcp --dport 80 -j REJECT", "-I INPUT -j REJECT"])
+def test_what_the_owner_closes_afterwards_is_reported_and_stays_closed(server, rule):
+    server.run("iptables-restore", input=REJECTS)
+    with server.network():
+        open_blockages(find_blockages(WEB))
+        server.run("sh", "-ec", iptables(rule))
+        open_blockages(find_blockages(WEB))
+        assert "change your own rules for TCP 80" in check_firewall(WEB).next
+    assert not is_reached(server)
+
+
+def start_firewall(node, name):
+    """Start a firewall, and return the command that loads its rules anew."""
+    if name in ("ufw", "firewalld") and not shutil.which(name):
+        lacks(f"this needs the package {name}")
+    if name == "firewalld":
+        node.run("sh", "-ec", "mkdir /run/dbus; dbus-daemon --system --fork")
+        node.start("firewalld", "--nofork", "--log-target", "console", stdout=subprocess.DEVNULL)
+        until(lambda: node.run("firewall-cmd", "--state", check=False) == "running", "the start of firewalld")
+    reload = {
+        "Docker": f"echo '{DOCKER}' | iptables-restore",
+        "a last REJECT": f"echo '{REJECTS}' | iptables-restore",
+        "nftables": f"nft 'flush ruleset; {NFTABLES}'",
+        "ufw": "ufw logging off; ufw --force enable; ufw reload",
+        "firewalld": "firewall-cmd --reload",
+    }[name]
+    node.run("sh", "-ec", reload)
+    return reload
+
+
+@pytest.mark.parametrize(
+    "name",
+    [
+        "a last REJECT",
+        *(pytest.param(name, marks=pytest.mark.long) for name in ("Docker", "nftables", "ufw", "firewalld")),
+    ],
+)
+def test_a_node_keeps_its_rules_while_it_needs_them_and_its_customers_stay_isolated(grid, name):
+    def reaches(host):
+        return "here" in here.inside(app, 2, f"timeout 2 wget -qO- {host.address}")
+
+    def list_rules():
+        return node.run("nft", "--stateless", "list", "ruleset")
+
+    here = grid(0)
+    site = here.add_host(9).serve("here")
+    neighbour = here.add_host(8, NEAR).serve("here")
+    node = here.add_node(kind=RentedServer).serve("here")
+    reload = start_firewall(node, name)
+    node.start_agent("--open-firewall")
+    app = here.wait(here.order(networks=[here.network(node)], containers=[here.container(node)]))
+    assert here.world.manager.nodes_find(node_id=node.node_id).nodes[0].warnings == []
+    until(lambda: reaches(site), "the way out")
+    node.run("sh", "-ec", reload)
+    until(lambda: reaches(site), "the return of the rules")
+    assert (reaches(neighbour), reaches(node)) == (False, False)
+    here.connect_laptop()
+    until(lambda: here.laptop.fetch("http://10.10.1.2", "--head"), "an answer through the tunnel")
+
+    assert (f"dport {node.port}" in list_rules()) == (name != "Docker")
+    here.delete(app)
+    until(lambda: f"dport {node.port}" not in list_rules(), "the end of the tunnel's rule")
+    node.restart_agent("--no-open-firewall")
+    until(lambda: not any(word in list_rules() for word in ("workloadmanager:", "dport 2222")), "the end of all rules")
+
+
+@pytest.mark.long
+def test_a_download_passes_an_uplink_with_a_small_mtu_whose_provider_drops_larger_packets(grid):
+    here = grid()
+    (node,) = here.nodes
+    site = here.add_host(9).serve("x" * 100_000)
+    site.ip("link set eth0 gso_max_segs 1")
+    node.ip("link set eth0 mtu 1450")
+    app = here.wait(here.order(networks=[here.network(node)], containers=[here.container(node)]))
+    assert here.inside(app, 2, f"timeout 20 wget -qO- {site.address} | wc -c") == "100001"
