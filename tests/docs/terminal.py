@@ -35,7 +35,7 @@ class Command:
     needs: str
 
     def to_script(self):
-        """Return it for bash. Like a reader, that waits for a background job to print, if the page shows its output."""
+        """Return it for a shell, which waits for a background job to print if the page shows its output."""
         if not (self.text.endswith("&") and self.shown):
             return self.text
         size = "$(wc -c < .printed)"
@@ -73,7 +73,7 @@ def commands_of(block):
             shown.append(text)
 
 
-def type_in(blocks, folder, environment):
+def type_in(blocks, folder, environment, shell="bash"):
     """Save the files of a page and type in its commands, in a terminal that ends at the first one that fails.
 
     Whatever still runs in the background then is ended as well.
@@ -82,6 +82,7 @@ def type_in(blocks, folder, environment):
         blocks: the blocks of the page.
         folder: where the terminal is.
         environment: its variables.
+        shell: bash or zsh.
     """
     missing = frozenset(each.needs for each in blocks if each.needs and not shutil.which(each.needs))
     there = [each for each in blocks if each.needs not in missing]
@@ -92,7 +93,7 @@ def type_in(blocks, folder, environment):
     script = "\n".join(
         f"printf '\\n%s %d\\n' '{_MARK}' {number}\n{each.to_script()}" for number, each in enumerate(commands)
     )
-    status, output = _run(script, folder, environment)
+    status, output = _run(shell, script, folder, environment)
     pieces = re.split(rf"(?m)^{_MARK} \d+\n", output)[1:]
     return Transcript(status, dict(zip(commands, pieces, strict=False)), missing)
 
@@ -104,11 +105,11 @@ def variables(folder):
     return {"PATH": path, "HOME": str(folder), "XDG_DATA_HOME": str(folder / "data"), "COLUMNS": "120", **offline}
 
 
-def _run(script, folder, environment):
-    """Run a script of bash; what it prints goes to a file, which a server that it leaves behind can not keep open."""
+def _run(shell, script, folder, environment):
+    """Run a script; what it prints goes to a file, which a server that it leaves behind can not keep open."""
     with (folder / ".printed").open("w+", encoding="utf-8") as printed:
         terminal = subprocess.Popen(
-            ["bash", "-e", "-c", script],
+            [shell, "-e", "-c", script],
             cwd=folder,
             env=environment,
             stdin=subprocess.DEVNULL,

@@ -82,29 +82,36 @@ def pass_over(program, page):
 
 @pytest.fixture(scope="session")
 def typed(tmp_path_factory):
-    """Type in the commands of a page, once for all tests: ``typed(page)``."""
+    """Type in the commands of a page, once for all tests: ``typed(page, shell)``."""
 
     @functools.cache
-    def type_one(page):
+    def type_one(page, shell):
         found = [*find_preparations(page), *blocks(page)]
         if any("redis-cli" in block.text for block in found if block.kind == "console") and not which("redis-cli"):
             pass_over("redis-cli", page)
         folder = tmp_path_factory.mktemp(page.stem)
-        return type_in(found, folder, variables(folder) | {"EXAMPLES": str(REPOSITORY / "examples")})
+        return type_in(found, folder, variables(folder) | {"EXAMPLES": str(REPOSITORY / "examples")}, shell)
 
     return type_one
 
 
 @pytest.mark.process
 @pytest.mark.parametrize("page", PAGES_WITH_COMMANDS, ids=names(PAGES_WITH_COMMANDS))
-def test_the_commands_of_a_page_run_from_top_to_bottom(page, typed):
+@pytest.mark.parametrize("shell", ["zsh", pytest.param("bash", marks=pytest.mark.long)])
+def test_the_commands_of_a_page_run_from_top_to_bottom(page, shell, typed):
     """A reader can type in a page's commands in order, in one terminal; each succeeds, and prints what is shown."""
-    transcript = typed(page)
+    transcript = typed(page, shell)
     last, printed = list(transcript.printed.items())[-1]
     assert transcript.status == 0, f"{page.name}:{last.line}: {last.text}\n{printed}"
     for command, printed in transcript.printed.items():
         shown = f"{page.name}:{command.line}: {command.text}\n--- shows\n{command.shown}\n--- prints\n{printed}"
         assert command.prints(printed), shown
+
+
+def test_no_command_of_a_page_has_what_a_mac_reads_in_another_way():
+    """At its prompt, zsh takes a comment for arguments. Its sed takes the word after -i for a suffix."""
+    pattern = re.compile(r"^\$ .*(?: # |sed -i ).*", re.MULTILINE)
+    assert [line for page in PAGES for line in pattern.findall(page.read_text(encoding="utf-8"))] == []
 
 
 def anchors(page):

@@ -22,7 +22,7 @@ PACKAGES = ("podman", "catatonit", "wireguard-tools", "nftables", "caddy", "cert
 _BUILD = f"""
 mmdebstrap --quiet --variant=important --dpkgopt=force-unsafe-io \
     --include=systemd-sysv,systemd-timesyncd,dbus,libpam-systemd,apparmor,openssh-server,ca-certificates,curl \
-    --chrooted-customize-hook='apt-get install -y --install-recommends linux-image-amd64 python3-venv' \
+    --chrooted-customize-hook='apt-get install -y --install-recommends linux-image-amd64 pipx git' \
     --chrooted-customize-hook='systemctl mask apt-daily.timer apt-daily-upgrade.timer' \
     --chrooted-customize-hook='mkdir -p /srv/packages/partial' \
     --chrooted-customize-hook='apt-get install -y --install-recommends --download-only \
@@ -38,25 +38,27 @@ mv disk.new disk
 """
 _INSTALL = """
 mount --mkdir -o loop disk root
+mount --rbind /dev root/dev
 mkdir root/root/clone
 git -C "$1" ls-files -z --cached --others --exclude-standard |
     tar -C "$1" --create --null --ignore-failed-read --files-from - | tar -C root/root/clone --extract
 cp "$2" root/tmp/authorities.pem
 cp --remove-destination /etc/resolv.conf root/etc/
 chroot root env -i PATH=/usr/sbin:/usr/bin PIP_CERT=/tmp/authorities.pem sh -ec '
-    python3 -m venv /opt/workloadmanager
-    /opt/workloadmanager/bin/pip install --quiet --no-cache-dir "/root/clone[server,notify]"
-    ln -s /opt/workloadmanager/bin/workloadmanager /usr/local/bin/'
+    git init --quiet /root/clone
+    git -C /root/clone add --all
+    git -C /root/clone -c user.name=trial -c user.email=trial@example.org commit --quiet --message checkout
+    pipx install --global "workloadmanager[server,notify] @ git+file://localhost/root/clone"'
 if [ -n "$3" ]; then
     mount -t proc proc root/proc
     chroot root env -i PATH=/usr/sbin:/usr/bin DEBIAN_FRONTEND=noninteractive sh -ec "
         apt-get update
         apt-get install -y --install-recommends $3
-        systemctl disable caddy"
+        systemctl disable caddy || true"
     umount root/proc
 fi
 cp --recursive --remove-destination files/. root/
-umount root
+umount --recursive root
 """
 
 

@@ -5,6 +5,7 @@ import io
 import json
 import re
 import tarfile
+import time
 from dataclasses import replace
 from functools import partial
 
@@ -30,6 +31,16 @@ _UNUSED = re.compile(
 
 class _PatientTerminal(Terminal):
     timeout = TIMEOUT
+
+    def type(self, *words, **options):
+        """Repeat a command that has not reached the machine. While that unpacks images, a login can take minutes."""
+        deadline = time.monotonic() + TIMEOUT
+        while True:
+            try:
+                return super().type(*words, **options)
+            except AssertionError as error:
+                if "cannot be reached" not in str(error) or time.monotonic() > deadline:
+                    raise
 
 
 class Surroundings:

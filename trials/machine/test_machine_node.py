@@ -186,9 +186,16 @@ def test_a_backup_brings_deleted_rows_back(around, alice):
 
 
 def test_the_advice_of_the_doctor_lets_containers_through_ufw(around, machine, alice):
-    machine.run("ufw allow 22,80,443,2222/tcp; ufw allow 2000:8999/udp; ufw --force enable")
-    (advice,) = re.findall("ufw route allow.*", machine.run("workloadmanager node doctor", check=False))
-    machine.run(advice)
+    machine.run("ufw allow 22/tcp; ufw --force enable")
+    assert "with --open-firewall" in machine.run("workloadmanager node doctor", check=False)
+    machine.run("""
+        sed -i '/^ExecStart=/s/$/ --open-firewall/' /etc/systemd/system/workloadmanager-node.service
+        systemctl daemon-reload
+        systemctl restart workloadmanager-node""")
+    eventually(lambda: "workloadmanager: UDP" in machine.run("iptables --list-rules"), "the rule for a tunnel")
+    eventually(
+        lambda: alice.type("exec", f"{SHOP}/web", "--", "echo", "here", status=None) == "here", "the node's tools"
+    )
     assert inside(alice, "web", "curl -sSm 60 http://outside.example") == "far away"
     wait_for_shop(around)
 

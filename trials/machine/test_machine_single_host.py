@@ -1,4 +1,4 @@
-"""One person makes an empty server of 2 GiB her grid, as ``docs/own-server.md`` says, and later loses that server."""
+"""One person makes a server with 2 GiB and Docker her grid, as ``docs/own-server.md`` says, and later loses it."""
 
 import json
 import re
@@ -9,6 +9,7 @@ from contextlib import contextmanager
 from pathlib import Path
 
 import pytest
+from machine.disk import REPOSITORY
 from machine.virtual import AUTHORITIES, TIMEOUT, eventually
 from support.machines import applications
 from support.machines.hosts import FAR, Host
@@ -35,7 +36,7 @@ grep -rlx 'frozen 1' --include cgroup.events /sys/fs/cgroup"""
 
 @pytest.fixture(scope="module")
 def hardware():
-    return {"memory": "2G", "packages": ()}
+    return {"memory": "2G", "packages": ("docker.io",)}
 
 
 @pytest.fixture(scope="module")
@@ -47,6 +48,7 @@ def repository(around):
 
 def set_up(around):
     """Run the one command, and return the invitation."""
+    around.machine.run("systemctl start docker")
     around.dns[DOMAIN] = around.machine.address
     command = f"workloadmanager setup {DOMAIN} --single-host --owner alice --yes --acme {around.authority.url}"
     printed = around.machine.run(f"SSL_CERT_FILE={AUTHORITIES} {command}")
@@ -183,6 +185,19 @@ def test_a_power_cut_during_the_pause_of_a_backup_loses_no_row(around, machine, 
     eventually(lambda: "snapshot_id" in alice.type("backup", "now", "choir", "--json", status=None), "a backup")
 
 
+def test_an_app_and_a_container_of_docker_reach_a_site_after_that_boot_and_a_restart_of_docker(around, machine, alice):
+    around.dns["outside.example"] = Host(around.internet, 11, FAR).serve("far away").address
+    fetch = "busybox wget -qO- http://outside.example"
+    machine.run(
+        "tar -c -C / usr/bin/busybox $(ldd /usr/bin/busybox | grep -o '/\\S*') --dereference | docker import - own"
+    )
+    for command in ("start", "restart"):
+        machine.run(f"systemctl {command} docker")
+        assert "-P FORWARD DROP" in machine.run("iptables --list-rules")
+        assert machine.run(f"docker run --rm own {fetch}") == "far away"
+        assert alice.type("exec", "choir/web", "--", *fetch.split()) == "far away"
+
+
 def test_down_frees_a_full_pool(machine, alice):
     assert "No space left" in alice.type("exec", "album/web", "--", "sh", "-c", FILL)
     for name in SMALL_APPS:
@@ -235,7 +250,7 @@ def test_setup_again_enlarges_the_pool_and_leaves_caddy_and_the_containers_runni
     assert int(machine.run(count_blocks)) > blocks
     wait_for_grid(around)
     assert machine.run(processes) == before
-    print(machine.run("workloadmanager doctor --config /etc/workloadmanager/serve.toml"))
+    print(machine.run("workloadmanager doctor"))
 
 
 def test_all_works_after_a_reboot(around, machine):
@@ -275,3 +290,15 @@ def test_on_a_new_machine_her_key_and_her_backup_bring_back_the_rows_and_the_cod
     alice.type("login", set_up(around), "--key", "alice")
     print(alice.type("restore", "choir", "--from", repository, *SIGNED))
     wait_for_grid(around)
+
+
+def test_the_commands_of_the_manual_uninstall_everything(around):
+    section = (REPOSITORY / "docs/own-server.md").read_text().partition("## Uninstall")[2].partition("\n## ")[0]
+    for command in re.findall(r"(?m)^\$ sudo (.*)", section):
+        if command == "reboot":
+            around.machine.reboot()
+        else:
+            around.machine.run(command)
+    left = "find /etc /opt /usr/local /var/lib -name 'workloadmanager*'; losetup --list; ip netns; pgrep 'caddy|conmon'"
+    assert around.machine.run(left, check=False) == ""
+    assert "wmh" not in around.machine.run("nft list ruleset")
