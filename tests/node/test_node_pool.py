@@ -2,10 +2,13 @@
 
 import json
 import mmap
+import shutil
 import signal
 
 import pytest
 from support.machines.backed_up import FILES, ROWS, WRITER, Writer, prepare_grid
+from support.machines.node_grids import lacks
+from support.machines.real_node import pool_of
 from support.machines.releases import command_of_release
 from support.waiting import TIMEOUT, until
 
@@ -146,3 +149,17 @@ def test_a_live_node_of_0_18_gets_a_pool_beside_its_disks_and_that_version_then_
     node.options = earlier_options
     assert node.restart_agent().process.wait(TIMEOUT) == 1
     assert "is the folder of a later version" in node.log.read_text()
+
+
+@pytest.mark.long
+def test_on_btrfs_a_pool_takes_writes_although_the_machines_disk_is_full(grid):
+    if not shutil.which("mkfs.btrfs"):
+        lacks("this needs the package btrfs-progs")
+    here = grid(0)
+    node = here.add_node(sizes=pool_of("1GiB"))
+    node.run("sh", "-ec", "truncate -s 4G btrfs; mkfs.btrfs -q btrfs; mount --mkdir btrfs node")
+    node.start_agent()
+    here.wait_for_offers()
+    write = "dd if=/dev/urandom of=node/pool/file bs=1M count=200 conv=notrunc,fsync"
+    fill = "for size in 256 16 1; do while fallocate -l ${size}M node/big$((i+=1)); do :; done; done"
+    node.run("sh", "-ec", f"{write}; {fill}; {write}")
