@@ -1,6 +1,7 @@
 """A real gateway: who gets a name, what containers learn of visitors, and what its farmer can do."""
 
 import json
+import re
 import socket
 import threading
 import time
@@ -260,7 +261,10 @@ def test_a_domain_with_the_ipv6_address_of_its_earlier_host_is_not_taken_to_the_
 def test_a_customer_reads_why_the_authority_refuses_her_name(lab):
     lab.dns["astray.gw.example"] = lab.visitor.address
     reservation = lab.order(lab.alice, "astray", "astray.gw.example")
-    until(lambda: "as the authority says: connection" in lab.grid.messages(reservation)["1"], "the reason", 120)
+    reason = re.compile(
+        "as the authority says: (connection|unauthorized - Failed to connect)"
+    )  # by Caddy's last challenge
+    until(lambda: reason.search(lab.grid.messages(reservation)["1"]), "the reason", 120)
     lab.grid.delete(reservation)
 
 
