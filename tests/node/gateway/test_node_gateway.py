@@ -8,9 +8,11 @@ import time
 from contextlib import closing, contextmanager, suppress
 from http.client import HTTPException
 from itertools import count, groupby
-from shutil import copytree, rmtree
+from pathlib import Path
+from shutil import copy, copytree, rmtree, which
 
 import pytest
+from support.machines.busy_authority import age_certificate
 from support.machines.hosts import run
 from support.machines.node_grids import application, public_around
 from support.machines.real_node import Revisions, shell
@@ -445,3 +447,20 @@ def test_a_gateway_that_has_lapsed_serves_its_name_again_once_it_is_paid(grid):
 
     world.answer("extend-paid", reservation, world.grace, until=end + 30 * DAY)
     lab.shows("choir.gw.example", "choir")
+
+
+@pytest.mark.long
+def test_the_farmer_is_warned_of_a_certificate_that_ends_and_an_upgraded_caddy_is_started(lab):
+    def list_warnings():
+        return lab.grid.world.manager.nodes_find(node_id=lab.node.node_id).nodes[0].warnings
+
+    reservation = lab.grid.wait(lab.order(lab.alice, "aged", "aged.gw.example"))
+    (certificate,) = lab.node.folder.glob("gateway/caddy/certificates/*/*/aged.gw.example.crt")
+    age_certificate(certificate)  # the running Caddy keeps the one that it has loaded, and so renews nothing
+    lab.restart()
+    until(lambda: list_warnings() == ["node_certificate"], "the warning")
+    lab.grid.delete(reservation)
+
+    earlier = lab.node.caddy()
+    Path(copy(which("caddy"), lab.node.home / "new")).rename(lab.node.home / "bin/caddy")
+    until(lambda: lab.node.caddy() not in (None, earlier), "the new Caddy")
