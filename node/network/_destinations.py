@@ -28,6 +28,7 @@ table inet traffic {{
     ct direction reply return
     ip daddr 169.254.0.0/16 return
     ip6 daddr {{ fe80::/10, ff00::/8 }} return
+    ip6 saddr fe80::/10 return comment "the ICMP errors of the namespace itself, which no router forwards"
     meta l4proto {{ tcp, udp }} update @flows4 {{ ip saddr . ip daddr . meta l4proto . th dport counter }}
     meta l4proto {{ tcp, udp }} update @flows6 {{ ip6 saddr . ip6 daddr . meta l4proto . th dport counter }}
     meta l4proto {{ tcp, udp }} return
