@@ -21,11 +21,12 @@ FILL = "for size in 99999 999 4; do while fallocate -l ${size}k /rows/big$((i+=1
 
 @pytest.fixture(scope="module")
 def app(shared_grid):
-    """An app that has its first snapshot. Afterwards, only the empty pool may be left."""
+    """An app that has its first snapshot. In the end it is deleted from a full pool, and only that may be left."""
     grid = prepare_grid(shared_grid, pool="1GiB")
     with Writer(grid) as app:
         app.wait()
         yield app
+        assert "No space left" in app.inside(FILL)
     assert [path.name for path in app.node.path(app.node.folder / "pool").iterdir()] == ["lost+found"]
     assert grid.traces() == [f"{app.node.folder}/pool", *app.node.disks()]
 

@@ -201,8 +201,8 @@ def test_an_app_and_a_container_of_docker_reach_a_site_after_that_boot_and_a_res
 def test_down_frees_a_full_pool(machine, alice):
     assert "No space left" in alice.type("exec", "album/web", "--", "sh", "-c", FILL)
     for name in SMALL_APPS:
-        alice.type("down", name, *SIGNED)
-    assert int(machine.run(f"df --output=pcent {POOL} | tr -dc 0-9")) < 5
+        alice.type("down", name, "--yes")
+    eventually(lambda: int(machine.run(f"df --output=pcent {POOL} | tr -dc 0-9")) < 5, "free space in the pool")
 
 
 def test_a_stranger_can_neither_join_nor_list_anything(around):
