@@ -23,7 +23,7 @@ from ._errors import NodeUnreachable
 _MAX_HUBS = 3
 _PROBE_TIMEOUT = 5.0  # seconds for each address
 _NO_HUB = "The node has a private address, and no hub in its network takes SSH; order with --gateway NODE."
-_NO_ANSWER = "Ask its farmer whether the node runs, and whether a firewall closes the port. Your own network can, too."
+_NO_ANSWER = "Ask its farmer whether the node runs, and whether a firewall closes the port, there or in your network."
 _NO_ADDRESS = ("", "0.0.0.0", "::")  # noqa: S104 - nothing is bound
 
 
@@ -128,7 +128,7 @@ def require_route(manager: Manager, reservation: Reservation, *, is_for_code: bo
 
 
 def require_route_to_new_app(manager: Manager, customer_tid: int, node: FoundNode) -> None:
-    """Do the same before there is an order, as far as that is certain: a gateway can become the hub of its network."""
+    """Refuse an upload before its order exists, if neither the node nor a gateway that could be its hub answers."""
     gateways = manager.nodes_find(gateways=True, limit=_MAX_HUBS + 1).nodes
     if len(gateways) > _MAX_HUBS:
         return

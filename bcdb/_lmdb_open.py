@@ -244,12 +244,12 @@ def _environment(directory: Path, map_size: int, **options: bool) -> lmdb.Enviro
     """Open an environment; without options, LMDB syncs each commit to the disk."""
     if map_size not in (0, MAP_SIZE):
         return _map(directory, map_size, options)
-    largest = _address_space(4) or map_size
-    *sizes, last = largest, *(size for size in _SMALLER_MAP_SIZES if size < (largest or MAP_SIZE))
-    for size in sizes:
+    size = _address_space(4) or map_size
+    for smaller in _SMALLER_MAP_SIZES:
         with suppress(lmdb.MemoryError):
             return _map(directory, size, options)
-    return _map(directory, last, options)
+        size = min(size or MAP_SIZE, smaller)
+    return _map(directory, size, options)
 
 
 def _map(directory: Path, map_size: int, options: Mapping[str, bool]) -> lmdb.Environment:

@@ -137,7 +137,7 @@ class Connections:
         raise Unavailable(f"{self._location} {outcome}", call=call, next_step=next_step) from cause
 
     def _explain(self, error: BaseException) -> tuple[str, bool]:
-        """Do as `_reason` does. If no connection has worked yet, also name what the network of an office can do."""
+        """Return what `_reason` does. Before the first connection, also name a silent port and an unused proxy."""
         reason, is_final = _reason(error)
         address = self._link.address
         if is_final or self.opened or address.scheme == "unix":
