@@ -46,9 +46,10 @@ from ..rules.money._due import is_private
 from ..rules.reservation._runs import read_runs
 from ..rules.reservation._suspensions import is_wholly_suspended, list_expired_farmers
 from ..rules.status._exits import explain_exit
+from ..rules.validation._warnings import warn_of_certificates
 from ..schema import brief
 from ..web import FREE_TASK_LABELS, TASK_LABELS, WENT_BACK, task_path
-from ..words import date
+from ..words import as_sentence, date
 from ._delivery import News
 from ._news import CHANGED, DECLINED, DELETED, EXPIRED, LOST, NOT_CHANGED, NOT_EXTENDED, ON_CREDIT, RUNS
 
@@ -101,14 +102,7 @@ def task_part(context: Context, case: Case, task: Task) -> Part | None:
     purpose = PURPOSE_OF.get(task.does)
     tid = int(task.who)
     facts = _list_task_facts(case, task)
-    details = list[str]()
-    if task.does == "free_space":
-        details += [
-            f"Volume {label_of(case, number)}: nine tenths of its {used_up} are used."
-            for number, used_up in full_volumes(case).items()
-        ]
-    if task.does in ("check_backups", "allow_pause"):
-        details += _describe_backups(context, case)
+    details = list(_describe_danger(context, case, task))
     if case.proposal and (task.does in OF_REVISION or (task.does == "pay" and case.growth)):
         details += _plan(case, case.proposal)
     if task.does in ("pay", "sign_farmer", "sign_extend_paid", *OF_REVISION):
@@ -127,6 +121,17 @@ def task_part(context: Context, case: Case, task: Task) -> Part | None:
     if task.does != "end":
         return part
     return None if is_wholly_suspended(case) else add_export(context, part, case)
+
+
+def _describe_danger(context: Context, case: Case, task: Task) -> Iterator[str]:
+    """Yield what a node has reported of a volume, a certificate or a backup, if a task is about that."""
+    if task.does == "free_space":
+        for number, used_up in full_volumes(case).items():
+            yield f"Volume {label_of(case, number)}: nine tenths of its {used_up} are used."
+    elif task.does == "check_certificate":
+        yield from map(as_sentence, warn_of_certificates(case, date))
+    elif task.does in ("check_backups", "allow_pause"):
+        yield from _describe_backups(context, case)
 
 
 def _label_task(case: Case, task: Task) -> str:

@@ -74,9 +74,8 @@ _OFFLINE_DELAY = HOUR  # from the last poll of a node to the messages about it; 
 _START_DELAY = 600  # seconds after a start of the server in which nodes can poll again
 _ANSWERS = ("sign_extend", "sign_extend_paid")
 
-_CATEGORY_OF = {"end": "ends"} | dict.fromkeys(
-    ("look", "upload", "free_space", "check_backups", "allow_pause", OFFLINE, OUTAGE, *NODE_WARNINGS), "fails"
-)
+_APP_FAILURES = ("look", "upload", "free_space", "check_backups", "check_certificate", "allow_pause")
+_CATEGORY_OF = {"end": "ends"} | dict.fromkeys((*_APP_FAILURES, OFFLINE, OUTAGE, *NODE_WARNINGS), "fails")
 """The category of each task in a user's preferences; the default is ``waits``."""
 
 

@@ -32,10 +32,10 @@ def foresee_pooled(session: Session, data: Data) -> IsPooled:
 
 def read_pooled(reservation: Reservation) -> IsPooled:
     """Read from the results of a reservation which of its workloads share a pool."""
-    from ...rules.reservation._reports import is_in_pool  # slow to load
+    from ...rules.reservation._reports import list_pooled_ids  # slow to load
 
-    numbers = {result.workload_id.rpartition("-")[2] for result in reservation.results if is_in_pool(result)}
-    return lambda found: str(found.workload_id) in numbers
+    numbers = list_pooled_ids(reservation.results)
+    return lambda found: found.workload_id in numbers
 
 
 def preview(session: Session, reservation: Reservation, prices: list[dict[str, Any]]) -> str:

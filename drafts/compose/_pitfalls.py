@@ -53,9 +53,8 @@ def _fit_heap(reader: Reader, service: Service) -> None:
         reader.note(service.part, f"asks for a heap of {heap} MiB, but has {memory} MiB of memory: {advice}")
     else:
         service.memory = enough
-        reader.note(
-            service.part, f"gets {enough} MiB of memory for its heap of {heap} MiB; mem_limit sets another size"
-        )
+        amount = f"{enough} MiB of memory for its heap of {heap} MiB, or no limit in a pool"
+        reader.note(service.part, f"gets {amount}; mem_limit sets another size")
 
 
 def _iter_heaps(service: Service) -> Iterator[int]:

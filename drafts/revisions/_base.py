@@ -25,6 +25,7 @@ from ...rules import (
     read_kept,
 )
 from ...rules.hosting._signed_text import read_awaits_data
+from ...rules.reservation._reports import list_pooled_ids
 from ...rules.validation._moving_in import NOT_FILLED
 from ...schema import to_dict
 from ...signing import Key, verify
@@ -176,6 +177,11 @@ class RevisionBase:
     def id(self) -> int:
         """The id of the reservation."""
         return self.reply.reservation.id
+
+    @property
+    def pooled_ids(self) -> set[int]:
+        """The ids of the workloads that share a pool."""
+        return list_pooled_ids(self.reply.reservation.results)
 
     @property
     def runs(self) -> bool:

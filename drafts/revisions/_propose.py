@@ -168,9 +168,10 @@ def _find_omitted_volumes(present: RevisionBase, data: DataFields) -> dict[int, 
 
 
 def _describe_unused(present: RevisionBase, volume: VolumeEntry) -> str:
+    reserved = "" if volume.id in present.pooled_ids else f", and its {volume.fields['size']} GiB stay reserved,"
     remark = (
-        f"Volume {label_of(present, volume.id)} is not used any more. It stays with its data, and its "
-        f"{volume.fields['size']} GiB stay reserved, until you give {DELETE_DATA}"
+        f"Volume {label_of(present, volume.id)} is not used any more. "
+        f"It stays with its data{reserved} until you give {DELETE_DATA}"
     )
     if volume.name:
         return f"{remark} {volume.name}."

@@ -5,9 +5,11 @@ import shlex
 import threading
 from collections.abc import Iterator, Sequence
 from contextlib import suppress
+from pathlib import Path
 from shutil import which
 from typing import NamedTuple
 
+from ...address import DEFAULT_PORT
 from .._options import Options
 from ..gateway._caddy import PORTS
 from ..network._lan import HOST_VETH_PREFIX, Lan, own_resolver
@@ -61,6 +63,16 @@ class Needs(NamedTuple):
             )
 
 
+SERVER_NEEDS = Needs((*PORTS, DEFAULT_PORT), has_containers=False)
+"""Those of a server. Its certificate is renewed through port 80."""
+SERVER_UNIT = Path("/etc/systemd/system/workloadmanager-firewall.service")
+"""The service that keeps those ports open. While it exists, their rules are not those of a node beside it."""
+
+
+def _list_server_labels() -> set[str]:
+    return {packet.label for packet in SERVER_NEEDS.list_packets()} if SERVER_UNIT.exists() else set()
+
+
 def find_blockages(needs: Needs) -> list[Blockage]:
     """Return what the firewalls of this machine refuse. Raise `RuntimeError` if they cannot be read."""
     return _find_blockages(_read_tables(), list(needs.list_packets()))
@@ -69,7 +81,7 @@ def find_blockages(needs: Needs) -> list[Blockage]:
 def has_openings() -> bool:
     """Return whether a firewall has rules of a node, so that its owner has agreed to them before."""
     with suppress(RuntimeError):
-        return any(any(table.build_removals(())) for table in _read_tables())
+        return any(any(table.build_removals(_list_server_labels())) for table in _read_tables())
     return False
 
 
@@ -91,7 +103,7 @@ class Openings:
         """Add the rules that are missing, and remove those that are not needed any more."""
         with self._lock:
             packets = list(needs.list_packets())
-            labels = {packet.label for packet in packets}
+            labels = {packet.label for packet in packets} | _list_server_labels()
             if labels != self._labels:
                 for table in _read_tables():
                     for command in table.build_removals(labels):

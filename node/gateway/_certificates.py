@@ -21,13 +21,16 @@ def find_expiring(folder: Path) -> dict[str, datetime]:
     names = {route.parent.name for route in Path(setup.names).glob("*/*")}
     with suppress(FileNotFoundError):
         names.update(hosts_in(json.loads((folder / "caddy.json").read_bytes())))
-    expiring = {}
-    for name in sorted(names):
-        if lives := list(_list_lives(folder / "caddy", name)):
-            end, length = max(lives)
-            if end - datetime.now(UTC) < min(_WARNING_TIME, length * _WARNING_SHARE):
-                expiring[name] = end
-    return expiring
+    return {name: end for name in sorted(names) if (end := find_near_end(folder, name))}
+
+
+def find_near_end(folder: Path, name: str) -> datetime | None:
+    """Return when the certificate of a name ends, if it should have been renewed."""
+    lives = list(_list_lives(folder / "caddy", name))
+    if not lives:
+        return None
+    end, length = max(lives)
+    return end if end - datetime.now(UTC) < min(_WARNING_TIME, length * _WARNING_SHARE) else None
 
 
 def _list_lives(home: Path, name: str) -> Iterator[tuple[datetime, timedelta]]:

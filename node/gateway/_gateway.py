@@ -27,6 +27,7 @@ from ..network._networks import NetworkManager
 from ..system._workload import LocalWorkload
 from ._caddy import REFUSAL_PAUSE, Caddy, accepts, is_own_address, names_folder
 from ._caddyfile import GatewayOptions
+from ._certificates import find_near_end
 from ._claims import Claim, Claims, Key
 from ._dns import NoAnswer, find_foreign_ipv6, find_proof
 from ._routes import Routes
@@ -64,6 +65,7 @@ class Gateway:
         self._options = options
         self._domain = options.domain if options else ""
         self._notify = notify
+        self._folder = folder
         self._caddy = Caddy(folder, names)
         self._routes = Routes(names, networks)
         self._claims = Claims(folder / "claims.json", self._domain)
@@ -159,6 +161,11 @@ class Gateway:
         if not self._caddy.has_certificate(name):
             self._refuse_hopeless_request(claim, leads_here=leads_here)
         self._request_certificate(name)
+
+    def find_certificate_end(self, name: str) -> int:
+        """Return when the certificate of a name ends, in Unix time; 0 unless it should have been renewed."""
+        end = find_near_end(self._folder, name)
+        return int(end.timestamp()) if end else 0
 
     def _refuse_hopeless_request(self, claim: Claim, *, leads_here: bool) -> None:
         """Raise if the authority would refuse a certificate. It allows a name only a few failures in an hour."""

@@ -8,6 +8,7 @@ from dataclasses import dataclass
 
 from ...client import InProgress
 from ...errors import in_words
+from ...rules.reservation._reports import CERTIFICATE_ENDS
 from ..system._tasks import State
 from ..system._workload import LocalWorkload
 from ._claims import Key
@@ -31,6 +32,7 @@ class _Name:
     due: float = -math.inf  # its next attempt, by `time.monotonic`
     backoff: float = 0.0
     probes_until: float = -math.inf  # until then, an attempt goes on only if the port of its container answers
+    certificate_end: int = 0  # the last result of `Gateway.find_certificate_end`
     is_busy: bool = False  # an attempt is running; meanwhile only its thread writes these fields
 
 
@@ -78,7 +80,10 @@ class Publisher:
         statuses = {each.key[1]: each.status for each in self._names}
         urls = [f"https://{name}" for name, (state, _) in statuses.items() if state == "ok"]
         refused: list[tuple[State, str]] = [("failed", each) for each in self._problems]
-        return [*refused, *statuses.values()], {"urls": urls} if statuses else {}
+        data: dict[str, object] = {"urls": urls} if statuses else {}
+        if ends := {name.key[1]: name.certificate_end for name in self._names if name.certificate_end}:
+            data[CERTIFICATE_ENDS] = ends
+        return [*refused, *statuses.values()], data
 
     def _attempt(self, name: _Name) -> None:
         if self._is_stopped():
@@ -105,6 +110,7 @@ class Publisher:
             delay = name.backoff = min(max(1.5 * name.backoff, _FIRST_BACKOFF), _MAX_BACKOFF)
         else:
             name.status = ("ok", "")
+            name.certificate_end = self._gateway.find_certificate_end(name.key[1])
             name.backoff = 0.0
             delay = _CHECK_INTERVAL
         return delay

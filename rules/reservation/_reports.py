@@ -1,9 +1,9 @@
 """Parses the ``data_json`` of results, and hides the logs in them from third parties (``docs/reference/access.md``)."""
 
 import re
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
 from contextlib import suppress
-from typing import Literal
+from typing import Annotated, Literal
 
 import msgspec
 
@@ -22,6 +22,8 @@ from ._terms import Site, Stamp
 FULL = "nearly_full"
 """The field in the result of a volume that says what is nine tenths used: ``bytes`` or ``files``."""
 
+CERTIFICATE_ENDS = "certificate_ends"
+"""The field in a gateway's result with the end of each certificate that was not renewed in time, by its name."""
 POOLED = "pooled"
 """The field in the result of a volume that is a folder in a pool, and of each container on such a node."""
 
@@ -82,9 +84,10 @@ def report_of(result: Result | None) -> ContainerReport:
 
 
 class _Served(msgspec.Struct):
-    """The URLs in the ``data_json`` of a gateway's result."""
+    """What the ``data_json`` of a gateway's result says of its names."""
 
     urls: frozenset[str] | None = None
+    ends: dict[str, Annotated[int, msgspec.Meta(gt=0, lt=2**32)]] = msgspec.field(default={}, name=CERTIFICATE_ENDS)
 
 
 _decode_served = msgspec.json.Decoder(_Served).decode
@@ -98,6 +101,16 @@ def read_served_urls(result: Result | None) -> frozenset[str] | None:
         return _decode_served(result.data_json or "{}").urls
     except (ValueError, RecursionError):
         return None
+
+
+def list_ending_certificates(case: Case) -> dict[str, int]:
+    """Return when the certificate of each public name ends that its gateway has failed to renew."""
+    ends: dict[str, int] = {}
+    for result in case.reservation.results:
+        if CERTIFICATE_ENDS in result.data_json:
+            with suppress(ValueError, RecursionError):
+                ends |= _decode_served(result.data_json).ends
+    return {site.name: ends[site.name] for site in case.terms.sites if site.name in ends}
 
 
 class _Echo(msgspec.Struct):
@@ -167,6 +180,11 @@ def is_in_pool(result: Result | None) -> bool:
     with suppress(ValueError, RecursionError):
         return _decode_fill(result.data_json).is_pooled
     return False
+
+
+def list_pooled_ids(results: Iterable[Result]) -> set[int]:
+    """Return the ids, within their reservation, of the workloads that share a pool."""
+    return {int(result.workload_id.rpartition("-")[2]) for result in results if is_in_pool(result)}
 
 
 def list_pool_nodes(case: Case) -> set[str]:

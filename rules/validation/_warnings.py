@@ -1,6 +1,6 @@
 """Warnings about what can lose data or end a reservation early (``docs/reference/registration.md``, "Warnings")."""
 
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from types import MappingProxyType
 
 from ...schema import brief
@@ -12,7 +12,7 @@ from ..lifecycle._backing_up import describe_long_pause
 from ..reservation._case import Case, is_deletion
 from ..reservation._enums import NextAction
 from ..reservation._formats import Gwid, format_gwid, read_gwid, read_local_id
-from ..reservation._reports import full_volumes, list_tls_sites, report_of
+from ..reservation._reports import full_volumes, list_ending_certificates, list_tls_sites, report_of
 from ..status._backups import build_backup_status
 from ._known import iter_foreign_mounts, list_foreign_members
 
@@ -81,6 +81,7 @@ def warnings_of(
     for site in list_tls_sites(case):
         advice = "the gateway does that, so publish a port with plain HTTP, or turn TLS off in the app"
         warnings.append(f"visitors of {site.name} get an error, as its port {site.port} speaks TLS; {advice}")
+    warnings += warn_of_certificates(case, wording.time)
     for answer in case.terms.declined:
         reason = f" ({answer.reason})" if answer.reason else ""
         warnings.append(f"{wording.person(answer.tid)} declined the extension{reason}")
@@ -105,6 +106,13 @@ def label_of(case: Case, workload_id: int) -> str:
     number = format_gwid(case.reservation.id, workload_id) if case.reservation.id else str(workload_id)
     name = next((options.name for options in case.options if options.workload_id == workload_id), "")
     return f"{number} ({name})" if name else number
+
+
+def warn_of_certificates(case: Case, word_time: Callable[[int], str]) -> Iterator[str]:
+    """Yield a warning for each public name whose certificate was not renewed in time."""
+    for name, end in list_ending_certificates(case).items():
+        advice = "check its DNS records; on its gateway, node doctor prints the reason"
+        yield f"the certificate of {name} was not renewed, and ends at {word_time(end)}; {advice}"
 
 
 def _warn_of_full_pools(nodes: Iterable[Availability], wording: Wording) -> Iterator[str]:

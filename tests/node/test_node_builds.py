@@ -218,8 +218,10 @@ def test_a_user_who_is_not_root_deploys_her_code(farm, builder):
     as_ada = "runuser -u ada -- env XDG_RUNTIME_DIR=/run/ada /opt/workloadmanager/bin/python -m workloadmanager.cli"
     laptop.add_program("workloadmanager", f'exec {as_ada} "$@"')
     site = Clone(farm, laptop, builder, {"compose.yaml": "services: {web: {build: .}}", "Dockerfile": SITE})
-    for edition in ("first", "second"):
+    for edition in ("first", "second", "third", "fourth"):
         site.write({"index.html": edition})
         site.up()
         assert site.read_page() == edition
+    images = "runuser -u ada -- env XDG_RUNTIME_DIR=/run/ada podman images --format {{.Repository}}"
+    assert sum(builder in name for name in laptop.run(*images.split(), cwd="/").split()) == 3
     site.type("down --yes")

@@ -5,6 +5,7 @@ import json
 import pytest
 from support.http_app import Server
 from support.money import DAY, MONEY_WORDS
+from support.option_orders import offer
 
 from .conftest import Page
 
@@ -22,8 +23,8 @@ def visit(new_world):
     total = {"cru": 8, "mru": 16, "sru": 80}
     node = {"node_id": world.north.node_id, "farm_id": 1, "address": "185.69.166.1", "total_resources": total}
     world.call("nodes_add", node=node)
-    offer = {"kinds": ["container", "volume", "network"], "images": ["docker"], "gateway": "gw.example"}
-    world.call("nodes_offer", node_id=world.north.node_id, features=["options", "change", "stop", "backup"], **offer)
+    offered = {"kinds": ["container", "volume", "network"], "images": ["docker"], "gateway": "gw.example"}
+    world.call("nodes_offer", node_id=world.north.node_id, features=["options", "change", "stop", "backup"], **offered)
     world.call("farms_accept", farm_id=1, add=[world.frank.tid])
     server = Server(world, secrets={f"user:{world.frank.tid}": FRANK})
 
@@ -81,3 +82,31 @@ def test_no_page_of_her_app_speaks_of_money(new_world, visit):
     said = {name: MONEY_WORDS.findall(repr(page)) for name, page in pages.items()}
     assert {name: words for name, words in said.items() if words} == {}
     assert find_value(pages["/order?again=1"], "time") == ""
+
+
+@pytest.fixture
+def _pool(new_world, visit):  # noqa: ARG001 - it makes the first offer
+    pool = {"cores": 2, "memory": 2048, "used_memory": 0, "disk": 9000, "used_disk": 0}
+    offer(new_world, new_world.north, gateway="gw.example", pool=pool)
+
+
+def list_limits(review):
+    containers = json.loads(find_value(review, "json"))["containers"]
+    return [(container["capacity"]["cpu"], container["capacity"]["memory"]) for container in containers]
+
+
+@pytest.mark.usefixtures("_pool")
+def test_in_a_pool_an_image_and_its_database_get_only_the_limits_that_she_types(visit):
+    form = visit("/order")
+    assert (find_value(form, "cpu"), find_value(form, "memory")) == ("", "")
+    review = visit("/order", ORDER | {"cpu": "", "memory": "0.5", "postgres_size": "5"})
+    assert list_limits(review) == [(0, 512), (0, 0)]
+    assert "GiB" not in review
+
+
+@pytest.mark.usefixtures("_pool")
+def test_in_a_pool_a_limit_beside_a_pasted_file_counts_and_no_other_is_shown(visit):
+    file = "services: {web: {image: 'nginx:1', volumes: ['data:/srv']}}\nvolumes: {data: {}}"
+    fields = {"compose": "yes", "file": file, "memory.web": "0.5"}
+    assert "of disk" not in visit("/order", fields)
+    assert list_limits(visit("/order", fields | {"do": "review"})) == [(0, 512)]

@@ -47,6 +47,15 @@ def test_a_restored_backup_has_the_users_of_its_time(around, machine, alice):
     assert "bob" not in users
 
 
+def test_behind_a_firewall_setup_reports_no_success_until_it_may_keep_its_rules(around, machine):
+    machine.run("ufw allow 22/tcp; ufw --force enable")
+    assert "the firewall blocks TCP 443, TCP 8901" in machine.run(f"workloadmanager setup {HOST}")
+    assert "The grid runs" in machine.run(f"workloadmanager setup {HOST} --open-firewall")
+    machine.run("iptables -P INPUT ACCEPT; iptables --flush INPUT; ufw disable; ufw --force enable")
+    eventually(lambda: machine.run("iptables --list-rules").count("workloadmanager:") == 3, "the return of the rules")
+    wait_for_server(around)
+
+
 def test_a_renewed_certificate_is_served(around, machine):
     before = around.visitor.certificate(HOST)["serialNumber"]
     machine.run("certbot renew --force-renewal --no-random-sleep-on-renew")
@@ -59,3 +68,9 @@ def test_server_and_backups_work_after_a_reboot(around, machine, alice):
     wait_for_server(around)
     machine.run("systemctl start workloadmanager-backup")
     assert "alice" in alice.type("user", "list")
+
+
+def test_the_rules_go_with_their_service(machine):
+    assert "the firewall blocks" in machine.run(f"workloadmanager setup {HOST} --no-open-firewall")
+    assert "workloadmanager" not in machine.run("iptables --list-rules")
+    assert "firewall" not in machine.run("find /etc/systemd -name 'workloadmanager*'")

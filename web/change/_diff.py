@@ -9,6 +9,7 @@ from ... import rules
 from ...drafts import Device
 from ...errors import printable
 from ...rules import Case, Difference, Peer, Proposal, Resources, WorkloadKind, WorkloadOptions, WorkloadRef
+from ...rules.reservation._reports import list_pooled_ids
 from ...schema import to_dict
 from ...words import count, date
 from ..page._labels import (
@@ -261,7 +262,8 @@ def losses_of(case: Case, proposal: Proposal) -> list[str]:
         number = step.workload_id
         label = _label(case, step)
         if number in sizes and step.action == "remove":
-            lines.append(f"volume {label}, {sizes[number]:,} GiB, with all that is on it")
+            size = "" if number in list_pooled_ids(case.reservation.results) else f", {sizes[number]:,} GiB"
+            lines.append(f"volume {label}{size}, with all that is on it")
         elif step.action == "remove" and (number in proposal.delete_data or folders[number]):
             lines.append(f"what service {label} keeps in {printable(', '.join(folders[number])) or 'its root'}")
     return lines

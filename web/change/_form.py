@@ -31,6 +31,7 @@ class ChangeForm:
     Attributes:
         services: the containers of the current revision by workload id, without the one for backups.
         disks: the same for its volumes.
+        sized_disks: the ids of those that are in no pool.
         values: the fields by name, as ``image-4``. After `edits`, new passwords are sealed in ``sealed-4``, and
             the customer's own copies of them are in ``kept-4``.
         errors: the validation errors by field name; "all" for those without a field.
@@ -41,6 +42,7 @@ class ChangeForm:
         self._present = present
         self.services = present.current.services
         self.disks = present.current.of("volumes")
+        self.sized_disks = [number for number in self.disks if number not in present.pooled_ids]
         self._shown = {f"size-{number}": str(disk.fields["size"]) for number, disk in self.disks.items()}
         for number, service in self.services.items():
             self._shown |= {f"{name}-{number}": text for name, text in _fields_of(service).items()}

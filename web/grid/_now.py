@@ -96,6 +96,7 @@ _DOES = {
         "has a backup that needs a longer pause",
         "has backups that need a longer pause in {} reservations",
     ),
+    "check_certificate": ("has a certificate that ends soon", "has certificates that end soon in {} reservations"),
     "upload": ("has to upload an image", "has to upload images for {} reservations"),
     "free_space": ("has a volume that is nearly full", "has nearly full volumes in {} reservations"),
     "sign_customer": ("has to sign a reservation", "has to sign {} reservations"),
@@ -137,6 +138,7 @@ _WITHOUT_MONEY = (
     "free_space",
     "check_backups",
     "allow_pause",
+    "check_certificate",
 )
 _FOR_NODES = {
     "nodes_approve": ("has to approve a node", "has to approve {} nodes"),

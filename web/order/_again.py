@@ -118,7 +118,10 @@ class Earlier:
             site = self._free_sites().get(one.workload_id)
             cores = Decimal(options.millicores) / 1000 if options and options.millicores else resources.cpu
             yield {"web": site.name if site else "", "port": site.port if site else ""}
-            yield {"image": as_typed(one.flist), "cpu": cores, "memory": Decimal(resources.memory) / 1024, "disk": disk}
+            yield {"image": as_typed(one.flist), "disk": disk}
+            needs_sizes = not self._page.has_only_pools
+            yield {"cpu": cores if needs_sizes or one.capacity.cpu else ""}
+            yield {"memory": Decimal(resources.memory) / 1024 if needs_sizes or one.capacity.memory else ""}
             yield {"variables": "\n".join(variables), "like": one.workload_id, "data_like": data_like, "folder": folder}
             yield {"secrets": "\n".join(f"{name}=" for name in one.secret_environment)}
             for path, (like, size) in mounts.items():

@@ -1,5 +1,6 @@
 """The form for a pasted Compose file. Its fields follow from the file: variables, a web address and sizes."""
 
+from collections.abc import Collection
 from contextlib import AbstractContextManager, nullcontext
 from decimal import Decimal
 from typing import NamedTuple
@@ -19,6 +20,7 @@ from ...drafts import (
     port_in,
     read_pasted,
 )
+from ...drafts.compose._service_keys import set_memory, set_millicores
 from ...errors import InputError, Problem
 from ...models.manager import Manager
 from ...words import count, size
@@ -52,8 +54,8 @@ class ComposeForm(OrderForm):
         sizes: a field for each size, after `read`.
     """
 
-    def __init__(self, given: QueryParams, calls: Manager, now: int) -> None:
-        super().__init__(given)
+    def __init__(self, given: QueryParams, calls: Manager, now: int, *, is_pooled: bool) -> None:
+        super().__init__(given, is_pooled=is_pooled)
         self.once |= {name: given.get(name, "") for name in ("file", "web", "to", "port")}
         self.pasted = Pasted(None, [], [])
         self.sizes = list[Field]()
@@ -115,20 +117,24 @@ class ComposeForm(OrderForm):
 
     def _read_sizes(self, project: Project) -> None:
         for name, service in project.services.items():
-            if typed := self._size(f"cpu.{name}", Decimal(service.millicores) / 1000):
+            if typed := self._size(f"cpu.{name}", Decimal(service.millicores) / 1000, service.stated):
                 with self.field(f"cpu.{name}"):
-                    service.millicores = number_of(typed, unit=1000)
-            if typed := self._size(f"memory.{name}", Decimal(service.memory) / 1024):
+                    set_millicores(service, number_of(typed, unit=1000))
+            if typed := self._size(f"memory.{name}", Decimal(service.memory) / 1024, service.stated):
                 with self.field(f"memory.{name}"):
-                    service.memory = size_of(typed, "MiB")
+                    set_memory(service, size_of(typed, "MiB"))
+        if self.is_pooled:
+            return
         for name, volume in project.volumes.items():
             if typed := self._size(f"size.{name}", Decimal(volume.size)):
                 with self.field(f"size.{name}"):
                     volume.size = size_of(typed, "GiB")
+                    volume.is_stated = True
 
-    def _size(self, name: str, amount: Decimal) -> str:
-        """Add the field for a size, and return what was typed into it."""
-        self.sizes.append(_size_field(name, f"{round(amount, 3).normalize():f}"))
+    def _size(self, name: str, amount: Decimal, stated: Collection[str] = ()) -> str:
+        """Add the field for a size, and return what was typed into it. ``stated`` has the limits that the file sets."""
+        is_unlimited = self.is_pooled and name.partition(".")[0] not in stated
+        self.sizes.append(_size_field(name, "no limit" if is_unlimited else f"{round(amount, 3).normalize():f}"))
         return self.given.get(name, "").strip()
 
     def targets(self) -> list[tuple[str, str]]:
@@ -201,7 +207,7 @@ class ComposeForm(OrderForm):
         if disks:
             has += f" and {count(len(disks), 'volume')}"
             sizes.append(f"{size(sum(disk.size for disk in disks), 'GiB')} of disk")
-        return f"{self.project.name or 'The file'} has {has}", ", ".join(sizes)
+        return f"{self.project.name or 'The file'} has {has}", "" if self.is_pooled else ", ".join(sizes)
 
     def draft(self, tid: int, more: Fields, *, takes_names: bool) -> Draft:  # noqa: ARG002 - it needs such a node
         """Return the order with complete and sealed data."""

@@ -55,8 +55,9 @@ class OrderForm(ABC):
     }
     """The parts that can be added, each with its fields and their defaults."""
 
-    def __init__(self, given: QueryParams) -> None:
+    def __init__(self, given: QueryParams, *, is_pooled: bool) -> None:
         self.given = given
+        self.is_pooled = is_pooled  # whether the app will share a pool, where sizes can be left out
         self.once = {name: given.get(name, first) for name, first in _ONCE.items()}
         self.once["name"] = self.once["name"] or given.get("description", "")  # as released addresses have it
         self.parts: dict[str, list[dict[str, str]]] = {}
@@ -66,7 +67,8 @@ class OrderForm(ABC):
         self.names = list[Publication]()
         self.own_copies = dict[str, str]()  # of the sealed values, for the customer; `draft` makes them
         self.passwords = dict[str, str]()  # those that `draft` has made up, by the name of their database
-        for kind, fields in self.PARTS.items():
+        for kind in self.PARTS:
+            fields = self.make_part(kind)
             typed = {name: given.getlist(name) for name in fields}
             if (number := len(next(iter(typed.values())))) > _MAX_PARTS:
                 raise InputError(f"the form takes {_MAX_PARTS} parts of each kind")
@@ -74,6 +76,11 @@ class OrderForm(ABC):
                 {name: values[index] if index < len(values) else fields[name] for name, values in typed.items()}
                 for index in range(number)
             ]
+
+    def make_part(self, kind: str) -> dict[str, str]:
+        """Return the fields of a new part, with their defaults."""
+        unlimited = ("cpu", "memory") if self.is_pooled else ()
+        return {name: "" if name in unlimited else default for name, default in self.PARTS[kind].items()}
 
     def read(self) -> None:
         """Parse the fields into `requirements`, and record validation errors. It can be called again."""

@@ -79,8 +79,10 @@ class ImageForm(OrderForm):
     }
     """Fields that end with ``like`` name a workload of the earlier order. A ``database`` is a 0-db."""
 
-    def __init__(self, given: QueryParams, calls: Manager, now: int, earlier: Earlier | None) -> None:
-        super().__init__(given)
+    def __init__(
+        self, given: QueryParams, calls: Manager, now: int, earlier: Earlier | None, *, is_pooled: bool
+    ) -> None:
+        super().__init__(given, is_pooled=is_pooled)
         self.earlier = earlier
         self.asked_passwords = dict[int, str]()
         self._calls = calls
@@ -199,12 +201,9 @@ class ImageForm(OrderForm):
         if not one.image and "flist" not in typed["image"]:  # the error would mention flists
             self.errors[f"image-{index}"] = "Type the name of an image in small letters, such as nginx:1.27."
         with self.field(f"cpu-{index}"):
-            millicores = number_of(typed["cpu"], unit=1000)
-            if millicores < _MIN_MILLICORES:
-                raise InputError(f"type at least {_MIN_MILLICORES / 1000}")
-            one.cpu = millicores / 1000 if millicores % 1000 else millicores // 1000
+            one.cpu = 0 if self._is_unlimited(typed["cpu"]) else _read_cores(typed["cpu"])
         with self.field(f"memory-{index}"):
-            one.memory = size_of(typed["memory"], "MiB")
+            one.memory = 0 if self._is_unlimited(typed["memory"]) else size_of(typed["memory"], "MiB")
         with self.field(f"command-{index}"):
             if command := split_command(typed["command"]):
                 one.options = {"command": command}
@@ -219,6 +218,9 @@ class ImageForm(OrderForm):
         if not (typed["like"] or typed["command"].strip() or f"secrets-{index}" in self.errors):
             self._ask_for_password(index, one)
         return one
+
+    def _is_unlimited(self, typed: str) -> bool:
+        return self.is_pooled and not typed.strip()
 
     def _read_first_disk(self, index: int, typed: Mapping[str, str], one: _Container) -> None:
         """Mount the disk of a service: by default where its image keeps its data, unless another disk is there."""
@@ -347,3 +349,10 @@ def _stem_of(image: str) -> str:
 def _lines(text: str) -> Iterator[tuple[str, str]]:
     """Yield ``("", line)`` for each line that is not blank, as `variables_of` takes them."""
     return (("", line.strip()) for line in text.splitlines() if line.strip())
+
+
+def _read_cores(typed: str) -> float:
+    millicores = number_of(typed, unit=1000)
+    if millicores < _MIN_MILLICORES:
+        raise InputError(f"type at least {_MIN_MILLICORES / 1000}")
+    return millicores / 1000 if millicores % 1000 else millicores // 1000

@@ -97,10 +97,10 @@ def _form_of(page: PageRequest, calls: Manager, owner: str) -> tuple[OrderForm, 
     else:
         given = with_secrets(page.form, owner)
     if "compose" in given:
-        return ComposeForm(given, calls, page.deadline_time), None
+        return ComposeForm(given, calls, page.deadline_time, is_pooled=page.has_only_pools), None
     earlier = Earlier(page, again) if (again := page.number("again", given)) else None
     given = earlier.fields() if earlier and page.form is None else given
-    return ImageForm(given, calls, page.deadline_time, earlier), earlier
+    return ImageForm(given, calls, page.deadline_time, earlier, is_pooled=page.has_only_pools), earlier
 
 
 def _change_parts(page: PageRequest, form: OrderForm) -> str:
@@ -113,5 +113,5 @@ def _change_parts(page: PageRequest, form: OrderForm) -> str:
         form.parts[kind] = [each for index, each in enumerate(form.parts[kind], 1) if str(index) != number]
     if added not in form.PARTS:
         return ""
-    form.parts[added].append(dict(form.PARTS[added]))
+    form.parts[added].append(form.make_part(added))
     return added

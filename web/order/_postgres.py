@@ -2,6 +2,7 @@
 
 import re
 from collections.abc import Sequence
+from dataclasses import replace
 from secrets import token_hex
 
 from ...drafts import Container, Postgres, Spec
@@ -37,7 +38,8 @@ class PostgresPart:
         with self._form.field("postgres_setting-1"):
             if self._setting:
                 self._give_address(clients)
-        return self.database.make_container(size)
+        container = self.database.make_container(size)
+        return replace(container, cpu=0, memory=0) if self._form.is_pooled else container
 
     def _give_address(self, clients: Sequence[Container]) -> None:
         if not re.fullmatch(r"[^\s=]+", self._setting):

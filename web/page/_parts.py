@@ -91,10 +91,19 @@ def _memory(mebibytes: int) -> str:
     return f"{mebibytes:,} MiB" if mebibytes % 1024 else f"{mebibytes // 1024:,} GiB"
 
 
+def _list_awaited_pools(page: PageRequest, case: Case) -> set[str]:
+    """Return the nodes with a pool that have yet to make a volume of a reservation."""
+    awaited = [placement for placement, result in case.reports() if result is None]
+    node_ids = {placement.node_id for placement in awaited if placement.kind == WorkloadKind.volume}
+    offers = page.site.context.parties((), node_ids).availability if node_ids else {}
+    return {node_id for node_id, offer in offers.items() if offer.pool}
+
+
 def items_of(page: PageRequest, case: Case) -> list[Item]:
     """Return every workload on each of its nodes, with its status there."""
     workloads = rules.workloads_of(case.reservation.data_reservation, case.options)
     found = {each.workload_id: each for each in workloads}
+    pools = _list_awaited_pools(page, case)
     items = [
         Item(
             found[placement.workload_id],
@@ -103,7 +112,7 @@ def items_of(page: PageRequest, case: Case) -> list[Item]:
             part_name(case, status),
             result.epoch if result else 0,
             explain_uptime(status, result),
-            is_in_pool(result),
+            is_in_pool(result) if result else placement.node_id in pools,
         )
         for (placement, result), status in zip(case.reports(), rules.statuses_of(case), strict=True)
     ]

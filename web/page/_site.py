@@ -175,6 +175,14 @@ class PageRequest:
         return isinstance(directory, Directory) and directory.has_private_farm(self.caller.tid)
 
     @cached_property
+    def has_only_pools(self) -> bool:
+        """Whether each node that the user can order on has a pool, so that her apps need no sizes."""
+        if not self.has_private_farm:
+            return False
+        nodes = [node for node in self.calls.nodes_find().nodes if node.approved and not node.refuses]
+        return bool(nodes) and all(node.pool.disk for node in nodes)
+
+    @cached_property
     def prepaid_farms(self) -> Sequence[documents.FarmEntry]:
         """The farms that offer balances."""
         directory = self.site.context.directory

@@ -9,7 +9,8 @@ from ...rules import PURPOSE_OF, SIGNING, Case, Payment, PaymentState, Purpose, 
 from ...rules.lifecycle._backing_up import is_repository_damaged
 from ...rules.reservation._suspensions import is_wholly_suspended, list_expired_farmers
 from ...rules.status._node_warnings import NODE_WARNINGS
-from ...words import as_sentence, span
+from ...rules.validation._warnings import warn_of_certificates
+from ...words import as_sentence, date, span
 from ._labels import line_of, part_label, present
 from ._menu import FARMERS_TASKS
 from ._money import costs_nothing, monthly_price, payments_in, sum_of
@@ -26,6 +27,7 @@ TASK_LABELS = {
     "look": ("container", "Look at what failed", "View…"),
     "upload": ("container", "Run workloadmanager up, to upload its code", "View…"),
     "check_backups": ("volume", "Its backup is overdue", "View…"),
+    "check_certificate": ("network", "Its certificate was not renewed", "View…"),
     "allow_pause": ("volume", "Allow its backups a longer pause", "Change…"),
     "free_space": ("volume", "A volume is nearly full: make it larger, or delete files", "View…"),
     "end": ("clock", "Extend it, or copy your data", "Extend…"),
@@ -116,6 +118,7 @@ def _apps(page: PageRequest, actor: AttentionActor, tid: int) -> Iterator[Task]:
             "upload": _missing_upload,
             "free_space": _full_disk,
             "check_backups": _failing_backup,
+            "check_certificate": _ending_certificate,
             "allow_pause": _long_pause,
             "outage": _outage,
             "end": _end,
@@ -162,6 +165,12 @@ def _failing_backup(page: PageRequest, case: Case) -> Task:
     if is_repository_damaged(case):
         return Task("volume", f"The backups of {line_of(case)} are damaged", as_sentence(last), "View…", path)
     return Task("volume", f"The backup of {line_of(case)} is overdue", as_sentence(last), "View…", path)
+
+
+def _ending_certificate(_page: PageRequest, case: Case) -> Task:
+    note = " ".join(map(as_sentence, warn_of_certificates(case, date)))
+    path = f"/reservations/{case.reservation.id}"
+    return Task("network", f"A certificate of {line_of(case)} ends soon", note, "View…", path)
 
 
 def _long_pause(_page: PageRequest, case: Case) -> Task:

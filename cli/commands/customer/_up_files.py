@@ -206,6 +206,8 @@ def _say_project(session: Session, file: apps.File, project: drafts.Project) -> 
     session.result(project.as_dict(), table(columns, services))
     for note in project.notes:
         session.note(apps.describe_note(note), Style.WARNING)
+    if not all(service.stated >= {"cpu", "memory"} for service in services):
+        session.note("On a node with a pool, a service has only the limits that you state.")
     if project.shell_variables:
         session.note(f"It reads these variables of your shell: {', '.join(project.shell_variables)}.")
     parts = f"{count(len(project.services), 'service')} and {count(len(project.volumes), 'volume')}"

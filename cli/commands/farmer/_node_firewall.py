@@ -26,7 +26,7 @@ def read_blockages(session: Session, needs: Needs) -> list[Blockage]:
         return []
 
 
-def show_rules(session: Session, blockages: Sequence[Blockage]) -> None:
+def _show_rules(session: Session, blockages: Sequence[Blockage]) -> None:
     """Print the commands that would open the firewall."""
     if commands := [blockage.command for blockage in blockages if blockage.command]:
         session.note("The firewall of this machine needs these rules:")
@@ -35,16 +35,23 @@ def show_rules(session: Session, blockages: Sequence[Blockage]) -> None:
 
 
 def offer_to_open(session: Session, needs: Needs, *, choice: bool | None, yes: bool = False) -> bool | None:
-    """Show the rules that are missing, and add them with the user's consent. Return the value for --open-firewall."""
-    from ....node import has_openings, open_blockages
+    """Do as `ask_to_open` does, for a node."""
+    from ....node import has_openings
 
     if choice is None and has_openings():  # nothing is blocked now, but it would be after a reboot
         choice = True
+    question = "May the node add and keep them, and one for the UDP port of each WireGuard tunnel?"
+    return ask_to_open(session, needs, question, choice=choice, yes=yes)
+
+
+def ask_to_open(session: Session, needs: Needs, question: str, *, choice: bool | None, yes: bool) -> bool | None:
+    """Show the rules that are missing, and add them with the user's consent. Return the value for --open-firewall."""
+    from ....node import open_blockages
+
     blockages = [blockage for blockage in read_blockages(session, needs) if blockage.command]
     if not blockages:
         return choice
-    show_rules(session, blockages)
-    question = "May the node add and keep them, and one for the UDP port of each WireGuard tunnel?"
+    _show_rules(session, blockages)
     if choice is None and (yes or (session.can_ask and typer.confirm(question, default=True, err=True))):
         choice = True
     if choice:
@@ -52,5 +59,5 @@ def offer_to_open(session: Session, needs: Needs, *, choice: bool | None, yes: b
             open_blockages(read_blockages(session, needs))  # rules can have moved while she read the question
         except RuntimeError as error:
             raise Unavailable(f"the firewall cannot be opened: {printable(str(error))}") from error
-        session.note("They are added, and the node keeps them.")
+        session.note("They are added, and come back after each reboot.")
     return choice

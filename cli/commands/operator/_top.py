@@ -31,6 +31,7 @@ DOES = {
     "look": "look at a workload that failed",
     "upload": "run up, to upload an image",
     "check_backups": "find out why a backup is overdue or damaged",
+    "check_certificate": "find why a certificate is not renewed",
     "allow_pause": "allow backups a longer pause",
     "free_space": "enlarge a volume that is nearly full, or delete files",
     "outage": "ask the farmer about an offline node",

@@ -2,7 +2,7 @@
 
 import os
 import re
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
 from dataclasses import asdict
 from pathlib import Path
 from typing import Annotated, Any
@@ -19,14 +19,13 @@ from ..._lazy import address, rules
 from ..._option_groups import with_option_group
 from ..._session import Session
 from ..._text import Style
-from ..farmer._node_firewall import read_blockages, show_rules
 from ._server_files import MAIL_PASSWORD, Installation
 from ._single_host_options import SingleHostOptions
 
 Host = Annotated[str, Argument(metavar="HOST", help="The name of this machine in DNS, as grid.example.")]
 IsSingleHost = Annotated[bool, Option("--single-host", help="Also run your apps here, and admit only whom you invite.")]
 Owner = Annotated[str, Option(metavar="NAME", help="Your user name at a single host.")]
-Yes = Annotated[bool, Option("--yes", "-y", help="Add the packages and firewall rules that a single host lacks.")]
+Yes = Annotated[bool, Option("--yes", "-y", help="Add the packages and firewall rules that are missing.")]
 Title = Annotated[str | None, Option(metavar="TEXT", help="The name of the grid; by default HOST.")]
 Operator = Annotated[str | None, Option(metavar="TEXT", help="Who runs the grid, for its front page.")]
 Contact = Annotated[str | None, Option(metavar="TEXT", help="How people reach you, for its front page.")]
@@ -38,7 +37,6 @@ KeyFile = Annotated[str, Option(metavar="FILE", help="Its key; by default in the
 Root = Annotated[str, Option(metavar="FOLDER", help="Use this folder as /, and start nothing.")]
 
 _SMTP = re.compile(r"(?P<host>[^:/@\s]+)(:(?P<port>[0-9]{1,5}))?")
-_HTTPS = 443
 
 # The ports of mail servers.
 _STARTTLS = 587
@@ -94,16 +92,13 @@ def setup(
             grid.use_mail(service, os.environ.get(MAIL_PASSWORD) or ask_secret(question, MAIL_PASSWORD))
 
     if single_host or (not root and SINGLE_HOST.exists()):
-        _refuse_options(session, {"root": root, "tls_certificate": tls_certificate}, "is not for a single host")
+        _refuse_options(session, ("root", "tls_certificate"), "is not for a single host")
         grid = _set_up_single_host(session, name, configure, owner.strip(), node_options, yes=yes)
     else:
-        _refuse_options(session, {"owner": owner, "yes": yes, **node_options}, "is only for --single-host")
-        if not root:
-            _require_root()
-        grid = Installation(name, Path(root or "/").expanduser().absolute())
+        grid = _prepare_server(session, name, root, ("owner", *node_options))
         grid.use_certificate(tls_certificate, tls_key)
         configure(grid)
-        _start_server(session, grid)
+        _start_server(session, grid, open_firewall=typed.open_firewall, yes=yes)
     if service:
         session.note(f"A test message went to {mail.strip()}.")
     elif not grid.notifies:
@@ -136,13 +131,25 @@ def _set_up_single_host(
     return grid
 
 
-def _start_server(session: Session, grid: Installation) -> None:
+def _prepare_server(session: Session, host: str, root: str, options: Iterable[str]) -> Installation:
+    _refuse_options(session, [name for name in options if name != "open_firewall"], "is only for --single-host")
+    if root:
+        _refuse_options(session, ("open_firewall", "yes"), "has no use with --root, which changes no firewall")
+    else:
+        _require_root()
+    return Installation(host, Path(root or "/").expanduser().absolute())
+
+
+def _start_server(session: Session, grid: Installation, *, open_firewall: bool | None, yes: bool) -> None:
     grid.check()
     files = grid.write()
     grid.enable()
     problem = ""
     if grid.is_here:
-        problem = grid.start() or _find_closed_ports(session)
+        from ._server_firewall import open_server_ports
+
+        blocked = open_server_ports(session, choice=open_firewall, yes=yes)  # a request from here passes all the same
+        problem = grid.start() or blocked
     document = {"url": grid.url, "files": list(map(str, files)), "started": grid.is_here, "problem": problem}
     outcome = f"The grid runs. Hand out its address: {grid.url}" if grid.is_here else f"Wrote the files to {grid.root}."
     session.say(document, f"The server runs, but {grid.url} does not answer: {problem}." if problem else outcome)
@@ -155,23 +162,14 @@ def _start_server(session: Session, grid: Installation) -> None:
     )
 
 
-def _find_closed_ports(session: Session) -> str:
-    """Say what the firewall blocks. A request from this machine passes all the same."""
-    from ....node import Needs, describe_blockages
-
-    blockages = read_blockages(session, Needs((_HTTPS, address.DEFAULT_PORT), has_containers=False))
-    show_rules(session, blockages)
-    return describe_blockages(blockages) if blockages else ""
-
-
 def _given_options(session: Session, options: dict[str, Any]) -> dict[str, Any]:
     """Return the options that are on the command line, even if with their default values."""
     sources = {name: session.get_parameter_source(name) for name in options}
     return {name: options[name] for name, source in sources.items() if source and source.name == "COMMANDLINE"}
 
 
-def _refuse_options(session: Session, options: dict[str, Any], reason: str) -> None:
-    for name in _given_options(session, options):
+def _refuse_options(session: Session, names: Iterable[str], reason: str) -> None:
+    for name in _given_options(session, dict.fromkeys(names)):
         raise InputError(reason, path=f"--{name.replace('_', '-')}")
 
 

@@ -450,7 +450,7 @@ def test_a_gateway_that_has_lapsed_serves_its_name_again_once_it_is_paid(grid):
 
 
 @pytest.mark.long
-def test_the_farmer_is_warned_of_a_certificate_that_ends_and_an_upgraded_caddy_is_started(lab):
+def test_farmer_and_customer_are_warned_of_a_certificate_that_ends_and_an_upgraded_caddy_is_started(lab):
     def list_warnings():
         return lab.grid.world.manager.nodes_find(node_id=lab.node.node_id).nodes[0].warnings
 
@@ -459,6 +459,8 @@ def test_the_farmer_is_warned_of_a_certificate_that_ends_and_an_upgraded_caddy_i
     age_certificate(certificate)  # the running Caddy keeps the one that it has loaded, and so renews nothing
     lab.restart()
     until(lambda: list_warnings() == ["node_certificate"], "the warning")
+    (warning,) = until(lambda: lab.grid.world.status(reservation).warnings, "the warning of the customer")
+    assert warning.startswith("the certificate of aged.gw.example was not renewed")
     lab.grid.delete(reservation)
 
     earlier = lab.node.caddy()

@@ -2,6 +2,7 @@
 
 import shutil
 import subprocess
+import sys
 from contextlib import closing
 
 import pytest
@@ -86,6 +87,14 @@ def test_what_the_owner_closes_afterwards_is_reported_and_stays_closed(server, r
         open_blockages(find_blockages(WEB))
         assert "change your own rules for TCP 80" in check_firewall(WEB).next
     assert not is_reached(server)
+
+
+def test_the_service_of_a_server_opens_its_ports_again_after_a_reload(server):
+    server.start(sys.executable, "-I", "-m", "workloadmanager.node.firewalls")
+    for visitor in (9, 10):
+        server.run("iptables-restore", input=REJECTS)
+        until(lambda: "TCP 8901" in server.run("iptables", "--list-rules"), "the rules")
+        assert is_reached(server, visitor)
 
 
 def start_firewall(node, name):

@@ -1,0 +1,43 @@
+"""Opens the firewall for a server that has no node to keep its rules."""
+
+import sys
+
+from ....errors import Unavailable, printable
+from ....node.firewalls._openings import SERVER_NEEDS, SERVER_UNIT, Needs, Openings, describe_blockages
+from ..._session import Session
+from .._systemd import quote_value, systemctl
+from ..farmer._node_firewall import ask_to_open, read_blockages
+from ._server_files import read_shipped
+
+_PYTHON = "/opt/workloadmanager/bin/python"  # as the unit names it
+_RENEWAL_PORT = "TCP 80"
+
+
+def open_server_ports(session: Session, *, choice: bool | None, yes: bool) -> str:
+    """Add and keep the rules that are missing, with the operator's consent. Return what still keeps users out."""
+    if SERVER_UNIT.exists():
+        if choice is False:
+            _remove_service()
+        else:
+            choice = True
+    if ask_to_open(session, SERVER_NEEDS, "May a service add and keep them?", choice=choice, yes=yes):
+        SERVER_UNIT.write_text(read_shipped(SERVER_UNIT.name).replace(_PYTHON, quote_value(sys.executable)))
+        SERVER_UNIT.chmod(0o644)
+        systemctl("enable", SERVER_UNIT.name)
+        systemctl("restart", SERVER_UNIT.name)
+    blockages = [blockage for blockage in read_blockages(session, SERVER_NEEDS) if blockage.label != _RENEWAL_PORT]
+    if not blockages:
+        return ""
+    advice = "; --open-firewall adds the rules" if all(blockage.command for blockage in blockages) else ""
+    return describe_blockages(blockages) + advice
+
+
+def _remove_service() -> None:
+    """Remove the service and all rules. A node on this machine adds its own again."""
+    systemctl("stop", SERVER_UNIT.name)
+    systemctl("disable", SERVER_UNIT.name)
+    SERVER_UNIT.unlink()
+    try:
+        Openings().sync(Needs(has_containers=False))
+    except RuntimeError as error:
+        raise Unavailable(f"the firewall keeps its rules until a reboot: {printable(str(error))}") from error
