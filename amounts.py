@@ -50,23 +50,42 @@ _INTERVAL = re.compile(r"([0-9]{1,10}(?:\.[0-9]{1,9})?)\s*([a-zµ]+)\s*")
 _SHORT_UNITS: dict[str, float] = {"us": 1e-6, "µs": 1e-6, "ms": 1e-3, **_UNITS}
 _RATE = re.compile(r"([0-9]{1,9}(?:[.,][0-9]{1,2})?)\s*([kmgKMG])(?:(?i:bits?(?:/s)?)|bps|b/s)")
 _KBITS = {"k": 1, "m": 1000, "g": 1_000_000}
-_CURRENCY = r"([A-Za-z]{3,5}|€)?"
-_MONEY = re.compile(rf"{_CURRENCY}\s*([0-9]{{1,15}}(?:[.,][0-9]{{3}})*?)(?:([.,])([0-9]{{1,9}}|-))?\s*{_CURRENCY}")
+_CURRENCY = r"([A-Za-z]{3,5}|[€£])?"
+_MONEY = re.compile(rf"{_CURRENCY}\s*([0-9.,]{{1,40}}?)(?:[.,]-)?\s*{_CURRENCY}")
+_DECIMAL = re.compile(r"([0-9]{1,15}(?:[.,][0-9]{3})*|)[.,]([0-9]+)")
+_CURRENCY_SIGNS = {"€": "EUR", "EURO": "EUR", "£": "GBP"}
 
 
 def money_in(text: str, digits: int, *, path: str = "") -> tuple[Decimal, str]:
-    """Return an amount and its currency, which can be empty: ``12.50``, ``EUR 12,5``, ``1,250.00 eur``.
+    """Return an amount and its currency, which can be empty: ``12.50``, ``EUR 12,5``, ``1,250.00 eur``, ``€5``.
 
-    ``digits`` is how many decimals the currency has. Unless these are three or more, ``1.250`` has thousands.
+    ``digits`` is how many decimals the currency has. Unless these are three or more, ``1.250`` is refused as ambiguous.
     """
     found = _MONEY.fullmatch(_GROUPS.sub("", text.strip()))
-    if found is None or (found[1] and found[5]):
+    number = found[2] if found and not (found[1] and found[3]) else ""
+    if _MILLIONS.fullmatch(number) or (_THOUSANDS.fullmatch(number) and "-" in text):
+        number = re.sub("[.,]", "", number)
+    parts = _DECIMAL.fullmatch(f"{number}.0" if number.isdecimal() else number)
+    if found is None or parts is None:
         raise InputError(f'"{printable(text)}" is not an amount; examples: 12.50, "12.50 EUR"', path=path)
-    whole = re.sub("[.,]", "", found[2])
-    fraction = (found[4] or "").strip("-")
-    has_thousands = len(fraction) == _GROUP > digits and int(whole) and set(found[2]) <= {*"0123456789", found[3]}
-    amount = Decimal(f"{whole}{fraction}" if has_thousands else f"{whole}.{fraction or 0}")
-    return amount, (found[1] or found[5] or "").upper().replace("€", "EUR")
+    whole, fraction = parts.groups()
+    if len(fraction) == _GROUP > digits and whole.isdecimal() and int(whole):
+        smaller = fraction[:-1] if fraction.endswith("0") else f"{fraction}0"
+        raise InputError(f'"{printable(text)}" is ambiguous: write {whole}{fraction} or {whole}.{smaller}', path=path)
+    return Decimal(f"{re.sub('[.,]', '', whole) or 0}.{fraction}"), currency_in(found[1] or found[3] or "")
+
+
+def amount_in(text: str, currency: str, digits: int, *, path: str = "") -> Decimal:
+    """Return an amount as `money_in` does, and refuse one that names another currency."""
+    amount, named = money_in(text, digits, path=path)
+    if named not in ("", currency):
+        raise InputError(f'"{printable(text)}" is in {named}, but the currency is {currency or "missing"}', path=path)
+    return amount
+
+
+def currency_in(text: str) -> str:
+    """Return the code of a currency that is typed in any case, or as its sign."""
+    return _CURRENCY_SIGNS.get(text.upper(), text.upper())
 
 
 def truth_in(text: str) -> bool | None:

@@ -22,7 +22,12 @@ from ..words import date
 if TYPE_CHECKING:
     from segno import QRCode
 
-_FINEST = 9  # the decimal places that `money_in` reads
+_FINEST = 9  # decimal places with which no amount is ambiguous
+_EEA = (
+    *("AT", "BE", "BG", "CY", "CZ", "DE", "DK", "EE", "ES", "FI", "FR", "GR", "HR", "HU", "IE"),
+    *("IS", "IT", "LI", "LT", "LU", "LV", "MT", "NL", "NO", "PL", "PT", "RO", "SE", "SI", "SK"),
+)
+"""The countries whose accounts need no BIC in a QR code."""
 _MAX_QR_AMOUNT = Decimal("999999999.99")
 
 
@@ -39,10 +44,11 @@ class Transfer:
     currency: str
 
     def make_qr_code(self) -> QRCode | None:
-        """Return the EPC code that banking apps scan. It needs an IBAN, and an amount in EUR."""
+        """Return the EPC code that banking apps scan. It needs an IBAN of the EEA, and an amount in EUR."""
         from segno.helpers import make_epc_qr  # slow to load
 
-        if not (self.iban and self.amount and self.currency == "EUR") or Decimal(self.amount) > _MAX_QR_AMOUNT:
+        is_payable = self.iban.startswith(_EEA) and self.currency == "EUR"
+        if not (is_payable and self.amount) or Decimal(self.amount) > _MAX_QR_AMOUNT:
             return None
         try:
             return make_epc_qr(self.holder, self.iban, Decimal(self.amount), reference=self.reference, encoding="utf-8")
@@ -53,17 +59,24 @@ class Transfer:
 def draft_transfer(manager: Manager, customer_tid: int, farm: str, amount: str = "") -> Transfer:
     """Return how a customer pays into her balance at a farm. Raise `Conflict` if the farm offers none."""
     entry = manager.directory.get_farm(drafts.farm_of(manager, farm))
-    reference = ask_for_balances(manager, customer_tid=customer_tid, limit=1).reference
+    listed = ask_for_balances(manager, farmer_tid=entry.threebot_id, customer_tid=customer_tid)
     terms = manager.farms_terms(farm_id=entry.id)
     if not (terms.prepaid and terms.currency):
         raise Conflict(f"farm {entry.name} offers no balances; pay each of its bills, or ask its farmer")
+    in_use = _list_used_currencies(listed, entry.id)
+    currency = terms.currency if terms.currency in in_use or not in_use else in_use[0]
     if amount.strip():
-        amount, currency = _read_money(amount, terms.currency)
-        if currency != terms.currency:
+        amount, currency = _read_money(amount, currency)
+        if currency not in (terms.currency, *in_use):
             raise InputError(f"is in {currency}, but the farm asks for {terms.currency}", path="amount")
     return Transfer(
-        entry.threebot_id, terms.account, terms.iban, terms.holder, reference, amount.strip(), terms.currency
+        entry.threebot_id, terms.account, terms.iban, terms.holder, listed.reference, amount.strip(), currency
     )
+
+
+def _list_used_currencies(listed: BalanceList, farm_id: int) -> list[str]:
+    """Return the currencies of the balances at a farm that renew apps. An app keeps that of its order."""
+    return [balance.currency for balance in listed.balances if balance.farm_id == farm_id and Decimal(balance.monthly)]
 
 
 def draft_deposit(
@@ -80,6 +93,12 @@ def draft_deposit(
         usual = manager.farms_terms(farm_id=farm_id).currency or earlier.get(str(farm_id), "")
     if not usual:
         raise Conflict("the farm has no prices, so no balance can pay for anything there; set its prices first")
+    others = [currency for currency in _list_used_currencies(listed, farm_id) if currency != usual]
+    if others and not money_in(amount, _FINEST, path="amount")[1]:
+        readings = " or ".join(f'"{amount.strip()} {currency}"' for currency in (*others, usual))
+        raise InputError(
+            f"is ambiguous, as apps of this customer renew in {others[0]}: write {readings}", path="amount"
+        )
     number, currency = _read_money(amount, usual)
     if back:
         number = f"-{number}"
@@ -107,13 +126,11 @@ def _find_customer(manager: Manager, farmer_tid: int, text: str) -> tuple[int, B
 
 
 def _read_money(text: str, usual_currency: str) -> tuple[str, str]:
-    """Return a positive amount and its currency. ``1.250`` is refused, as it can be wrong by a factor of 1000."""
-    exact, named = money_in(text, _FINEST, path="amount")
+    """Return a positive amount and its currency."""
+    _, named = money_in(text, _FINEST, path="amount")
     currency = named or usual_currency
     digits = digits_of(currency, "amount")
     amount, _ = money_in(text, digits, path="amount")
-    if amount != exact:
-        raise InputError(f"is ambiguous: write {amount}, or at most {digits} decimal places", path="amount")
     plain = f"{amount.normalize():f}"
     check_amount(plain)
     return f"{scale_amount(plain, currency, digits):f}", currency
@@ -149,8 +166,12 @@ def list_balances(calls: CallMethods, *, farmer_tid: int = 0, customer_tid: int 
 
 def describe_reach(balance: Balance) -> str:
     """Return how long a balance lasts, as the end of a sentence."""
+    numbers = ", ".join(map(str, balance.unpaid))
+    unpaid = f"does not renew reservation{'s' if len(balance.unpaid) > 1 else ''} {numbers}"
     if balance.lasts_until:
-        return f"lasts until {date(balance.lasts_until)}"
+        return f"lasts until {date(balance.lasts_until)}" + (f", and {unpaid}" if numbers else "")
+    if numbers:
+        return f"{unpaid}, but covers the others" if Decimal(balance.monthly) else unpaid
     return "covers all renewals" if Decimal(balance.monthly) else "has no app to renew"
 
 

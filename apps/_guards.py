@@ -44,6 +44,8 @@ def describe_expiry(app: ReservationWithStatus) -> str:
         if status.expired:
             return f"{what}, and keeps its data until {date(suspension.kept_until)}"
         return f"has a part that {what}, and is deleted at {date(suspension.kept_until)}"
+    if status.gateway_ends_first:
+        return f"has a gateway that expired at {date(status.ends)}, and is deleted at {date(status.kept_until)}"
     verb = "expired" if status.expired else "has a part that expired"
     return f"{verb} at {date(status.ends)}, and keeps its data until {date(status.kept_until)}"
 

@@ -338,7 +338,7 @@ def start_server(options: tuple[Gedis, Http], catch_up_timeout: float, runtime: 
 
         server.web = Web(state)
     if http.notify:
-        from ._notifier import Notifier
+        from .notifying._notifier import Notifier
 
         runtime.context.services = http.notify
         runtime.supervisor.start("_notify", Notifier, runtime.context, http, ticks=True)

@@ -38,13 +38,23 @@ def test_short_intervals_take_milliseconds():
         ("1.250,75", 2, "1250.75", ""),
         ("1'250.75 CHF", 2, "1250.75", "CHF"),
         ("1,250,000", 0, "1250000", ""),
-        ("1.250", 2, "1250", ""),
+        ("1.250,-", 2, "1250", ""),
+        ("1,250,000", 3, "1250000", ""),
+        ("£.5", 2, "0.5", "GBP"),
+        ("5 euro", 2, "5", "EUR"),
         ("1.250", 3, "1.25", ""),
         ("0.500", 2, "0.5", ""),
     ],
 )
 def test_money_is_read_as_bank_statements_have_it(text, digits, amount, currency):
     assert money_in(text, digits) == (Decimal(amount), currency)
+
+
+@pytest.mark.parametrize(("text", "readings"), [("12.500", "12500 or 12.50"), ("€1,125", "1125 or 1.1250")])
+def test_an_ambiguous_amount_is_refused_with_both_readings(text, readings):
+    with pytest.raises(InputError, match=f"is ambiguous: write {readings}$"):
+        money_in(text, 2)
+    assert len({money_in(reading, 2) for reading in readings.split(" or ")}) == 2
 
 
 @pytest.mark.parametrize("text", ["", "-3", "1.2.3", "EUR 3 USD", "three"])

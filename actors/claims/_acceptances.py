@@ -42,13 +42,20 @@ def find_waiting_ids(context: Context, reader: Reader, farmer: int, customer: in
 
 
 def find_acceptance(
-    context: Context, reader: Reader, case: Case, known: KnownEntries, farmer: int, now: int
+    context: Context,
+    reader: Reader,
+    case: Case,
+    known: KnownEntries,
+    farmer: int,
+    now: int,
+    *,
+    is_covered: bool | None = None,
 ) -> rules.Acceptance | None:
     """Return a farmer's acceptance of what a reservation asks her for; None if her rules do not accept it."""
     own = {node_id: rule for node_id, rule in known.accept_rules.items() if known.farmers[node_id] == farmer}
     others = partial(sum_other_free_resources, context, reader, case, farmer)
     fits = partial(_fits, context, reader, case, known)
-    balance_of = partial(_read_amount, reader)
+    balance_of = partial(read_amount, reader)
     return rules.decide_acceptance(
         case,
         farmer,
@@ -60,6 +67,7 @@ def find_acceptance(
         other_credit=partial(_sum_other_credit, context, reader, case, farmer),
         paused=[node_id for node_id, offer in known.availability.items() if offer.paused],
         tariffs=known.tariffs,
+        is_covered=is_covered,
     )
 
 
@@ -73,7 +81,8 @@ def _sum_other_credit(context: Context, reader: Reader, case: Case, farmer: int,
     return total
 
 
-def _read_amount(reader: Reader, key: BalanceKey) -> Decimal | None:
+def read_amount(reader: Reader, key: BalanceKey) -> Decimal | None:
+    """Return the amount of a balance; None before its first deposit."""
     balance = read_balance(reader, key)
     return balance.amount if balance else None
 

@@ -1,15 +1,20 @@
 """Previews what farmers' accept rules would start, and applies them again (``docs/reference/money.md``)."""
 
 from collections.abc import Collection
+from contextlib import suppress
 from functools import partial
 
 from ... import rules
 from ...bcdb import Filter, Transaction
+from ...errors import Conflict
 from ...rules import Case, KnownEntries, NextAction
 from ...rules.lifecycle._accept_rules import list_lenders
-from ..claims._acceptances import find_acceptance, rules_for
+from ...rules.lifecycle._events import CreditDrawn
+from ...rules.money._bills import ACCEPTED_AS_PREPAID
+from ...rules.money._draws import are_covered, compare_draws
+from ..claims._acceptances import find_acceptance, read_amount, rules_for
 from ..runtime._context import Context
-from ._changes import Cause, accept_by_rule, current_case, in_parts, record_of, retry_waiting
+from ._changes import Cause, accept_by_rule, current_case, in_parts, record_of, retry_waiting, write_step
 from ._reading import reading
 
 _STATES = (int(NextAction.pay), int(NextAction.deploy))
@@ -42,6 +47,34 @@ def reuse_credit(context: Context, transaction: Transaction, case: Case, cause: 
     for farmer in lenders:
         retry_waiting(context, transaction, farmer, case.reservation.customer_tid, cause)
     return context.documents.case(record_of(transaction, case.reservation.id))
+
+
+def spend_deposit(context: Context, transaction: Transaction, farmer: int, customer: int, cause: Cause) -> list[int]:
+    """Pay from a balance that has risen: first what waits, and then what runs on credit. Return the started ids."""
+    started = retry_waiting(context, transaction, farmer, customer, cause)
+    for number in list(transaction.find_ids(Filter(customer_tid=customer, states=(int(NextAction.deploy),)))):
+        case = context.documents.readable(record_of(transaction, number))
+        if case and farmer in case.farmers and draw_credit(context, transaction, case, cause) is not case:
+            started += retry_waiting(context, transaction, farmer, customer, cause)  # it can have freed her limit
+    return started
+
+
+def draw_credit(context: Context, transaction: Transaction, case: Case, cause: Cause) -> Case:
+    """Pay a stored reservation's bills on credit from the balances that cover them, oldest first, and return it."""
+    periods = [bill.period for bill in rules.list_bills(case) if bill.period.state is rules.PaymentState.credit]
+    for period in dict.fromkeys(periods):
+        nodes = case.nodes_of(period.farmer) - case.lost_nodes()
+        known = rules_for(context, nodes)
+        offering = {node_id for node_id, rule in known.accept_rules.items() if rule.prepaid}
+        if nodes - offering or set(known.farmers.values()) != {period.farmer}:
+            continue
+        acceptance = rules.Acceptance(period.farmer, period.number, ACCEPTED_AS_PREPAID, cause.now)
+        with suppress(Conflict):  # it has ended
+            step = rules.apply(case, CreditDrawn(acceptance, period.revision), cause.deadline_time)
+            if are_covered(compare_draws(case, step.case), partial(read_amount, transaction)):
+                by_rule = Cause(acceptance.rule, str(period.farmer), cause.now, cause.deadline_time)
+                case = write_step(context, transaction, step, by_rule, before=case)
+    return case
 
 
 def accept_waiting(context: Context, node_ids: Collection[str]) -> list[int]:

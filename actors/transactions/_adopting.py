@@ -13,12 +13,14 @@ from ... import rules
 from ...bcdb import Reader, Transaction, read_unconfirmed_id
 from ...errors import Conflict, InputError
 from ...rules import Case, KnownEntries, NextAction, Purpose, Reservation, Stamp, Step, WorkloadKind, with_fields
+from ...rules.lifecycle._paying import add_waiting_time
 from ...rules.validation._known import add_private_terms
 from ..claims._capacity import forget_claims
 from ..claims._forgotten import Forgotten, is_verified, verify_reported_text
 from ..claims._reservation_names import find_replaced
 from ..derived._updates import update_derived
 from ..runtime._context import Context
+from ._accepting import draw_credit
 from ._changes import Cause, SingleUse, use_signature, write_step
 from ._inventories import find_stored_case, is_deployed, replace_entry
 from ._revisions import Revision, store_revision
@@ -48,7 +50,8 @@ class Adoption(msgspec.Struct, frozen=True):
             case = self._revise(transaction, case)
         if case is not before:
             rows = tuple(placement.row for placement in case.not_yet_deleted())
-            write_step(self.context, transaction, Step(case, enqueue=rows), cause, before=before)
+            case = write_step(self.context, transaction, Step(case, enqueue=rows), cause, before=before)
+            case = draw_credit(self.context, transaction, case, cause)
         for node_id, report in self.reports.items():
             replace_entry(transaction, node_id, report, None)
         forget_claims(transaction)
@@ -103,7 +106,9 @@ class Adoption(msgspec.Struct, frozen=True):
             single_use = SingleUse(self.latest.customer_tid, verification.digest, Purpose.customer)
             if verification.form != "bound":  # it does not name the id, so a node could claim it for any
                 use_signature(self.context, transaction, case.reservation.id, single_use)
-        return rules.recover_deployment(case, signature, now)
+        # Nobody knows any more when it was paid, so its time counts from the latest moment at which that was possible.
+        latest_start = min(now, self.latest.since or now, case.reservation.data_reservation.expiration_provisioning)
+        return rules.recover_deployment(add_waiting_time(case, latest_start), signature, now)
 
     def _revise(self, transaction: Transaction, case: Case) -> Case:
         latest = self.latest

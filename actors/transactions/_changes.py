@@ -18,8 +18,9 @@ from ... import rules
 from ...bcdb import Expected, Reader, Record, SignatureUse, Transaction, read_unconfirmed_id
 from ...errors import Conflict, InputError, Internal, NotFound, PermissionDenied
 from ...rules import Case, DeadlinePassed, Event, Gwid, KnownEntries, Purpose, Step
+from ...rules.lifecycle import _renewing as renewing
 from ...rules.lifecycle._crashing import is_repeated_run
-from ...rules.lifecycle._renewing import compute_renewal_time, get_renewal, make_renewal, note_refusal
+from ...rules.lifecycle._events import CustomerRefused, NodePaused, Resumed
 from ..balances._book import book_draws
 from ..claims._acceptances import find_acceptance, find_waiting_ids, rules_for
 from ..claims._capacity import update_reserved
@@ -48,6 +49,7 @@ POSTPONED = "deletion_postponed"
 TERMS_COUNTER = "reservation_terms"  # the store's counter that says which `Terms` all reservations have; see `_upgrade`
 TERMS_VERSION = 1  # its current value
 _BATCH_SIZE = 64
+_UNBLOCKING = (Resumed, CustomerRefused, NodePaused, rules.NodeLost, rules.NodeFound)  # a rule can accept more then
 
 T = TypeVar("T")
 
@@ -125,7 +127,10 @@ def change_one(context: Context, reservation_id: int, event: Event, cause: Cause
         transaction.replace(context.documents.record(step.case))
         return step.case
     claim(context, transaction, event, before, step.case, cause.deadline_time)
-    return write_step(context, transaction, step, cause, before=before)
+    case = write_step(context, transaction, step, cause, before=before)
+    if step.changed and isinstance(event, _UNBLOCKING) and rules.awaited_farmers(case):
+        return accept_stored(context, transaction, case, cause)
+    return case
 
 
 def accept_by_rule(context: Context, transaction: Transaction, case: Case, known: KnownEntries, cause: Cause) -> Case:
@@ -175,8 +180,9 @@ def current_case(context: Context, transaction: Transaction, record: Record, now
     case = context.documents.case(record)
     if not 0 < record.deadline <= now:
         return case
-    if 0 < compute_renewal_time(case) <= now:
-        case = _renew(context, transaction, case, now)
+    for _ in case.running_farmers():  # each part can need a request of its own
+        if 0 < renewing.compute_renewal_time(case) <= now:
+            case = _renew(context, transaction, case, now)
     if record.id <= read_unconfirmed_id(transaction):
         postponed = rules.postpone_due_deletions(case, now)
         cause = Cause(POSTPONED, "", context.clock())
@@ -194,7 +200,7 @@ def current_case(context: Context, transaction: Transaction, record: Record, now
 
 def _renew(context: Context, transaction: Transaction, case: Case, now: int) -> Case:
     """Request the renewal that is due, and apply the farmers' rules. After an outage, it still precedes the expiry."""
-    event = make_renewal(case, now, context.clock())
+    event = renewing.make_renewal(case, now, context.clock())
     in_time = min(now, rules.next_stop(case) - 1)
     cause = Cause(event.name, "", context.clock(), in_time)
     if successor_id := find_successor_id(context.documents, transaction, case):
@@ -204,13 +210,24 @@ def _renew(context: Context, transaction: Transaction, case: Case, now: int) -> 
         claim(context, transaction, event, case, step.case, in_time)
     except (Conflict, InputError, PermissionDenied) as error:
         return _refuse_renewal(context, transaction, case, error.message, now)
+    due = renewing.list_due_farmers(case, now)
+    replaces_extension = set(due) <= set(renewing.list_awaited_by_extension(case))
+    if replaces_extension and not _starts(context, transaction, step.case, due, now):
+        return _refuse_renewal(context, transaction, case, "an extension of its customer waits for payment", now)
     return accept_stored(context, transaction, write_step(context, transaction, step, cause, before=case), cause)
+
+
+def _starts(context: Context, reader: Reader, case: Case, farmers: list[int], now: int) -> bool:
+    """Return whether the rule of any of some farmers would accept the latest request at once."""
+    known = rules_for(context, {placement.node_id for placement in case.placements})
+    awaited = [farmer for farmer, _ in rules.awaited_farmers(case) if farmer in farmers]
+    return any(find_acceptance(context, reader, case, known, farmer, now) for farmer in awaited)
 
 
 def _refuse_renewal(context: Context, transaction: Transaction, case: Case, reason: str, now: int) -> Case:
     """Store why a renewal is not possible. Only the first refusal in a row enters the history, and is notified."""
-    refused = note_refusal(case, reason, now)
-    if get_renewal(case).refusal:
+    refused = renewing.note_refusal(case, reason, now)
+    if renewing.get_renewal(case).refusal:
         transaction.replace(context.documents.record(refused))
         return refused
     return write_step(context, transaction, Step(refused), Cause("renewal_refused", "", context.clock()), before=case)

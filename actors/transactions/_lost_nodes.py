@@ -32,7 +32,8 @@ def mark_node_lost(context: Context, node_id: str, who: str) -> None:
         transaction.put_document(LOST, node_id, b"")
 
     context.store.write(mark)
-    _apply_to_reservations(context, NodeLost(node_id), "nodes_remove", who)
+    seen = offline_nodes(context, [node_id]).get(node_id, 0)
+    _apply_to_reservations(context, NodeLost(node_id, seen), "nodes_remove", who)
     context.store.write(mark)  # again, as it may have polled meanwhile
 
 

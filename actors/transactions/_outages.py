@@ -1,9 +1,14 @@
-"""Keeps an outage of the server from using up grace periods (``docs/reference/expiry.md``)."""
+"""Keeps an outage or a restore of the server from using up grace periods (``docs/reference/expiry.md``)."""
 
-from ...bcdb import Filter
-from ...rules import ClockConfirmed, NextAction
+from contextlib import suppress
+from functools import partial
+
+from ...bcdb import Filter, Transaction
+from ...errors import Internal
+from ...rules import ClockConfirmed, NextAction, Step
+from ...rules.lifecycle._recovering import give_notice
 from ..runtime._context import Context
-from ._changes import Cause, change_each, expire_due
+from ._changes import Cause, change_each, current_case, expire_due, in_parts, record_of, write_step
 
 
 def postpone_grace_periods(context: Context, gap: int, who: str) -> None:
@@ -16,3 +21,19 @@ def postpone_grace_periods(context: Context, gap: int, who: str) -> None:
         suspended_ids = [record.id for record in records if context.documents.read_terms(record).suspended]
     cause = Cause(ClockConfirmed.name, who, context.clock(), context.deadline_time())
     change_each(context, suspended_ids, ClockConfirmed(gap), cause)
+
+
+def announce_restore(context: Context, last_id: int, cause: Cause) -> None:
+    """Note a restore in the deployed reservations from before it, whose customers are then told, and get time."""
+    now = cause.deadline_time
+
+    def change(reservation_ids: list[int], transaction: Transaction) -> None:
+        for reservation_id in reservation_ids:
+            with suppress(Internal):  # it is damaged
+                case = current_case(context, transaction, record_of(transaction, reservation_id), now)
+                write_step(context, transaction, Step(give_notice(case, now)), cause, before=case)
+
+    with context.store.read() as reader:
+        deployed = list(reader.find_ids(Filter(states=(int(NextAction.deploy),), to_id=last_id)))
+    for part in in_parts(deployed):
+        context.store.write(partial(change, part))

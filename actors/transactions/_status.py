@@ -10,6 +10,8 @@ from ... import rules
 from ...bcdb import Filter, Reader, stored_clock
 from ...rules.lifecycle import _renewing as renewing
 from ...rules.lifecycle._accept_rules import MAX_WHILE_PAUSED
+from ...rules.lifecycle._expiring import ends_gateway_first
+from ...rules.lifecycle._states import next_loss
 from ...rules.money._due import is_private
 from ...rules.reservation._reports import list_pool_nodes
 from ...rules.reservation._suspensions import find_running_end, list_open_suspensions
@@ -184,7 +186,7 @@ class Statuses:
             ends=find_running_end(case),
             grace=min(map(case.grace_of, case.running_farmers()), default=0),
             expired=case.has_expired,
-            kept_until=rules.next_deadline(case) if case.terms.suspended else 0,
+            kept_until=next_loss(case) if case.terms.suspended else 0,
             asked=requests[-1].until if requests else 0,
             asked_ends=[each.until for each in requests],
             requests=len(requests),
@@ -200,7 +202,8 @@ class Statuses:
             replaced_by=successor_id,
             private=is_private(case),
             suspensions=self._list_suspensions(case) if case.terms.suspensions else [],
-            renewal=self._build_renewal(case),
+            renewal=self._build_renewal(case, with_needs=with_warnings),
+            gateway_ends_first=len(case.farmers) > 1 and ends_gateway_first(case),
         )
         if case.terms.backups or case.backup_options:
             return rules.with_fields(status, backup=self._build_backup(case))
@@ -225,11 +228,13 @@ class Statuses:
         payment = self._accounts.added_to(case, rules.build_payment(case, bill, self._now))
         return self._new_payment(**msgspec.to_builtins(payment))
 
-    def _build_renewal(self, case: rules.Case) -> object:
+    def _build_renewal(self, case: rules.Case, *, with_needs: bool) -> object:
         registry = self._context.registry
         new = registry.get("tfgrid.workloads.status.renewal.1").type
         if case.terms.renewal is None:
             return new(period=renewing.PERIOD)
+        from ..balances._forecast import explain_needs  # only grids with renewals load it
+
         new_consent = registry.get("tfgrid.workloads.status.consent.1").type
         consents = case.terms.renewal.consents
         is_on = renewing.is_renewing(case)
@@ -239,6 +244,7 @@ class Statuses:
             next=renewing.compute_renewal_time(case),
             waits=renewing.is_renewal_awaited(case),
             obstacle=renewing.explain_obstacle(case, self._find_name),
+            needs=explain_needs(self._context, case) if is_on and with_needs else "",
             missing=list(rules.quorum(case, rules.Purpose.renew).missing) if is_on else [],
             consents=[new_consent(tid=tid, number=each.number, until=each.until) for tid, each in consents.items()],
         )

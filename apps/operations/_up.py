@@ -18,7 +18,7 @@ from .._guards import find_suspension, refuse_expired
 from .._planner import Consent, make_planner
 from .._plans import FurtherPlan, Plan, attach_steps
 from .._routes import require_route, require_route_to_new_app
-from .._waiting import await_deletion
+from .._waiting import await_deletion, is_suspended
 from ..local._files import File, describe_note, draft_file, read_project
 from ..local._old_project import OldProject
 from ..local._sources import Logins, make_sources, read_backup_choice
@@ -56,11 +56,7 @@ def plan_up(context: Context, file: File, options: UpOptions) -> Plan[App]:
     find_deployed = partial(drafts.find_deployed, manager, tid, listing=listing)
     project = read_project(file, options.choices, context.variables, find_deployed)
     placement = options.placement.with_defaults(project.defaults if project else {})
-    requirements = placement.read_requirements(manager)
-    if options.choices.from_docker:
-        if options.choices.services:
-            raise InputError("brings a whole app; name no services", path="--from-docker")
-        requirements = replace(requirements, features=requirements.features | {FILL_FEATURE})
+    requirements = _add_features(placement.read_requirements(manager), options.choices)
     sources = make_sources(file.folder, context.variables, requirements, options.logins)
     sources = replace(sources, key_detector=KeyDetector(manager))
     if project:
@@ -88,9 +84,21 @@ def plan_up(context: Context, file: File, options: UpOptions) -> Plan[App]:
         up = replace(up, old=find_old_project(context, project, draft.name, file.folder, sources))
     if existing and is_live:
         check_placement(context, existing, requirements, has_duration=bool(options.placement.duration))
+        suspended_ids = [reservation.id for reservation, status in listing.entries if is_suspended(status)]
+        if backups.settings.to and existing.id in suspended_ids:
+            return up.plan_backups(context, existing.id)
         return up.plan_change(context, existing.id)
     _refuse_removals(options, draft.name)
     return up.plan_order(context, seconds, existing)
+
+
+def _add_features(requirements: drafts.Requirements, choices: drafts.Choices) -> drafts.Requirements:
+    """Return the requirements with what a node needs to take the data of an app from Docker."""
+    if not choices.from_docker:
+        return requirements
+    if choices.services:
+        raise InputError("brings a whole app; name no services", path="--from-docker")
+    return replace(requirements, features=requirements.features | {FILL_FEATURE})
 
 
 def _refuse_removals(options: UpOptions, name: str) -> None:
@@ -206,6 +214,23 @@ class _Up:
             if change.postponed:
                 return self._delete_volumes(context, app)
             return context.wait(app)
+
+        return attach_steps(plan, context, carry_out)
+
+    def plan_backups(self, context: Context, reservation_id: int) -> Plan[App]:
+        """Plan only to turn the backups of a suspended app on or off, whatever else its file says by now."""
+        manager = context.manager
+        backups, admission = self.backups.resolve(manager, context.customer, self.draft.name, reservation_id)
+        base = context.read_base(reservation_id)
+        if not base.is_own:  # only the file says what she would sign
+            return self.plan_change(context, reservation_id)
+        change = drafts.set_backups(manager, base, backups, context.now, context.customer)
+        plan = make_planner(context, base).plan(change)
+        plan.warnings.append("It is suspended, so only its backups change, and the rest of the file is ignored.")
+
+        def carry_out(context: Context) -> App:
+            admit(context, admission)
+            return context.wait(context.sign_planned(plan.change))
 
         return attach_steps(plan, context, carry_out)
 

@@ -57,7 +57,8 @@ def list_balances(session: Session, name: Party = "") -> None:
     for balance in balances:
         if balance.low and session.may_act_as(f"user:{balance.customer_tid}"):
             session.note(f"The balance of {balance.customer} at {balance.farmer} runs low.", Style.WARNING)
-            session.next_step(f"balance add {balance.farm_id} {balance.monthly}")
+            is_mixed = any(other.currency != balance.currency for other in balances)
+            session.next_step(f"balance add {balance.farm_id} {balance.monthly}{balance.currency if is_mixed else ''}")
 
 
 def _find_party(session: Session, name: str) -> int:

@@ -68,13 +68,11 @@ def say_renewal(session: Session, reply: ReservationWithStatus) -> None:
     renewal = reply.status.renewal
     if not renewal.until or renewal.obstacle:
         return
-    from ...rules.lifecycle._renewing import FOREVER  # slow to load
+    from ...rules.status._renewals import describe_renewals  # slow to load
 
-    sentence = "It renews itself"
-    if renewal.until < FOREVER:
-        sentence += f" until {date(renewal.until)}"
-    if renewal.next:
-        sentence += f"; the next renewal is at {date(renewal.next)}"
+    sentence = describe_renewals(renewal.until, renewal.needs)
+    if renewal.next and not renewal.waits:
+        sentence += f"; {'it' if renewal.needs else 'the next renewal'} is at {date(renewal.next)}"
     session.note(f"{sentence}.")
     if renewal.waits:
         tids = [int(task.who) for task in reply.status.tasks if task.does.startswith("sign_extend")]

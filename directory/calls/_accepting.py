@@ -136,7 +136,7 @@ class FarmsAccept(EntryCall):
 
     def _read_credit(self, farm_id: int, text: str) -> str:
         """Return a limit of credit as it is stored."""
-        from ...amounts import money_in  # slow to load
+        from ...amounts import amount_in  # slow to load
 
         if text.strip().lower() in ("none", "no", "unlimited"):
             return ""
@@ -144,9 +144,7 @@ class FarmsAccept(EntryCall):
             tariff = tariff_of(self._directory.farms.existing(reader, farm_id), TERMS.get(reader, farm_id))
         if tariff is None:
             raise InputError("cannot be counted, as the farm has no prices; set those first", path="credit")
-        amount, currency = money_in(text, tariff.digits, path="credit")
-        if currency not in ("", tariff.currency):
-            raise InputError(f"is in {currency}, but the farm's prices are in {tariff.currency}", path="credit")
+        amount = amount_in(text, tariff.currency, tariff.digits, path="credit")
         return f"{amount:.{tariff.digits}f}"
 
     def _check_customers(self, name: str, tids: list[int], **opposites: list[int]) -> None:

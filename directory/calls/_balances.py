@@ -16,14 +16,13 @@ from ...actors import (
     check_numbers,
     expire_due,
     find_receipt,
-    forecast_balance,
     iter_balances,
     list_receipts,
     read_balance,
     reading,
     reference_of_customer,
-    retry_waiting,
 )
+from ...actors.transactions._accepting import spend_deposit
 from ...bcdb import Filter, Reader, Transaction
 from ...errors import Conflict, InputError, NotFound, PermissionDenied
 from ...rules.money._deposits import Deposit, deposit_bytes, read_deposit, scale_amount
@@ -50,10 +49,10 @@ class _BalanceCall(EntryCall):
 class SignDeposit(_BalanceCall):
     """Count money that a farmer has received from a customer, or has returned to her.
 
-    Each ``source`` of a farmer counts once, so anybody can submit a receipt again. What has waited for the money
-    starts in the same transaction. Only the two parties and the operator get ``balance`` and ``started``.
+    Each ``source`` of a farmer counts once, so anybody can submit a receipt again. In the same transaction, it pays
+    what has waited, or runs on credit. Only the two parties and the operator get ``balance`` and ``started``.
 
-    Errors: ``input`` for an invalid text, or money received in a currency that the farm does not ask for;
+    Errors: ``input`` for an invalid text, or money received in a currency of neither the farm nor a balance there;
     ``not_found`` if there is no such farmer, customer or farm; ``permission`` if the farmer has not signed it, or the
     farm is not his; ``conflict`` if the source is known with other content, the customer has another reference, or
     money is returned from a balance that does not exist, and beyond ``maximum_daily_deposits``.
@@ -94,7 +93,7 @@ class SignDeposit(_BalanceCall):
                     _count_deposit(transaction, deposit.farmer_tid, cause.now, limits.maximum_daily_deposits)
                 book_receipt(transaction, Receipt(json, signature.lower(), cause.now, amount))
             if is_new and amount > 0:
-                started = retry_waiting(context, transaction, deposit.farmer_tid, deposit.customer_tid, cause)
+                started = spend_deposit(context, transaction, deposit.farmer_tid, deposit.customer_tid, cause)
             balance = read_balance(transaction, deposit.key)
             if not (may_read and balance):
                 return self._output.type(counted=is_new)
@@ -122,7 +121,8 @@ class SignDeposit(_BalanceCall):
         if farm.threebot_id != deposit.farmer_tid:
             raise PermissionDenied(f"farm {farm.id} belongs to another farmer", path="farm_id")
         tariff = tariff_of(farm, TERMS.get(reader, farm.id))
-        if amount > 0 and (tariff is None or tariff.currency != deposit.currency):
+        is_asked = tariff is not None and tariff.currency == deposit.currency
+        if amount > 0 and not (is_asked or (balance and farm.id in balance.farm_ids)):  # apps keep their currency
             raise InputError(f"farm {farm.id} has no prices in {deposit.currency}", path="currency")
 
 
@@ -192,6 +192,8 @@ class BalancesList(_BalanceCall):
         return self._output.convert({"reference": reference, "balances": rows}, parsed=True)
 
     def _format(self, reader: Reader, balance: Balance, *, with_entries: bool) -> dict[str, object]:
+        from ...actors.balances._forecast import forecast_balance  # only grids with balances load it
+
         forecast = forecast_balance(self._context, reader, balance)
         dated = sorted(self._iter_entries(reader, balance.key), key=lambda entry: entry[0]) if with_entries else []
         return {
@@ -201,6 +203,7 @@ class BalancesList(_BalanceCall):
             "amount": f"{balance.amount:f}",
             "monthly": f"{forecast.monthly:f}",
             "lasts_until": forecast.lasts_until,
+            "unpaid": forecast.unpaid,
             "low": forecast.is_low(self._context.deadline_time()),
             "entries": [{"epoch": epoch, "reservation_id": 0, **fields} for epoch, fields in dated],
         }

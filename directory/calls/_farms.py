@@ -117,7 +117,7 @@ def _set_bank_account(transaction: Transaction, farm: FarmEntry, iban: str, hold
 class FarmsEdit(EntryCall):
     """Change the name, the farmer, the location, the prices, the accounts, the contact or the grace of a farm.
 
-    Existing reservations keep their farmers, prices and grace. A new farmer begins without a contact, and without a
+    Existing reservations keep their farmers, prices and grace. A new farmer begins without an account, a contact and a
     rule of `farms_accept`.
 
     The entry of a farm can name only EUR, USD, TFT, AED and GBP. In any other ``currency``, a farm has one price, which
@@ -195,6 +195,7 @@ class FarmsEdit(EntryCall):
             farm = self._directory.farms.existing(transaction, farm_id)
             if farmer_tid not in (None, farm.threebot_id):
                 change_terms(transaction, farm_id, rule=NO_RULE, contact="", iban="", holder="")
+                farm = with_fields(farm, wallet_addresses=[])
             if contact is not None:
                 change_terms(transaction, farm_id, contact=contact)
             if grace is not None:

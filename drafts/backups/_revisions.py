@@ -127,9 +127,11 @@ def add_review(manager: Manager, change: Change) -> Change:
     return replace(change, remarks=[*change.remarks, *lines])
 
 
-def set_backups(manager: Manager, present: RevisionBase, backups: Backups | None, now: int) -> Change:
-    """Build the revision that turns backups on or changes them, on the server. None turns them off."""
-    data = write_backups(manager, present, None, copy_current(present), backups, now)
+def set_backups(
+    manager: Manager, present: RevisionBase, backups: Backups | None, now: int, customer: Customer | None = None
+) -> Change:
+    """Build the revision that turns backups on or changes them; None turns them off. The server has no ``customer``."""
+    data = write_backups(manager, present, customer, copy_current(present), backups, now)
     change = propose(manager, present, data, (), now)
     if backups is None:
         return change

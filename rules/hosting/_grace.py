@@ -5,6 +5,7 @@ from collections.abc import Mapping
 from ...models.documents import Data
 from ...words import DAY
 from ..reservation._case import placements_of
+from ..reservation._enums import WorkloadKind
 from ._offers import AVAILABLE, Availability
 
 GRACE_FEATURE = "grace"
@@ -16,11 +17,13 @@ MAX_GRACE = 90 * DAY
 
 
 def decide_grace(data: Data, nodes: Mapping[str, Availability], graces: Mapping[str, int]) -> int:
-    """Return the seconds of grace of a reservation that asks for it: the shortest time that one of its farms gives.
+    """Return the seconds of grace of a reservation that asks for it: the shortest time at a farm that has its data.
 
     It gets none if something would go on running unpaid. ``graces`` has the times that farmers have set, by node id.
     """
     hosts = {container.node_id for container in data.containers}
     if data.kubernetes or any(GRACE_FEATURE not in nodes.get(node_id, AVAILABLE).features for node_id in hosts):
         return 0
-    return min(graces.get(placement.node_id, DEFAULT_GRACE) for placement in placements_of(data))
+    placements = placements_of(data)
+    with_data = [placement for placement in placements if placement.kind != WorkloadKind.network]
+    return min(graces.get(placement.node_id, DEFAULT_GRACE) for placement in with_data or placements)

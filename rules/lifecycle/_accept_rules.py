@@ -9,7 +9,7 @@ import msgspec
 
 from ...words import DAY
 from ..money._bills import ACCEPTED_AS_PREPAID, PaymentState
-from ..money._draws import BalanceKey, compare_draws, iter_acceptances
+from ..money._draws import BalanceKey, are_covered, compare_draws, iter_acceptances
 from ..money._due import get_asked_number
 from ..money._payments import payments_of
 from ..money._prices import Tariff, has_price, prices_of, split_price_by_node
@@ -82,6 +82,7 @@ def decide_acceptance(
     other_credit: Callable[[str], Decimal] = lambda _: Decimal(0),
     paused: Collection[str] = (),
     tariffs: Mapping[str, Tariff] | None = None,
+    is_covered: bool | None = None,
 ) -> Acceptance | None:
     """Return the acceptance of what a farmer is asked for; None unless the rules of all her farms accept it.
 
@@ -96,6 +97,7 @@ def decide_acceptance(
         other_credit: returns the sum of `sum_credit` in a currency over the customer's other reservations.
         paused: the nodes that are paused.
         tariffs: today's prices, by node id.
+        is_covered: for a forecast, whether the balances will be high enough; by default, today's decide.
     """
     nodes = case.nodes_of(farmer) - case.lost_nodes()
     own_rules = {node_id: rules.get(node_id, AcceptRule()) for node_id in nodes}
@@ -105,7 +107,7 @@ def decide_acceptance(
         return None
     if get_asked_number(case) and asked.seconds > MAX_WHILE_PAUSED and not nodes.isdisjoint(paused):
         return None
-    if asked.is_prepaid(balance_of):
+    if asked.is_prepaid(lambda: asked.is_covered(balance_of) if is_covered is None else is_covered):
         return asked.accept(ACCEPTED_AS_PREPAID)
     if not asked.list_distrusting(nodes):
         return asked.accept(_TRUSTED) if asked.is_within_credit(other_credit) else None
@@ -196,30 +198,27 @@ class _Asked(msgspec.Struct, frozen=True):
                 return False
         return True
 
-    def is_prepaid(self, balance_of: Callable[[BalanceKey], Decimal | None]) -> bool:
+    def is_prepaid(self, is_covered: Callable[[], bool]) -> bool:
         """Return whether the farms take it from balances, and these cover all of it."""
         offering = {node_id for node_id, rule in self.rules.items() if rule.prepaid}
         if not offering or self.seconds > MAX_PREPAID:
             return False
         priced = _list_priced_nodes(self.case) & self.rules.keys()
-        if not priced or priced - offering or not self._is_covered(balance_of):
+        if not priced or priced - offering or not is_covered():
             return False
         hosts = {node_id for node_id, used in (*self.reserved.items(), *self.added.items()) if used != NOTHING}
         free = (hosts - priced) | (self.rules.keys() - offering)
         return self.is_within_free_limits(free) and self.has_room()
 
-    def _is_covered(self, balance_of: Callable[[BalanceKey], Decimal | None]) -> bool:
+    def is_covered(self, balance_of: Callable[[BalanceKey], Decimal | None]) -> bool:
+        """Return whether the balances are high enough."""
         case = self.case
         draws = compare_draws(case, add_acceptance(case, self.accept(ACCEPTED_AS_PREPAID)))
         if case.growth and self.farmer in case.growth.free:  # it adds only what the farm includes in its prices
             currencies = [price.currency for price in list_farm_prices(case) if price.farmer_tid == self.farmer]
             keys = [BalanceKey(self.farmer, case.reservation.customer_tid, currency) for currency in currencies]
             draws = dict.fromkeys(keys, Decimal(0))
-        for key, amount in draws.items():
-            balance = balance_of(key)
-            if balance is None or balance < amount:
-                return False
-        return bool(draws)
+        return are_covered(draws, balance_of)
 
 
 def _list_priced_nodes(case: Case) -> set[str]:

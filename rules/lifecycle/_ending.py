@@ -16,8 +16,11 @@ def uses_node(case: Case, event: events.NodeLost | events.NodeFound, _now: int) 
 
 
 def mark_lost(case: Case, event: events.NodeLost, now: int) -> Step:
-    """Stop waiting for the node; its refund becomes due."""
+    """Stop waiting for the node; its refund becomes due, from its last poll if the app was renewed since."""
     since = max(now, case.terms.stopped.get(case.owner_of(event.node_id), 0))  # also if the clock was set back
+    renewal = case.terms.renewal
+    if renewal and renewal.request and 0 < event.seen < case.terms.requests[renewal.request - 1].epoch:
+        since = min(since, event.seen)  # nobody has chosen to pay for a silent node
     plan = plan_of(case, case.proposal) if case.proposal else ()
     if any(event.node_id in difference.node_ids for difference in plan):
         case = with_fields(case, proposal=None)  # the revision can never take effect

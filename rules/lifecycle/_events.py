@@ -115,6 +115,12 @@ class Accepted(Event, frozen=True):
     acceptance: Acceptance
 
 
+class CreditDrawn(Accepted, frozen=True):
+    """A balance pays for what has run on credit. Its acceptance replaces the earlier one."""
+
+    revision: int  # that added the capacity; 0 for the reservation itself, and for an extension
+
+
 class Retried(Event, frozen=True):
     """The customer retries a failed workload."""
 
@@ -137,6 +143,7 @@ class NodeLost(Event, frozen=True):
 
     name = "node_lost"
     node_id: str
+    seen: int = 0  # its last poll or report, if it is offline
 
 
 class NodeFound(Event, frozen=True):

@@ -8,7 +8,7 @@ from collections.abc import Collection
 from ..reservation._case import ANSWER_TIME, Case, Step, with_fields
 from ..reservation._enums import Purpose, WorkloadKind
 from ..reservation._quorum import quorum
-from ..reservation._suspensions import list_expired_farmers
+from ..reservation._suspensions import list_expired_farmers, list_hosts
 from . import _events as events
 from ._ending import stop_farmers
 
@@ -31,6 +31,22 @@ def compute_deletion_time(case: Case, farmer: int) -> int:
         return case.terms.kept[farmer]
     grace_begins = compute_stop_time(case, farmer) + case.terms.grace_delays.get(farmer, 0)
     return max(grace_begins + case.grace_of(farmer), case.terms.kept.get(farmer, 0))
+
+
+def compute_data_deadline(case: Case) -> int:
+    """Return when the first containers or volumes are deleted. A gateway can end before them."""
+    return min([compute_deletion_time(case, farmer) for farmer in _list_data_farmers(case)], default=0)
+
+
+def ends_gateway_first(case: Case) -> bool:
+    """Return whether the part that has expired, or ends next, is only a gateway, so that no data is at stake."""
+    hosts = _list_data_farmers(case)
+    return bool(hosts) and all(tid not in case.terms.suspended and case.end_of(tid) > case.ends for tid in hosts)
+
+
+def _list_data_farmers(case: Case) -> list[int]:
+    hosts = set(map(case.owner_of, list_hosts(case)))
+    return [farmer for farmer in case.running_farmers() if farmer in hosts] or case.running_farmers()
 
 
 # Conditions

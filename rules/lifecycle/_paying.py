@@ -7,9 +7,10 @@ from ...schema import brief
 from ..money._bills import MAX_WAIT
 from ..money._due import awaited_farmers
 from ..money._refunds import describe_debt, list_repayments, refunds_of, waive_refund
-from ..reservation._case import Case, Step, with_fields
+from ..reservation._case import Case, Step, find_growth, with_fields
 from ..reservation._enums import NextAction, Purpose
 from ..reservation._quorum import quorum
+from ..reservation._terms import Acceptance
 from . import _events as events
 from ._accept_rules import add_acceptance
 from ._ending import drop_lost_nodes
@@ -22,6 +23,11 @@ from ._refusals import check_signer, make_conflict
 def is_awaited(case: Case, event: events.Accepted, _now: int) -> bool:
     """The reservation waits for this farmer, whose rule accepts it."""
     return (event.acceptance.tid, event.acceptance.number) in awaited_farmers(case)
+
+
+def is_credit_drawn(_case: Case, event: events.Accepted, _now: int) -> bool:
+    """The customer's balance covers what a rule started on credit."""
+    return isinstance(event, events.CreditDrawn)
 
 
 def is_credit_payment(case: Case, event: events.Answered | events.FarmerSigned, _now: int) -> bool:
@@ -62,17 +68,32 @@ def has_hold_expired(case: Case, _event: object, now: int) -> bool:
 
 def deploy_workloads(case: Case, event: events.FarmerSigned | events.Accepted, now: int) -> Step:
     """Queue every workload; if the reservation has a price and waited for over an hour, move its end by that time."""
-    terms = case.terms
-    priced_since = terms.priced or case.reservation.epoch
-    waited = events.compute_price_time(event, now, terms.lag) - priced_since
-    if terms.prices and waited > MAX_WAIT:
-        case = case.with_terms(delay=waited)
+    case = add_waiting_time(case, events.compute_price_time(event, now, case.terms.lag))
     return Step(case, enqueue=tuple([placement.row for placement in case.placements]))
+
+
+def add_waiting_time(case: Case, deployed: int) -> Case:
+    """Return a case whose paid time counts from its deployment."""
+    waited = deployed - (case.terms.priced or case.reservation.epoch)
+    return case.with_terms(delay=waited) if case.terms.prices and waited > MAX_WAIT else case
 
 
 def record_acceptance(case: Case, event: events.Accepted, _now: int) -> Step:
     """Record that the farmer need not sign; an extension applies to the farmer's nodes at once."""
     return Step(add_acceptance(case, event.acceptance), enqueue=list_lapsed_rows(case, event.acceptance.tid))
+
+
+def draw_credit(case: Case, event: events.CreditDrawn, _now: int) -> Step:
+    """Draw that payment from the balance."""
+    new = event.acceptance
+
+    def replace(accepted: tuple[Acceptance, ...]) -> tuple[Acceptance, ...]:
+        return tuple([new if (old.tid, old.number) == (new.tid, new.number) else old for old in accepted])
+
+    if growth := find_growth(case, event.revision):
+        drawn = with_fields(growth, accepted=replace(growth.accepted))
+        return Step(case.changed(growths=tuple([drawn if old is growth else old for old in case.growths])))
+    return Step(case.with_terms(accepted=replace(case.terms.accepted)))
 
 
 def settle_credit(case: Case, event: events.Answered | events.FarmerSigned, _now: int) -> Step:

@@ -7,7 +7,7 @@ from collections.abc import Mapping
 from typing import Any
 
 from ...words import DAY
-from ..reservation._case import Case, QueueRow, with_fields
+from ..reservation._case import ANSWER_TIME, Case, QueueRow, with_fields
 from ..reservation._enums import NextAction, Purpose
 from ..reservation._quorum import quorum
 from ..reservation._terms import Acceptance, Stamp
@@ -28,6 +28,14 @@ def postpone_due_deletions(case: Case, now: int) -> Case:
     if not due:
         return case
     return case.with_terms(kept={**case.terms.kept, **dict.fromkeys(due, now + DAY)})
+
+
+def give_notice(case: Case, now: int) -> Case:
+    """Return a case whose data stays until its customer can have repeated an extension that the store has lost."""
+    if case.state is not NextAction.deploy or not (case.terms.grace or case.terms.suspended):
+        return case
+    early = [farmer for farmer in case.running_farmers() if compute_deletion_time(case, farmer) < now + ANSWER_TIME]
+    return case.with_terms(kept={**case.terms.kept, **dict.fromkeys(early, now + ANSWER_TIME)})
 
 
 def recover_deployment(case: Case, customer_signature: str, now: int) -> Case:

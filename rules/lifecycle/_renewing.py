@@ -9,8 +9,9 @@ from ...words import DAY, HOUR
 from ..money._shares import is_larger
 from ..reservation._case import Case, Proposal, Step, with_fields
 from ..reservation._enums import NextAction, Purpose
-from ..reservation._quorum import quorum
-from ..reservation._suspensions import explain_barred_extension, find_retirement, list_hosts
+from ..reservation._partial_ends import list_lapsed_gateways
+from ..reservation._quorum import can_extend, quorum
+from ..reservation._suspensions import explain_barred_extension, find_retirement, is_wholly_suspended, list_hosts
 from ..reservation._terms import Answer, Consent, Renewal
 from . import _events as events
 from ._extending import is_declined as is_extension_declined
@@ -56,26 +57,44 @@ def compute_last_end(case: Case) -> int:
     return case.ends
 
 
+def list_last_ends(case: Case) -> dict[int, int]:
+    """Return until when renewals can extend each farmer's part. Parts that get none are left out."""
+    agreed = get_agreed_end(case, case.reservation.customer_tid)
+    ends = {
+        farmer: min(agreed, find_retirement(case, farmer) or agreed)
+        for farmer in _list_renewed_farmers(case)
+        if can_extend(case, farmer, case.end_of(farmer) + 1) and not _is_withdrawn(case, farmer)
+    }
+    data_end = max([ends.get(farmer, case.end_of(farmer)) for farmer in _list_hosting_farmers(case)], default=0)
+    return {farmer: min(end, data_end) for farmer, end in ends.items() if min(end, data_end) > case.end_of(farmer)}
+
+
 def compute_renewal_time(case: Case) -> int:
     """Return when the next renewal is requested, in Unix time; 0 if none is planned."""
     renewal = case.terms.renewal
     if renewal is None or case.state is not NextAction.deploy or case.is_preloading:
         return 0
-    end = _compute_data_end(case)
-    if not end:
-        return 0
-    if renewal.deferred:
-        end = case.ends
-    elif not is_renewing(case) or _was_requested(case, end):
-        return 0
-    is_growing = case.proposal is not None and is_larger(case, case.proposal)
-    lead_time = DAY if is_growing else LEAD_TIME  # the request would withdraw the revision
-    return max(end - lead_time, renewal.not_before)
+    times = _plan_renewals(case)
+    return max(min(times.values()), renewal.not_before) if times else 0
+
+
+def list_due_farmers(case: Case, now: int) -> list[int]:
+    """Return the farmers whose parts need a renewal now."""
+    return [farmer for farmer, time in _plan_renewals(case).items() if time <= now]
+
+
+def list_awaited_by_extension(case: Case) -> list[int]:
+    """Return the farmers for whom an extension waits that the customer has requested herself."""
+    if get_renewal(case).request == len(case.terms.requests):
+        return []
+    return [farmer for farmer in quorum(case, Purpose.extend_paid).missing if farmer not in case.terms.stopped]
 
 
 def is_renewal_planned(case: Case) -> bool:
     """Return whether a renewal will come before anything ends, so that the customer needs no reminder."""
-    return 0 < compute_renewal_time(case) < case.ends and not get_renewal(case).refusal and not _list_declines(case)
+    if not 0 < compute_renewal_time(case) < case.ends:
+        return False
+    return not (get_renewal(case).refusal or _list_declines(case) or list_awaited_by_extension(case))
 
 
 def is_renewal_awaited(case: Case) -> bool:
@@ -87,7 +106,8 @@ def explain_obstacle(case: Case, name_of: Callable[[int], str]) -> str:
     """Return why a reservation is not renewed although its customer has agreed; empty if nothing is in the way."""
     if not is_renewing(case):
         return ""
-    if declines := _list_declines(case):
+    hosts = set(map(case.owner_of, list_hosts(case)))
+    if declines := [answer for answer in _list_declines(case) if answer.tid in hosts]:
         reason = f" ({declines[0].reason})" if declines[0].reason else ""
         return f"{name_of(declines[0].tid)} has declined{reason}"
     end = _compute_data_end(case)
@@ -96,23 +116,31 @@ def explain_obstacle(case: Case, name_of: Callable[[int], str]) -> str:
     reasons = [explain_barred_extension(case, farmer, end + 1) for farmer in _list_hosting_farmers(case)]
     if all(reasons):
         return reasons[0]
-    if _was_requested(case, end) and not is_payment_awaited(case) and not get_renewal(case).deferred:
+    if not is_payment_awaited(case) and _list_hosting_farmers(case).isdisjoint(_plan_renewals(case)):
         return "its latest extension was withdrawn, or its farmer does not take it"
     return get_renewal(case).refusal
 
 
 def make_renewal(case: Case, now: int, epoch: int) -> events.RenewalRequested:
     """Return the request that is due at ``now``. After a long outage, it covers several periods."""
-    renewal = get_renewal(case)
+    farmer = min(list_due_farmers(case, now), key=case.end_of)
+    end = case.end_of(farmer)
+    until = end + PERIOD * ((now + LEAD_TIME - end) // PERIOD + 1)
+    retirements = [find_retirement(case, other) for other in _list_renewed_farmers(case)]
+    until = min([until, *[time for time in retirements if time > end]])
+    if farmer in case.terms.stopped:  # a lapsed gateway has to catch up with the rest
+        until = max(until, case.ends)
+    return _make_request(case, min(until, get_agreed_end(case, case.reservation.customer_tid)), epoch)
+
+
+def with_request(case: Case, until: int, epoch: int) -> Case:
+    """Return a case with one more request in the name of its customer."""
+    return record_request(case, _make_request(case, until, epoch), epoch).case
+
+
+def _make_request(case: Case, until: int, epoch: int) -> events.RenewalRequested:
     tid = case.reservation.customer_tid
-    consent = renewal.consents[tid]
-    end = _compute_data_end(case)
-    periods = (now + LEAD_TIME - end) // PERIOD + 1
-    until = min(max(end + periods * PERIOD, renewal.deferred), consent.until)
-    retirement = max(find_retirement(case, farmer) or until for farmer in _list_hosting_farmers(case))
-    if end < retirement < until:
-        until = retirement
-    answer = Answer(tid, len(case.terms.requests) + 1, consent.signature, epoch)
+    answer = Answer(tid, len(case.terms.requests) + 1, get_renewal(case).consents[tid].signature, epoch)
     return events.RenewalRequested(Purpose.extend, answer, until)
 
 
@@ -128,7 +156,7 @@ def defer_renewal(case: Case, proposal: Proposal, now: int) -> Case:
     until = case.terms.requests[-1].until
     if get_agreed_end(case, case.reservation.customer_tid) < until:
         return case
-    return _with_renewal(_withdraw_request(case, proposal.epoch), deferred=until, not_before=now)
+    return _with_renewal(with_request(case, case.ends, proposal.epoch), deferred=until, not_before=now)
 
 
 def _compute_data_end(case: Case) -> int:
@@ -147,21 +175,58 @@ def _list_declines(case: Case) -> list[Answer]:
     return [answer for answer, end in get_renewal(case).declines.values() if case.end_of(answer.tid) == end]
 
 
-def _was_requested(case: Case, end: int) -> bool:
-    """Return whether an extension beyond an end was asked for already."""
+def _list_renewed_farmers(case: Case) -> list[int]:
+    """Return the farmers who have anything to renew, also a gateway that has lapsed."""
+    declined = [answer.tid for answer in _list_declines(case)]
+    farmers = [*case.running_farmers(), *list_lapsed_gateways(case)]
+    return [farmer for farmer in farmers if farmer not in declined and case.nodes_of(farmer) - case.lost_nodes()]
+
+
+def _plan_renewals(case: Case) -> dict[int, int]:
+    """Return when each farmer's part needs its next request. Suspensions and unpaid bills make their ends differ."""
+    agreed = get_agreed_end(case, case.reservation.customer_tid)
+    is_growing = case.proposal is not None and is_larger(case, case.proposal)
+    awaited = list_awaited_by_extension(case)
+    times = {}
+    for farmer in _list_renewed_farmers(case):
+        end = case.end_of(farmer)
+        if end < agreed and _needs_own_renewal(case, farmer) and (farmer in awaited or not _is_asked(case, farmer)):
+            # The request withdraws a revision or an extension that waits, so they get until the last day.
+            times[farmer] = end - (DAY if is_growing or farmer in awaited else LEAD_TIME)
+    return times
+
+
+def _needs_own_renewal(case: Case, farmer: int) -> bool:
+    """Return whether a part has the data that runs longest, or ends before that and can catch up."""
+    end = case.end_of(farmer)
+    if end >= _compute_data_end(case):
+        return farmer in _list_hosting_farmers(case)
+    has_expired = farmer in case.terms.suspended or farmer in case.terms.stopped
+    if is_wholly_suspended(case) or (has_expired and find_retirement(case, farmer)):
+        return False
+    return can_extend(case, farmer, end + 1)
+
+
+def _is_asked(case: Case, farmer: int) -> bool:
+    """Return whether a later end was requested of a farmer. One beyond her node's retirement has to be shortened."""
+    until = case.terms.requests[-1].until if case.terms.requests else 0
+    retirement = find_retirement(case, farmer)
+    if retirement < until and can_extend(case, farmer, retirement):
+        return case.end_of(farmer) < _compute_data_end(case) and is_payment_awaited(case)  # the data comes first
+    return until > case.end_of(farmer) or _is_withdrawn(case, farmer)
+
+
+def _is_withdrawn(case: Case, farmer: int) -> bool:
+    """Return whether the customer has withdrawn the renewal of a farmer's part by hand."""
+    renewal = get_renewal(case)
     requests = case.terms.requests
-    return get_renewal(case).renewed_end == end or (bool(requests) and requests[-1].until > end)
+    if renewal.deferred or not 0 < renewal.request < len(requests):
+        return False
+    return requests[-1].until <= renewal.renewed_end and case.end_of(farmer) < requests[renewal.request - 1].until
 
 
 def _with_renewal(case: Case, **fields: object) -> Case:
     return case.with_terms(renewal=with_fields(get_renewal(case), **fields))
-
-
-def _withdraw_request(case: Case, epoch: int) -> Case:
-    """Request the present end, which withdraws a renewal."""
-    tid = case.reservation.customer_tid
-    answer = Answer(tid, len(case.terms.requests) + 1, get_renewal(case).consents[tid].signature, epoch)
-    return record_request(case, events.Answered(Purpose.extend, answer, case.ends), epoch).case
 
 
 def _add_approvals(case: Case, epoch: int) -> Case:
@@ -225,16 +290,14 @@ def record_consent(case: Case, event: events.Answered, now: int) -> Step:
         return Step(case)
     is_unwanted = is_customer and case.terms.requests[-1].until > max(event.until, _compute_data_end(case))
     if is_unwanted and (case.terms.grace or case.ends > now):  # otherwise its data would go at once
-        return Step(_withdraw_request(case, answer.epoch))
+        return Step(with_request(case, case.ends, answer.epoch))
     return Step(_add_approvals(case, answer.epoch))
 
 
 def record_renewal(case: Case, event: events.RenewalRequested, now: int) -> Step:
     """Record the request, with the standing signatures of co-signers and the declines of farmers."""
     number = event.answer.number
-    end = _compute_data_end(case)
-    if event.until <= end:
-        end = 0  # a deferred renewal for the gateway alone, which must not count as the next one
+    end = min(_compute_data_end(case), event.until - 1)
     declined = tuple([with_fields(answer, number=number) for answer in _list_declines(case)])
     after = record_request(case, event, now).case.with_terms(declined=declined)
     return Step(_add_approvals(_with_renewal(after, request=number, renewed_end=end), event.answer.epoch))

@@ -240,6 +240,7 @@ _LINES: tuple[tuple[tuple[NextAction | None, ...], str, Condition, NextAction | 
     ((create, sign),   "sign_provision",      is_listed_signer,          SAME,    count_signature),
     ((sign,),          "at once",             has_provision_quorum,      pay,     do_nothing),
     ((pay,),           "sign_farmer",         is_listed_signer,          SAME,    count_signature),
+    ((deploy,),        "accept_rule",         money.is_credit_drawn,     SAME,    money.draw_credit),
     ((pay, deploy),    "accept_rule",         money.is_awaited,          SAME,    money.record_acceptance),
     ((pay,),           "at once",             has_farmer_quorum,         deploy,  money.deploy_workloads),
     (EARLY,            "sign_decline",        money.is_declined,         invalid, money.record_decline),
@@ -343,6 +344,11 @@ def next_deadline(case: Case) -> int:
     if case.state is not deploy:
         return 0
     return min([expiry.compute_deletion_time(case, farmer) for farmer in case.running_farmers()], default=0)
+
+
+def next_loss(case: Case) -> int:
+    """Return the `next_deadline` of a reservation; if all of it has expired, that of its data, not of a gateway."""
+    return expiry.compute_data_deadline(case) if case.has_expired else next_deadline(case)
 
 
 def next_stop(case: Case) -> int:

@@ -11,6 +11,7 @@ from ..hosting._grace import GRACE_FEATURE
 from ..hosting._offers import AVAILABLE, Availability
 from ..reservation._case import Case, Step, with_fields
 from ..reservation._enums import WorkloadKind
+from ..reservation._partial_ends import has_ended_on
 from ..reservation._suspensions import (
     KEPT_WHILE_SUSPENDED,
     count_suspensions,
@@ -21,7 +22,7 @@ from ..reservation._suspensions import (
 )
 from ..reservation._terms import Answer, Suspension
 from . import _events as events
-from ._expiring import compute_deletion_time, queue_containers
+from ._expiring import compute_data_deadline, compute_deletion_time, queue_containers
 from ._extending import rerun_nodes
 from ._refusals import make_conflict
 
@@ -69,7 +70,7 @@ def changes_refusal(case: Case, event: events.CustomerRefused, _now: int) -> boo
 
 
 def has_node_retired(case: Case, _event: object, now: int) -> bool:
-    """A node has retired before the end of the reservation."""
+    """A node has retired before or at the end of the reservation."""
     return any(time <= now for time in list_retirements(case).values())
 
 
@@ -91,12 +92,12 @@ def is_repeated_decision(
 
 
 def list_retirements(case: Case) -> dict[int, int]:
-    """Return when the parts that would outlive their nodes are suspended, by farmer."""
+    """Return when the parts that run until their nodes retire are suspended, by farmer."""
     if not case.terms.pauses:
         return {}
     running = [farmer for farmer in case.running_farmers() if farmer not in case.terms.suspended]
     times = {farmer: find_retirement(case, farmer) for farmer in running}
-    return {farmer: time for farmer, time in times.items() if 0 < time < case.end_of(farmer)}
+    return {farmer: time for farmer, time in times.items() if 0 < time <= case.end_of(farmer)}
 
 
 def _list_refusing(case: Case, event: events.CustomerRefused) -> tuple[str, ...]:
@@ -171,14 +172,9 @@ def suspend_retired(case: Case, _event: object, now: int) -> Step:
 
 def resume_parts(case: Case, event: events.Resumed, now: int) -> Step:
     """Move the end by the stopped time, and queue the gateways again. The containers follow as after an extension."""
-    reopened = set[str]()
     for suspension in _list_suspensions(case, event):
         case = _end_suspension(case, suspension, now)
-        reopened |= case.nodes_of(suspension.farmer).intersection(case.terms.closed)
-    closed = tuple([node_id for node_id in case.terms.closed if node_id not in reopened])
-    rows = tuple([placement.row for placement in case.placements if placement.node_id in reopened])
-    closing = _close_gateways(rerun_nodes(case, reopened).with_terms(closed=closed))
-    return Step(closing.case, enqueue=rows + closing.enqueue)
+    return _sync_gateways(case)
 
 
 def record_pause(case: Case, event: events.NodePaused, now: int) -> Step:
@@ -218,20 +214,31 @@ def _add_suspensions(case: Case, new: list[Suspension], now: int) -> Step:
         kept[farmer] = max(promised, now + KEPT_WHILE_SUSPENDED)
     suspended = tuple(dict.fromkeys((*terms.suspended, *farmers)))
     after = case.with_terms(suspensions=(*terms.suspensions, *new), suspended=suspended, kept=kept)
-    closing = _close_gateways(with_fields(after, proposal=None))
+    closing = _sync_gateways(_keep_gateways(with_fields(after, proposal=None)))
     stopping = queue_containers(closing.case, farmers)
     return with_fields(stopping, enqueue=closing.enqueue + stopping.enqueue)
 
 
-def _close_gateways(case: Case) -> Step:
-    """Queue the deletion of suspended networks that lead to running containers. They have no data."""
-    if is_wholly_suspended(case):
-        return Step(case)
+def _sync_gateways(case: Case) -> Step:
+    """Close the suspended networks that lead to running containers, and reopen the others: they lead to the data."""
     nodes = {node_id for suspension in list_open_suspensions(case) for node_id in case.nodes_of(suspension.farmer)}
-    gateways = nodes - list_hosts(case)
-    rows = tuple([placement.row for placement in case.not_yet_deleted() if placement.node_id in gateways])
+    gateways = set() if is_wholly_suspended(case) else nodes - list_hosts(case)
+    reopened = {node_id for node_id in case.terms.closed if not has_ended_on(case, node_id)} - gateways
+    rows = [placement.row for placement in case.placements if placement.node_id in reopened]
+    rows += [placement.row for placement in case.not_yet_deleted() if placement.node_id in gateways]
+    case = rerun_nodes(case, reopened)
     retries = tuple([(node_id, workload_id) for node_id, workload_id in case.terms.retries if node_id not in gateways])
-    return Step(case.with_terms(closed=tuple(sorted({*case.terms.closed, *gateways})), retries=retries), enqueue=rows)
+    closed = tuple(sorted({*case.terms.closed, *gateways} - reopened))
+    return Step(case.with_terms(closed=closed, retries=retries), enqueue=tuple(rows))
+
+
+def _keep_gateways(case: Case) -> Case:
+    """Return a case whose gateways stay as long as its suspended data, which only they may lead to."""
+    if not is_wholly_suspended(case):
+        return case
+    deadline = compute_data_deadline(case)
+    early = [farmer for farmer in case.running_farmers() if compute_deletion_time(case, farmer) < deadline]
+    return case.with_terms(kept={**case.terms.kept, **dict.fromkeys(early, deadline)})
 
 
 def _end_suspension(case: Case, suspension: Suspension, now: int) -> Case:

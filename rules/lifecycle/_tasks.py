@@ -15,7 +15,7 @@ from ..reservation._reports import full_volumes, list_ending_certificates, rever
 from ..reservation._suspensions import is_wholly_suspended, list_expired_farmers
 from ._backing_up import compute_overdue_time, describe_long_pause, is_repository_damaged
 from ._renewing import is_renewal_planned
-from ._states import next_deadline, next_stop
+from ._states import next_loss, next_stop
 
 SIGNING = {NextAction.create: Purpose.customer, NextAction.sign: Purpose.provision, NextAction.pay: Purpose.farmer}
 """The states that wait for signatures, with the purpose of the signatures."""
@@ -93,7 +93,7 @@ def _list_end_tasks(case: Case, now: int) -> list[Task]:
     """Return the customer's task if a reservation ends soon, or is in its grace period."""
     customer_tid = case.reservation.customer_tid
     if list_expired_farmers(case) or is_wholly_suspended(case):
-        return [Task(str(customer_tid), "end", until=next_deadline(case), urgent_from=0)]
+        return [Task(str(customer_tid), "end", until=next_loss(case), urgent_from=0)]
     if is_renewal_planned(case):
         return []
     end = case.ends if case.terms.suspended else next_stop(case)  # no extension helps a suspended part

@@ -1,7 +1,7 @@
 """What a reservation takes from its customer's balances. That does not depend on the present time."""
 
 from collections import defaultdict
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator, Mapping
 from decimal import Decimal
 from typing import NamedTuple
 
@@ -60,3 +60,12 @@ def compare_draws(before: Case, after: Case) -> dict[BalanceKey, Decimal]:
     for key, amount in sum_draws(before).items():
         differences[key] = differences.get(key, 0) - amount
     return {key: difference for key, difference in differences.items() if difference}
+
+
+def are_covered(draws: Mapping[BalanceKey, Decimal], balance_of: Callable[[BalanceKey], Decimal | None]) -> bool:
+    """Return whether there is something to draw, and each balance is high enough."""
+    for key, amount in draws.items():
+        balance = balance_of(key)
+        if balance is None or balance < amount:
+            return False
+    return bool(draws)

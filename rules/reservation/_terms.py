@@ -167,7 +167,7 @@ class Renewal(msgspec.Struct, frozen=True, array_like=True):
     consents: Mapping[int, Consent] = {}  # by signer
     declines: Mapping[int, tuple[Answer, int]] = {}  # by farmer, each with her end at that time
     request: int = 0  # the number of the latest request that was a renewal
-    renewed_end: int = 0  # the end that it was to move; no end is renewed twice
+    renewed_end: int = 0  # the end that it was to move; a later request for no more than that withdraws it
     deferred: int = 0  # the end that it asked for, if a growth has withdrawn it
     refusal: str = ""  # why the latest attempt was refused
     not_before: int = 0  # the earliest time of the next attempt

@@ -1,4 +1,4 @@
-"""What commands and pages tell a signer about renewals before she signs."""
+"""What commands and pages say about renewals."""
 
 from ...words import DAY, date
 from ..lifecycle._renewing import FOREVER, LEAD_TIME, PERIOD
@@ -9,3 +9,9 @@ def describe_consent(until: int) -> str:
     limit = "you turn that off" if until >= FOREVER else date(until)
     when = f"whenever it has {LEAD_TIME // DAY} days or less left"
     return f"It is extended by {PERIOD // DAY} days {when}, until {limit}."
+
+
+def describe_renewals(until: int, needs: str) -> str:
+    """Return that an app renews itself, without a full stop. ``needs`` is what its next renewal will wait for."""
+    limit = f" until {date(until)}" if until < FOREVER else ""
+    return f"Renewals are on{limit}, but the next one needs {needs}" if needs else f"It renews itself{limit}"

@@ -10,8 +10,9 @@ from ...models.documents import Data, Result
 from ...models.replies import StatusWorkload
 from ...words import count, time_left
 from ..lifecycle._backing_up import is_backup_overdue
+from ..lifecycle._expiring import ends_gateway_first
 from ..lifecycle._renewing import is_renewal_planned
-from ..lifecycle._states import next_deadline, next_stop
+from ..lifecycle._states import next_deadline, next_loss, next_stop
 from ..lifecycle._tasks import SIGNING, describe_signers, ends_soon, who_signs, why_invalid
 from ..reservation._case import Case, Placement, Progress, is_deletion, with_fields
 from ..reservation._enums import NextAction, Purpose, ResultState
@@ -208,13 +209,14 @@ def _summarise_end(case: Case, now: int) -> list[str]:
     """Return when a reservation ends or is deleted, if that is soon."""
     if list_expired_farmers(case) and not is_wholly_suspended(case):
         verb = "is deleted" if case.has_expired else "a part is deleted"
-        return [f"{verb} in {time_left(next_deadline(case) - now)} unless extended"]
+        return [f"{verb} in {time_left(next_loss(case) - now)} unless extended"]
     if case.terms.suspended:
         verb = "is suspended" if is_wholly_suspended(case) else "a part is suspended"
         return [f"{verb}, and deleted in {time_left(next_deadline(case) - now)}"]
     ending = ends_soon(case.reservation.customer_tid, case.reservation.epoch, next_stop(case))
     if case.state is NextAction.deploy and ending.begins <= now and not is_renewal_planned(case):
-        return [f"ends in {time_left(min(case.ends, ending.until) - now)}"]
+        end = min(case.ends, ending.until) if case.ends > now else ending.until  # it runs on while a payment is awaited
+        return [f"{'its gateway ends' if ends_gateway_first(case) else 'ends'} in {time_left(end - now)}"]
     return []
 
 

@@ -3,7 +3,14 @@
 from collections.abc import Iterator
 
 from ...words import DAY
-from ..lifecycle._renewing import FOREVER, compute_last_end, explain_obstacle
+from ..lifecycle._renewing import (
+    FOREVER,
+    compute_last_end,
+    explain_obstacle,
+    is_renewing,
+    list_awaited_by_extension,
+    list_last_ends,
+)
 from ..lifecycle._states import next_deadline
 from ..money._shares import is_larger
 from ..reservation._case import Case
@@ -44,6 +51,8 @@ def warn_of_ends(case: Case, relatives: Relatives, wording: Wording, until: int 
         yield f"its gateway has ended; it comes back when {wording.person(farmer)} confirms an extension"
     if obstacle := explain_obstacle(case, wording.person):
         yield f"it is not renewed: {obstacle}"
+    elif is_renewing(case):
+        yield from _warn_of_renewals(case, wording)
     last_end = compute_last_end(case)
     if relatives.store:
         yield from _warn_of_store(relatives.store, max(until or _get_planned_end(case), last_end), wording, now)
@@ -54,6 +63,16 @@ def warn_of_ends(case: Case, relatives: Relatives, wording: Wording, until: int 
             f"this withdraws {wording.noun('revision')} {case.proposal.number}, which waits for more room; "
             "if you have paid for that, let its farmer confirm it before you extend, or the money has to be returned"
         )
+
+
+def _warn_of_renewals(case: Case, wording: Wording) -> Iterator[str]:
+    """Yield which parts of an app that renews itself are left out, or wait."""
+    renewed = list_last_ends(case)
+    for farmer in case.running_farmers():
+        if farmer not in renewed and case.end_of(farmer) < max(renewed.values(), default=0):
+            yield f"its part at {wording.person(farmer)} is not renewed after {wording.time(case.end_of(farmer))}"
+    if list_awaited_by_extension(case):
+        yield "its extension waits for payment; on its last day, a renewal replaces that if a balance or rule takes it"
 
 
 def _warn_of_app(store: Case, store_end: int, app: Case, wording: Wording, now: int) -> Iterator[str]:

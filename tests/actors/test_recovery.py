@@ -5,7 +5,7 @@ import json
 
 import pytest
 from support.backups import BackedUpApp
-from support.money import DAY, set_prices
+from support.money import DAY, balances, deposit, set_prices
 from support.revisions import FEATURES, App, offer_change
 from support.world import World, node
 
@@ -363,3 +363,17 @@ def test_the_texts_of_one_node_are_kept_up_to_a_limit_and_the_others_stay_wanted
     assert reply.wanted == [10]
     assert report(world, *entries[1:]).wanted == [10]
     assert report(world, *entries[1:-1], entries[-1] | {"json": text}).wanted == []
+
+
+def test_an_adopted_order_is_drawn_from_her_balance_and_keeps_the_days_that_it_waited(world, restore):
+    set_prices(world)
+    backup = world.content()
+    app = App(world, expiration_provisioning=world.clock.now + 7 * DAY)
+    entry = remember(app)
+    world.clock.now += 5 * DAY
+    restore(backup)
+    world.call("farms_accept", farm_id=1, prepaid=True)
+    deposit(world, "5")
+    report(world, entry)
+    world.call("recovery_adopt", reservation_id=app.id)
+    assert (app.status().ends, balances(world)) == (world.clock.now + 30 * DAY, ["4.00"])

@@ -14,7 +14,7 @@ import workloadmanager
 from workloadmanager.directory import url_for
 from workloadmanager.errors import InputError
 from workloadmanager.server import Http
-from workloadmanager.server._notifier import Notifier  # private: tests decide when it checks
+from workloadmanager.server.notifying._notifier import Notifier  # private: tests decide when it checks
 
 PAID, AGREE = "Confirm the payment of the customer", "Agree to the order of the customer"
 

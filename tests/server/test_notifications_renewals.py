@@ -1,9 +1,14 @@
 """A renewal makes a message only if its customer has to act, and then only one."""
 
-from support.money import DAY, sign_renewals
+from support.money import DAY, deposit, sign_renewals
 from support.notifying import NotifiedWorld, check
 from support.revisions import App
+from support.sites import Website, offer_gateway, site
 from support.steps.mailed_payments import grid, mail, notify
+from support.steps.renewals import renew, trust
+
+from workloadmanager.bcdb import mark_restored
+from workloadmanager.words import date
 
 __all__ = ["grid", "mail", "notify"]
 
@@ -25,9 +30,37 @@ def collect(grid, notify, days):
 
 
 def test_a_covered_renewal_sends_nothing(grid, notify):
+    deposit(grid, "100")
     start_renewing_app(grid)
-    grid.call("farms_accept", farm_id=1, add=[grid.alice.tid])
+    grid.call("farms_accept", farm_id=1, prepaid=True)
     assert collect(grid, notify, 65) == []
+
+
+def test_a_renewal_on_credit_is_billed_once(grid, notify):
+    trust(start_renewing_app(grid))
+    (text,) = collect(grid, notify, 40)
+    assert "Reference: order 1 extension 1" in text
+
+
+def test_an_unpaid_gateway_causes_no_warning_about_the_data(grid, notify):
+    offer_gateway(grid, grid.south)
+    trust(renew(Website(grid, site(grid), grace=True)))
+    grid.subscribe(grid.alice, about=["ends"])
+    texts = collect(grid, notify, 45)
+    assert [("Only its gateway ends" in text, "data is deleted" in text) for text in texts] == [(True, False)] * 2
+
+
+def test_after_a_restore_she_is_told_again_and_her_data_stays_for_three_days(grid, notify):
+    app = App(grid, grace=True)
+    grid.subscribe(grid.alice, about=["ends"])
+    collect(grid, notify, 36)
+    grid.manager.store.write(mark_restored)
+    assert "Its data is deleted at" in notify()[0]
+    grid.call("recovery_confirm")
+    (text,) = notify()
+    assert app.status().kept_until == grid.clock.now + 3 * DAY
+    assert "The server was restored from a backup" in text
+    assert f"Its data is deleted at {date(app.status().kept_until)}" in text
 
 
 def test_she_is_told_the_sum_of_an_unpaid_renewal_once(grid, notify):

@@ -5,7 +5,7 @@ import threading
 from support.world import World
 
 from workloadmanager.server import Http
-from workloadmanager.server._notifier import Notifier  # private: tests decide when it checks
+from workloadmanager.server.notifying._notifier import Notifier  # private: tests decide when it checks
 
 GRID = "https://grid.example/north"
 

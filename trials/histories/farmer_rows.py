@@ -1,4 +1,4 @@
-"""The rows of the table of states for what a farmer decides alone. No random history has these calls."""
+"""The rows of the table of states for what a farmer decides alone. The model of the rules lacks these calls."""
 
 WAITING = ("create", "sign", "pay")
 ROWS = {

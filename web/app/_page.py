@@ -6,6 +6,7 @@ from ... import rules
 from ...actors import Role, read_successor_id, sees_secrets
 from ...drafts import look_up_image
 from ...rules import SIGNING, Case, NextAction, Purpose
+from ...rules.lifecycle._expiring import compute_data_deadline, ends_gateway_first
 from ...rules.reservation._suspensions import (
     find_retirement,
     is_wholly_suspended,
@@ -184,10 +185,17 @@ def _while_running(page: PageRequest, case: Case, items: Sequence[Item]) -> Iter
     if rules.has_only_gateways_left(case):
         return
     yield from _describe_suspensions(page, case)
-    if is_wholly_suspended(case):
-        return
-    if expired := list_expired_farmers(case):
-        erased = rules.next_deadline(case)
+    if not is_wholly_suspended(case):
+        yield from _describe_expiry(page, case)
+
+
+def _describe_expiry(page: PageRequest, case: Case) -> Iterator[PageData]:
+    """Yield what follows now that the end of an app, or of a part, has passed."""
+    if ends_gateway_first(case) and case.ends <= page.deadline_time:
+        note = f"Unless it is extended, it ends {date(rules.next_deadline(case))}. The services and the data stay."
+        yield _notice("Its gateway has expired", note, is_bad=True)
+    elif expired := list_expired_farmers(case):
+        erased = compute_data_deadline(case)
         note = f"Extend it before {date(erased)}, and it starts again. The added time counts from its old end."
         if successor_id := read_successor_id(page.site.context, case):
             note = f"Reservation {successor_id} has replaced it, so it needs no extension."

@@ -5,10 +5,11 @@ from datetime import UTC, datetime
 
 from ... import apps, rules
 from ...actors import Role
+from ...actors.balances._forecast import explain_needs
 from ...errors import InputError
 from ...rules import Case, NextAction, Purpose
 from ...rules.lifecycle import _renewing as renewing
-from ...rules.status._renewals import describe_consent
+from ...rules.status._renewals import describe_consent, describe_renewals
 from ...words import as_sentence, date
 from ..page._money import monthly_price
 from ..page._sign_summary import heading, keep_in_mind, signing, summary_of
@@ -97,10 +98,8 @@ def renewal_data(page: PageRequest, case: Case) -> PageData:
         line = "Renewals are off"
     elif renewing.explain_obstacle(case, page.person):
         line = "Renewals are held up"
-    elif until < renewing.FOREVER:
-        line = f"It renews itself until {date(until)}"
     else:
-        line = "It renews itself"
+        line = describe_renewals(until, explain_needs(page.site.context, case))
     waits_for_more = case.state is not NextAction.deploy or case.growth is not None  # a decline would be about that
     may_decline = renewing.is_renewing(case) and page.caller.tid in case.farmers and not waits_for_more
     return {"renewal": line, "may_renew": is_signer, "may_decline_renewals": may_decline}

@@ -6,7 +6,7 @@ from contextlib import suppress
 from decimal import Decimal
 from typing import TypedDict
 
-from ...amounts import money_in, parse_grace
+from ...amounts import amount_in, currency_in, parse_grace
 from ...directory import MAX_TEXT_LENGTH, MODEL_CURRENCIES, FarmEntry, digits_of
 from ...errors import Conflict, InputError
 from ...rules import DEFAULT_GRACE, MAX_GRACE, Resources, Tariff, prices_of
@@ -21,7 +21,6 @@ _PRICES = ("cru", "mru", "sru", "hru")
 _FIELDS = ("name", "town", "currency", *_PRICES, "account", "contact", "grace", "no_account", "free")
 _FIELD_OF = {"name": "name", "location": "town", "wallet_addresses": "account", "contact": "contact"}
 """The form field for each argument of the calls."""
-_SIGNS = {"€": "EUR", "EURO": "EUR", "£": "GBP"}
 _EXAMPLE = Resources(cpu=1, memory=1024, ssd=5)
 _LIKE_THOUSANDS = re.compile(r"[1-9][0-9]*\.[0-9]{3}")
 
@@ -85,7 +84,7 @@ class FarmForm:
         """Return the prices; None if there are none, or they are invalid."""
         if self._may_lack_prices and not any(self.typed[name] for name in _PRICES):
             return None
-        currency = _SIGNS.get(code := self.typed["currency"].upper(), code)
+        currency = currency_in(self.typed["currency"])
         amounts = dict[str, Decimal]()
         digits = 2
         try:
@@ -179,17 +178,9 @@ def _format_fields(page: PageRequest, farm: FarmEntry) -> dict[str, str]:
 
 
 def _amount(text: str, currency: str, digits: int) -> Decimal:
-    """Parse a unit price. It may have more decimals than its currency, so ``1,250`` is refused as ambiguous."""
     if not text:
         raise InputError("type a price, or 0")
-    text = f"0{text}" if text[0] in ".," else text
-    amount, named = money_in(text, digits)
-    fine, _ = money_in(text, 9)
-    if named not in ("", currency):
-        raise InputError(f"this is in {named}, but the currency is {currency or 'missing'}")
-    if amount != fine:
-        raise InputError(f"this is ambiguous: write {amount} or {fine}0")
-    return amount
+    return amount_in(text, currency, digits)
 
 
 def edit_page(page: PageRequest) -> PageData:

@@ -41,6 +41,7 @@ _DID = {
     "nodes_remove": "marked a node as lost",
     "workloads_list": "came back after it was marked as lost",
     "clock_confirm": "confirmed the clock after an outage, so its data is kept longer",
+    "recovery_confirm": "confirmed that the server was restored from a backup",
     "recovery_adopt": "brought it back from its nodes, after the server was restored",
     "deletion_postponed": "passed, but its data is kept while the server recovers from a backup",
     HOLD_RELEASED: "passed, so this unpaid order no longer holds capacity, names and ports",

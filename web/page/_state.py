@@ -5,6 +5,7 @@ from typing import NamedTuple
 from ... import rules
 from ...errors import Conflict
 from ...rules import SIGNING, Case, NextAction, Retried, WorkloadStatus
+from ...rules.lifecycle._expiring import compute_data_deadline, ends_gateway_first
 from ...rules.reservation._suspensions import is_wholly_suspended, list_expired_farmers
 from ...words import date, span
 from ._labels import number_of_part, one_line, part_name
@@ -59,7 +60,7 @@ def app_state(page: PageRequest, case: Case) -> State:
         return State(ENDED, "only its gateway is left")
     if case.has_expired:
         word = SUSPENDED if is_wholly_suspended(case) else EXPIRED
-        return State(word, f"its data is erased in {page.left(rules.next_deadline(case))}")
+        return State(word, f"its data is erased in {page.left(compute_data_deadline(case))}")
     parts = [(each, service_state(page, case, each)) for each in rules.statuses_of(case)]
     parts = [(status, state) for status, state in parts if not _is_failed_backup(case, status)]
     for word in _WORST_FIRST:
@@ -120,10 +121,13 @@ def describe_end(page: PageRequest, case: Case) -> str:
     """Return when a deployed app ends, or when it loses its data if it has expired."""
     if is_wholly_suspended(case):
         return f"it is suspended, and its data is erased {date(rules.next_deadline(case))}"
+    if ends_gateway_first(case):
+        return f"its gateway is paid until {date(case.ends)}, and the rest for longer"
     if list_expired_farmers(case):
         what = "it" if case.has_expired else "a part"
-        return f"{what} expired {date(case.ends)}, and its data is erased {date(rules.next_deadline(case))}"
-    return f"it ends {date(case.ends)}, in {page.left(case.ends)}"
+        return f"{what} expired {date(case.ends)}, and its data is erased {date(compute_data_deadline(case))}"
+    end = case.ends if case.ends > page.deadline_time else rules.next_stop(case)
+    return f"it ends {date(end)}, in {page.left(end)}"
 
 
 def describe_grace(case: Case) -> str:

@@ -7,6 +7,7 @@ from ... import rules
 from ...models.replies import AttentionActor
 from ...rules import PURPOSE_OF, SIGNING, Case, Payment, PaymentState, Purpose, WorkloadKind
 from ...rules.lifecycle._backing_up import is_repository_damaged
+from ...rules.lifecycle._expiring import compute_data_deadline, ends_gateway_first
 from ...rules.reservation._suspensions import is_wholly_suspended, list_expired_farmers
 from ...rules.status._node_warnings import NODE_WARNINGS
 from ...rules.validation._warnings import warn_of_certificates
@@ -192,9 +193,12 @@ def _end(page: PageRequest, case: Case) -> Task:
     if is_wholly_suspended(case):
         head = f"{line_of(case)} is suspended"
         then = f"Its data is erased in {page.left(rules.next_deadline(case))}."
+    elif ends_gateway_first(case):
+        head = f"The gateway of {line_of(case)} ends in {page.left(rules.next_deadline(case))}"
+        then = "Its services and its data stay."
     elif list_expired_farmers(case):
         head = f"{line_of(case)} has expired" if case.has_expired else f"A part of {line_of(case)} has expired"
-        then = f"Its data is erased in {page.left(rules.next_deadline(case))}."
+        then = f"Its data is erased in {page.left(compute_data_deadline(case))}."
     if can_extend(case):
         price = "" if costs_nothing(case) else monthly_price(case)
         more = f"30 more days cost {price}." if price else "It is not renewed."

@@ -7,6 +7,7 @@ from collections.abc import Iterator, Sequence
 from decimal import Decimal
 from typing import TYPE_CHECKING, TypedDict
 
+from ....amounts import amount_in, currency_in
 from ....errors import InputError, printable
 
 if TYPE_CHECKING:
@@ -24,8 +25,8 @@ _RESOURCES = {
 }
 """The fields of a price, with the names that people use."""
 _TITLES = {"cru": "cores", "mru": "memory", "hru": "hard disk", "sru": "SSD"}
-_PRICE = re.compile(r"\s*([a-z]+)\s*[:,;\s]\s*(.+)", re.IGNORECASE | re.DOTALL)
-_PART = re.compile(r"([a-z]+)\s*[=:]\s*([0-9]+)(?:[.,]([0-9]+))?(?:\s*[,;]\s*|\s+|$)", re.IGNORECASE)
+_PRICE = re.compile(r"\s*([a-z]+|[€£])\s*[:,;\s]\s*(.+)", re.IGNORECASE | re.DOTALL)
+_PART = re.compile(r"([a-z]+)\s*[=:]\s*([^=:;]+?)(?:[\s,;]+(?=[a-z]+\s*[=:])|[\s,;]*$)", re.IGNORECASE)
 
 
 class FarmChanges(TypedDict, total=False):
@@ -58,14 +59,13 @@ def bank_arguments(iban: str, holder: str, wallets: Sequence[str] | None) -> Far
 
 def price_arguments(texts: Sequence[str] | None) -> FarmChanges:
     """Return the arguments of `farms_edit` for the values of ``--price``. Prices have only the typed fields."""
-    from ....directory import MODEL_CURRENCIES, digits_of  # slow to load
+    from ....directory import MODEL_CURRENCIES  # slow to load
 
     if texts is None:
         return {}
     prices = [dict(_price(text)) for text in texts if text]
     currencies = [str(price["currency"]) for price in prices]
     for currency in currencies:
-        digits_of(currency, "--price")
         if currencies.count(currency) > 1:
             raise InputError(f"is given twice for {currency}; write one, as {currency}:cru=3,mru=2", path="--price")
         if currency not in MODEL_CURRENCIES and len(prices) > 1:
@@ -105,11 +105,14 @@ def describe_price(price: Price | FarmTerms, digits: int = 2) -> dict[str, str] 
 
 def _price(text: str) -> Iterator[tuple[str, object]]:
     """Yield the fields of a price that somebody typed: ``EUR:cru=3,mru=2``, also as ``eur cpu=3 memory=2,50``."""
+    from ....directory import digits_of  # slow to load
+
     whole = _PRICE.fullmatch(text)
     seen = set[str]()
     if whole is None:
         raise InputError(f'"{printable(text)}" is not clear; write it as EUR:cru=3,mru=2,hru=0.05', path="--price")
-    yield "currency", whole[1].upper()
+    currency = currency_in(whole[1])
+    yield "currency", currency
     position = 0
     while position < len(whole[2]):
         part = _PART.match(whole[2], position)
@@ -117,9 +120,6 @@ def _price(text: str) -> Iterator[tuple[str, object]]:
         if part is None or not name or name in seen:
             rest = printable(whole[2][position:])
             raise InputError(f'"{rest}" is not clear; write it as cru=3,mru=2,hru=0.05,sru=0.1', path="--price")
-        if part[2] != "0" and len(part[3] or "") == 3:
-            wanted = f"{part[2]}{part[3]} or {part[2]}.{part[3]}0"
-            raise InputError(f'"{part[0]}" is ambiguous: write {wanted}', path="--price")
-        yield name, float(f"{part[2]}.{part[3] or 0}")
+        yield name, float(amount_in(part[2], currency, digits_of(currency, "--price"), path="--price"))
         seen.add(name)
         position = part.end()

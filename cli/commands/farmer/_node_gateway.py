@@ -33,7 +33,8 @@ NamePrice = Annotated[str, Option("--name-price", metavar="AMOUNT", help=_PRICE)
 _URL = re.compile(r"(?i:https)://([A-Za-z0-9.-]+|\[[0-9A-Fa-f:]+\])(:[0-9]{1,5})?(/[A-Za-z0-9._~%/=&?+-]*)?")
 _MAX_DOMAIN = 200  # characters; it leaves room for a label
 _MAX_PRICE = 10**12
-_ALL_DIGITS = 9  # so 0.125 and 1.250 have no thousands, whatever the currency is
+_ALL_DIGITS = 9  # an installed service has to start with any price that an earlier version took, also with 1.250
+_USUAL_DIGITS = 2
 
 
 def gateway_options(domain: str, listen: str, acme: str = "", name_price: str = "") -> GatewayOptions | None:
@@ -47,6 +48,11 @@ def gateway_options(domain: str, listen: str, acme: str = "", name_price: str = 
         return None
     more = {"acme": _url(acme)} if acme else {}
     return GatewayOptions(_domain(domain), _address(listen), name_price=_price(name_price), **more)
+
+
+def check_name_price(text: str) -> None:
+    """Refuse an ambiguous price that somebody has just typed."""
+    money_in(text or "0", _USUAL_DIGITS, path="--name-price")
 
 
 def gateway_warnings(manager: Manager, farm: str, node_id: str, name_price: str) -> Iterator[str]:

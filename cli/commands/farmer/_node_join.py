@@ -21,7 +21,7 @@ from ..._option_groups import with_option_group
 from ..._session import Session
 from .._systemd import has_systemd, is_active, systemctl
 from ._node_firewall import offer_to_open
-from ._node_gateway import gateway_warnings
+from ._node_gateway import check_name_price, gateway_warnings
 from ._node_options import NodeOptions
 from ._node_run import CONNECTION, as_root, key_in, own_program, refuse_machine, warn_of_nat
 from ._node_unit import LOG, NAME, install_unit, last_lines, refuse_another_node
@@ -60,6 +60,7 @@ def join_farm(
     token = token_in(token)
     typed.argv()  # which refuses what a unit cannot hold
     server = str(address.parse_address(address.server_beside(url.strip()), path="URL"))
+    check_name_price(typed.name_price)
     typed.gateway()  # invalid options are reported before problems of the machine
     _refuse(problems(as_root=as_root()))
     options, _ = typed.checked()

@@ -29,7 +29,7 @@ from ..._lazy import client, drafts, host, server, signing
 from ..._option_groups import with_option_group
 from ..._session import Session
 from ..._text import is_journal
-from ._node_gateway import Domain, Listen, gateway_options, gateway_warnings
+from ._node_gateway import Domain, Listen, check_name_price, gateway_options, gateway_warnings
 from ._node_options import NODE_FOLDER, SSH_PORT, NodeFolder, NodeOptions, SshPort, find_server_port
 
 if TYPE_CHECKING:
@@ -146,6 +146,8 @@ def run(
     """
     from ....node import Node, problems
 
+    if session.can_ask:
+        check_name_price(typed.name_price)
     gateway = typed.gateway()
     _refuse(problems(as_root=as_root()), farm)
     following = session.command_line("up")  # without the options that sudo needs

@@ -19,6 +19,7 @@ from ..._lazy import address, rules
 from ..._option_groups import with_option_group
 from ..._session import Session
 from ..._text import Style
+from ..farmer._node_gateway import check_name_price
 from ._server_files import MAIL_PASSWORD, Installation
 from ._single_host_options import SingleHostOptions
 
@@ -82,6 +83,7 @@ def setup(
     name = _host_name(host)
     service = _mail_service(mail.strip(), smtp.strip(), smtp_user.strip())
     node_options = _given_options(session, asdict(typed))
+    check_name_price(typed.name_price)
     if tls_key and not tls_certificate:
         raise InputError("is for --tls-certificate; give both", path="--tls-key")
 

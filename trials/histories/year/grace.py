@@ -12,7 +12,8 @@ def predict_grace(machines, workloads):
     hosts = {box.node for box in of_kind(Box, workloads).values()}
     if any(machine.node_id in hosts and not machine.can_suspend for machine in machines):
         return 0
-    return min(machine.farm.grace for machine in machines)
+    with_data = {workload.node for workload in workloads.values() if hasattr(workload, "node")}
+    return min(machine.farm.grace for machine in machines if machine.node_id in with_data or not with_data)
 
 
 @dataclass

@@ -7,9 +7,9 @@ from zlib import crc32
 
 import msgspec
 
-from ..bcdb import Key, Reader, Transaction
-from ..directory import Preferences, normal_form
-from ..words import DAY, HOUR
+from ...bcdb import Key, Reader, Transaction
+from ...directory import Preferences, normal_form
+from ...words import DAY, HOUR
 
 # Collections.
 _DELIVERIES = "notification_sent"

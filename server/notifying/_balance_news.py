@@ -2,12 +2,14 @@
 
 from collections.abc import Iterator, Mapping
 
-from ..actors import BALANCES, Balance, Context, Receipt, forecast_balance, iter_balances, list_receipts
-from ..directory import Preferences
-from ..schema import brief
-from ..words import DAY, date
+from ...actors import BALANCES, Balance, Context, Receipt, iter_balances, list_receipts
+from ...actors.balances._forecast import forecast_balance
+from ...directory import Preferences
+from ...schema import brief
+from ...words import DAY, date
 from ._delivery import Topic
-from ._messages import Part, describe_top_up
+from ._messages import Part
+from ._money_lines import describe_top_up
 
 _INTERVAL = 600  # seconds between forecasts while no balance changes
 _RECENT = 30 * DAY  # an older deposit is no news

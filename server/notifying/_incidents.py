@@ -10,14 +10,14 @@ from typing import NamedTuple
 
 from msgspec.structs import replace
 
-from ..actors import Context
-from ..bcdb import Transaction
-from ..directory import Preferences
-from ..rules import Case, NextAction, WorkloadKind, WorkloadStatus, statuses_of
-from ..rules.reservation._reports import is_interim
-from ..rules.reservation._runs import Runs, find_last_crash, read_runs
-from ..rules.status._exits import advise_on_exit, explain_exit
-from ..words import DAY, date
+from ...actors import Context
+from ...bcdb import Transaction
+from ...directory import Preferences
+from ...rules import Case, NextAction, WorkloadKind, WorkloadStatus, statuses_of
+from ...rules.reservation._reports import is_interim
+from ...rules.reservation._runs import Runs, find_last_crash, read_runs
+from ...rules.status._exits import advise_on_exit, explain_exit
+from ...words import DAY, date
 from ._delivery import Incident, News, put_delivery, read_deliveries
 from ._messages import Part
 

@@ -1,24 +1,19 @@
 """The texts of notifications. They call a reservation an order, as the reference of a payment does."""
 
-from collections.abc import Iterable, Iterator, Sequence
-from decimal import Decimal
+from collections.abc import Iterator, Sequence
 from typing import NamedTuple
 
-from ..actors import (
-    Balance,
+from ...actors import (
     Context,
     payments_for,
-    read_balance,
     read_relatives,
     read_successor_id,
-    reference_of_customer,
 )
-from ..directory import Preferences
-from ..rules import (
+from ...directory import Preferences
+from ...rules import (
     PURPOSE_OF,
     Case,
     NextAction,
-    Payment,
     PaymentState,
     Proposal,
     Task,
@@ -33,31 +28,37 @@ from ..rules import (
     label_of,
     next_deadline,
     plan_of,
-    refunds_of,
     reverted,
     site_statuses,
     statuses_of,
 )
-from ..rules.lifecycle._backing_up import is_repository_damaged
-from ..rules.lifecycle._renewing import get_renewal, is_renewal_awaited
-from ..rules.money._bank import group_in_fours
-from ..rules.money._draws import BalanceKey
-from ..rules.money._due import is_private
-from ..rules.reservation._runs import read_runs
-from ..rules.reservation._suspensions import is_wholly_suspended, list_expired_farmers
-from ..rules.status._exits import explain_exit
-from ..rules.validation._warnings import warn_of_certificates
-from ..schema import brief
-from ..web import FREE_TASK_LABELS, TASK_LABELS, WENT_BACK, task_path
-from ..words import as_sentence, date
+from ...rules.lifecycle._backing_up import is_repository_damaged
+from ...rules.lifecycle._expiring import compute_data_deadline, ends_gateway_first
+from ...rules.lifecycle._renewing import get_renewal, is_renewal_awaited
+from ...rules.money._due import is_private
+from ...rules.reservation._runs import read_runs
+from ...rules.reservation._suspensions import is_wholly_suspended, list_expired_farmers
+from ...rules.status._exits import explain_exit
+from ...rules.validation._warnings import warn_of_certificates
+from ...schema import brief
+from ...web import FREE_TASK_LABELS, TASK_LABELS, WENT_BACK, task_path
+from ...words import as_sentence, date
 from ._delivery import News
+from ._money_lines import (
+    IF_PAID,
+    describe_credit,
+    describe_money_after,
+    describe_payments,
+    describe_refunds,
+    offer_top_ups,
+)
 from ._news import CHANGED, DECLINED, DELETED, EXPIRED, LOST, NOT_CHANGED, NOT_EXTENDED, ON_CREDIT, RUNS
 
 _MAX_PARTS = 50
 _MAX_STEPS = 10  # of the plan of a revision
 OF_REVISION = ("sign_change", "sign_change_paid")
 """The tasks that are about the revision that waits."""
-_IF_PAID = "If you have paid for it, ask the farmer to confirm that: it is then owed to you."
+_ONLY_GATEWAY = "Only its gateway ends then, with its public names. Its services and its data stay."
 _NEWS = {
     RUNS: "It runs",
     DELETED: "{who} deleted it",
@@ -108,18 +109,22 @@ def task_part(context: Context, case: Case, task: Task) -> Part | None:
     if task.does in ("pay", "sign_farmer", "sign_extend_paid", *OF_REVISION):
         due = [each for each in payments_for(context, case) if each.state is PaymentState.due]
         if task.does == "sign_change":
-            details += _payments(context, (each for each in due if each.revision))
+            details += describe_payments(context, (each for each in due if each.revision))
         else:
-            details += _payments(context, (each for each in due if task.does == "pay" or each.farmer_tid == tid))
-        details += _offer_top_ups(context, tid, due if task.does == "pay" else ())
+            details += describe_payments(
+                context, (each for each in due if task.does == "pay" or each.farmer_tid == tid)
+            )
+        details += offer_top_ups(context, case, due if task.does == "pay" else ())
     elif task.does in ("refund", "payment_returned"):
-        details += _refunds(context, case, tid if task.does == "refund" else 0)
+        details += describe_refunds(context, case, tid if task.does == "refund" else 0)
     if task.does in ("sign_extend", "sign_extend_paid"):
         details.append(f"New end: {date(case.terms.requests[-1].until)}")
     title = f"Order {number}: {_label_task(case, task)}"
     part = Part(title, facts, task_path(case, purpose, tid) if purpose else f"/reservations/{number}", details)
     if task.does != "end":
         return part
+    if ends_gateway_first(case):
+        return part._replace(title=f"Order {number}: Extend its gateway", facts=[*facts, _ONLY_GATEWAY])
     return None if is_wholly_suspended(case) else add_export(context, part, case)
 
 
@@ -184,7 +189,7 @@ def add_export(context: Context, part: Part, case: Case) -> Part:
     reservation = case.reservation
     if not reservation.data_reservation.containers:
         return part
-    when = date(next_deadline(case)) if case.terms.grace or case.terms.suspended else "its end"
+    when = date(compute_data_deadline(case)) if case.terms.grace or case.terms.suspended else "its end"
     how = f"Its data is deleted at {when}. To copy a folder of a service to your computer, with your key file:"
     login = f"--role user:{reservation.customer_tid} --login ./KEY-FILE"
     details = [
@@ -202,12 +207,27 @@ def suspension_part(context: Context, case: Case) -> Part | None:
     if not list_expired_farmers(case) or is_wholly_suspended(case) or has_only_gateways_left(case):
         return None
     number = case.reservation.id
-    facts = [f"Extend it before {date(next_deadline(case))}, and it starts again with its data."]
+    if ends_gateway_first(case):
+        facts = [f"Pay for it before {date(next_deadline(case))}.", _ONLY_GATEWAY]
+        return Part(f"Order {number}: Its gateway has expired", facts, f"/reservations/{number}")
+    facts = [f"Extend it before {date(compute_data_deadline(case))}, and it starts again with its data."]
     if successor_id := read_successor_id(context, case):
         facts = [f"Order {successor_id} has replaced it, so it needs no extension."]
     what = "It has expired, and is stopped" if case.has_expired else "A part of it has expired"
     part = Part(f"Order {number}: {what}", facts, f"/reservations/{number}")
     return add_export(context, part, case)
+
+
+def describe_end(case: Case) -> str:
+    """Return until when a reservation runs, or when its data is deleted if it has stopped."""
+    deletion = f"Its data is deleted at {date(compute_data_deadline(case))}."
+    if is_wholly_suspended(case):
+        return f"It is suspended. {deletion}"
+    if ends_gateway_first(case):
+        return f"Its gateway is paid until {date(case.ends)}, and the rest for longer."
+    if list_expired_farmers(case):
+        return f"{'It' if case.has_expired else 'A part'} has expired. {deletion}"
+    return f"It runs until {date(case.ends)}."
 
 
 def _plan(case: Case, proposal: Proposal) -> Iterator[str]:
@@ -223,58 +243,6 @@ def _plan(case: Case, proposal: Proposal) -> Iterator[str]:
         yield f"It deletes the data of {brief(', '.join(lost), 1000)}."
 
 
-def _payments(context: Context, payments: Iterable[Payment]) -> Iterator[str]:
-    """Yield payment instructions: amount, account and reference."""
-    for each in payments:
-        yield f"Amount: {_amount(each, each.amount)}, to {brief(context.name_of(each.farmer_tid))}"
-        yield f"Account: {brief(each.account, 1000) or 'the farm names none'}"
-        yield f"Reference: {each.reference}"
-
-
-def describe_top_up(context: Context, balance: Balance) -> list[str]:
-    """Return how a customer pays into a balance."""
-    farmer, customer, currency = balance.key
-    account = context.account_of(balance.farm_ids[-1], farmer)
-    return [
-        f"Your balance at {brief(context.name_of(farmer))} is {balance.amount:f} {currency}. To pay into it:",
-        f"Account: {brief(account or '', 1000) or 'ask the farmer'}",
-        f"Reference: {group_in_fours(reference_of_customer(context, customer))}",
-    ]
-
-
-def _offer_top_ups(context: Context, customer: int, due: Iterable[Payment]) -> Iterator[str]:
-    """Yield how to pay into each of a customer's balances that is too low for some payments."""
-    for payment in due:
-        with context.store.read() as reader:
-            balance = read_balance(reader, BalanceKey(payment.farmer_tid, customer, payment.currency))
-        if balance and balance.amount < Decimal(payment.amount):
-            yield f"Or add at least {Decimal(payment.amount) - balance.amount:f} {payment.currency} to your balance."
-            yield from describe_top_up(context, balance)
-
-
-def _refunds(context: Context, case: Case, farmer_tid: int) -> Iterator[str]:
-    """Yield the lines about the refunds that a farmer owes; for 0, those of all farmers."""
-    reasons = {(each.farmer_tid, each.number, each.revision): each.reason for each in refunds_of(case)}
-    for each in _owed(case, payments_for(context, case)):
-        if farmer_tid in (0, each.farmer_tid):
-            yield f"Amount: {_amount(each, each.owed)}, from {brief(context.name_of(each.farmer_tid))}"
-            if each.account:
-                yield f"It was paid to the account: {brief(each.account, 1000)}"
-            yield f"Reference: {each.reference}"
-            yield f"Reason: {brief(reasons[each.farmer_tid, each.number, each.revision])}"
-
-
-def _owed(case: Case, payments: Iterable[Payment]) -> list[Payment]:
-    """Return the payments with a refund due."""
-    keys = {(each.farmer_tid, each.number, each.revision) for each in refunds_of(case)}
-    owed = [each for each in payments if (each.farmer_tid, each.number, each.revision) in keys]
-    return [each for each in owed if Decimal(each.owed or 1)]
-
-
-def _amount(payment: Payment, amount: str) -> str:
-    return f"{amount} {payment.currency}" if amount else "as agreed"
-
-
 def news_part(context: Context, case: Case, news: News) -> Part:
     """Return what happened to a reservation, and to the money of its customer."""
     payments = payments_for(context, case)
@@ -282,11 +250,8 @@ def news_part(context: Context, case: Case, news: News) -> Part:
     who = "Its signers" if news.who.isdigit() else "The operator"
     paid = "paid" if costs else "accepted"
     facts = list[str]()
-    if news.kind in (RUNS, NOT_EXTENDED) and list_expired_farmers(case):
-        expired = "It" if case.has_expired else "A part"
-        facts.append(f"{expired} has expired. Its data is deleted at {date(next_deadline(case))}.")
-    elif news.kind in (RUNS, NOT_EXTENDED) and case.ends and not is_wholly_suspended(case):
-        facts.append(f"It runs until {date(case.ends)}.")
+    if news.kind in (RUNS, NOT_EXTENDED) and case.ends and not is_wholly_suspended(case):
+        facts.append(describe_end(case))
     details = list[str]()
     if news.kind in (DECLINED, NOT_EXTENDED):
         declines = [*[answer for answer, _ in get_renewal(case).declines.values()], *case.terms.declined]
@@ -297,11 +262,11 @@ def news_part(context: Context, case: Case, news: News) -> Part:
         details += [f"Public name: {each.url}" for each in served]
     else:
         if costs:
-            facts += _money_after(case, payments, news.kind)
+            facts += describe_money_after(case, payments, news.kind)
         elif not is_private(case):
             facts.append("It cost nothing.")
-        details += _refunds(context, case, 0)
-    details += _credit(context, payments)
+        details += describe_refunds(context, case, 0)
+    details += describe_credit(context, payments)
     title = f"Order {news.reservation_id}: {_NEWS[news.kind].format(who=who, paid=paid)}"
     return Part(title, facts, f"/reservations/{news.reservation_id}", details, waits=False)
 
@@ -317,11 +282,11 @@ def revision_part(context: Context, case: Case, news: News) -> Part | None:
     if news.kind == NOT_CHANGED:
         facts.append("It changed nothing.")
         if any(each.revision == number and len(each.free) < len(each.ends) for each in changes.growths):
-            facts.append(_IF_PAID)
+            facts.append(IF_PAID)
         if changes.declined and changes.declined.number == number and changes.declined.reason:
             details.append(f"The farmer's reason: {brief(changes.declined.reason)}")
     elif news.kind == ON_CREDIT:
-        details += _credit(context, [each for each in payments_for(context, case) if each.revision == number])
+        details += describe_credit(context, [each for each in payments_for(context, case) if each.revision == number])
         if not details:
             return None
     headline = _NEWS[news.kind].format(revision=number)
@@ -329,31 +294,6 @@ def revision_part(context: Context, case: Case, news: News) -> Part | None:
         headline = f"It is stopped, as revision {number}"
     title = f"Order {news.reservation_id}: {headline}"
     return Part(title, facts, f"/reservations/{news.reservation_id}", details, waits=news.kind == ON_CREDIT)
-
-
-def _credit(context: Context, payments: Iterable[Payment]) -> Iterator[str]:
-    """Yield payment instructions for the payments that are on credit."""
-    if credit := [each for each in payments if each.state is PaymentState.credit and Decimal(each.amount or 1)]:
-        yield "The farmer trusts you, and has not confirmed this payment yet:"
-        yield from _payments(context, credit)
-
-
-def _money_after(case: Case, payments: Sequence[Payment], kind: str) -> Iterator[str]:
-    """Yield what the end of a reservation, or of a part of it, means for the money of its customer."""
-    paid = [each for each in payments if each.state is PaymentState.paid]
-    owed = _owed(case, payments)
-    for each in owed:
-        amount = _amount(each, each.owed) if each.owed else "the price of the time that did not run"
-        yield f"The farmer owes you {amount} for {each.reference}."
-    for each in paid:
-        if Decimal(each.forfeited or 0):
-            yield f"{_amount(each, each.forfeited)} of {each.reference} are not paid back, as your signers deleted it."
-    if kind == NOT_EXTENDED or not any(each.state is not PaymentState.due for each in payments):
-        yield _IF_PAID
-    elif any(each.state is PaymentState.prepaid for each in payments):
-        yield "Prepaid time that does not run is back in your balance."
-    elif not owed and not any(Decimal(each.forfeited or 0) for each in paid):
-        yield "Nothing has to be paid back."
 
 
 def message_of(parts: Sequence[Part], url: str) -> tuple[str, str]:

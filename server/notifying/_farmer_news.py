@@ -1,19 +1,22 @@
-"""The notifications about nodes, and about what a farmer has decided: suspensions, refusals and pauses."""
+"""The notifications about nodes, and about what a farmer or the operator has decided."""
 
 from collections.abc import Sequence
 from urllib.parse import quote
 
-from ..actors import APPROVE, COMPARE, OUTAGE, Context, NodeTask, read_successor_id
-from ..rules import AVAILABLE, Case, NextAction, is_free
-from ..rules.lifecycle._renewing import explain_obstacle
-from ..rules.reservation._suspensions import find_retirement, is_wholly_suspended, list_open_suspensions
-from ..rules.status._node_warnings import NODE_WARNINGS
-from ..rules.status._pools import name_largest
-from ..schema import brief
-from ..words import count, date
+from ...actors import APPROVE, COMPARE, OUTAGE, Context, NodeTask, payments_for, read_successor_id
+from ...rules import AVAILABLE, Case, NextAction, is_free
+from ...rules.lifecycle._expiring import ends_gateway_first
+from ...rules.lifecycle._renewing import explain_obstacle
+from ...rules.money._due import is_private
+from ...rules.reservation._suspensions import find_retirement, is_wholly_suspended, list_open_suspensions
+from ...rules.status._node_warnings import NODE_WARNINGS
+from ...rules.status._pools import name_largest
+from ...schema import brief
+from ...words import count, date
 from ._delivery import News
-from ._messages import Part, add_export
-from ._news import PAUSED, REFUSED, STOPPED
+from ._messages import Part, add_export, describe_end
+from ._money_lines import describe_credit
+from ._news import KEPT, PAUSED, REFUSED, RENEWED_ON_CREDIT, RESTORED, STOPPED
 
 _MAX_NAMED = 10  # apps on a node that is offline
 
@@ -26,11 +29,30 @@ def farmer_part(context: Context, case: Case, news: News) -> Part | None:
         return _describe_suspension(context, case)
     if news.kind == REFUSED:
         return _describe_refusal(case)
+    if news.kind == RENEWED_ON_CREDIT:
+        bills = list(describe_credit(context, payments_for(context, case)))
+        return _make_part(case, "Pay for its renewal", [describe_end(case)], bills, waits=True) if bills else None
+    if news.kind in (RESTORED, KEPT):
+        return _describe_mishap(case, news)
     if news.kind == PAUSED:
         return _describe_pauses(case)
     if is_wholly_suspended(case):
         return None
-    return _make_part(case, "It was resumed", [f"Its end is {date(case.ends)}."], [], waits=False)
+    end = describe_end(case) if case.has_expired else f"Its end is {date(case.ends)}."
+    return _make_part(case, "It was resumed", [end], [], waits=False)
+
+
+def _describe_mishap(case: Case, news: News) -> Part | None:
+    """Return what a restore or an outage of the server means for the end of an app."""
+    facts = [describe_end(case)]
+    if news.kind == RESTORED:
+        facts.append("If you have lately extended or deleted it, or turned its renewals on or off, do that again.")
+        if not is_private(case):
+            facts.append("Do not pay twice: ask the farmer to confirm your payment again.")
+        return _make_part(case, "The server was restored from a backup", facts, [], waits=True)
+    if not case.terms.suspended or ends_gateway_first(case):
+        return None
+    return _make_part(case, "The server was off, so its data is kept longer", facts, [], waits=True)
 
 
 def _describe_suspension(context: Context, case: Case) -> Part | None:
@@ -85,7 +107,7 @@ def refusal_part(context: Context, case: Case) -> Part | None:
     if not obstacle or read_successor_id(context, case):
         return None
     number = case.reservation.id
-    facts = [f"It runs until {date(case.ends)}. The renewal is tried again every hour."]
+    facts = [f"{describe_end(case)} The renewal is tried again every hour."]
     details = [f"Reason: {brief(obstacle, 1000)}"]
     return Part(f"Order {number}: It could not be renewed", facts, f"/reservations/{number}", details)
 

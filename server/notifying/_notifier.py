@@ -11,7 +11,7 @@ from typing import NamedTuple
 import pykka
 from msgspec.structs import replace
 
-from ..actors import (
+from ...actors import (
     OFFLINE,
     OUTAGE,
     SUSPENDED,
@@ -23,14 +23,15 @@ from ..actors import (
     paying_tasks,
     read_successor_id,
 )
-from ..bcdb import Transaction, record_attempt
-from ..directory import PREFERENCES, Preferences, preferences_in
-from ..errors import WorkloadManagerError
-from ..rules import Case, NextAction, reverted, tasks_of
-from ..rules.status._node_warnings import NODE_WARNINGS
-from ..web import TASK_LABELS
-from ..words import DAY, HOUR
-from ._apprise import send
+from ...bcdb import Transaction, read_restored_id, record_attempt
+from ...directory import PREFERENCES, Preferences, preferences_in
+from ...errors import WorkloadManagerError
+from ...rules import Case, NextAction, reverted, tasks_of
+from ...rules.status._node_warnings import NODE_WARNINGS
+from ...web import TASK_LABELS
+from ...words import DAY, HOUR
+from .._apprise import send
+from .._options import Http
 from ._balance_news import BalanceTopics, iter_balance_parts
 from ._delivery import (
     USER_RATE,
@@ -59,7 +60,6 @@ from ._messages import (
     task_part,
 )
 from ._news import ENDED_BY_OTHERS, FARMER_NEWS, NOT_RENEWED, REVISION_NEWS, RUNS, collect_news
-from ._options import Http
 
 logger = logging.getLogger(__name__)
 
@@ -74,6 +74,7 @@ _OFFLINE_DELAY = HOUR  # from the last poll of a node to the messages about it; 
 _START_DELAY = 600  # seconds after a start of the server in which nodes can poll again
 _ANSWERS = ("sign_extend", "sign_extend_paid")
 
+_WITHOUT_REFUND = (RUNS, NOT_RENEWED, *FARMER_NEWS, *REVISION_NEWS, *INCIDENT_NEWS)  # kinds of news
 _APP_FAILURES = ("look", "upload", "free_space", "check_backups", "check_certificate", "allow_pause")
 _CATEGORY_OF = {"end": "ends"} | dict.fromkeys((*_APP_FAILURES, OFFLINE, OUTAGE, *NODE_WARNINGS), "fails")
 """The category of each task in a user's preferences; the default is ``waits``."""
@@ -91,8 +92,13 @@ def _wants(prefs: Preferences, does: str) -> bool:
     return _CATEGORY_OF.get(does, "waits") in prefs.about
 
 
-def _topic(reservation_id: int, does: str, case: Case | None) -> Topic:
-    """Return the topic of a task. A revision or an extension request that replaces another one is a new topic."""
+def _topic(reservation_id: int, does: str, case: Case | None, restored_id: int) -> Topic:
+    """Return the topic of a task. A revision or an extension request that replaces another one is a new topic.
+
+    So is an end after a restore of the store, as its customer may have dealt with the reminder since the backup.
+    """
+    if does == "end" and reservation_id <= restored_id:
+        return reservation_id, f"{does} after {restored_id}"
     if case and case.proposal and (does in OF_REVISION or (does == "pay" and case.growth)):
         return reservation_id, f"{does} revision {case.proposal.number}"
     requests = len(case.terms.requests) if case else 0
@@ -116,7 +122,8 @@ def _topics_of(context: Context, preferences: Mapping[int, Preferences]) -> dict
     with context.store.read() as reader:
         records = reader.get_each(sorted(asked & {number for topics in found.values() for number, _ in topics}))
         cases = {case.reservation.id: case for case in map(context.documents.readable, records) if case}
-    return {tid: {_topic(*each, cases.get(each[0])) for each in topics} for tid, topics in found.items()}
+        restored_id = read_restored_id(reader)
+    return {tid: {_topic(*each, cases.get(each[0]), restored_id) for each in topics} for tid, topics in found.items()}
 
 
 def _endings(delivery: DeliveryState) -> list[News]:
@@ -262,7 +269,7 @@ class Notifier(pykka.ThreadingActor):
         rendered = {each: self._render(each) for each in delivery.news}
         stale = [each for each, part in rendered.items() if part is None]
         # These news include the refund, so its task needs no message of its own.
-        ended = [each for each in delivery.news if each.kind not in (RUNS, NOT_RENEWED, *REVISION_NEWS, *INCIDENT_NEWS)]
+        ended = [each for each in delivery.news if each.kind not in _WITHOUT_REFUND]
         known |= current.keys() & {(each.reservation_id, "payment_returned") for each in ended}
         known |= {topic for topic, part in current.items() if part is None}
         items: list[tuple[Topic | News, Part]] = [(each, part) for each, part in rendered.items() if part]
@@ -286,13 +293,13 @@ class Notifier(pykka.ThreadingActor):
             current.update(iter_balance_parts(context, tid, prefs))
         with context.store.read() as reader:
             records = list(reader.get_each(sorted(due.reservation_ids)))
+            restored_id = read_restored_id(reader)
         for case in filter(None, map(context.documents.readable, records)):
             tasks = tasks_of(case, now=now, is_replaced=bool(read_successor_id(context, case)))
             for task in (*tasks, *paying_tasks(tasks, case.reservation.customer_tid)):
                 if task.who == str(tid) and task.does in TASK_LABELS and _wants(prefs, task.does):
-                    current[_topic(case.reservation.id, task.does, case)] = name_app(
-                        task_part(context, case, task), case
-                    )
+                    topic = _topic(case.reservation.id, task.does, case, restored_id)
+                    current[topic] = name_app(task_part(context, case, task), case)
         return current
 
     def _render(self, news: News) -> Part | None:

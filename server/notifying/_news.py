@@ -6,12 +6,12 @@ from typing import Any
 import msgspec
 from msgspec.structs import replace
 
-from ..actors import SUSPENDED, Context
-from ..bcdb import Filter, Reader, Record, Transaction
-from ..directory import Preferences
-from ..rules import SIGNING, Case, NextAction, get_changes, outcome_of, statuses_of
-from ..web import revisions_in
-from ..words import HOUR
+from ...actors import SUSPENDED, Context
+from ...bcdb import Filter, Reader, Record, Transaction
+from ...directory import Preferences
+from ...rules import SIGNING, Case, NextAction, get_changes, outcome_of, statuses_of
+from ...web import revisions_in
+from ...words import HOUR
 from ._delivery import News, put_delivery, read_deliveries
 
 RUNS = "runs"
@@ -28,7 +28,10 @@ STOPPED = "stopped_by_farmer"
 RESUMED = "resumed"
 PAUSED = "node_paused"
 REFUSED = "customer_refused"
-FARMER_NEWS = (STOPPED, RESUMED, PAUSED, REFUSED)
+RENEWED_ON_CREDIT = "renewed_on_credit"
+RESTORED = "server_restored"
+KEPT = "kept_longer"
+FARMER_NEWS = (STOPPED, RESUMED, PAUSED, REFUSED, RENEWED_ON_CREDIT, RESTORED, KEPT)
 REVISION_NEWS = (CHANGED, NOT_CHANGED, ON_CREDIT)
 CATEGORIES = {
     RUNS: {"waits"},
@@ -46,6 +49,9 @@ CATEGORIES = {
     RESUMED: {"fails", "ends"},
     PAUSED: {"fails", "ends"},
     REFUSED: {"fails", "ends"},
+    RENEWED_ON_CREDIT: {"waits"},
+    RESTORED: {"waits", "fails", "ends"},
+    KEPT: {"fails", "ends"},
 }
 """The kinds of news, and the categories in a user's preferences (``about``) that include each."""
 ENDED_BY_OTHERS = (DELETED, LOST, DECLINED)
@@ -60,6 +66,8 @@ _KIND_OF_CALL = {
     "node_retired": STOPPED,
     "sign_suspend": STOPPED,
     "sign_resume": RESUMED,
+    "recovery_confirm": RESTORED,
+    "clock_confirm": KEPT,
     SUSPENDED: SUSPENDED,
 }
 _COLLECTED = "notification_noted"  # by reservation id, the indexes of the history entries that became news
@@ -123,9 +131,21 @@ def _news_of(context: Context, reader: Reader, record: Record, since: int) -> It
     case = context.documents.readable(record) if any(each.call == "reservation_change" for each in entries) else None
     revised = dict(_revision_news(case, entries, since)) if case else {}
     yield from revised.items()
+    for index in _find_renewals_on_credit(entries, since):
+        yield index, News(record.id, RENEWED_ON_CREDIT)
     for index, entry in enumerate(entries):
         if entry.epoch >= since and index not in revised and (kind := _kind_of(entry, record.customer_tid)):
             yield index, News(record.id, kind, entry.who)
+
+
+def _find_renewals_on_credit(entries: Sequence[Any], since: int) -> Iterator[int]:
+    """Yield the indexes of the history entries by which a farmer's trust has accepted a renewal."""
+    is_renewal = False
+    for index, entry in enumerate(entries):
+        if entry.call in ("renewal", "reservation_change"):
+            is_renewal = entry.call == "renewal"
+        elif is_renewal and entry.call == "accepted_as_trusted" and entry.epoch >= since:
+            yield index
 
 
 def _began_to_run(context: Context, record: Record, entries: Sequence[Any], since: int) -> bool:
