@@ -71,6 +71,7 @@ MODULES = {
     "reservation": "customer._reservation",
     "restart": "customer._restart",
     "restore": "backups._restore",
+    "rollback": "customer._reservation_history",
     "run": "customer._run",
     "serve": "operator._serve",
     "setup": "setup._setup",
@@ -96,12 +97,6 @@ SYNONYMS = (
 )
 """Synonyms, for suggesting a verb. Each noun has at most one verb of a group."""
 
-EXAMPLE = """workloadmanager user add alice
-workloadmanager farm add north --farmer alice
-workloadmanager node run --farm north
-workloadmanager up compose.yaml
-workloadmanager ps"""
-
 
 @cache
 def application() -> Group:
@@ -110,8 +105,7 @@ def application() -> Group:
         cls=Group,
         callback=_begin,
         invoke_without_command=True,
-        help="Run apps on a decentralised grid, offer machines to it, or host a grid.",
-        epilog=EXAMPLE,
+        help="Run apps on your own server or on a grid, offer machines, or host a grid.",
         context_settings={"help_option_names": ["-h", "--help"]},
     )
     program: Any = get_command(tree)

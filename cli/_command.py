@@ -36,7 +36,7 @@ NOUNS = {
     "user": "Users and their public keys: the phonebook.",
     "farm": "Farms: prices, accounts and earnings.",
     "node": "Nodes: join a farm, run, approve, pause, find.",
-    "reservation": "Reservations: list, get, sign, extend, roll back.",
+    "reservation": "Reservations: list, get, sign, extend, renew.",
     "workload": "Containers and volumes: copies of data, usage, ports.",
     "backup": "Backups: order a store, list, take, open, delete.",
     "balance": "Money paid ahead: list, add, resend receipts.",
@@ -58,6 +58,7 @@ SUMMARIES = {
     "stop": "Stop an app, or some of its services.",
     "start": "Start an app again, or some of its services.",
     "restart": "Restart an app, or some of its services.",
+    "rollback": "Run an earlier revision of an app again.",
     "restore": "Bring a backup back: in place, as a copy, or elsewhere.",
     "move": "Move an app to another node, with all its data.",
     "ls": "List your apps.",
@@ -71,7 +72,7 @@ SUMMARIES = {
 """The first line of the help of commands that are slow to load. Their docstrings have the rest."""
 ROLES = {
     "For customers": (
-        *("up", "down", "ps", "logs", "exec", "run", "stop", "start", "restart"),
+        *("up", "down", "ps", "logs", "exec", "run", "stop", "start", "restart", "rollback"),
         *("backup", "restore", "move", "reservation", "workload"),
     ),
     "For inspection": ("ls", "events", "stats", "top", "cp", "port", "config", "version"),
@@ -87,7 +88,9 @@ FIRST_STEPS = [
     ("Try it", f"{PROGRAM} demo --web"),
     ("Join a grid", f"{PROGRAM} user add NAME --connect https://HOST"),
     ("Offer a machine", "Open https://HOST/offer, which has the command for it."),
-    ("Set up a grid", f"sudo {PROGRAM} setup HOST --single-host --owner NAME"),
+    ("Your own server", f"sudo {PROGRAM} setup HOST --single-host --owner NAME"),
+    ("Log in there", f"{PROGRAM} login INVITATION"),
+    ("Deploy an app", f"{PROGRAM} up --publish SERVICE"),
 ]
 """The first step for each goal."""
 
@@ -161,7 +164,7 @@ LISTS = frozenset({"list", "find", "attention", "earnings", "ls", "ps", "events"
 ALIASES = {"show": "get", "get": "show", "remove": "delete", "delete": "remove"}
 """Both spellings work for a noun that has either verb."""
 OLD_NAMES = "Old names"
-OLD_VERBS = {"workload": ("logs", "exec", "restart")}
+OLD_VERBS = {"workload": ("logs", "exec", "restart"), "reservation": ("rollback",)}
 OLD_OPTIONS = ("--install-completion", "--show-completion")
 OLD_PURPOSES = ("delete", "extend", "extend-paid", "decline")
 """Released spellings that work, but are not offered. An old verb is the top-level command of its name."""
@@ -250,9 +253,7 @@ class _Common:
         if old_verbs := OLD_VERBS.get(command.name):
             boxes["Commands"] += [(OLD_NAMES, ""), *((verb, f"Use {PROGRAM} {verb}.") for verb in old_verbs)]
         if ctx.parent is None:
-            about = dict(boxes["Commands"])
-            groups = ([(role, ""), *((name, about[name]) for name in names)] for role, names in ROLES.items())
-            boxes = {"Where to begin": FIRST_STEPS, **boxes, "Commands": [row for group in groups for row in group]}
+            boxes = _shorten_first_page(boxes)
         paragraphs = (ctx.get_usage(), *command.help.split("\n\n"))
         page = [indent(fill(paragraph, width - 2), " ") for paragraph in paragraphs]
         if ctx.parent is not None:  # the first page has no empty lines, so that a customer's commands fit one screen
@@ -261,6 +262,19 @@ class _Common:
         if command.epilog:
             page += ["", f" {paint(Style.HEADING, 'Example')}", "", indent(command.epilog, " ")]
         return on_screen("\n".join(page))
+
+
+def _shorten_first_page(boxes: Mapping[str, list[tuple[str, str]]]) -> dict[str, list[tuple[str, str]]]:
+    """Return the boxes for the program itself. It explains a customer's commands, and only names the others."""
+    about = dict(boxes["Commands"])
+    (_, first), *others = ROLES.items()
+    flags = ", ".join(label.split()[0] for label, _ in boxes["Shared options"])
+    return {
+        "Commands": [(name, about[name]) for name in first],
+        "More commands, each with its --help": [(role, ", ".join(names)) for role, names in others],
+        "Options": [*boxes["Options"], ("Shared options", f"{flags}. A command's help explains them.")],
+        "Where to begin": FIRST_STEPS,
+    }
 
 
 def help_rows(parameter: Any, session: Session) -> list[tuple[str, str]]:  # noqa: ANN401 - typer's type is private
@@ -277,7 +291,7 @@ def _box(title: str, rows: list[tuple[str, str]], width: int) -> str:
     _, *lines = table(HELP_COLUMNS, rows, width=width - 4).split("\n")
     inside = list[str]()
     for line in (f"{text:{width - 4}}" for text in lines):
-        if line.strip() in (*ROLES, OLD_NAMES):
+        if line.strip() == OLD_NAMES:
             if inside:
                 inside.append(" " * len(line))
             inside.append(paint(Style.HEADING, line))

@@ -12,7 +12,7 @@ from ._session import Session
 _TAKES_APP_NAME = frozenset(
     {"up", "down", "ps", "logs", "events", "exec", "run", "stop", "start", "restart", "config", "port", "top", "stats"}
 )
-READS_COMPOSE = _TAKES_APP_NAME | {"restore", "move", "backup list", "backup now", "backup password"}
+READS_COMPOSE = _TAKES_APP_NAME | {"rollback", "restore", "move", "backup list", "backup now", "backup password"}
 """The commands that can find their app by its Compose files."""
 
 _FILE = "A Compose file of the app; repeat it to merge several. By default those of COMPOSE_FILE."

@@ -9,6 +9,7 @@ from typing import NamedTuple
 
 from ..errors import InputError, Problem, WorkloadManagerError
 from ..models.manager import Manager
+from ..models.node_lookup import look_up_nodes
 from ..rules import SITES_PATH, RegistryLogin
 from .backups._container import follow_app
 from .finishing._images import ImageSettings, check_images
@@ -16,7 +17,7 @@ from .finishing._limits import lift_limits
 from .finishing._node_support import can_ask_for_grace, drop_unsupported_options, list_traffic_terms
 from .finishing._sealing import Sealer
 from .finishing._sources import Sources
-from .inputs._defaults import DATA, complete, mount_by_name, names_in
+from .inputs._defaults import DATA, SECRET_FIELDS, complete, mount_by_name, names_in
 from .inputs._spec import Spec, locating
 from .inputs._types import Fields, RevisionFields, as_signed
 from .placement._place import Placed, place_workloads
@@ -150,9 +151,20 @@ def plan(
         earlier=earlier,
         images=images,
         problems=[*unknown_volumes, *checked.problems, *sealer.problems],
-        remarks=[*spec.remarks, *checked.remarks, *warnings, *placed.remarks],
+        remarks=[*_list_spec_remarks(manager, spec, customer_tid, data), *checked.remarks, *warnings, *placed.remarks],
         option_owners=list(entries),
     )
+
+
+def _list_spec_remarks(manager: Manager, spec: Spec, customer_tid: int, data: Fields) -> list[str]:
+    """Return the remarks of a spec. The first says what is sealed, and who else can read that."""
+    if not spec.sealed:
+        return list(spec.remarks)
+    node_ids = {workload["node_id"] for kind in SECRET_FIELDS for workload in data[kind]}
+    farm_ids = {node.farm_id for node in look_up_nodes(manager, node_ids).values()}
+    farmers = {manager.directory.get_farm(farm_id).threebot_id for farm_id in farm_ids}
+    reader = "" if farmers == {customer_tid} else ", whose farmer can read them"
+    return [f"Sealed to the node{reader}: {spec.sealed}.", *spec.remarks]
 
 
 def _index_volumes(spec: Spec) -> dict[str, int]:

@@ -102,10 +102,12 @@ class Status(Protocol):
     grace: int
     expired: bool
     kept_until: int
+    gateway_ends_first: bool
     replaces: int
     backup: StatusBackup
     replaced_by: int
     private: bool
+    open_ended: bool
     suspensions: list[StatusSuspension]
     renewal: StatusRenewal
     accepting: list[int]
@@ -171,6 +173,7 @@ class StatusRenewal(Protocol):
     next: int
     waits: bool
     obstacle: str
+    needs: str
     missing: list[int]
     consents: list[StatusConsent]
 
@@ -522,6 +525,7 @@ class Balance(Protocol):
     amount: str
     monthly: str
     lasts_until: int
+    unpaid: list[int]
     low: bool
     entries: list[BalanceEntry]
 

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Write docs/reference/python-names.md with all public names, and docs/reference/calls.md with all calls.
+"""Write docs/reference/python-names.md with the names for programs, and docs/reference/calls.md with all calls.
 
 Run it with the installed package: ``python scripts/write_reference.py``. With ``--check`` it writes nothing, and fails
 if a page is not up to date.
@@ -39,23 +39,29 @@ BUILDING_BLOCKS = {
     ".bcdb": "read, back up and maintain a store",
     ".schema": "make objects from TOML models",
 }
-MODULES = FOR_PROGRAMS | BUILDING_BLOCKS
 HEAD = """# Python names
 
-This page lists the public names, by the module that offers them. Each explains itself with `help(...)`.
+This page lists the names that programs need, by the module that offers them. Each explains itself with `help(...)`.
 [Calls](calls.md) has the methods of a workload manager. Both pages are written by `scripts/write_reference.py`.
 """
 
 CALLS_HEAD = """# Calls
 
-All calls, as `help(...)` describes them: first those of the workload manager, then those of the
-[directory](directory.md) and the phonebook. [The eleven calls](../python.md) has examples, [access](access.md#calls)
-says who may make them. This page is written by `scripts/write_reference.py`.
+This page describes the eleven calls in full, and lists [the further ones](#further-calls).
+[The eleven calls](../python.md) has examples, and [access](access.md#calls) says who may make each call.
+This page is written by `scripts/write_reference.py`.
 """
+FURTHER_HEAD = """## Further calls
+
+Each name leads to its actor, whose docstring has the arguments, the reply and the errors. `help(wm.NAME)` prints the
+same, and a server shows it in the description of its [HTTP API](http-api.md).
+
+| call | what it does |
+|---|---|"""
 
 
 def public_module(name: str) -> ModuleType:
-    """Return a public module by its name, as in `MODULES`."""
+    """Return a public module by its name, as in `FOR_PROGRAMS`."""
     return importlib.import_module(f"workloadmanager{name}")
 
 
@@ -87,10 +93,13 @@ def is_alias(module: ModuleType, name: str) -> bool:
 
 
 def list_modules(introduction: str, purposes: dict[str, str]) -> str:
-    """Return a table that links to the sections of some modules."""
+    """Return a table of some modules, with links to their sections."""
     lines = [introduction, "", "| module | use it to |", "|---|---|"]
     for name, purpose in purposes.items():
-        lines.append(f"| [`workloadmanager{name}`](#workloadmanager{name.removeprefix('.')}) | {purpose} |")
+        label = f"`workloadmanager{name}`"
+        if name in FOR_PROGRAMS:
+            label = f"[{label}](#workloadmanager{name.removeprefix('.')})"
+        lines.append(f"| {label} | {purpose} |")
     return "\n".join((*lines, ""))
 
 
@@ -118,22 +127,28 @@ def section(name: str) -> str:
 
 
 def calls() -> Iterator[str]:
-    """Yield a section for each call."""
+    """Yield a section for each of the eleven calls, and a table of the others."""
     directory = public_module(".directory")
+    rows = []
     for name, actor in {**CALLS, **directory.DIRECTORY_CALLS, **directory.PHONEBOOK_CALLS}.items():
-        text = inspect.getdoc(actor) or ""
-        text = text.replace("```in\n", "```toml\n# arguments\n").replace("```out\n", "```toml\n# reply\n")
-        yield f"## `{name}`\n\n{re.sub('(?<!`)``(?!`)', '`', text)}\n"
+        text = re.sub("(?<!`)``(?!`)", "`", inspect.getdoc(actor) or "")
+        path = actor.__module__.removeprefix("workloadmanager.").replace(".", "/")
+        if path == f"actors/{name}":
+            text = text.replace("```in\n", "```toml\n# arguments\n").replace("```out\n", "```toml\n# reply\n")
+            yield f"## `{name}`\n\n{text}\n"
+        else:
+            rows.append(f"| [`{name}`](../../{path}.py) | {first_sentence(text)} |")
+    yield "\n".join((FURTHER_HEAD, *rows, ""))
 
 
 def main() -> int:
     """Write the pages, or check that they are up to date."""
     contents = (
         list_modules("Most programs need only these modules:", FOR_PROGRAMS),
-        list_modules("The others are the building blocks of the workload manager:", BUILDING_BLOCKS),
+        list_modules("The others are building blocks. `python -m pydoc MODULE` explains their names:", BUILDING_BLOCKS),
     )
     pages = {
-        FOLDER / "python-names.md": "\n".join((HEAD, *contents, *map(section, MODULES))),
+        FOLDER / "python-names.md": "\n".join((HEAD, *contents, *map(section, FOR_PROGRAMS))),
         FOLDER / "calls.md": "\n".join((CALLS_HEAD, *calls())),
     }
     if "--check" in sys.argv[1:]:

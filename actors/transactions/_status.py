@@ -12,7 +12,7 @@ from ...rules.lifecycle import _renewing as renewing
 from ...rules.lifecycle._accept_rules import MAX_WHILE_PAUSED
 from ...rules.lifecycle._expiring import ends_gateway_first
 from ...rules.lifecycle._states import next_loss
-from ...rules.money._due import is_private
+from ...rules.money._due import is_open_ended, is_private
 from ...rules.reservation._reports import list_pool_nodes
 from ...rules.reservation._suspensions import find_running_end, list_open_suspensions
 from ..derived._borrowers import is_borrower
@@ -201,6 +201,7 @@ class Statuses:
             replaces=case.terms.replaces,
             replaced_by=successor_id,
             private=is_private(case),
+            open_ended=is_open_ended(case, self._now),
             suspensions=self._list_suspensions(case) if case.terms.suspensions else [],
             renewal=self._build_renewal(case, with_needs=with_warnings),
             gateway_ends_first=len(case.farmers) > 1 and ends_gateway_first(case),

@@ -99,8 +99,11 @@ def make_order_plan(context: Context, name: str, order: drafts.NewOrder) -> Orde
     node_ids = list(dict.fromkeys(placement.node_id for placement in rules.placements_of(data)))
     node_names = manager.directory.names_of(node_ids)
     hosts = ", ".join(node_names.get(node_id, node_id) for node_id in list_hosts(data))
+    status = order.dry_run.status
+    noun = "app" if status and status.private else "reservation"
+    end = "" if status and status.open_ended else f", until {date(data.expiration_reservation)}"
     plan = OrderPlan(
-        summary=f"New reservation {name}, on node {hosts}, until {date(data.expiration_reservation)}",
+        summary=f"New {noun} {name}, on node {hosts}{end}",
         warnings=[*order.remarks, *warn_of_offline_nodes(manager, node_ids, context.now)],
         text=reservation.json,
         order=order,

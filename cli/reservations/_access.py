@@ -125,6 +125,8 @@ def say_how_to_reach(session: Session, reply: ReservationWithStatus) -> None:
     outside = list(map(add_name, outer))
     if outside:
         session.show(printable(f"It answers everybody at {', '.join(outside)}"))
+    if reply.status.private and any(site.status == "ok" for site in reply.status.sites):
+        inside = []  # its public name is all that she needs, and ps has the rest
     if inside and not client.is_connected(data):
         where = "in its network, at"
         if hint := connect_hint(session, data):

@@ -52,6 +52,17 @@ def confirm(session: Session, question: str, *, yes: bool) -> None:
         raise Conflict("nothing is signed")
 
 
+def _choose_question(plan: apps.Plan[Result]) -> str:
+    """Return what to ask before a plan is signed. At a private farm, nothing is ordered from anybody."""
+    match plan:
+        case apps.OrderPlan():
+            status = plan.order.dry_run.status
+            return "Deploy it?" if status and status.private else "Order it?"
+        case apps.ChangePlan() if plan.change.present.reply.status.private and not plan.prices:
+            return "Apply it?"
+    return "Sign it?"
+
+
 @dataclass
 class Run:
     """One run of a command such as ``up``, ``down`` or ``move``. It connects an `apps.Client` to the terminal.
@@ -104,8 +115,7 @@ class Run:
         if self.dry_run:
             return False
         if plan.needs_confirmation:
-            usual = "Order it?" if isinstance(plan, apps.OrderPlan) else "Sign it?"
-            confirm(self.session, question or usual, yes=self.yes)
+            confirm(self.session, question or _choose_question(plan), yes=self.yes)
         return True
 
     def carry_out(self, plan: apps.Plan[apps.App], question: str = "") -> apps.App | None:

@@ -15,6 +15,8 @@ if TYPE_CHECKING:
 
 def say_grace(session: Session, reply: ReservationWithStatus | None) -> None:
     """Say in the plan of a new reservation what happens at its end."""
+    if reply and reply.status.open_ended:
+        return
     if reply and reply.status.grace:
         session.note(f"At its end it stops, and keeps its data for {span(reply.status.grace)}.")
     else:
@@ -28,7 +30,7 @@ def say_end(session: Session, reply: ReservationWithStatus | None) -> None:
     ordered = reply.reservation.data_reservation.expiration_reservation
     if reply.status.kept_until:
         say_expired(session, reply)
-    elif reply.status.ends not in (0, ordered):
+    elif reply.status.ends not in (0, ordered) and not reply.status.open_ended:
         session.note(f"It runs until {date(reply.status.ends)}; it was originally ordered until {date(ordered)}.")
     say_renewal(session, reply)
 

@@ -42,11 +42,37 @@ def list_columns(session: Session, replies: Mapping[int, ReservationWithStatus])
     columns = [end if column.title == end.title else column._replace(folds=False) for column in RESERVATION_COLUMNS]
     if "as_csv" in session.obj:
         return [*columns, status, money, name]
+    if session.info_name == "ls":
+        has_ends = not all(reply.status.open_ended for reply in replies.values())
+        columns = [columns[0], *_list_app_columns(replies), *([end] if has_ends else [])]
     if any(reply.status.name for reply in replies.values()):
         columns.insert(1, name)
     if any(summary_of(list_shown_payments(reply)) for reply in replies.values()):
         columns.append(money)
     return [*columns, status]
+
+
+def _list_app_columns(replies: Mapping[int, ReservationWithStatus]) -> list[Column[Reservation]]:
+    """Return the columns that a customer gets in place of those about the protocol."""
+
+    def name_state(row: Reservation) -> str:
+        if row.next_action in rules.SIGNING:
+            return "waiting"
+        verb = choose_verb(row, replies[row.id])
+        return "running" if verb == "runs" else verb.removeprefix("is ").removeprefix("has ")
+
+    def list_names(row: Reservation) -> str:
+        return ", ".join(dict.fromkeys(site.name for site in replies[row.id].status.sites))
+
+    return [Column("state", name_state), Column("public names", list_names, folds=True, keeps_words=True)]
+
+
+def name_subject(reply: ReservationWithStatus) -> str:
+    """Return what a sentence calls a reservation: at a private farm, it is the app of its name."""
+    status = reply.status
+    if status.private and status.name and not status.replaced_by:
+        return f"App {printable(status.name)}"
+    return f"Reservation {reply.reservation.id}"
 
 
 def describe_state(reservation: Reservation, reply: ReservationWithStatus | None) -> str:

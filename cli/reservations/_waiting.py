@@ -15,7 +15,7 @@ from .._text import NOT_SET, Style
 from ._access import connect_hint, say_how_to_reach
 from ._backups import say_last_backup
 from ._expiry import say_end
-from ._overview import choose_verb
+from ._overview import choose_verb, name_subject
 from ._progress import choose_display
 from ._sites import record_lines
 
@@ -55,7 +55,7 @@ def wait_until_running(session: Session, reservation_id: int, timeout: float) ->
 def say_that_it_runs(session: Session, reply: ReservationWithStatus) -> None:
     """Say that a reservation runs or is stopped, until when, and how to reach it."""
     revision = f" as revision {reply.status.revision}" if 1 < reply.status.revision < NOT_SET else ""
-    session.note(f"Reservation {reply.reservation.id} {choose_verb(reply.reservation, reply)}{revision}.")
+    session.note(f"{name_subject(reply)} {choose_verb(reply.reservation, reply)}{revision}.")
     stopped = [workload for workload in reply.status.workloads if workload.stopped and not workload.done]
     if stopped and not reply.status.expired:
         start = session.command_line(f"start {reply.reservation.id}")

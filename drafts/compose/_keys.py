@@ -3,7 +3,7 @@
 from collections.abc import Mapping
 from typing import NamedTuple
 
-SHARED = "a node is shared, and gives nobody this access; run it on a machine of your own"
+SHARED = "no app gets this access to its node; leave it out, or run this service with Docker"
 ONE_CONTAINER = "a service is one container; write 1, or copy the service under another name"
 BY_NAME = "addresses cannot be chosen; reach the service by its name"
 SET_BY_NODE = "the node sets this itself"

@@ -12,7 +12,7 @@ def read_project_spec(project: Project) -> Spec:
     return Spec(
         workloads=[*containers, *volumes],
         name=project.name,
-        remarks=describe_sealed(project.shell_variables, project.files),
+        sealed=describe_sealed(project.shell_variables, project.files),
         locate=project.located,
     )
 

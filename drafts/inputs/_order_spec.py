@@ -38,7 +38,8 @@ def read_order_spec(file: OrderFile, variables: Mapping[str, str], read_file: Re
         metadata=file.fields.get("metadata") or "",
         listed_options=file.listed_options,
         problems=[*file.problems, *reader.problems],
-        remarks=[*describe_sealed(reader.used_variables, reader.used_files), *_warn_of_variables(completed)],
+        sealed=describe_sealed(reader.used_variables, reader.used_files),
+        remarks=[*_warn_of_variables(completed)],
         locate=file.locate,
     )
 

@@ -78,6 +78,7 @@ class Spec:
         omits_unsealable: whether secrets for a node without a known key are left out, and not refused.
         problems: the errors that its reader found. The invalid fields are left out.
         remarks: notes and warnings for the customer.
+        sealed: the result of `describe_sealed`.
         locate: finds what she wrote for a path of the reservation.
     """
 
@@ -91,6 +92,7 @@ class Spec:
     omits_unsealable: bool = False
     problems: Sequence[Problem] = ()
     remarks: Sequence[str] = ()
+    sealed: str = ""
     locate: Locate = lambda problem: problem
 
     @property
@@ -155,11 +157,11 @@ def locating(locate: Locate) -> Iterator[None]:
         raise refusal from error
 
 
-def describe_sealed(variables: Iterable[str], files: Iterable[str]) -> list[str]:
-    """Return the remark that lists the variables and the files which a node gets; none if it gets none."""
+def describe_sealed(variables: Iterable[str], files: Iterable[str]) -> str:
+    """Return the variables and the files that a node gets, in words; empty if it gets none."""
     parts = []
     for noun, names in (("variable", dict.fromkeys(variables)), ("file", dict.fromkeys(files))):
         if names:
             label = f"{noun}s" if len(names) > 1 else noun
             parts.append(f"the {label} {', '.join(names)}")
-    return [f"Sealed to the node, whose farmer can read them: {'; '.join(parts)}."] if parts else []
+    return "; ".join(parts)

@@ -3,6 +3,7 @@
 from collections.abc import Collection, Iterator, Mapping
 from decimal import Decimal
 
+from ...words import DAY
 from ..reservation._case import Case, with_fields
 from ..reservation._enums import NextAction, Purpose
 from ..reservation._partial_ends import has_only_gateways_left, list_lapsed_gateways
@@ -11,6 +12,9 @@ from ..reservation._suspensions import explain_barred_extension
 from ..reservation._terms import Price, Share
 from ._prices import has_price, recompute_price, split_price_by_node
 from ._shares import compute_current_shares, list_farm_prices, sum_share_rates
+
+LAST_YEAR = 365 * DAY
+"""The seconds before its end from which the end of a private reservation is mentioned."""
 
 _APPROVALS = {
     Purpose.farmer: Purpose.provision,
@@ -128,3 +132,8 @@ def is_private(case: Case) -> bool:
     if not case.terms.is_private or list_farm_prices(case):
         return False
     return not (case.growth and case.growth.prices)
+
+
+def is_open_ended(case: Case, now: int) -> bool:
+    """Return whether the end of a reservation concerns nobody yet: it is private, and has more than a year left."""
+    return is_private(case) and case.ends > now + LAST_YEAR

@@ -12,6 +12,7 @@ from ..lifecycle._renewing import (
     list_last_ends,
 )
 from ..lifecycle._states import next_deadline
+from ..money._due import LAST_YEAR
 from ..money._shares import is_larger
 from ..reservation._case import Case
 from ..reservation._enums import NextAction, Purpose
@@ -22,7 +23,6 @@ from ..reservation._suspensions import list_open_suspensions
 from ._warnings import Wording
 
 _TOLERANCE = DAY  # a store is ordered just before its first app, so it ends just before it
-_YEAR = 365 * DAY
 
 
 def ends_too_early(store_end: int, app_end: int, now: int, *, is_private: bool) -> bool:
@@ -30,7 +30,7 @@ def ends_too_early(store_end: int, app_end: int, now: int, *, is_private: bool) 
 
     At private farms, the older of the two always ends first. That matters only in its last year.
     """
-    if is_private and store_end > now + _YEAR:
+    if is_private and store_end > now + LAST_YEAR:
         return False
     return store_end < app_end - _TOLERANCE
 

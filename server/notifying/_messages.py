@@ -35,7 +35,7 @@ from ...rules import (
 from ...rules.lifecycle._backing_up import is_repository_damaged
 from ...rules.lifecycle._expiring import compute_data_deadline, ends_gateway_first
 from ...rules.lifecycle._renewing import get_renewal, is_renewal_awaited
-from ...rules.money._due import is_private
+from ...rules.money._due import is_open_ended, is_private
 from ...rules.reservation._runs import read_runs
 from ...rules.reservation._suspensions import is_wholly_suspended, list_expired_farmers
 from ...rules.status._exits import explain_exit
@@ -250,7 +250,8 @@ def news_part(context: Context, case: Case, news: News) -> Part:
     who = "Its signers" if news.who.isdigit() else "The operator"
     paid = "paid" if costs else "accepted"
     facts = list[str]()
-    if news.kind in (RUNS, NOT_EXTENDED) and case.ends and not is_wholly_suspended(case):
+    has_end = case.ends and not (is_wholly_suspended(case) or is_open_ended(case, context.deadline_time()))
+    if news.kind in (RUNS, NOT_EXTENDED) and has_end:
         facts.append(describe_end(case))
     details = list[str]()
     if news.kind in (DECLINED, NOT_EXTENDED):

@@ -20,7 +20,7 @@ COMMANDS = {
     "up": apps.Client.plan_up,
     "move": apps.Client.plan_move,
     "restore": apps.Client.plan_restore,
-    "reservation rollback": apps.Client.plan_rollback,
+    "rollback": apps.Client.plan_rollback,
     "backup store": apps.Client.plan_backup_store,
 }
 FOR_THE_TERMINAL = {

@@ -25,26 +25,18 @@ def as_user(folder, served, monkeypatch):
     return log_in
 
 
-def test_the_help_says_where_to_begin_and_then_lists_the_commands_by_role(cli):
+def test_the_help_is_short_names_the_commands_by_role_and_ends_with_the_first_steps(cli):
     said = cli("--help").out
-    marks = [
-        "Where to begin",
-        "For customers",
-        "│ up ",
-        "For farmers",
-        "│ node ",
-        "For operators",
-        "│ setup ",
-        "--json",
-    ]
+    marks = ["│ up ", "For farmers", " node, farm", "For operators", " setup,", "--json", "Where to begin"]
     assert sorted(marks, key=said.index) == marks
-    for line in re.findall(r"│ .*workloadmanager (.*?) *│", said.partition("Commands")[0]):
-        assert cli(*line.split(), "--help").status == 0
+    assert len(said.splitlines()) <= 52
+    steps = re.findall(r"│ .*workloadmanager (.*?) *│", said.partition("Where to begin")[2])
+    assert [cli(*line.split(), "--help").status for line in steps] == [0] * 5
 
 
 def test_a_customer_sees_her_commands_on_the_first_screen(cli):
     screen = "\n".join(cli("--help").out.splitlines()[:24])
-    verbs = ["up", "down", "ps", "logs", "exec", "run", "stop", "start", "restart"]
+    verbs = ["up", "down", "ps", "logs", "exec", "run", "stop", "start", "restart", "rollback"]
     verbs += ["backup", "restore", "move", "reservation", "workload"]
     assert re.findall(r"(?m)^│ ([a-z]+) ", screen) == verbs
 

@@ -125,10 +125,10 @@ def test_a_tmpfs_can_be_written_in_both_ways():
 @pytest.mark.parametrize(
     ("mount", "way_round"),
     [
-        ("/var/run/docker.sock:/var/run/docker.sock", "machine of your own"),
-        ("//var/run/docker.sock:/s", "machine of your own"),
-        ("/:/host:ro", "machine of your own"),
-        ("/srv/../proc:/p", "machine of your own"),
+        ("/var/run/docker.sock:/var/run/docker.sock", "service with Docker"),
+        ("//var/run/docker.sock:/s", "service with Docker"),
+        ("/:/host:ro", "service with Docker"),
+        ("/srv/../proc:/p", "service with Docker"),
         ("./nginx.conf:/etc/nginx", "put it there"),
         ("./Caddyfile:/c", "put it there"),
         ("./settings:/etc/app.yaml", "put it there"),

@@ -83,3 +83,6 @@ def books(world, reservation):
 
 MONEY_WORDS = re.compile(r"(?i)\b(prices?|pay\w*|paid|costs?|free|money|credit|refunds?|earn\w*)\b")
 """What nobody should read at a private farm."""
+
+MARKET_WORDS = re.compile(r"(?i)\b(farmers?|ends?|until \d+|expir\w+|extend\w*|wg-quick|sign for others)\b")
+"""What the owner of such a farm should not read either, while her apps have years left."""

@@ -4,7 +4,7 @@ import json
 
 import pytest
 from support.http_app import Server
-from support.money import DAY, MONEY_WORDS
+from support.money import DAY, MARKET_WORDS, MONEY_WORDS
 from support.option_orders import offer
 
 from .conftest import Page
@@ -110,3 +110,24 @@ def test_in_a_pool_a_limit_beside_a_pasted_file_counts_and_no_other_is_shown(vis
     fields = {"compose": "yes", "file": file, "memory.web": "0.5"}
     assert "of disk" not in visit("/order", fields)
     assert list_limits(visit("/order", fields | {"do": "review"})) == [(0, 512)]
+
+
+def test_her_pages_show_what_her_app_uses_and_speak_of_its_end_only_in_its_last_year(new_world, visit):
+    used = [{"reservation_id": 1, "name": "blog", "memory": 300, "disk": 2048}]
+    pool = {"cores": 2, "memory": 2048, "used_memory": 300, "disk": 9000, "used_disk": 2048, "apps": used}
+    offer(new_world, new_world.north, gateway="gw.example", pool=pool, features=["options", "change", "stop"])
+    image = f"example/blog:build-{'1' * 12}-{'3' * 6}@sha256:{'2' * 64}"
+    pages = {"form": visit("/order"), "review": visit("/order", ORDER | {"image": image})}
+    app = new_world.register_signed(json.loads(find_value(pages["review"], "json")), new_world.frank)
+    for workload in new_world.polled(new_world.north, app):
+        new_world.report(workload.workload_id, new_world.north, data_json='{"pooled": true}')
+    ends = ("", "/change", "/services?do=stop", "/backups", f"/sign?as={new_world.frank.tid}&purpose=delete")
+    pages |= {end: visit(f"/reservations/1{end}") for end in ends} | {"list": visit("/apps")}
+    assert "300 MiB of memory and 2 GiB of disk · No backups" in pages["list"]
+    assert all(words in pages[""] for words in ("Your build, deployed", "workloadmanager logs blog/web --follow"))
+    assert "can grow" not in pages["/change"]
+    said = {name: MARKET_WORDS.findall(repr(page)) for name, page in pages.items() if name != "review"}
+    assert {name: words for name, words in said.items() if words} == {}
+    assert "How long" not in pages["review"]
+    new_world.clock.now += 3400 * DAY
+    assert ("ends" in visit("/apps"), "Extend…" in visit("/reservations/1")) == (True, True)

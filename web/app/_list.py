@@ -6,8 +6,9 @@ from ... import apps
 from ...actors import iter_balances
 from ...bcdb import Filter
 from ...models.replies import Balance
-from ...rules import SIGNING, Case, NextAction, ends_soon
+from ...rules import SIGNING, Case, NextAction, build_backup_status, describe_last_backup, ends_soon
 from ..page._labels import title_of
+from ..page._pools import describe_usage
 from ..page._site import PageData, PageRequest, Redirect
 from ..page._state import CHANGING, RUNNING, app_state
 from ..page._twins import describe_twin
@@ -20,8 +21,8 @@ _PRESENT = tuple(map(int, (*SIGNING, NextAction.deploy)))
 
 
 def start_of(page: PageRequest) -> str:
-    """Return the path of a user's home page: Apps, or Farm for a farmer without apps."""
-    return "/farm" if page.is_farmer and not _ids(page, _PRESENT, 1) else "/apps"
+    """Return the path of a user's home page: Apps, or Farm for a farmer without apps who has no pool for them."""
+    return "/farm" if page.is_farmer and not page.has_only_pools and not _ids(page, _PRESENT, 1) else "/apps"
 
 
 def apps_page(page: PageRequest) -> PageData:
@@ -65,6 +66,8 @@ def _row(page: PageRequest, case: Case) -> PageData:
     runs = case.state is NextAction.deploy
     names = list(dict.fromkeys(each.name for each in case.terms.sites)) if case.state in _PRESENT else []
     ending = ends_soon(case.reservation.customer_tid, case.reservation.epoch, case.ends)
+    backup = build_backup_status(case, page.deadline_time)
+    has_services = bool(case.reservation.data_reservation.containers)
     return {
         "id": case.reservation.id,
         "name": title_of(case),
@@ -72,7 +75,10 @@ def _row(page: PageRequest, case: Case) -> PageData:
         "addresses": names[:_MAX_ADDRESSES],
         "more": max(len(names) - _MAX_ADDRESSES, 0),
         "answers": state.word in (RUNNING, CHANGING),
-        "has_services": bool(case.reservation.data_reservation.containers),
-        "ends": case.ends if runs and not case.terms.suspended else 0,
+        "has_services": has_services,
+        "ends": case.ends if runs and not case.terms.suspended and page.shows_end(case) else 0,
+        "usage": describe_usage(page, case) if runs else "",
+        "last_backup": describe_last_backup(backup, page.now) if runs and has_services else "",
+        "is_backup_wrong": backup.overdue or bool(backup.failure),
         "ends_soon": runs and ending.begins <= page.deadline_time,
     }

@@ -4,11 +4,12 @@ from collections.abc import Iterator, Sequence
 from itertools import islice
 
 from ... import rules
-from ...actors import Role
+from ...actors import Role, read_successor_id
 from ...address import is_loopback
 from ...bcdb import Filter
 from ...rules import Case, Data, NextAction, WorkloadStatus
 from ...rules.hosting._grants import LIVE_FEATURE
+from ...rules.money._due import is_private
 from ...words import DAY
 from ..page._parts import Item
 from ..page._site import PageData, PageRequest
@@ -34,7 +35,7 @@ def log_data(page: PageRequest, case: Case, items: Sequence[Item]) -> PageData:
         return {"logged": []}
     chosen = _chosen(page, case, logged)
     has_ssh = chosen.node_id in with_ssh
-    follow = page.command(f"logs {chosen.id} --follow", tid)
+    follow = _write_command(page, case, chosen, "logs {} --follow")
     has_shell = has_ssh and chosen.state.word == RUNNING
     reservation = case.reservation
     number = chosen.ref.workload_id
@@ -46,9 +47,18 @@ def log_data(page: PageRequest, case: Case, items: Sequence[Item]) -> PageData:
         "live_keys": _read_keys(page, tid, chosen.node_id) if chosen.node_id in live else None,
         "has_ssh": has_ssh,
         "follow": follow if has_commands else None,
-        "shell": page.command(f"exec {chosen.id}", tid) if has_shell and is_open else None,
+        "shell": _write_command(page, case, chosen, "exec {}") if has_shell and is_open else None,
         "is_shut": has_shell and not is_open,
     }
+
+
+def _write_command(page: PageRequest, case: Case, service: Item, pattern: str) -> PageData:
+    """Return a command for a service. The users of a private farm have logged in, so names are enough for them."""
+    has_names = case.terms.name and service.status.name and not read_successor_id(page.site.context, case)
+    if is_private(case) and has_names:
+        arguments = pattern.format(f"{case.terms.name}/{service.status.name}")
+        return {"command": f"workloadmanager {arguments}", "is_near": False}
+    return page.command(pattern.format(service.id), case.reservation.customer_tid)
 
 
 def _read_keys(page: PageRequest, tid: int, node_id: str) -> dict[str, str]:

@@ -20,6 +20,7 @@ from ..page._history import lines_of, merged_lines, read_history
 from ..page._labels import title_of
 from ..page._money import costs_nothing, once_accepted, without_proposal
 from ..page._parts import Item, items_of, part_data
+from ..page._pools import describe_usage
 from ..page._signatures import describe_deletion, signatures_wanted, signings_of
 from ..page._site import REVISING, PageData, PageRequest, sign_path, task_path
 from ..page._state import CHANGING, ENDED, OFFLINE, STARTING, STOPPED, app_state, can_extend, can_retry
@@ -60,6 +61,8 @@ def app_page(page: PageRequest) -> PageData:
         "never_ran": bool(ended_from & {state.name for state in SIGNING}),
         "locations": list(locations or dict.fromkeys(_location(page, item.node_id) for item in items)),
         "location_of": lambda node_id: _location(page, node_id),
+        "is_self_hosted": case.farmers == (case.reservation.customer_tid,),
+        "usage": describe_usage(page, case) if sees_secrets(page.caller, case) else "",
         "left": _left(page, case),
         "notices": list(_notices(page, case, items)),
         "warnings": [as_sentence(warning) for warning in warnings_in(page, case)],

@@ -5,6 +5,7 @@ from collections.abc import Mapping, Sequence
 from ... import rules
 from ...actors import sees_secrets
 from ...apps import find_earlier_images
+from ...drafts.building._names import read_fingerprint
 from ...models.replies import Revision
 from ...rules import SIGNING, Case, NextAction, PaymentState, Proposal, Purpose
 from ...rules.money._due import is_private
@@ -52,9 +53,23 @@ def revision_data(page: PageRequest, case: Case, ahead: Case, items: Sequence[It
         "versions": [_listed(case, revision, runs, rollbacks) for revision in reversed(revisions)],
         "reverted": reverted if is_running else [],
         "earlier_images": {gwid: as_typed(image) for gwid, image in images.items()},
+        "builds": {item.id: _find_deploy_time(revisions, item) for item in items if revisions and _is_built(item)},
         "has_earlier": bool(counted),
         "last_good": good,
     }
+
+
+def _is_built(item: Item) -> bool:
+    return item.ref.is_service and bool(read_fingerprint(item.ref.container.flist))
+
+
+def _find_deploy_time(revisions: Sequence[Revision], service: Item) -> int:
+    """Return when a service got its present image."""
+    for revision in reversed(revisions):
+        steps = [step for step in revision.plan if step.workload_id == service.number]
+        if revision.since and any(step.action == "add" or "flist" in step.fields for step in steps):
+            return revision.since
+    return revisions[0].epoch
 
 
 def _waiting(page: PageRequest, case: Case, ahead: Case, proposal: Proposal, *, is_party: bool) -> PageData:
@@ -87,7 +102,8 @@ def _listed(case: Case, revision: Revision, runs: int, rollbacks: Mapping[int, i
     if outcome == "waiting" and case.state > NextAction.deploy:
         word = "never counted"
     lines = [in_short(step.kind, step.text, step.fields) for step in revision.plan]
-    lines = lines or ["the order" if revision.number == 1 else "no part changes"]
+    first = "the first deploy" if is_private(case) else "the order"
+    lines = lines or [first if revision.number == 1 else "no part changes"]
     if revision.number in rollbacks:
         lines.insert(0, f"rollback to revision {rollbacks[revision.number]}")
     if revision.reason:

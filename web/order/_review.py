@@ -79,7 +79,7 @@ def review(page: PageRequest, calls: Manager, form: OrderForm, offer: Offer, sec
         "template": "review",
         "id": 0,
         "title": name,
-        "question": "Order this?",
+        "question": "Deploy this?" if offer.is_private else "Order this?",
         "summary": [
             *summary_of(page, case, is_whole=True),
             *form.list_rows(),
@@ -92,7 +92,7 @@ def review(page: PageRequest, calls: Manager, form: OrderForm, offer: Offer, sec
         "seconds": seconds,
         "renewal": None if offer.is_private else {"until": FOREVER, "text": describe_consent(FOREVER)},
         "passwords": form.passwords,
-        "button": "Sign the order",
+        "button": "Sign and deploy" if offer.is_private else "Sign the order",
         **signing(page, Purpose.customer, tid, text),
         "json": made.json,
         "token": token_urlsafe(),

@@ -11,6 +11,7 @@ from ...actors import ASSUMED, HOLD_RELEASED, SUSPENDED, reading
 from ...models.replies import HistoryEntry
 from ...rules import ACCEPTED, Case, Purpose, Result, ResultState, WorkloadKind, is_free, parse_gwid, quorum
 from ...rules.lifecycle._renewing import get_renewal
+from ...rules.money._due import is_private
 from ...words import count
 from ._labels import noun_of, part_label
 from ._money import state_word, without_proposal
@@ -94,7 +95,7 @@ def lines_of(page: PageRequest, case: Case, entries: Sequence[HistoryEntry]) -> 
         signed[entry.call] += 1
         reported = results[entry.who].pop(0) if entry.call == _REPORT and results[entry.who] else None
         if revision:
-            what = _about_revision(entry, revision, is_for_free=(revision, entry.who) in free)
+            what = _about_revision(case, entry, revision, is_for_free=(revision, entry.who) in free)
             is_bad = entry.call == "sign_decline"
             alike = ""
         else:
@@ -137,10 +138,14 @@ def revisions_in(case: Case, entries: Sequence[HistoryEntry]) -> Iterator[int]:
             yield latest if entry.call in _REVISED else 0
 
 
-def _about_revision(entry: HistoryEntry, revision: int, *, is_for_free: bool) -> str:
+def _name_rule(case: Case, entry: HistoryEntry) -> str:
+    return "a rule" if is_private(case) else f"a rule: {ACCEPTED[entry.call]}"
+
+
+def _about_revision(case: Case, entry: HistoryEntry, revision: int, *, is_for_free: bool) -> str:
     """Return what somebody did about a revision. ``is_for_free``: she is a farmer who charges nothing for it."""
     if entry.call in ACCEPTED:
-        return f"accepted revision {revision} by a rule: {ACCEPTED[entry.call]}"
+        return f"accepted revision {revision} by {_name_rule(case, entry)}"
     if entry.call == "sign_change_paid" and is_for_free:
         return f"accepted revision {revision}, which is free"
     return f"{_REVISED[entry.call]} revision {revision}"
@@ -196,7 +201,7 @@ def _without_payment(case: Case, entry: HistoryEntry) -> str:
     """Describe how a farmer accepted the order or an extension, by a rule or for free; else return ""."""
     what = "the extension" if entry.from_state == "deploy" else "the order"
     if entry.call in ACCEPTED:
-        return f"accepted {what} by a rule: {ACCEPTED[entry.call]}"
+        return f"accepted {what} by {_name_rule(case, entry)}"
     if entry.call == "sign_farmer" and entry.who in map(str, case.terms.free):
         return "accepted the order, which is free"
     if entry.call == "sign_extend_paid" and entry.who.isdecimal() and is_free(without_proposal(case), int(entry.who)):

@@ -40,13 +40,14 @@ def menu_of(page: PageRequest) -> Menu:
     """Return the menu, with the number of open tasks on each page."""
     of_farm = sum(each.number for each in page.tasks if each.does in FARMERS_TASKS)
     of_apps = sum(each.number for each in page.tasks) - of_farm
-    main, grid = plain_menu(page, of_apps, page.attention.urgent)
-    return Menu([Entry("/farm", "Farm", "node", of_farm), *main] if page.is_farmer else main, grid)
+    order, farm = ("New app", "Machines") if page.has_private_farm else ("Order", "Farm")
+    main, grid = plain_menu(page, of_apps, page.attention.urgent, order)
+    return Menu([Entry("/farm", farm, "node", of_farm), *main] if page.is_farmer else main, grid)
 
 
-def plain_menu(page: PageRequest, of_apps: int = 0, urgent: int = 0) -> Menu:
+def plain_menu(page: PageRequest, of_apps: int = 0, urgent: int = 0, order: str = "Order") -> Menu:
     """Return the menu without making a call, so that an error page can have it."""
-    main = [Entry("/order", "Order", "plus"), Entry("/now", "Grid", "network")]
+    main = [Entry("/order", order, "plus"), Entry("/now", "Grid", "network")]
     grid = [
         Entry("/now", "Now", number=urgent),
         Entry("/reservations", "Reservations"),

@@ -1,9 +1,12 @@
-"""The meters of a node with a pool: what is in use, as nothing is reserved there."""
+"""What is in use on a node with a pool, as nothing is reserved there."""
 
 from collections.abc import Sequence
 
+from ...rules import Case
+from ...rules.reservation._reports import list_pool_nodes
 from ...rules.status._pools import Pool
 from ...words import size
+from ._site import PageRequest
 
 
 def list_pool_meters(pools: Sequence[Pool]) -> list[tuple[str, int, str]]:
@@ -17,3 +20,15 @@ def list_pool_meters(pools: Sequence[Pool]) -> list[tuple[str, int, str]]:
         for title, used, total in amounts
         if total
     ]
+
+
+def describe_usage(page: PageRequest, case: Case) -> str:
+    """Return what an app uses in pools, as ``300 MiB of memory and 2 GiB of disk``; empty if no node has said that."""
+    node_ids = [node_id for node_id in list_pool_nodes(case) if not page.offline_for(node_id)]
+    offers = page.site.context.availability_of(node_ids).values() if node_ids else ()
+    apps = [app for offer in offers if offer.pool for app in offer.pool.apps]
+    own = [app for app in apps if app.reservation_id == case.reservation.id]
+    if not own:
+        return ""
+    memory = size(sum(app.memory for app in own), "MiB")
+    return f"{memory} of memory and {size(sum(app.disk for app in own), 'MiB')} of disk"

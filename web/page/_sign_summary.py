@@ -45,7 +45,7 @@ def summary_of(page: PageRequest, case: Case, farmer: int = 0, *, is_whole: bool
     case = present(case)
     items = items_of(page, case)
     items = [each for each in items if case.owner_of(each.node_id) == farmer] or items
-    yield "Ordered by", [page.person(case.reservation.customer_tid)]
+    yield "App of" if is_private(case) else "Ordered by", [page.person(case.reservation.customer_tid)]
     if case.revision > 1:
         yield "Revision", [str(case.revision)]
     parts = sorted((each for each in items if each.kind != "network"), key=lambda each: each.kind) or items
@@ -63,8 +63,9 @@ def terms_of_order(page: PageRequest, case: Case) -> _Summary:
     if warnings := list(warn_of_relays(page, case)):
         yield "Privacy", warnings
     payments = payments_in(page, once_accepted(page, case), 0)
-    yield "How long", _time_of_order(page, case, payments, case.first_end)
-    yield "At its end", [describe_grace(case)]
+    if page.shows_end(case):
+        yield "How long", _time_of_order(page, case, payments, case.first_end)
+        yield "At its end", [describe_grace(case)]
     if not is_private(case):
         yield from price_rows(page, payments)
     if case.reservation.data_reservation.signing_request_delete.signers:
@@ -102,7 +103,7 @@ def otherwise(page: PageRequest, case: Case) -> tuple[str, Iterable[str]]:
     """Return when a reservation ends if nobody deletes it."""
     if case.state in SIGNING:
         return "Otherwise", [f"it waits for its signatures until {date(rules.next_deadline(case))}"]
-    return "Otherwise", [describe_end(page, case)]
+    return "Otherwise", [describe_end(page, case) if page.shows_end(case) or case.terms.suspended else "it stays"]
 
 
 def keep_in_mind(warnings: Sequence[str], remarks: Sequence[str] = ()) -> list[tuple[str, Iterable[str]]]:

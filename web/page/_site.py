@@ -29,7 +29,7 @@ from ...models import documents
 from ...models.manager import CallProxy
 from ...models.replies import Attention, AttentionActor
 from ...rules import Case, Purpose
-from ...rules.money._due import is_private
+from ...rules.money._due import is_open_ended, is_private
 from ...schema import brief
 from ...words import span
 from ._labels import isolated, short
@@ -192,6 +192,10 @@ class PageRequest:
     def shows_money(self) -> bool:
         """Whether the pages of the reservation in the path speak of prices and payments."""
         return not is_private(self.case)
+
+    def shows_end(self, case: Case) -> bool:
+        """Return whether pages speak of the end of an app."""
+        return not is_open_ended(case, self.deadline_time)
 
     @cached_property
     def urgent(self) -> frozenset[int]:

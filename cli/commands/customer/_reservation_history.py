@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import TYPE_CHECKING, Annotated
 
-from typer import Option
+from typer import Argument, Option
 
 from ..._command import AppOrId, Timeout, command
 from ..._session import Session
@@ -15,6 +15,8 @@ from ...reservations._confirming import next_signature
 from ...reservations._customer import OwnKey, find_customer_of, find_reservation_id
 from ...reservations._money import total_of
 from ...reservations._revision_signing import revisions_of
+from ._services import select_services
+from ._up_files import Owner
 
 if TYPE_CHECKING:
     from ....models.replies import Revision
@@ -52,10 +54,10 @@ def history(session: Session, app: AppOrId, *, key: OwnKey = "") -> None:
         session.next_step(next_signature(session, status))
 
 
-@command("reservation rollback", "shop", "7 --to 3 --yes")
+@command("rollback", "", "shop", "7 --to 3 --yes")
 def rollback(
     session: Session,
-    reservation: AppOrId,
+    reservation: Annotated[str, Argument(metavar="[ID|APP]", help="By default the app of this folder.")] = "",
     *,
     to: Annotated[int, Option(metavar="N", min=0, help=TO)] = 0,
     yes: Yes = False,
@@ -65,11 +67,15 @@ def rollback(
     hide_data: HideData = None,
     timeout: Timeout = 0,
 ) -> None:
-    """Run the containers of an earlier revision again, with the images that ran then. Data is not rolled back.
+    """Its services get the images and settings that they had then. Data is not rolled back.
 
     This signs a new revision, with the exit statuses of up. Volumes stay as they are. A later up runs its file again.
     """
-    reservation_id = find_reservation_id(session, key, reservation.strip())
+    source = session.get_parameter_source("reservation")
+    if source and source.name == "COMMANDLINE":  # also an empty word, as from a variable that is not set
+        reservation_id = find_reservation_id(session, key, reservation.strip())
+    else:
+        reservation_id = select_services(Owner(session, key), (), "").reservation_id
     run = Run(session, find_customer_of(session, key, reservation_id), yes, dry_run, timeout)
     with run.open_client() as client:
         plan = client.plan_rollback(reservation_id, to=to, hide_data=hide_data or (), delete_data=delete_data or ())

@@ -27,7 +27,7 @@ def list_apps(
     with_ended: Annotated[bool, Option("--all", "-a", help="Also list those that are over.")] = False,
     key: OwnKey = "",
 ) -> None:
-    """This is reservation list, for your own reservations."""
+    """With --json or --csv, this is reservation list for your own reservations."""
     states = None if with_ended else [state for number, state in enumerate(State) if number in rules.OPEN]
     list_reservations(session, state=states, customer=str(find_signer(session, key).tid))
 

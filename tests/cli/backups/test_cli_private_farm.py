@@ -3,7 +3,7 @@
 import re
 
 import pytest
-from support.money import DAY, MONEY_WORDS
+from support.money import DAY, MARKET_WORDS, MONEY_WORDS
 
 from workloadmanager import apps
 
@@ -82,3 +82,21 @@ def test_a_store_that_ends_before_its_app_matters_only_in_its_last_year(home, da
 
 def test_a_new_order_file_gets_the_long_duration(home):
     assert f"{LONGEST} days" in home.run("reservation new - --customer alice --container nginx:1.27 --no-access --yes")
+
+
+def test_from_a_deploy_to_a_rollback_its_owner_reads_nothing_of_farmers_payments_or_an_end(home):
+    home.sign("down vault")
+    said = home.sign("up --node north --publish web=choir")
+    assert "New app choir, on node north:" in said
+    assert "Sealed to the node: the variable PASSWORD" in said
+    home.edit("nginx:1.27", "nginx:1.28")
+    said += home.sign("up") + home.sign("rollback") + home.ask("ps") + home.ask("ls")
+    assert re.search(r"choir +running +choir.gw.example", said)
+    assert "nginx:1.27" in home.north.apps[2]["web"]["flist"]
+    assert [line for line in said.splitlines() if MONEY_WORDS.search(line) or MARKET_WORDS.search(line)] == []
+
+
+def test_a_friend_is_told_who_can_read_her_secrets_and_a_near_end_is_shown(home):
+    plan = apps.Client(home.manager, BOB).plan_up("compose.yaml", duration="90d")
+    assert ", until " in plan.summary
+    assert "whose farmer can read them" in " ".join(plan.warnings)

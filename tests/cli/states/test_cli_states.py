@@ -47,7 +47,7 @@ ARGUMENTS = {
     "reservation new": ["new.yaml --container redis:7 --yes"],
     "reservation register": ["choir.yaml --sign-with alice --dry-run"],
     "reservation sign": ["customer {id}", "provision {id}", "change {id}", "change-paid {id}"],
-    "reservation rollback": [f"{{id}} {SIGN}", f"{{id}} --to 1 {SIGN}"],
+    "rollback": [f"{{id}} {SIGN}", f"{{id}} --to 1 {SIGN}"],
     "reservation extend": ["{id} --for 30d"],
     "reservation renew": ["{id}"],
     "reservation decline": ["{id} --reason full"],

@@ -1,0 +1,85 @@
+"""The life of an app that has moved in, with uploaded code, in pools behind firewalls that reject all else."""
+
+import json
+import shlex
+
+import pytest
+from support.machines.firewalls import REJECTS
+from support.machines.node_grids import application
+from support.machines.old_host import OldHost
+from support.machines.real_node import pool_of
+from support.machines.repositories import LOGIN, RestServer
+from support.waiting import until
+
+pytestmark = [pytest.mark.node, pytest.mark.long]
+
+COMPOSE = """\
+name: choir
+services: {web: {build: code, init: true, volumes: ["./site:/site"]}}
+"""
+DOCKERFILE = "FROM docker.io/library/busybox:1\nCOPY edition /\nCMD sleep 9999\n"
+MAKE_FILES = """cd /site; mkdir -m 2770 empty; echo key > .hidden; echo 'echo runs' > 'a script'; ln -s nowhere link
+mkfifo pipe; chmod 700 'a script'; chmod 600 .hidden; chown -R 33:0 .; touch -d 2001-02-03 .hidden"""
+LIST_FILES = "cd /site; stat -c '%n %u:%g %a %F' . .hidden *; stat -c %Y .hidden; './a script'"
+FILL = "for size in 99999 999 4; do while fallocate -l ${size}k /tmp/big$((i+=1)); do :; done; done 2>&1"
+
+
+def test_it_keeps_its_files_through_a_rollback_a_restore_a_reboot_with_a_full_pool_and_a_move(grid):
+    def inside(script):
+        return alice(f"exec choir/web -- sh -ec {shlex.quote(script)}").strip()
+
+    def look():
+        return inside(f"{LIST_FILES}; cat /edition; wget -qO- {site.address}")
+
+    def answers():
+        command = here.start_as_alice("exec choir/web -- true")
+        command.communicate()
+        return command.returncode == 0
+
+    here = grid(0)
+    first, second = (here.add_node("--trial-time", "1", "--open-firewall", sizes=pool_of("1GiB")) for _ in range(2))
+    for node in here.nodes:
+        node.run("iptables-restore", input=REJECTS)
+        node.start_agent()
+    here.registry.push("restic/restic:0.18.0", application("restic"))
+    store = RestServer(here.add_host(9))
+    site = here.add_host(10).serve("online")
+    here.accept_alice()
+    here.wait_for_offers()
+    here.give_laptop_to_alice()
+    here.laptop.environment |= LOGIN
+    alice = here.type_as_alice
+    home = here.laptop.home
+    for folder in ("site", "code"):
+        (home / folder).mkdir()
+    for name, text in {"compose.yaml": COMPOSE, "code/Dockerfile": DOCKERFILE, "code/edition": "first\n"}.items():
+        (home / name).write_text(text)
+    old = OldHost(here, "podman")
+    old.start("web", "library/busybox:1", f"-v{home}/site:/site", command=("sleep", "9999"))
+    expected = old.inside("web", f"{MAKE_FILES}; {LIST_FILES}") + "\nfirst\nonline"
+    old.kill()
+
+    alice(f"up --from-docker --yes --node {first.node_id} --backup {store.url('bucket')}")
+    assert look() == expected
+    snapshot = json.loads(alice("backup now choir --json"))["snapshot_id"]
+    (home / "code/edition").write_text("second\n")
+    alice("up --yes")
+    assert look() == expected.replace("first", "second")
+    alice("rollback --yes")
+    assert look() == expected
+
+    inside("rm -r /site/*")
+    alice(f"restore choir --yes --at {snapshot}")
+    assert look() == expected
+
+    assert "No space left" in inside(FILL)
+    first.reboot().run("iptables-restore", input=REJECTS)
+    first.start_agent()
+    until(answers, "the app after the reboot")
+    inside("rm /tmp/big*")
+    assert look() == expected
+
+    alice("backup now choir")
+    alice(f"move choir --yes --node {second.node_id}")
+    assert look() == expected
+    assert "Nothing differs" in alice("up --yes")
