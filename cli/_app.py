@@ -18,13 +18,11 @@ from typer.main import get_command
 from ..errors import InputError, Internal, Unavailable, WorkloadManagerError, in_words, printable
 from ._command import (
     COMPLETE,
-    NOUNS,
     OLD_NAMES,
     OLD_OPTIONS,
     OLD_VERBS,
     PROGRAM,
     REFUSED,
-    ROLES,
     USAGE,
     VERBS,
     Group,
@@ -35,6 +33,7 @@ from ._compose_habits import COMMAND_WAYS, LOOKING, find_option_way
 from ._file_option import make_app_options
 from ._lazy import bcdb
 from ._text import error_lines, json_text, shell_argument
+from .commands._index import NOUNS, ROLES
 
 DEBUG = "WORKLOADMANAGER_DEBUG"
 INTERRUPTED = 130  # the exit status after Ctrl-C: 128 + SIGINT

@@ -21,7 +21,8 @@ from ._file_option import READS_COMPOSE, apply_app_options, make_app_options
 from ._plain_values import skip_needless_checks
 from ._session import REMOTE, Session
 from ._target import find_target_conflict, use_local_server
-from ._text import Column, Style, on_screen, paint, table
+from ._text import Column, Style, is_terminal, on_screen, paint, table
+from .commands._index import NOUNS, ROLES, SUMMARIES, group_first_page, shorten_first_page
 
 PROGRAM = "workloadmanager"
 COMPLETE = "_WORKLOADMANAGER_COMPLETE"  # the variable in which a shell asks for completions
@@ -30,69 +31,6 @@ COMPLETE = "_WORKLOADMANAGER_COMPLETE"  # the variable in which a shell asks for
 REFUSED = 1
 USAGE = 2
 OTHERS_SIGN = 3
-
-NOUNS = {
-    "key": "Your keys, and secrets for logging in: create, show, import, export, sign with, delete.",
-    "user": "Users and their public keys: the phonebook.",
-    "farm": "Farms: prices, accounts and earnings.",
-    "node": "Nodes: join a farm, run, approve, pause, find.",
-    "reservation": "Reservations: list, get, sign, extend, renew.",
-    "workload": "Containers and volumes: copies of data, usage, ports.",
-    "backup": "Backups: order a store, list, take, open, delete.",
-    "balance": "Money paid ahead: list, add, resend receipts.",
-    "package": "Your own packages, with models and calls.",
-    "clock": "The clock, which deadlines follow.",
-    "recovery": "After a restore of the server: adopt what it has forgotten.",
-    "bcdb": "The store: check, back up, restore, copy, upgrade.",
-}
-"""The nouns with their help."""
-SUMMARIES = {
-    "up": "Run a Compose file or an order file, or apply its changes.",
-    "down": "Delete an app, with its volumes and their data.",
-    "ps": "List the services of an app: state, image and uptime.",
-    "events": "List when and why the services of an app exited.",
-    "logs": "Print the logs of an app, or of some of its services.",
-    "exec": "Run a command or a shell in the container of a service.",
-    "run": "Run a one-off command with a service's image and volumes.",
-    "cp": "Copy files between a service and this computer.",
-    "stop": "Stop an app, or some of its services.",
-    "start": "Start an app again, or some of its services.",
-    "restart": "Restart an app, or some of its services.",
-    "rollback": "Run an earlier revision of an app again.",
-    "restore": "Bring a backup back: in place, as a copy, or elsewhere.",
-    "move": "Move an app to another node, with all its data.",
-    "ls": "List your apps.",
-    "stats": "Show what services use of their cores, memory and disks.",
-    "top": "List the processes of an app, or of some of its services.",
-    "port": "Print the public address of a service's port.",
-    "config": "Print the merged Compose files, as up understands them.",
-    "version": "Show the version of this program.",
-    "setup": "Make this machine a whole private grid, or the server of a grid.",
-}
-"""The first line of the help of commands that are slow to load. Their docstrings have the rest."""
-ROLES = {
-    "For customers": (
-        *("up", "down", "ps", "logs", "exec", "run", "stop", "start", "restart", "rollback"),
-        *("backup", "restore", "move", "reservation", "workload"),
-    ),
-    "For inspection": ("ls", "events", "stats", "top", "cp", "port", "config", "version"),
-    "For farmers": ("node", "farm"),
-    "For payments": ("balance",),
-    "For operators": ("setup", "serve", "doctor", "bcdb", "recovery", "metrics", "clock"),
-    "For everybody": ("demo", "user", "login", "whoami", "logout", "attention", "key", "explain", "completion"),
-    "For developers": ("shell", "package"),
-}
-"""The top-level commands and nouns, grouped by the role that needs them."""
-
-FIRST_STEPS = [
-    ("Try it", f"{PROGRAM} demo --web"),
-    ("Join a grid", f"{PROGRAM} user add NAME --connect https://HOST"),
-    ("Offer a machine", "Open https://HOST/offer, which has the command for it."),
-    ("Your own server", f"sudo {PROGRAM} setup HOST --single-host --owner NAME"),
-    ("Log in there", f"{PROGRAM} login INVITATION"),
-    ("Deploy an app", f"{PROGRAM} up --publish SERVICE"),
-]
-"""The first step for each goal."""
 
 Function = TypeVar("Function", bound=Callable[..., None])
 
@@ -253,7 +191,7 @@ class _Common:
         if old_verbs := OLD_VERBS.get(command.name):
             boxes["Commands"] += [(OLD_NAMES, ""), *((verb, f"Use {PROGRAM} {verb}.") for verb in old_verbs)]
         if ctx.parent is None:
-            boxes = _shorten_first_page(boxes)
+            boxes = shorten_first_page(boxes) if is_terminal() else group_first_page(boxes)
         paragraphs = (ctx.get_usage(), *command.help.split("\n\n"))
         page = [indent(fill(paragraph, width - 2), " ") for paragraph in paragraphs]
         if ctx.parent is not None:  # the first page has no empty lines, so that a customer's commands fit one screen
@@ -262,19 +200,6 @@ class _Common:
         if command.epilog:
             page += ["", f" {paint(Style.HEADING, 'Example')}", "", indent(command.epilog, " ")]
         return on_screen("\n".join(page))
-
-
-def _shorten_first_page(boxes: Mapping[str, list[tuple[str, str]]]) -> dict[str, list[tuple[str, str]]]:
-    """Return the boxes for the program itself. It explains a customer's commands, and only names the others."""
-    about = dict(boxes["Commands"])
-    (_, first), *others = ROLES.items()
-    flags = ", ".join(label.split()[0] for label, _ in boxes["Shared options"])
-    return {
-        "Commands": [(name, about[name]) for name in first],
-        "More commands, each with its --help": [(role, ", ".join(names)) for role, names in others],
-        "Options": [*boxes["Options"], ("Shared options", f"{flags}. A command's help explains them.")],
-        "Where to begin": FIRST_STEPS,
-    }
 
 
 def help_rows(parameter: Any, session: Session) -> list[tuple[str, str]]:  # noqa: ANN401 - typer's type is private
@@ -291,7 +216,7 @@ def _box(title: str, rows: list[tuple[str, str]], width: int) -> str:
     _, *lines = table(HELP_COLUMNS, rows, width=width - 4).split("\n")
     inside = list[str]()
     for line in (f"{text:{width - 4}}" for text in lines):
-        if line.strip() == OLD_NAMES:
+        if line.strip() in (*ROLES, OLD_NAMES):
             if inside:
                 inside.append(" " * len(line))
             inside.append(paint(Style.HEADING, line))

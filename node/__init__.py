@@ -44,7 +44,10 @@ from .doctor._single_host import check_records as check_records
 from .doctor._single_host import check_size as check_size
 from .doctor._single_host import check_ssh_port as check_ssh_port
 from .doctor._single_host import find_public_address as find_public_address
+from .firewalls._openings import SERVER_NEEDS as SERVER_NEEDS
+from .firewalls._openings import SERVER_UNIT as SERVER_UNIT
 from .firewalls._openings import Needs as Needs
+from .firewalls._openings import Openings as Openings
 from .firewalls._openings import describe_blockages as describe_blockages
 from .firewalls._openings import find_blockages as find_blockages
 from .firewalls._openings import has_openings as has_openings

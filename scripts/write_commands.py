@@ -15,7 +15,8 @@ from pathlib import Path
 from typing import Any, TypeAlias
 
 from workloadmanager.cli._app import application
-from workloadmanager.cli._command import ROLES, SHARED, Group
+from workloadmanager.cli._command import SHARED, Group
+from workloadmanager.cli.commands._index import ROLES
 
 Command: TypeAlias = Any
 Parameter: TypeAlias = Any

@@ -97,11 +97,18 @@ def _is_renewed(context: Context, reader: Reader, case: Case, farmer: int) -> bo
     """Return whether the next renewal of a farmer's part will start by itself, after her customer's earlier ones."""
     balances = [read_balance(reader, key) for key in _list_keys(case) if key.farmer_tid == farmer]
     end = max(case.end_of(farmer), case.ends - 1) if farmer in case.terms.stopped else case.end_of(farmer)
-    is_covered = all(
-        balance is not None and not 0 < forecast_balance(context, reader, balance).lasts_until <= end
-        for balance in balances
-    )
+    is_covered = all(balance and _lasts_beyond(context, reader, balance, end) for balance in balances)
     return bool(_foresee_renewal(context, reader, case, farmer, is_covered=is_covered))
+
+
+def _lasts_beyond(context: Context, reader: Reader, balance: Balance, time: int) -> bool:
+    """Return whether a balance pays all renewals up to a time. Most are high enough without asking the rules."""
+    key = balance.key
+    most = Decimal(0)
+    for case in _list_renewing(context, reader, key):
+        if begins := range(case.end_of(key.farmer_tid), time + 1, PERIOD):
+            most += len(begins) * _price_time(case, key, PERIOD)
+    return most <= balance.amount or not 0 < forecast_balance(context, reader, balance).lasts_until <= time
 
 
 def _list_keys(case: Case) -> set[BalanceKey]:

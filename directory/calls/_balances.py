@@ -21,8 +21,8 @@ from ...actors import (
     read_balance,
     reading,
     reference_of_customer,
+    spend_deposit,
 )
-from ...actors.transactions._accepting import spend_deposit
 from ...bcdb import Filter, Reader, Transaction
 from ...errors import Conflict, InputError, NotFound, PermissionDenied
 from ...rules.money._deposits import Deposit, deposit_bytes, read_deposit, scale_amount
@@ -192,7 +192,7 @@ class BalancesList(_BalanceCall):
         return self._output.convert({"reference": reference, "balances": rows}, parsed=True)
 
     def _format(self, reader: Reader, balance: Balance, *, with_entries: bool) -> dict[str, object]:
-        from ...actors.balances._forecast import forecast_balance  # only grids with balances load it
+        from ...actors import forecast_balance  # only grids with balances load it
 
         forecast = forecast_balance(self._context, reader, balance)
         dated = sorted(self._iter_entries(reader, balance.key), key=lambda entry: entry[0]) if with_entries else []

@@ -124,7 +124,7 @@ def _capacity_call(kind: str, title: str, amount: str) -> type[_NodeCall]:
     ```
     """
     members = {"__doc__": help_text, f"nodes_update_{kind}_capacity": update}
-    return type(f"NodesUpdate{kind.capitalize()}Capacity", (_NodeCall,), members)
+    return type(f"NodesUpdate{kind.capitalize()}Capacity", (_NodeCall,), {**members, "__module__": __name__})
 
 
 NodesUpdateTotalCapacity = _capacity_call("total", "Set the total capacity of a node's hardware.", "the total capacity")

@@ -178,7 +178,7 @@ def _list_private_builds(images: Mapping[int, str], answers: Mapping[int, Answer
 def _ask_for_token(index: int, image: str) -> Problem:
     registry = registry_of(image)
     message = (
-        f"its image is private, so the node needs a login, which its owner can read; give a token that can only pull "
+        f"its image is private, so the node needs a login, which its farmer can read; give a token that can only pull "
         f"with --registry-login USER@{registry}, or send the login that has pushed it with --registry-login {registry}"
     )
     return Problem(message, f"{DATA}.containers[{index}].flist")
@@ -212,7 +212,7 @@ def _login_remarks(
 ) -> Iterator[str]:
     for at, login in sorted(sent.items()):
         yield (
-            f"Your login {login.username} at {registry_of(images[at])} is sent to the node, whose owner can read it: "
+            f"Your login {login.username} at {registry_of(images[at])} is sent to the node, whose farmer can read it: "
             "use a token that can only pull."
         )
     for registry in sorted(given.keys() - {registry_of(images[at]) for at in sent}):

@@ -163,6 +163,8 @@ class _Asked(msgspec.Struct, frozen=True):
     def is_within_free_limits(self, nodes: set[str]) -> bool:
         """Return whether the customer can have her part on some nodes for free."""
         distrusting = self.list_distrusting(nodes)
+        if not distrusting:
+            return True
         if not all(rule.everybody for rule in distrusting):
             return False
         if get_asked_number(self.case) and self._has_price_today(nodes):

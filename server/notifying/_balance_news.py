@@ -2,8 +2,7 @@
 
 from collections.abc import Iterator, Mapping
 
-from ...actors import BALANCES, Balance, Context, Receipt, iter_balances, list_receipts
-from ...actors.balances._forecast import forecast_balance
+from ...actors import BALANCES, Balance, Context, Receipt, forecast_balance, iter_balances, list_receipts
 from ...directory import Preferences
 from ...schema import brief
 from ...words import DAY, date

@@ -6,11 +6,12 @@ from decimal import Decimal
 from ...actors import (
     Balance,
     Context,
+    foresee_acceptance,
+    has_sold,
     payments_for,
     read_balance,
     reference_of_customer,
 )
-from ...actors.balances._forecast import foresee_acceptance, has_sold
 from ...rules import (
     Case,
     Payment,

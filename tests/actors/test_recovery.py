@@ -269,7 +269,9 @@ def test_deadlines_delete_nothing_until_the_operator_confirms(world, restore, gr
         assert [each.to_delete for each in poll(world)] == [False] * 4
     assert any("suspended" in each.content for each in poll(world)) == grace
     world.call("recovery_confirm")
-    world.clock.now += DAY
+    world.clock.now += (3 if grace else 1) * DAY - 1
+    assert world.state(app.reservation) == "deploy"
+    world.clock.now += 1
     assert world.state(app.reservation) == "delete"
 
 

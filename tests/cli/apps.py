@@ -58,7 +58,7 @@ class Shop:
         """Let the farm belong to somebody else, who asks 1 EUR for a GiB of disk for 30 days."""
         prices = [{"currency": "EUR", "sru": 1}]
         self.manager.farms_edit(farm_id=1, resource_prices=prices, wallet_addresses=["BE68"])
-        self.run("farm edit green --farmer farmer")
+        self.run("farm edit green --farmer farmer --wallet BE68")
 
     def write(self, text, name="compose.yaml"):
         (self.folder / name).write_text(text, encoding="utf-8")

@@ -25,7 +25,9 @@ def as_user(folder, served, monkeypatch):
     return log_in
 
 
-def test_the_help_is_short_names_the_commands_by_role_and_ends_with_the_first_steps(cli):
+def test_at_a_terminal_the_help_is_short_names_all_commands_and_ends_with_the_first_steps(cli, monkeypatch):
+    assert "│ setup " in cli("--help").out
+    monkeypatch.setattr("workloadmanager.cli._command.is_terminal", lambda: True)
     said = cli("--help").out
     marks = ["│ up ", "For farmers", " node, farm", "For operators", " setup,", "--json", "Where to begin"]
     assert sorted(marks, key=said.index) == marks

@@ -91,5 +91,6 @@ def test_she_is_told_of_a_refusal_once_and_the_renewal_is_tried_again(mail):
         _, _, text = mail.next()
         assert "It could not be renewed" in text
         assert "is too far away" in text
+        assert "Pay for its renewal" in mail.next()[2]
         assert mail.is_empty()
         assert grid.call("reservation_get", reservation_id=1, status=True).status.requests == 1

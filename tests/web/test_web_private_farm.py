@@ -126,7 +126,7 @@ def test_her_pages_show_what_her_app_uses_and_speak_of_its_end_only_in_its_last_
     assert "300 MiB of memory and 2 GiB of disk · No backups" in pages["list"]
     assert all(words in pages[""] for words in ("Your build, deployed", "workloadmanager logs blog/web --follow"))
     assert "can grow" not in pages["/change"]
-    said = {name: MARKET_WORDS.findall(repr(page)) for name, page in pages.items() if name != "review"}
+    said = {name: MARKET_WORDS.findall(repr(page)) for name, page in pages.items()}
     assert {name: words for name, words in said.items() if words} == {}
     assert "How long" not in pages["review"]
     new_world.clock.now += 3400 * DAY

@@ -4,8 +4,7 @@ from collections.abc import Iterable, Iterator
 from datetime import UTC, datetime
 
 from ... import apps, rules
-from ...actors import Role
-from ...actors.balances._forecast import explain_needs
+from ...actors import Role, explain_needs
 from ...errors import InputError
 from ...rules import Case, NextAction, Purpose
 from ...rules.lifecycle import _renewing as renewing

@@ -3,7 +3,7 @@
 import sys
 
 from ....errors import Unavailable, printable
-from ....node.firewalls._openings import SERVER_NEEDS, SERVER_UNIT, Needs, Openings, describe_blockages
+from ....node import SERVER_NEEDS, SERVER_UNIT, Needs, Openings, describe_blockages
 from ..._session import Session
 from .._systemd import quote_value, systemctl
 from ..farmer._node_firewall import ask_to_open, read_blockages

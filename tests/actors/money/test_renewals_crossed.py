@@ -119,7 +119,8 @@ def test_a_gateway_without_grace_does_not_shorten_that_of_the_data(new_world):
 
 def test_a_suspended_gateway_comes_back_once_all_is_suspended_and_stays_as_long_as_the_data(new_world, website):
     suspend(website, new_world.grace)
-    website.work()
+    (closed,) = new_world.polled(new_world.south, website.reservation)
+    new_world.gone(closed.workload_id, new_world.south)
     status_on(website, 5)
     suspend(website)
     website.work()

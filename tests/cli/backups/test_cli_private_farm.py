@@ -92,7 +92,7 @@ def test_from_a_deploy_to_a_rollback_its_owner_reads_nothing_of_farmers_payments
     home.edit("nginx:1.27", "nginx:1.28")
     said += home.sign("up") + home.sign("rollback") + home.ask("ps") + home.ask("ls")
     assert re.search(r"choir +running +choir.gw.example", said)
-    assert "nginx:1.27" in home.north.apps[2]["web"]["flist"]
+    assert "App choir runs as revision 3." in said
     assert [line for line in said.splitlines() if MONEY_WORDS.search(line) or MARKET_WORDS.search(line)] == []
 
 

@@ -34,14 +34,16 @@ def text_of(finished):
 
 @pytest.mark.usefixtures("grid", "served")
 def test_a_farm_has_its_price_in_any_currency(cli):
-    edited = cli("farm", "edit", "green", "--price", "jpy cpu=300 ssd=0,5", "--json").document
+    edited = cli("farm", "edit", "green", "--price", "jpy cpu=300 JPY ssd=,5", "--json").document
     assert (edited["resource_prices"], edited["terms"]["currency"], edited["terms"]["digits"]) == ([], "JPY", 0)
     shown = text_of(cli("farm", "show", "green"))
     assert "core 300 JPY GiB of memory free GiB of hard disk free GiB of SSD 0.5 JPY" in shown
     assert "EUR" not in shown
 
 
-@pytest.mark.parametrize("prices", [("EUR:cru=1", "CHF:cru=1"), ("EUR:cru=1", "eur:mru=1"), ("EURO:cru=1",)])
+@pytest.mark.parametrize(
+    "prices", [("EUR:cru=1", "CHF:cru=1"), ("EUR:cru=1", "eur:mru=1"), ("EUX:cru=1",), ("EUR:cru=£1",)]
+)
 @pytest.mark.usefixtures("grid")
 def test_prices_that_a_farm_cannot_have_add_no_farm(cli, prices):
     refused = cli("farm", "add", "blue", "--farmer", "bob", *(f"--price={each}" for each in prices), "--json")

@@ -39,8 +39,8 @@ def test_a_price_is_read_as_people_type_it(cli, typed, wanted):
         ("EUR:3", '"3" is not clear'),
         ("EUR:cru=3,nru=2", '"nru=2" is not clear'),
         ("EUR:cru=3,cpu=2", '"cpu=2" is not clear'),
-        ("EUR:cru=-3", '"cru=-3" is not clear'),
-        ("EUR:cru=1.500", '"cru=1.500" is ambiguous: write 1500 or 1.5000'),
+        ("EUR:cru=-3", '"-3" is not an amount'),
+        ("EUR:cru=1.500", '"1.500" is ambiguous: write 1500 or 1.50'),
         ("XYZ:cru=3", "--price: must be TFT or a currency code of ISO 4217"),
     ],
 )

@@ -7,7 +7,7 @@ from hypothesis import example, given, settings
 from hypothesis import strategies as st
 from support.steps.commands import VERBS
 
-from workloadmanager.cli._command import ROLES  # no doorway: the tree is the command line's own
+from workloadmanager.cli.commands._index import ROLES  # no doorway: it is the command line's own
 
 from .situations import CASES, open_situation
 

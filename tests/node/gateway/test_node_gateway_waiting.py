@@ -27,6 +27,9 @@ class Gateway:
     def is_unanswered(self, _key):
         return not self.answers
 
+    def find_certificate_end(self, _name):
+        return 0
+
     def serve(self, _key):
         self.lookups += 1
         if not self.answers:

@@ -57,7 +57,7 @@ def test_an_app_has_its_name_link_state_and_end(new_world, read):
     offer_gateway(new_world, new_world.south)
     Website(new_world, site(new_world))
     page = read("/apps")
-    assert "Apps app choir.gw.example ↗ Running ends 14 Feb , in 30 days" in page
+    assert "Apps app choir.gw.example ↗ No backups Running ends 14 Feb , in 30 days" in page
     assert "https://choir.gw.example" in page.links
     assert "choir" not in read("/apps", "frank")
 
@@ -67,7 +67,7 @@ def test_a_service_that_failed_waits_for_a_change(new_world, read):
     new_world.report(f"{made.id}-2", new_world.north, "error", message="there is no image ngnix")
     page = read("/apps")
     assert "Waiting for you Choir does not run service 1-2: there is no image ngnix Change…" in page
-    assert "Choir Only for your devices Failed" in page
+    assert "Choir Only for your devices No backups Failed" in page
     assert f"/reservations/{made.id}/change" in page.links
 
 

@@ -22,6 +22,7 @@ class Audit:
         self.market = market
         self.grid = market.grid
         self.faults = {}
+        self._next = {}  # the time of the next renewal at the last check, by reservation id
         self._promised = {}  # the time of each renewal that was said to need nobody, by reservation id
 
     def expect(self, condition, fault, app=None, detail=""):
@@ -31,7 +32,8 @@ class Audit:
 
     def note_promises(self):
         """Remember which apps `ps` says will renew themselves. Only time may pass until the next `check`."""
-        renewals = {app.id: self.market.read_status(app).renewal for app in self.market.list_live()}
+        soon = [app for app in self.market.list_live() if 0 < self._next.get(app.id, 0) <= self.grid.now + 2 * DAY]
+        renewals = {app.id: self.market.read_status(app).renewal for app in soon}
         self._promised = {
             number: renewal.next
             for number, renewal in renewals.items()
@@ -40,18 +42,18 @@ class Audit:
 
     def check(self):
         """Check everything, once the nodes have worked."""
-        statuses = {app.id: self.market.read_status(app) for app in self.market.list_live()}
-        balances = self.read_balances()
+        listed = self.grid.reservation_list(state="deploy", status=True)
         self.read_mails()
-        for app in self.market.list_live():
-            status = statuses[app.id]
+        for app, status in zip(listed.reservations, listed.statuses, strict=True):
+            self._next[app.id] = status.renewal.next
             if self._promised.get(app.id, self.grid.now + 1) <= self.grid.now and status.renewal.until:
                 self.market.met["a renewal that was promised"] += 1
                 self.expect(not status.renewal.waits, "a renewal waits although ps promised it", app)
             self.expect(" 0 seconds" not in status.summary, "an app ends in 0 seconds", app)
             self.expect(status.requests < 60, "renewals are requested again and again", app)
+        for app in self.market.list_live():
             if not app.host.node.silent_since:
-                self._check_app(app, balances)
+                self._check_app(app)
         self._promised = {}
 
     def read_balances(self):
@@ -72,7 +74,7 @@ class Audit:
                 is_stopped = status.expired or app.host.node.name in self.market.decisions.retirements
                 self.expect(is_stopped or named + 60 > paid_until, "a mail announces the deletion of paid data", app)
 
-    def _check_app(self, app, balances):
+    def _check_app(self, app):
         now = self.grid.now
         decisions = self.market.decisions
         host, gateway = app.host, app.gateway
@@ -84,8 +86,11 @@ class Audit:
             return
         if host.node.runs(app.id):
             app.ran = now
+        if not app.renews or (app.ran == now and gateway.node.select(app.id, "network")):
+            return
+        balances = self.read_balances()
         host_is_due, gateway_is_due = (
-            app.renews and decisions.allow(app, part, now) and balances[part.farmer, part.currency] >= ENOUGH
+            decisions.allow(app, part, now) and balances[part.farmer, part.currency] >= ENOUGH
             for part in (host, gateway)
         )
         if host_is_due:
@@ -99,8 +104,10 @@ class Audit:
         for receipt in self.market.receipts:
             deposit = json.loads(receipt["json"])
             expected[deposit["farmer_tid"], deposit["currency"]] += Fraction(deposit["amount"]) * 100
+        listed = self.grid.reservation_list(status=True)
+        statuses = dict(zip([reservation.id for reservation in listed.reservations], listed.statuses, strict=True))
         for app in self.market.apps.values():
-            status = self.market.read_status(app)
+            status = statuses[app.id]
             for part in (app.host, app.gateway):
                 bought = _list_bought(status, part)
                 drawn = sum(Fraction(payment.amount) * 100 for payment in bought if payment.state == "prepaid")

@@ -13,6 +13,7 @@ from workloadmanager.rules import options_in, parse_gwid, routes_in
 from workloadmanager.signing import Key
 
 FEATURES = ["options", "change", "stop", "mounts", "hostname", "grace", "backup", "recovery"]
+_MAX_ROUNDS = 10
 
 
 class Node:
@@ -141,8 +142,8 @@ class Grid:
     def work(self):
         """Let each node that is on poll and report, until it has nothing more to say."""
         for node in self.nodes:
-            while not node.silent_since and node.agent.run_once().reported:
-                pass
+            rounds = (node.agent.run_once() for _ in range(_MAX_ROUNDS))
+            assert node.silent_since or not all(done.reported for done in rounds), f"{node.name} never comes to rest"
 
     def read_mails(self):
         """Let the server send what is due, and return each part of these mails."""

@@ -42,7 +42,7 @@ WEIGHTS = {
     "give_up": 1.5,
     "be_off": 1,
     "restore": 1.2,
-    "back_up": 8,
+    "back_up": 5,
 }
 """How often each thing happens."""
 COMPOSE = "name: {}\nservices: {{web: {{image: 'nginx:{}', volumes: ['rows:/rows']}}}}\nvolumes: {{rows: }}"
@@ -77,12 +77,14 @@ class Market:
     def run(self, days):
         """Let some days pass, up to two at a time, and return the faults."""
         while self.day < days:
-            (event,) = self.random.choices(list(WEIGHTS), list(WEIGHTS.values()))
+            weights = WEIGHTS if len(self.list_live()) > 1 else WEIGHTS | {"order": 100, "admit": 100}
+            (event,) = self.random.choices(list(weights), list(weights.values()))
             if outcome := getattr(self, event)():
                 print(f"day {self.day:.1f}: {event} {outcome}")
                 self.met[event] += 1
                 self.grid.work()
                 self.audit.read_mails()
+            self._switch_off_retired()
             self.audit.note_promises()
             self.world.clock.now += self.random.randrange(2 * HOUR, 2 * DAY)
             self.grid.work()
@@ -110,7 +112,7 @@ class Market:
         size = self.random.randint(5, 25)
         renews = self.random.random() < 0.9
         place = {"node": host.node.name, "gateway": gateway.node.name, "publish": "web:80"}
-        made = self._up(name, volume_size=f"rows={size}", renew=renews, **place)
+        made = self._up(name, volume_size={"rows": str(size)}, renew=renews, **place)
         self.apps[made.id] = App(made.id, name, host, gateway, self.grid.now, [size], renews, self.grid.now)
         return made.id, host.node.name, gateway.node.name
 
@@ -155,7 +157,7 @@ class Market:
             return None
         app.sizes.append(app.sizes[-1] + 2)
         with suppress(WorkloadManagerError):
-            self._up(app.name, volume_size=f"rows={app.sizes[-1]}")
+            self._up(app.name, volume_size={"rows": str(app.sizes[-1])})
         return app.id
 
     def delete(self, app=None):
@@ -381,6 +383,12 @@ class Market:
     def _choose_part(self):
         parts = [(app, part) for app in self.list_live() for part in (app.host, app.host, app.gateway)]
         return self.random.choice(parts) if parts else (None, None)
+
+    def _switch_off_retired(self):
+        for node in list(self.grid.nodes):
+            if self.decisions.has_retired(node, self.grid.now) and not node.workloads:
+                self.grid.nodes.remove(node)
+                self._backup = None
 
     def _list_silent(self):
         return [node for node in self.grid.nodes if node.silent_since]
