@@ -36,7 +36,8 @@ def test_at_a_terminal_the_help_is_short_names_all_commands_and_ends_with_the_fi
     assert [cli(*line.split(), "--help").status for line in steps] == [0] * 5
 
 
-def test_a_customer_sees_her_commands_on_the_first_screen(cli):
+def test_a_customer_sees_her_commands_on_the_first_screen(cli, monkeypatch):
+    monkeypatch.setattr("workloadmanager.cli._command.is_terminal", lambda: True)
     screen = "\n".join(cli("--help").out.splitlines()[:24])
     verbs = ["up", "down", "ps", "logs", "exec", "run", "stop", "start", "restart", "rollback"]
     verbs += ["backup", "restore", "move", "reservation", "workload"]

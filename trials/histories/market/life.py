@@ -195,7 +195,8 @@ class Market:
             return None
         self.decisions.suspended.add((app.id, part.farmer))
         lasting = [suspension for suspension in self.read_status(app).suspensions if suspension.kept_until]
-        if len(lasting) == 2 and not app.gateway.node.silent_since:
+        is_on = app.gateway.node in self.grid.nodes and not app.gateway.node.silent_since
+        if len(lasting) == 2 and is_on:
             self.audit.expect(app.gateway.node.select(app.id, "network"), "no way leads to suspended data", app)
         return app.id, part.node.name
 
