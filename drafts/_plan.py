@@ -1,10 +1,11 @@
 """The one way from a `Spec` to the data of a reservation: it is placed, completed, checked and sealed here."""
 
 import re
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from contextlib import AbstractContextManager
 from copy import deepcopy
 from dataclasses import dataclass, field, replace
+from functools import cache, partial
 from typing import NamedTuple
 
 from ..errors import InputError, Problem, WorkloadManagerError
@@ -129,7 +130,8 @@ def plan(
     _join_workers(spec, data)
     unknown_volumes = mount_by_name(manager, data, _index_volumes(spec))
     options = {(container.kind, container.index): container.options for container in spec.select("containers")}
-    checked = check_images(manager, data["containers"], options, sources.logins, asks=asks)
+    is_own = cache(partial(_is_only_farmer, manager, customer_tid, data))
+    checked = check_images(manager, data["containers"], options, sources.logins, asks=asks, is_own=is_own)
     entries = sealer.list_options(data, checked.logins)
     warnings = drop_unsupported_options(manager, data["containers"], list(entries.values()))
     warnings += lift_limits(manager, spec, data, earlier)
@@ -151,19 +153,24 @@ def plan(
         earlier=earlier,
         images=images,
         problems=[*unknown_volumes, *checked.problems, *sealer.problems],
-        remarks=[*_list_spec_remarks(manager, spec, customer_tid, data), *checked.remarks, *warnings, *placed.remarks],
+        remarks=[*_list_spec_remarks(spec, is_own), *checked.remarks, *warnings, *placed.remarks],
         option_owners=list(entries),
     )
 
 
-def _list_spec_remarks(manager: Manager, spec: Spec, customer_tid: int, data: Fields) -> list[str]:
-    """Return the remarks of a spec. The first says what is sealed, and who else can read that."""
-    if not spec.sealed:
-        return list(spec.remarks)
+def _is_only_farmer(manager: Manager, tid: int, data: Fields) -> bool:
+    """Return whether all nodes that can get secrets are those of one person."""
     node_ids = {workload["node_id"] for kind in SECRET_FIELDS for workload in data[kind]}
     farm_ids = {node.farm_id for node in look_up_nodes(manager, node_ids).values()}
     farmers = {manager.directory.get_farm(farm_id).threebot_id for farm_id in farm_ids}
-    reader = "" if farmers == {customer_tid} else ", whose farmer can read them"
+    return farmers == {tid}
+
+
+def _list_spec_remarks(spec: Spec, is_own: Callable[[], bool]) -> list[str]:
+    """Return the remarks of a spec. The first says what is sealed, and who else can read that."""
+    if not spec.sealed:
+        return list(spec.remarks)
+    reader = "" if is_own() else ", whose farmer can read them"
     return [f"Sealed to the node{reader}: {spec.sealed}.", *spec.remarks]
 
 

@@ -66,11 +66,12 @@ def check_images(
     logins: Logins,
     *,
     asks: bool,
+    is_own: Callable[[], bool] = lambda: False,
 ) -> Checked:
     """Check the images of containers. Registries are only contacted if ``asks``; a timeout is not an error.
 
     A stored login is sent if the file says so, or if the image cannot be pulled without it. Not so for a built
-    image, as that login can push.
+    image, as that login can push. ``is_own`` says whether the customer is the only farmer of the nodes.
     """
     checked = Checked({}, [], [])
     images = {at: each["flist"] for at, each in enumerate(containers) if image_form(each["flist"]) == "docker"}
@@ -91,7 +92,7 @@ def check_images(
     nodes = _pulling_nodes(manager, {at: containers[at] for at in images}) if asks else {}
     answers = _ask({at: (images[at], checked.logins.get(at)) for at in nodes if not is_planned(images[at])})
     private = _list_private_builds(images, answers) - checked.logins.keys()
-    checked.problems.extend(_ask_for_token(at, images[at]) for at in sorted(private & free))
+    checked.problems.extend(_ask_for_token(at, images[at], is_own) for at in sorted(private & free))
     answers = {at: answer for at, answer in answers.items() if at not in private}
     denied = [at for at in free if at in answers and answers[at].outcome == "denied"]
     for at, answer in _ask({at: (images[at], login) for at in denied if (login := stored.find(images[at]))}).items():
@@ -104,7 +105,7 @@ def check_images(
             checked.remarks.append(f"Warning: {failure}.")
         if reason := _architecture_mismatch(answer, nodes[at]):
             checked.problems.append(Problem(reason, f"{DATA}.containers[{at}].flist"))
-    checked.remarks.extend(_login_remarks(images, checked.logins, logins.given))
+    checked.remarks.extend(_login_remarks(images, checked.logins, logins.given, is_own))
     return checked._replace(remarks=list(dict.fromkeys(checked.remarks)))
 
 
@@ -175,10 +176,11 @@ def _list_private_builds(images: Mapping[int, str], answers: Mapping[int, Answer
     return {at for at, answer in answers.items() if answer.outcome == "denied" and read_fingerprint(images[at])}
 
 
-def _ask_for_token(index: int, image: str) -> Problem:
+def _ask_for_token(index: int, image: str, is_own: Callable[[], bool]) -> Problem:
+    reader = "" if is_own() else ", which its farmer can read"
     registry = registry_of(image)
     message = (
-        f"its image is private, so the node needs a login, which its farmer can read; give a token that can only pull "
+        f"its image is private, so the node needs a login{reader}; give a token that can only pull "
         f"with --registry-login USER@{registry}, or send the login that has pushed it with --registry-login {registry}"
     )
     return Problem(message, f"{DATA}.containers[{index}].flist")
@@ -208,11 +210,15 @@ def _architecture_mismatch(answer: Answer, node: FoundNode) -> str:
 
 
 def _login_remarks(
-    images: Mapping[int, str], sent: Mapping[int, RegistryLogin], given: Mapping[str, RegistryLogin]
+    images: Mapping[int, str],
+    sent: Mapping[int, RegistryLogin],
+    given: Mapping[str, RegistryLogin],
+    is_own: Callable[[], bool],
 ) -> Iterator[str]:
     for at, login in sorted(sent.items()):
+        reader = "" if is_own() else ", whose farmer can read it"
         yield (
-            f"Your login {login.username} at {registry_of(images[at])} is sent to the node, whose farmer can read it: "
+            f"Your login {login.username} at {registry_of(images[at])} is sent to the node{reader}: "
             "use a token that can only pull."
         )
     for registry in sorted(given.keys() - {registry_of(images[at]) for at in sent}):

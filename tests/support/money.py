@@ -84,5 +84,7 @@ def books(world, reservation):
 MONEY_WORDS = re.compile(r"(?i)\b(prices?|pay\w*|paid|costs?|free|money|credit|refunds?|earn\w*)\b")
 """What nobody should read at a private farm."""
 
-MARKET_WORDS = re.compile(r"(?i)\b(farmers?|ends|its end|until \d+|expires?|extend\w*|wg-quick|sign for others)\b")
+MARKET_WORDS = re.compile(
+    r"(?i)\b(farmers?|ends|(?:its|the) end|until \d+|expires?|extend\w*|wg-quick|sign for others)\b"
+)
 """What the owner of such a farm should not read either, while her apps have years left."""

@@ -115,7 +115,7 @@ def test_in_a_pool_a_limit_beside_a_pasted_file_counts_and_no_other_is_shown(vis
 def test_her_pages_show_what_her_app_uses_and_speak_of_its_end_only_in_its_last_year(new_world, visit):
     used = [{"reservation_id": 1, "name": "blog", "memory": 300, "disk": 2048}]
     pool = {"cores": 2, "memory": 2048, "used_memory": 300, "disk": 9000, "used_disk": 2048, "apps": used}
-    offer(new_world, new_world.north, gateway="gw.example", pool=pool, features=["options", "change", "stop"])
+    offer(new_world, new_world.north, gateway="gw.example", pool=pool, features=["options", "change", "stop", "mounts"])
     image = f"example/blog:build-{'1' * 12}-{'3' * 6}@sha256:{'2' * 64}"
     pages = {"form": visit("/order"), "review": visit("/order", ORDER | {"image": image})}
     app = new_world.register_signed(json.loads(find_value(pages["review"], "json")), new_world.frank)
@@ -126,6 +126,12 @@ def test_her_pages_show_what_her_app_uses_and_speak_of_its_end_only_in_its_last_
     assert "300 MiB of memory and 2 GiB of disk · No backups" in pages["list"]
     assert all(words in pages[""] for words in ("Your build, deployed", "workloadmanager logs blog/web --follow"))
     assert "can grow" not in pages["/change"]
+    assert "ends" not in visit("/farms/1")
+    new_folder = f"new-folder-{app.data_reservation.containers[0].workload_id}"
+    review = visit("/reservations/1/change", {"do": "review", new_folder: "/uploads"})
+    assert all(words in review for words in ("What happens then", "/uploads")), review
+    assert "5 GiB" not in review
+    pages["new volume"] = review
     said = {name: MARKET_WORDS.findall(repr(page)) for name, page in pages.items()}
     assert {name: words for name, words in said.items() if words} == {}
     assert "How long" not in pages["review"]

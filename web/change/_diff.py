@@ -87,8 +87,8 @@ Devices = tuple[Sequence[Device], Sequence[Device]]
 """The devices before and after a revision."""
 
 
-def changes_in(case: Case, proposal: Proposal, devices: Devices) -> list[Change]:
-    """Return all that a revision changes, field by field."""
+def changes_in(case: Case, proposal: Proposal, devices: Devices, pools: set[str]) -> list[Change]:
+    """Return all that a revision changes, field by field. ``pools`` has the nodes where volumes have no limit."""
     before = _by_id(rules.workloads_of(case.reservation.data_reservation, case.options))
     after = _by_id(rules.workloads_of(proposal.data, proposal.options))
     disks = {
@@ -113,6 +113,8 @@ def changes_in(case: Case, proposal: Proposal, devices: Devices) -> list[Change]
             shown = [each for field, each in was.items() if field in ("flist", "size")]
             shown = shown or [each for field, each in becomes.items() if field != "name"]
             rows = [Row(label, after=line) for label, lines in shown for line in lines]
+            if step.kind == "volume" and pools.issuperset(step.node_ids):
+                rows = [Row("size", after="no limit")]
             effect = "is added" if new else "is removed"
         changes.append(Change(step.kind, _part(case, step.kind, step.workload_id, step.name), effect, rows))
     described = [printable(each.description) for each in (case.reservation.data_reservation, proposal.data)]
@@ -198,7 +200,7 @@ def device_names(devices: Sequence[Device]) -> list[str]:
     ]
 
 
-def what_stays(case: Case, proposal: Proposal, changes: Sequence[Change]) -> str:
+def what_stays(case: Case, proposal: Proposal, changes: Sequence[Change], *, shows_end: bool) -> str:
     """Return a sentence that lists what a revision does not change."""
     touched = {each.workload_id for each in rules.plan_of(case, proposal)}
     refs = [
@@ -211,9 +213,11 @@ def what_stays(case: Case, proposal: Proposal, changes: Sequence[Change]) -> str
         parts.append("the public names" if len(proposal.sites) > 1 else "the public name")
     if rules.client_peers(proposal.data) and _DEVICES not in names:
         parts.append("the devices")
-    staying = f"the end on {date(case.ends)}"
-    if parts:
-        staying = f"{', '.join(parts)} and {staying}"
+    if shows_end:
+        parts.append(f"the end on {date(case.ends)}")
+    if not parts:
+        return ""
+    staying = f"{', '.join(parts[:-1])} and {parts[-1]}" if len(parts) > 1 else parts[0]
     return f"The rest stays: {staying}."
 
 

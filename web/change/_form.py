@@ -12,6 +12,8 @@ from starlette.datastructures import QueryParams
 from ... import drafts
 from ...amounts import millicores_in
 from ...drafts import Edit, Edits, Entry, Publication, RevisionBase
+from ...drafts.compose._project import VOLUME_SIZE
+from ...drafts.placement._nodes import list_pools
 from ...errors import InputError, Problem, WorkloadManagerError
 from ...models.fields import MountFields
 from ...models.manager import Manager
@@ -32,6 +34,7 @@ class ChangeForm:
         services: the containers of the current revision by workload id, without the one for backups.
         disks: the same for its volumes.
         sized_disks: the ids of those that are in no pool.
+        pooled_services: the ids of the services in a pool, where a new volume needs no size.
         values: the fields by name, as ``image-4``. After `edits`, new passwords are sealed in ``sealed-4``, and
             the customer's own copies of them are in ``kept-4``.
         errors: the validation errors by field name; "all" for those without a field.
@@ -43,6 +46,9 @@ class ChangeForm:
         self.services = present.current.services
         self.disks = present.current.of("volumes")
         self.sized_disks = [number for number in self.disks if number not in present.pooled_ids]
+        nodes = {number: service.fields["node_id"] for number, service in self.services.items()}
+        pools = list_pools(manager, nodes.values())
+        self.pooled_services = {number for number, node_id in nodes.items() if node_id in pools}
         self._shown = {f"size-{number}": str(disk.fields["size"]) for number, disk in self.disks.items()}
         for number, service in self.services.items():
             self._shown |= {f"{name}-{number}": text for name, text in _fields_of(service).items()}
@@ -50,7 +56,8 @@ class ChangeForm:
             for row, (name, port) in enumerate([*rows, ("", "")], 1):
                 self._shown |= {f"address-{number}-{row}": name, f"port-{number}-{row}": port}
             self._shown |= {name: mount["mountpoint"] for name, mount in self.list_mounts(number).items()}
-            self._shown |= {f"new-size-{number}": "", f"new-folder-{number}": next(iter(self.list_bare(number)), "")}
+            suggested = "" if number in self.pooled_services else next(iter(self.list_bare(number)), "")
+            self._shown |= {f"new-size-{number}": "", f"new-folder-{number}": suggested}
         self.values = {name: given.get(name, text) for name, text in self._shown.items()}
         self.errors = defaultdict[str, str](str)
 
@@ -166,8 +173,8 @@ class ChangeForm:
         with self._field(f"new-size-{number}") as text:
             size = size_of(text or "0", "GiB", minimum=0)
         with self._field(f"new-folder-{number}") as text:
-            if size:
-                edit.new_volumes[take_folder(text)] = size
+            if size or (text and number in self.pooled_services):
+                edit.new_volumes[take_folder(text)] = size or VOLUME_SIZE
 
     def _secrets(self, number: int, text: str) -> dict[str, str]:
         """Return all secrets of a service, sealed. New values are removed from the form, and kept only sealed."""

@@ -22,6 +22,7 @@ from ..page._money import (
     once_accepted,
     payments_in,
 )
+from ..page._pools import select_pools
 from ..page._sign_summary import signing
 from ..page._site import PageData, PageRequest, Redirect, sign_path
 from ..page._twins import describe_twin, find_namesakes
@@ -156,7 +157,8 @@ def _review(
     farmer = 0 if purpose is Purpose.change else tid
     if shown:
         before = drafts.devices_in(case.reservation.data_reservation, text_of(page, case, case.revision))
-        changes = changes_in(case, shown, (before, drafts.devices_in(shown.data, text)))
+        pools = select_pools(page, {placement.node_id for placement in case.placements})
+        changes = changes_in(case, shown, (before, drafts.devices_in(shown.data, text)), pools)
     else:
         changes = list(_added_resources(page, growth, farmer)) if growth else []
     hidden, data_remarks = plan_data(case, shown, folders) if shown else ([], [])
@@ -168,7 +170,7 @@ def _review(
         "title": title_of(case),
         "revision": number,
         "changes": changes,
-        "stays": what_stays(case, shown, changes) if shown and not replacement else "",
+        "stays": what_stays(case, shown, changes, shows_end=page.shows_end(case)) if shown and not replacement else "",
         "replacement": replacement,
         "losses": losses_of(case, shown) if shown else [],
         "hidden": hidden,

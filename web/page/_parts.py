@@ -11,6 +11,7 @@ from ...rules.status._exits import Uptime, explain_uptime
 from ...schema import NOT_SET
 from ...words import count
 from ._labels import contents_of, image_of, name_disk, noun_of, one_line, part_name
+from ._pools import select_pools
 from ._site import PageData, PageRequest
 from ._state import FAILED, State, service_state
 
@@ -95,8 +96,7 @@ def _list_awaited_pools(page: PageRequest, case: Case) -> set[str]:
     """Return the nodes with a pool that have yet to make a volume of a reservation."""
     awaited = [placement for placement, result in case.reports() if result is None]
     node_ids = {placement.node_id for placement in awaited if placement.kind == WorkloadKind.volume}
-    offers = page.site.context.parties((), node_ids).availability if node_ids else {}
-    return {node_id for node_id, offer in offers.items() if offer.pool}
+    return select_pools(page, node_ids)
 
 
 def items_of(page: PageRequest, case: Case) -> list[Item]:

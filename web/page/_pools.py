@@ -9,6 +9,12 @@ from ...words import size
 from ._site import PageRequest
 
 
+def select_pools(page: PageRequest, node_ids: set[str]) -> set[str]:
+    """Return those of some nodes that have a pool."""
+    offers = page.site.context.parties((), node_ids).availability if node_ids else {}
+    return {node_id for node_id, offer in offers.items() if offer.pool}
+
+
 def list_pool_meters(pools: Sequence[Pool]) -> list[tuple[str, int, str]]:
     """Return the title, the percentage and the text of each meter, for some pools together."""
     amounts = (
