@@ -82,4 +82,5 @@ def test_it_keeps_its_files_through_a_rollback_a_restore_a_reboot_with_a_full_po
     alice("backup now choir")
     alice(f"move choir --yes --node {second.node_id}")
     assert look() == expected
-    assert "Nothing differs" in alice("up --yes")
+    alice("up --yes")
+    assert look() == expected.replace("first", "second")
