@@ -5,6 +5,7 @@ import json
 import pytest
 from support.money import FOREVER
 
+from ..conftest import TIDS
 from .steps import sell_south
 
 pytestmark = pytest.mark.sweep
@@ -28,8 +29,11 @@ def test_the_flag_turns_them_on_for_a_running_app_and_its_store_and_they_stay_on
     choir.sign("backup store vault --renew")
     choir.sign("up")
     printed = choir.ask("ps")
-    assert "It renews itself; the next renewal is at" in printed
+    assert "Renewals are on, but the next one needs a payment to alice; it is at" in printed
     assert "let the store renew" not in printed
+    for farm_id in (1, 2):
+        choir.manager.farms_accept(farm_id=farm_id, add=[TIDS["alice"]])
+    assert "It renews itself; the next renewal is at" in choir.ask("ps")
 
 
 def test_they_get_a_last_day_and_are_turned_off(grid):
