@@ -51,7 +51,7 @@ def test_behind_a_firewall_setup_reports_no_success_until_it_may_keep_its_rules(
     machine.run("ufw allow 22/tcp; ufw --force enable")
     assert "the firewall blocks TCP 443, TCP 8901" in machine.run(f"workloadmanager setup {HOST}")
     assert "The grid runs" in machine.run(f"workloadmanager setup {HOST} --open-firewall")
-    machine.run("iptables -P INPUT ACCEPT; iptables --flush INPUT; ufw disable; ufw --force enable")
+    machine.run("iptables-save | grep -v workloadmanager: | iptables-restore")
     eventually(lambda: machine.run("iptables --list-rules").count("workloadmanager:") == 3, "the return of the rules")
     wait_for_server(around)
 
