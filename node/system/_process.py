@@ -5,7 +5,7 @@ import os
 import subprocess
 import time
 from collections.abc import Callable, Iterable, Iterator, Mapping
-from contextlib import contextmanager
+from contextlib import contextmanager, nullcontext
 from hashlib import sha256
 from pathlib import Path
 from typing import BinaryIO
@@ -132,7 +132,7 @@ def _setns(namespace: BinaryIO) -> None:
 def ip(command: str, netns_path: str = CURRENT_NETNS) -> str:
     """Run a command of ``ip``, and return its output. Adding something that exists is not an error."""
     try:
-        with enter_netns(netns_path):
+        with nullcontext() if netns_path == CURRENT_NETNS else enter_netns(netns_path):  # that needs CAP_SYS_ADMIN
             return run("ip", *command.split())
     except RuntimeError as error:
         if "File exists" in str(error):

@@ -90,7 +90,8 @@ def test_what_the_owner_closes_afterwards_is_reported_and_stays_closed(server, r
 
 
 def test_the_service_of_a_server_opens_its_ports_again_after_a_reload(server):
-    server.start(sys.executable, "-I", "-m", "workloadmanager.node.firewalls")
+    as_in_its_unit = ("setpriv", "--no-new-privs", "--bounding-set=-all,+net_admin,+net_raw")
+    server.start(*as_in_its_unit, sys.executable, "-I", "-m", "workloadmanager.node.firewalls")
     for visitor in (9, 10):
         server.run("iptables-restore", input=REJECTS)
         until(lambda: "TCP 8901" in server.run("iptables", "--list-rules"), "the rules")
