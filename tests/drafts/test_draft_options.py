@@ -189,7 +189,7 @@ def test_a_login_in_the_file_is_sealed_and_the_customer_is_told(shared):
         {"workload_id", "sealed"},
         RegistryLogin("alice", SECRET),
     )
-    assert "Your login alice at docker.io is sent to the node, whose farmer can read it" in made.remarks[1]
+    assert "Your login alice at docker.io is sent to the node: use a token that can only pull" in made.remarks[1]
 
 
 def test_environment_reads_no_variable_and_says_so(shared):

@@ -124,7 +124,7 @@ def test_a_stored_login_is_sent_if_the_image_needs_it(tried, registry, challenge
     registry.challenge = challenge or registry.challenge
     made = tried("private:1", stored=LOGIN)
     assert (made.options[0].registry_login, "hunter2" in made.json) == (LOGIN, False)
-    assert ["farmer can read" in each for each in made.remarks] == [True]
+    assert ["is sent to the node" in each for each in made.remarks] == [True]
 
 
 def test_the_login_that_has_pushed_a_built_image_is_sent_only_if_she_names_it(tried, registry):

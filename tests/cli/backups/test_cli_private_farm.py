@@ -102,6 +102,7 @@ def test_a_friend_is_told_who_can_read_her_secrets_and_a_near_end_is_shown(home)
     assert "whose farmer can read them" in " ".join(plan.warnings)
 
 
-def test_her_login_at_a_registry_goes_to_her_own_node_without_a_word_of_a_farmer(home, monkeypatch):
+def test_only_a_friend_is_warned_that_the_farmer_can_read_a_login_at_a_registry(home, monkeypatch):
     monkeypatch.setenv("WORKLOADMANAGER_REGISTRY_PASSWORD", "a token")
     assert "at docker.io is sent to the node: use a token" in home.sign("up --registry-login alice@docker.io")
+    assert "whose farmer can read it" in home.run("up --registry-login bob@docker.io --key bob --dry-run")
