@@ -53,20 +53,16 @@ CADDYFILE = Template(r"""
     }
 }
 
-(transport) {
-    transport http {
-        dial_timeout 3s
-        compression off
-    }
-}
-
 (to_container) {
     header_up X-Real-IP {remote_host}
     header_up X-Forwarded-Port 443
     header_up -Forwarded
     # Some servers read X_Real_IP as X-Real-IP.
     header_up -*_*
-    import transport
+    transport http {
+        dial_timeout 3s
+        compression off
+    }
 }
 
 (error_pages) {
@@ -146,7 +142,11 @@ http://:1 {
         header_up X-Forwarded-Proto https
         header_up -Gateway-Name
         header_up -Gateway-Waited
-        import transport
+        # The old address is silent, so a long attempt would prolong the downtime.
+        transport http {
+            dial_timeout 1s
+            compression off
+        }
     }
     handle_errors {
         @again expression {http.error.status_code} >= 500 && double({header.Gateway-Waited}) < 20000.0

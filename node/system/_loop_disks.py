@@ -17,6 +17,7 @@ _HEADROOM = 1.25
 _UNITS = {"": 1, "K": 2**10, "M": 2**20, "G": GIB, "T": 2**40}
 _RESIZE_TIMEOUT = 3600.0  # seconds for e2fsck or resize2fs
 _RELEASE_TIMEOUT = 10.0  # seconds for the kernel to detach the loop device after the unmount
+_SAFE_FOR_DIRECT_IO = ("ext4", "xfs")  # btrfs and ZFS get wrong checksums if a page changes while it is written
 _SELINUX_LABEL = "context=system_u:object_r:container_file_t:s0"  # UIDs isolate customers, not labels
 
 
@@ -59,7 +60,20 @@ def mount_file(file: Path, mountpoint: Path, size: int, *mkfs_options: object, o
         if Path("/sys/fs/selinux/enforce").exists():
             options.append(_SELINUX_LABEL)
         run("mount", "-o", ",".join(options), file, mountpoint)
+        _use_direct_io(file, mountpoint)
     _keep_allocated(file, mountpoint)
+
+
+def _use_direct_io(file: Path, mountpoint: Path) -> None:
+    """Keep the kernel from caching each page twice: for the file system, and for its file."""
+    with suppress(RuntimeError):  # a disk with sectors of 4 KiB refuses it
+        file_system = run("findmnt", "--noheadings", "--output", "FSTYPE", "--target", file).split()[-1]
+        if file_system in _SAFE_FOR_DIRECT_IO:
+            run("losetup", "--direct-io=on", _find_device(mountpoint))
+
+
+def _find_device(mountpoint: Path) -> str:
+    return run("findmnt", "--noheadings", "--output", "SOURCE", "--mountpoint", mountpoint).split()[-1]
 
 
 def _keep_allocated(file: Path, mountpoint: Path) -> None:
@@ -98,7 +112,7 @@ def allocate(file: Path, marker: Path, size: int) -> None:
 
 def grow_mounted(disk: Path) -> bool:
     """Try an online resize, which needs ``CAP_SYS_RESOURCE``. Return whether it worked."""
-    device = run("findmnt", "--noheadings", "--output", "SOURCE", "--mountpoint", disk).split()[-1]
+    device = _find_device(disk)
     try:
         run("losetup", "--set-capacity", device)
         run("resize2fs", device, timeout=_RESIZE_TIMEOUT)

@@ -164,3 +164,18 @@ def test_on_btrfs_a_pool_takes_writes_although_the_machines_disk_is_full(grid):
     write = "dd if=/dev/urandom of=node/pool/file bs=1M count=200 conv=notrunc,fsync"
     fill = "for size in 256 16 1; do while fallocate -l ${size}M node/big$((i+=1)); do :; done; done"
     node.run("sh", "-ec", f"{write}; {fill}; {write}")
+    assert not has_direct_io(node)
+
+
+@pytest.mark.long
+def test_on_ext4_the_pages_of_a_pool_are_not_cached_a_second_time(grid):
+    here = grid(0)
+    node = here.add_node(sizes=pool_of("1GiB"))
+    node.run("sh", "-ec", "truncate -s 4G ext4; mkfs.ext4 -q ext4; mount --mkdir ext4 node; rmdir node/lost+found")
+    node.start_agent()
+    here.wait_for_offers()
+    assert has_direct_io(node)
+
+
+def has_direct_io(node):
+    return node.run("sh", "-ec", "losetup -n -O DIO $(findmnt -n -o SOURCE node/pool)").strip() == "1"
