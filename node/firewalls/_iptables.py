@@ -3,6 +3,8 @@
 import shlex
 from collections import defaultdict
 from collections.abc import Collection, Iterator
+from contextlib import suppress
+from pathlib import Path
 
 from ..network._lan import HOST_VETH_PREFIX
 from ..system._process import run
@@ -10,6 +12,7 @@ from ._rules import TAG, BaseChain, Command, Condition, Field, Packet, Rule, Tab
 
 PROGRAMS = {4: "iptables", 6: "ip6tables"}
 
+_LEGACY_TABLES = {4: Path("/proc/thread-self/net/ip_tables_names"), 6: Path("/proc/thread-self/net/ip6_tables_names")}
 _FIELDS: dict[str, Field] = {
     "-i": "incoming",
     "-o": "outgoing",
@@ -21,11 +24,20 @@ _FIELDS: dict[str, Field] = {
 }
 
 
+def list_hidden_tables() -> Iterator[Table]:
+    """Yield the tables of iptables-legacy where ``iptables`` does not show them. The kernel applies both kinds."""
+    for version, program in PROGRAMS.items():
+        with suppress(OSError, RuntimeError):  # the kernel or the machine lacks that kind
+            is_in_use = "filter" in _LEGACY_TABLES[version].read_text("ascii").split()
+            if is_in_use and "nf_tables" in run(program, "--version"):
+                yield Iptables(f"{program}-legacy", version)
+
+
 class Iptables(Table):
     """The table of one version of IP. Raises `RuntimeError` if it cannot be read."""
 
-    def __init__(self, version: int) -> None:
-        self.name = PROGRAMS[version]
+    def __init__(self, program: str, version: int) -> None:
+        self.name = program
         self.versions = (version,)
         self.bases = bases = list[BaseChain]()
         self.chains = chains = defaultdict[str, list[Rule]](list)

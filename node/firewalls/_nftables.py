@@ -30,7 +30,7 @@ def list_tables(versions_of_iptables: Collection[int]) -> Iterator[Table]:
     bases = defaultdict[tuple[str, str], list[BaseChain]](list)
     for chain in _list("chain", "list", "chains"):
         versions = _VERSIONS.get(chain["family"])
-        if not versions or chain.get("type") != "filter" or chain["hook"] not in ("input", "forward"):
+        if not versions or chain.get("type") != "filter" or chain["hook"] not in ("input", "forward", "output"):
             continue
         is_of_iptables = chain["family"] != "inet" and chain["name"] == chain["hook"].upper()
         if chain["table"] == "workloadmanager" or (is_of_iptables and versions.issubset(versions_of_iptables)):

@@ -14,7 +14,7 @@ from .._options import Options
 from ..gateway._caddy import PORTS
 from ..network._lan import HOST_VETH_PREFIX, Lan, own_resolver
 from ..system._process import run
-from ._iptables import PROGRAMS, Iptables
+from ._iptables import PROGRAMS, Iptables, list_hidden_tables
 from ._nftables import list_tables
 from ._rules import Blockage, Packet, Table
 
@@ -48,6 +48,8 @@ class Needs(NamedTuple):
         for version, uplinks in ((4, lan.uplinks), (6, lan.uplinks6)):
             for uplink in uplinks:
                 yield from self._list_packets_at(version, uplink)
+        if self.has_containers and set(PORTS) <= set(self.tcp_ports):
+            yield Packet("traffic from the gateway to containers", 4, "", _VETH)
         resolver = self.nameserver or own_resolver()
         if self.has_containers and (resolver.startswith("127.") or resolver in lan.own):
             yield Packet("DNS queries of containers", 4, _VETH, protocol="udp")
@@ -104,12 +106,15 @@ class Openings:
         with self._lock:
             packets = list(needs.list_packets())
             labels = {packet.label for packet in packets} | _list_server_labels()
-            if labels != self._labels:
-                for table in _read_tables():
+            tables = _read_tables()
+            has_stale_rules = any(any(table.list_stale_rules(labels)) for table in tables)  # its owner has saved them
+            if has_stale_rules or labels != self._labels:
+                for table in tables:
                     for command in table.build_removals(labels):
                         run(*command)
                 self._labels = labels
-            open_blockages(_find_blockages(_read_tables(), packets))
+                tables = _read_tables()
+            open_blockages(_find_blockages(tables, packets))
 
 
 def open_blockages(blockages: Sequence[Blockage]) -> None:
@@ -134,7 +139,7 @@ def _read_tables() -> list[Table]:
         for version, program in PROGRAMS.items():
             with suppress(RuntimeError):  # the kernel lacks this version of IP, or only nft can read the table
                 if which(program):
-                    tables[version] = Iptables(version)
-        return [*tables.values(), *(list_tables(tables.keys()) if which("nft") else ())]
+                    tables[version] = Iptables(program, version)
+        return [*tables.values(), *list_hidden_tables(), *(list_tables(tables.keys()) if which("nft") else ())]
     except (ValueError, KeyError) as error:
         raise UnknownRule(f"a rule has an unknown form: {error}") from error

@@ -20,7 +20,7 @@ class Packet(NamedTuple):
 
     label: str  # for people, and in the comment of its rule
     version: int  # of IP
-    incoming: str  # an interface
+    incoming: str  # an interface; empty if it is from the machine itself
     outgoing: str = ""  # empty if it is for the machine itself
     protocol: str = "tcp"
     port: int = 0  # of the node; 0 for the traffic of containers
@@ -28,6 +28,8 @@ class Packet(NamedTuple):
 
     @property
     def hook(self) -> str:
+        if not self.incoming:
+            return "output"
         return "forward" if self.outgoing else "input"
 
     @property

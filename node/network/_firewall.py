@@ -147,6 +147,7 @@ class Firewall:
         self._has_public_addresses = has_public_addresses
         self._written: dict[str, str] = {}  # the rules by the path of their namespace
         self._closures: dict[str, Closure] = {}  # by the same paths
+        self._listed = ""  # the host's rules, as nft has listed them once they were written
         self._published: set[str] = set()  # the IPv4 addresses at which visitors reach this gateway
 
     def protect(self, netns_path: str) -> None:
@@ -186,9 +187,7 @@ class Firewall:
             original = _original_sysctls()
             wanted = self._sysctls(lan, resolver)
             _save_original(original | {name: now for name, value in wanted.items() if (now := _read(name)) != value})
-            if "table inet workloadmanager\n" not in run("nft", "list", "tables"):
-                self._written.pop(CURRENT_NETNS, None)
-            self._write(CURRENT_NETNS, _host_rules(lan, resolver, web, self._hairpin_rule(lan)))
+            self._write_host_rules(_host_rules(lan, resolver, web, self._hairpin_rule(lan)))
             for name, value in (wanted | _veth_sysctls(resolver)).items():
                 _set(name, value)
 
@@ -205,6 +204,14 @@ class Firewall:
                     _set(name, value)
             run("nft", "-f", "-", stdin="table inet workloadmanager\ndelete table inet workloadmanager\n")
             _original_file().unlink(missing_ok=True)
+
+    def _write_host_rules(self, rules: str) -> None:
+        """Write them also if the machine's owner has flushed them, or has loaded a copy that she saved earlier."""
+        listed = _list_host_rules()
+        if not listed or listed != self._listed or rules != self._written.get(CURRENT_NETNS):
+            self._written.pop(CURRENT_NETNS, None)
+            self._write(CURRENT_NETNS, rules)
+            self._listed = _list_host_rules()
 
     def _write(self, netns_path: str, rules: str) -> None:
         if self._written.get(netns_path) != rules:
@@ -238,6 +245,12 @@ class Firewall:
             if _read(f"{conf}/accept_ra") == "1":
                 sysctls[f"{conf}/accept_ra"] = "2"  # with 1, forwarding makes the host ignore router advertisements
         return {**sysctls, _FORWARDING_6: "1"}  # IPv6 has no switch for one interface
+
+
+def _list_host_rules() -> str:
+    with suppress(RuntimeError):  # there are none
+        return run("nft", "--stateless", "list", "table", "inet", "workloadmanager")
+    return ""
 
 
 def _namespace_rules(lan: Lan, web: str, mail: str, closure: Closure) -> str:

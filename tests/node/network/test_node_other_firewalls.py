@@ -9,7 +9,7 @@ import pytest
 from support.machines.firewalls import DOCKER, REJECTS
 from support.machines.hosts import FAR, NEAR, Host, Internet
 from support.machines.joining import RentedServer
-from support.machines.node_grids import lacks
+from support.machines.node_grids import lacks, public_around
 from support.waiting import until
 
 from workloadmanager.node import Needs, check_firewall, find_blockages, open_blockages
@@ -65,6 +65,7 @@ def test_a_port_that_visitors_reach_needs_no_rule(server, script):
     [
         iptables("-P INPUT DROP", f"-A INPUT -s {BANNED} -j REJECT", "-A INPUT -p udp --dport 80 -j ACCEPT"),
         iptables(f"-A INPUT -s {BANNED} -j REJECT", "-A INPUT -j REJECT", "-A INPUT -p tcp --dport 80 -j ACCEPT"),
+        f"iptables-legacy -P INPUT DROP; iptables-legacy -A INPUT -s {BANNED} -j REJECT",
         nft(f"ip saddr {BANNED} reject; tcp dport 8080 accept; goto rest", "chain rest { reject; };"),
     ],
 )
@@ -162,3 +163,62 @@ def test_a_download_passes_an_uplink_with_a_small_mtu_whose_provider_drops_large
     node.ip("link set eth0 mtu 1450")
     app = here.wait(here.order(networks=[here.network(node)], containers=[here.container(node)]))
     assert here.inside(app, 2, f"timeout 20 wget -qO- {site.address} | wc -c") == "100001"
+
+
+@pytest.mark.long
+@pytest.mark.parametrize(
+    ("name", "save", "load"),
+    [
+        ("a last REJECT", "iptables-save > saved", "iptables-restore saved"),
+        ("nftables", "(echo flush ruleset; nft list ruleset) > saved", "nft -f saved"),
+    ],
+)
+def test_rules_that_the_owner_has_saved_neither_double_nor_come_back_out_of_date(grid, name, save, load):
+    def list_rules():
+        return node.run("nft", "--stateless", "list", "ruleset")
+
+    here = grid(0)
+    node = here.add_node("--open-firewall")
+    start_firewall(node, name)
+    node.start_agent()
+    deleted = here.wait(here.order(networks=[here.network(node)]))
+    until(lambda: f"dport {node.port}" in list_rules(), "the tunnel's rule")
+    node.run("sh", "-ec", save)
+    here.wait(here.order(networks=[here.network(node, name="other", first=11, ports=100)]))
+    here.delete(deleted)
+    node.ip("address add 192.0.2.1/28 dev eth0")
+    until(lambda: f"dport {node.port}" not in list_rules() and "192.0.2.0/28" in list_rules(), "the new rules")
+
+    node.run("sh", "-ec", load)
+    until(lambda: "192.0.2.0/28" in list_rules(), "the protection of the new neighbours")
+    until(lambda: f"dport {node.port}" not in list_rules(), "the end of the saved rule")
+    until(lambda: f"dport {node.port + 100}" in list_rules(), "the rule of the other tunnel")
+    assert list_rules().count("dport 2222") == 1
+
+
+@pytest.mark.long
+def test_a_gateway_serves_behind_a_ufw_that_denies_outgoing_traffic_and_its_later_bans_hold(grid):
+    def reaches(host):
+        return "here" in here.type_as_alice(f"exec web -- sh -c 'timeout 2 wget -qO- {host.address}; true'")
+
+    def visit():
+        return public.visitor.fetch("https://choir.gw.example/etc/passwd", "--fail", "--max-time", "3")
+
+    here = grid(0)
+    public = public_around(here)
+    node = public.add_gateway("--open-firewall", "--trial-time", "1", kind=RentedServer)
+    start_firewall(node, "ufw")
+    node.run("sh", "-ec", "ufw allow out on eth0; ufw default deny outgoing")
+    node.start_agent()
+    site, banned = (here.add_host(number).serve("here") for number in (9, 10))
+    here.accept_alice()
+    here.wait_for_offers()
+    here.give_laptop_to_alice()
+    (here.laptop.home / "compose.yaml").write_text("name: choir\nservices: {web: {image: 'busybox:1', working_dir: /}}")
+    here.type_as_alice("up --yes --publish web:80=choir")
+    until(visit, "an answer")
+
+    node.run("sh", "-ec", f"ufw deny from {public.visitor.address}; ufw route deny to {banned.address}")
+    assert (bool(visit()), reaches(banned), reaches(site)) == (False, False, True)
+    node.run("sh", "-ec", iptables("-P INPUT ACCEPT", "-P OUTPUT ACCEPT", "-F", "-X"))
+    until(lambda: reaches(banned), "the way out after a flush")

@@ -224,10 +224,10 @@ class Public:
         self.authority = Authority(grid.internet, lifetime)
         self.visitor = Visitor(grid.internet, 80, self.authority)
 
-    def add_gateway(self, *options, domain=DOMAIN, network=NEAR):
+    def add_gateway(self, *options, domain=DOMAIN, network=NEAR, kind=Gateway):
         """Add a gateway whose agent does not run yet, and point the names below its domain at it."""
         options = ("--gateway-domain", domain, "--acme", self.authority.url, *options)
-        node = self.grid.add_node(*options, kind=Gateway, network=network)
+        node = self.grid.add_node(*options, kind=kind, network=network)
         node.agent_environment["SSL_CERT_FILE"] = str(self.authority.bundle)
         self.dns[f"*.{domain}"] = node.address
         return node
