@@ -21,14 +21,15 @@ def describe_missing(user: str, library: str | None, extra: str) -> str:
 
     libraries = []
     for requirement in map(Requirement, requires(_NAME) or ()):
-        if requirement.marker and requirement.marker.evaluate({"extra": extra}):
+        is_wanted = requirement.marker.evaluate({"extra": extra}) if requirement.marker else not extra
+        if is_wanted:
             requirement.marker = None
             libraries.append(str(requirement))
     return f"{user} needs {library}, which is not installed: {shlex.join([*_choose_installer(), *libraries])}"
 
 
-def require_library(user: str, library: str, extra: str) -> None:
-    """Raise `InputError` if a module of an extra is not installed."""
+def require_library(user: str, library: str, extra: str = "") -> None:
+    """Raise `InputError` if a module is not installed. Without an extra, it is one that each installation needs."""
     if find_spec(library) is None:
         raise InputError(describe_missing(user, library, extra))
 

@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING
 
 from ..address import parse_address
 from ..errors import InputError
+from ..extras import require_library
 from ..schema import brief, shown
 from ..signing import Key
 
@@ -63,6 +64,7 @@ def connect(
         raise InputError("only tls:// addresses use certificates", path="certificate_authority")
     if authority is not None and not authority.is_file():
         raise InputError(f"there is no file {brief(str(authority))}", path="certificate_authority")
+    require_library("a client", "redis")
     from ._client import Client
     from ._connections import Link
 

@@ -6,6 +6,9 @@ import sys
 import pytest
 from support.steps.commands import PROGRAM
 
+from workloadmanager.client import connect
+from workloadmanager.errors import InputError
+
 
 def run(*arguments):
     return subprocess.run([sys.executable, "-c", PROGRAM, *arguments], capture_output=True, text=True, check=False)
@@ -41,3 +44,9 @@ def test_an_installation_by_pipx_is_told_to_inject_the_libraries(cli, tmp_path, 
     monkeypatch.setattr(sys, "prefix", str(tmp_path))
     monkeypatch.setitem(sys.modules, "uvloop", None)
     assert f"pipx inject {tmp_path.name} 'dnspython" in cli("serve").err
+
+
+def test_a_client_without_redis_says_how_to_install_it(monkeypatch):
+    monkeypatch.setitem(sys.modules, "redis", None)
+    with pytest.raises(InputError, match=r"a client needs redis, .* pip install .*'redis"):
+        connect("tcp://127.0.0.1:1")
