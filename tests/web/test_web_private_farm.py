@@ -126,7 +126,7 @@ def test_her_pages_show_what_her_app_uses_and_speak_of_its_end_only_in_its_last_
     assert "300 MiB of memory and 2 GiB of disk · No backups" in pages["list"]
     assert all(words in pages[""] for words in ("Your build, deployed", "workloadmanager logs blog/web --follow"))
     assert "can grow" not in pages["/change"]
-    assert "ends" not in visit("/farms/1")
+    assert not any("ends" in visit(path) for path in ("/farms/1", "/reservations"))
     new_folder = f"new-folder-{app.data_reservation.containers[0].workload_id}"
     review = visit("/reservations/1/change", {"do": "review", new_folder: "/uploads"})
     assert all(words in review for words in ("What happens then", "/uploads")), review

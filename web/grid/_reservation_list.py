@@ -89,7 +89,7 @@ def row_of(page: PageRequest, case: Case) -> PageData:
         "progress": _progress_of(page, case),
         "is_urgent": reservation.id in page.urgent,
         "due": f"in {page.left(rules.next_deadline(case))}" if case.state in SIGNING else "",
-        "ends": case.ends if case.state is NextAction.deploy else 0,
+        "ends": case.ends if case.state is NextAction.deploy and page.shows_end(case) else 0,
     }
 
 
