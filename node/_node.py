@@ -95,6 +95,7 @@ class Node(NodeAgent):
         self._pool_reading: Reading | None = None  # likewise
         self._slow_checks: dict[str, bool] = {}  # whether each of these warnings applies
         self._checked = -math.inf
+        self._was_disk_full = False  # beside a pool, that changes no capacity
         self._boot_id = secrets.token_hex(8)  # not the kernel's, which a copy on the same host would share
         self._ports: list[int] | None = None  # as last reported; the server can have others from an earlier agent
         self._closed = threading.Event()
@@ -177,7 +178,7 @@ class Node(NodeAgent):
         is_due = now - self._reported >= _REPORT_INTERVAL
         if is_due or now - self._measured >= self._measure_interval:
             facts = self._measure()
-            if is_due or facts != self._facts:
+            if is_due or facts != self._facts or is_disk_full(self._options.folder) != self._was_disk_full:
                 self._report_machine(facts)
             self._measured = now
         if is_due:
@@ -283,7 +284,8 @@ class Node(NodeAgent):
             self._checked = time.monotonic()
             self._slow_checks["firewall"] = self._firewalls.is_blocked()
             self._slow_checks["certificate"] = bool(find_expiring(self._options.folder / "gateway"))
-        found = {"disk": is_disk_full(self._options.folder), **self._slow_checks}
+        self._was_disk_full = is_disk_full(self._options.folder)
+        found = {"disk": self._was_disk_full, **self._slow_checks}
         return [name for name, is_wrong in found.items() if is_wrong]
 
     def _verify(self, workload: Workload) -> Workload:

@@ -61,11 +61,14 @@ class PoolMeter:
 
     def _walk_if_due(self, fill: Fill) -> None:
         names = {path.name for path in self._pool.mountpoint.iterdir() if _WORKLOAD_FOLDER.fullmatch(path.name)}
-        has_moved = abs(fill.used_bytes - self._used_at_walk) >= _WALK_STEP * fill.max_bytes
+        has_moved = abs(_count_used(fill) - self._used_at_walk) >= _WALK_STEP * fill.max_bytes
         if has_moved or names != self._folders.keys() or time.monotonic() - self._walked >= _WALK_INTERVAL:
-            self._folders = self._pool.count_bytes(names)
+            if _lacks_inodes(fill):
+                self._folders = {name: _as_bytes(files, fill) for name, files in self._pool.count_files(names).items()}
+            else:
+                self._folders = self._pool.count_bytes(names)
             self._walked = time.monotonic()
-            self._used_at_walk = fill.used_bytes
+            self._used_at_walk = _count_used(fill)
 
     def _read(self, fill: Fill, earlier_warnings: tuple[str, ...]) -> Reading:
         memory = self._measure_memory()
@@ -74,7 +77,7 @@ class PoolMeter:
             memory=container_memory() // _MIB,
             used_memory=memory.total() // _MIB,
             disk=fill.max_bytes // _MIB,
-            used_disk=fill.used_bytes // _MIB,
+            used_disk=_count_used(fill) // _MIB,
             apps=self._list_apps(memory, fill),
         )
         warnings = []
@@ -107,3 +110,17 @@ class PoolMeter:
             reports.PoolApp(number, names.get(number, ""), memory[number] // _MIB, disk[number] // _MIB)
             for number in largest
         )
+
+
+def _lacks_inodes(fill: Fill) -> bool:
+    """Return whether many small files fill the pool. Then their number tells which app does that."""
+    return find_shortage(fill, is_raised=True) == "files"
+
+
+def _as_bytes(files: int, fill: Fill) -> int:
+    """Return the share of the pool that some inodes stand for."""
+    return files * fill.max_bytes // fill.max_files
+
+
+def _count_used(fill: Fill) -> int:
+    return _as_bytes(fill.used_files, fill) if _lacks_inodes(fill) else fill.used_bytes

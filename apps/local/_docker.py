@@ -3,9 +3,11 @@
 import os
 import posixpath
 import shutil
+import socket
 import subprocess
 from collections.abc import Iterator
 from contextlib import contextmanager
+from pathlib import Path
 from tempfile import TemporaryFile
 from typing import Any, TypeVar
 
@@ -79,6 +81,11 @@ class _Image(msgspec.Struct, rename="pascal"):
     repo_digests: list[str] | None = None
 
 
+class _Volume(msgspec.Struct, rename="pascal"):
+    driver: str = "local"
+    options: dict[str, str] | None = None
+
+
 class Engine:
     """Docker or podman. ``DOCKER_HOST`` can name a Docker on another computer."""
 
@@ -99,6 +106,7 @@ class Engine:
     def build_reader(self, container: Container, mount: Mount) -> list[str]:
         """Return the command that prints a mounted folder as tar, with the owners that its container sees."""
         if not self._is_podman:
+            self._require_folder(mount)
             return [self.program, "cp", f"{container.id}:{mount.destination}/.", "-"]
         # podman cp would give all files to one user.
         settings = self._ask("info", "--format", "{{.Host.ServiceIsRemote}} {{.Host.Security.Rootless}}")
@@ -108,8 +116,32 @@ class Engine:
         if container.host_config.get("IDMappings"):
             advice = "deploy without --from-docker, and bring its data with cp"
             raise Conflict(f"{container.name} has user ids of its own, so its files would get wrong owners; {advice}")
-        tar = ["tar", "--create", "--numeric-owner", "--sparse", "--file=-", f"--directory={mount.source}", "."]
+        folder = self._find_folder(mount)
+        tar = ["tar", "--create", "--numeric-owner", "--sparse", "--file=-", f"--directory={folder}", "."]
         return [self.program, "unshare", *tar] if is_rootless else tar
+
+    def _require_folder(self, mount: Mount) -> None:
+        """Refuse a mounted folder of this computer that is gone. Docker would create an empty one, and copy that."""
+        if mount.name or not _is_gone(Path(mount.source)):
+            return
+        if self._ask("info", "--format", "{{.Name}}").decode().strip() == socket.gethostname():
+            raise Conflict(f"{mount.label} is gone, so it would arrive empty; put it back, or create it")
+
+    def _find_folder(self, mount: Mount) -> str:
+        """Return where podman has the files of a mount. It mounts a volume's device only while a container runs."""
+        if not mount.name:
+            return mount.source
+        (volume,) = self._read(list[_Volume], "volume", "inspect", mount.name)
+        options = volume.options or {}
+        if volume.driver == "local" and "device" not in options:
+            return mount.source
+        if "device" in options and {"bind", "rbind"} & {options.get("type"), *options.get("o", "").split(",")}:
+            return options["device"]
+        if not os.path.ismount(mount.source):
+            error = Conflict(f"{mount.label} is not mounted, so it would arrive empty")
+            error.add_note(f"Next: {self.program} volume mount {printable(mount.name)}")
+            raise error
+        return mount.source
 
     def _read(self, kind: type[Answer], *arguments: str) -> Answer:
         try:
@@ -155,6 +187,14 @@ def open_archive(command: list[str]) -> Iterator[Iterator[bytes]]:
                 yield require_end(read(), Unavailable(f"the archive from {command[0]} is cut off"))
             finally:
                 process.kill()
+
+
+def _is_gone(path: Path) -> bool:
+    try:
+        path.stat()
+    except OSError as error:  # Docker can enter folders that she cannot
+        return isinstance(error, FileNotFoundError)
+    return False
 
 
 def _variables() -> dict[str, str]:

@@ -16,7 +16,7 @@ OPTIONAL_CAPABILITIES = {"SYS_NICE", "IPC_LOCK", "SYS_RESOURCE"}
 """The capabilities that programs only use to run faster, so they can be ignored."""
 
 _FLATTEN = "is not read; order what this prints: docker compose config --no-interpolate --no-path-resolution"
-_PLAIN_VOLUME = "is storage outside this project; use a volume without this key"
+_PLAIN_VOLUME = "is storage outside this project; use a volume without this key, which up --from-docker can fill"
 
 
 class Keys(NamedTuple):

@@ -7,7 +7,7 @@ from pathlib import Path
 
 from ...rules import VOLUMES_FOLDER
 from ..containers._volume_copy import empty_folder
-from ..containers._volume_populate import COPY_TIMEOUT, open_folder
+from ..containers._volume_populate import COPY_TIMEOUT, keep_owner, open_folder
 from ..system._process import run
 from ._failures import ResticError
 from ._freeze import sync_disks
@@ -38,6 +38,8 @@ def write_volumes(restic: Restic, snapshot: str, folders: Collection[str]) -> No
             raise
         empty_volumes(disks)  # restic deletes only after it has written
         restic.run(*argv)
+    for disk in disks:
+        keep_owner(disk)
     sync_disks(disks)
 
 

@@ -84,10 +84,15 @@ def is_half_populated(volume: Path) -> bool:
     return _copied_marker(volume).exists()
 
 
-def populate_volume(volume: Path, root: Path, mountpoint: str, *, keeps_open_for: int | None) -> None:
+def keep_owner(volume: Path) -> None:
+    """Note that a volume has got its owner and its mode with its data, even if it is empty."""
+    _owned_marker(volume).touch()
+
+
+def populate_volume(volume: Path, root: Path, mountpoint: str, root_uid: int, *, runs_as_root: bool) -> None:
     """Give an empty volume the files, the owner and the mode of a folder in the root file system of a container.
 
-    If the folder is missing, or is empty and belongs to the user ``keeps_open_for``, all users can write to the volume.
+    An empty folder of root changes nothing if the container runs as another user, or after `keep_owner`.
     """
     with ExitStack() as stack:
         stack.enter_context(lock_volume(volume))
@@ -99,7 +104,8 @@ def populate_volume(volume: Path, root: Path, mountpoint: str, *, keeps_open_for
             return
         status = os.stat(source)  # noqa: PTH116 - a descriptor
         has_files = bool(os.listdir(source))  # noqa: PTH208 - a descriptor
-        if has_files or status.st_uid != keeps_open_for:
+        stays_as_it_is = status.st_uid == root_uid and (not runs_as_root or _owned_marker(volume).exists())
+        if has_files or not stays_as_it_is:
             os.chown(volume, status.st_uid, status.st_gid)
             volume.chmod(stat.S_IMODE(status.st_mode))
         if has_files:
@@ -127,3 +133,7 @@ def _copy(source: int, volume: Path) -> None:
 def _copied_marker(volume: Path) -> Path:
     """Return the marker file that exists while a complete copy is moved into place."""
     return volume.with_name("copied")
+
+
+def _owned_marker(volume: Path) -> Path:
+    return volume.with_name("owned")

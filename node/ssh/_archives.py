@@ -11,10 +11,11 @@ from pathlib import Path, PurePosixPath
 from ...errors import Conflict, InputError, NotFound, Unavailable, WorkloadManagerError
 from ..containers._arguments import normal_path
 from ..containers._volume_copy import empty_folder
-from ..containers._volume_populate import COPY_TIMEOUT, open_folder, path_to
+from ..containers._volume_populate import COPY_TIMEOUT, keep_owner, open_folder, path_to
 from ..files._copies import Copy, load_copies
 from ..system._cgroup import find_cgroups
 from ..system._loop_disks import GIB, measure_fill
+from ..system._pool import MAKE_ROOM
 from ..system._process import run
 from ..system._tasks import Task
 from ..system._workload import UIDS_PER_CUSTOMER, LocalWorkload
@@ -142,6 +143,8 @@ class Archives:
                 check()
                 _empty(volume, inner)  # other apps may need that space
                 raise
+        if volume in self._inside.volumes_of(task.workload).values():
+            keep_owner(volume)
 
     def _require_room(self, workload: LocalWorkload, volume: Path) -> None:
         """Give up before a disk is quite full, as other apps can share it."""
@@ -150,7 +153,7 @@ class Archives:
             return
         advice = "mount a volume there in the file"
         if workload.is_on_pool_node:
-            advice = "delete something in the pool of its node, or enlarge that with --pool"
+            advice = MAKE_ROOM
         elif volume in self._inside.volumes_of(workload).values():
             advice = f"give its volume more than {math.ceil(fill.max_bytes / GIB)} GiB with --volume-size"
         raise Conflict(f"there is too little space for the data of {self._path}; {advice}")

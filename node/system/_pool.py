@@ -4,12 +4,15 @@ In the node's folder::
 
     pool.img        fully allocated, so that apps cannot fill the machine, and the machine cannot damage their data
     pool/NAME/      the files of a workload; ``workloads/NAME/disk`` is a bind mount of this
+    pool/spare/     empty files, whose inodes let containers start when apps have taken all others
     pool.growing    exists until a resize has ended
 """
 
 import logging
 import os
 from collections.abc import Collection
+from contextlib import suppress
+from itertools import islice
 from pathlib import Path
 
 from ...errors import Unavailable
@@ -20,7 +23,10 @@ from ._process import run, spawn
 logger = logging.getLogger(__name__)
 
 _ROOT_RESERVE = 2  # percent; with these blocks, the node can still start containers when volumes have filled the pool
+_SPARE_INODES = 2000  # ext4 reserves none for root
+_INODES_FOR_A_START = 30
 _REMOVE_TIMEOUT = 3600.0  # seconds
+MAKE_ROOM = "delete something in the pool of its node, or enlarge that with --pool"
 
 
 class Pool:
@@ -43,6 +49,9 @@ class Pool:
 
     def open(self, size: int) -> None:
         """Mount it, after creating it or growing it to ``size`` bytes. With 0, only one that exists is mounted."""
+        if self.mountpoint.exists() and not self.exists:  # its apps would start without their data, and back that up
+            advice = f"If it is lost, run rmdir {self.mountpoint}, and restore each app from its backups"
+            raise Unavailable(f"the pool {self._file} is missing; put it back. {advice}")
         if not (size or self.exists):
             return
         try:
@@ -50,7 +59,10 @@ class Pool:
                 self._resize(size or self.size)
             mount_file(self._file, self.mountpoint, size, "-m", _ROOT_RESERVE)
         except RuntimeError as error:
-            raise Unavailable(f"the pool {self._file} cannot be mounted: {error}") from error
+            failure = Unavailable(f"the pool {self._file} cannot be mounted: {error}")
+            if self.exists:
+                failure.add_note(f"If it is damaged, stop the node, and repair it with: e2fsck -fy {self._file}")
+            raise failure from error
         sync(self._file.parent)
         self.mountpoint.chmod(0o700)  # no user of the machine reaches the setuid files of customers
 
@@ -75,6 +87,7 @@ class Pool:
 
     def mount_folder(self, name: str, target: Path, owner: int) -> None:
         """Mount a folder of the pool. A new one belongs to the UID ``owner``, and all users can write to it."""
+        self._provide_inodes()
         if target.is_mount():
             return
         folder = self._locate(name)
@@ -87,6 +100,20 @@ class Pool:
             sync(self.mountpoint)
         target.mkdir(exist_ok=True)
         run("mount", "--bind", "--make-private", folder, target)
+
+    def _provide_inodes(self) -> None:
+        """Give up spare inodes if a container could not start otherwise, and take them back once there are plenty."""
+        spare = self._locate("spare")
+        free = os.statvfs(self.mountpoint).f_ffree
+        if free < _INODES_FOR_A_START:
+            for file in islice(spare.glob("*"), _INODES_FOR_A_START):
+                file.unlink(missing_ok=True)
+        elif free > 2 * _SPARE_INODES:
+            with suppress(OSError):  # the pool has no block for their folder
+                spare.mkdir(exist_ok=True)
+                present = {file.name for file in spare.iterdir()}
+                for name in set(map(str, range(_SPARE_INODES))) - present:
+                    (spare / name).touch()
 
     def remove_folder(self, name: str) -> None:
         """Delete a folder that is not mounted. `shutil.rmtree` would fail on a very deep tree."""

@@ -23,6 +23,7 @@ from ...errors import Conflict
 from ...private_files import sync
 from ...rules.hosting._uploads import CODE_VOLUME, ImageManifest
 from ...words import size
+from ..system._pool import MAKE_ROOM
 
 Read = Callable[[int], bytes]
 """Returns up to that many bytes, and none at the end."""
@@ -56,6 +57,7 @@ class ImageStore:
 
     _folder: Path
     _owner: int
+    _is_pooled: bool = False
     _verified: dict[str, tuple[int, int]] = field(default_factory=dict)  # the inode and the ctime of blobs, by name
 
     def list_images(self) -> dict[str, int]:
@@ -91,7 +93,10 @@ class ImageStore:
         self._keep_only([manifest, *needed, *unused])
         room = shutil.disk_usage(self._folder).free + self._count_stored([manifest, *needed, *unused]) - _SPARE
         if (lacking := _count_bytes([manifest, *needed]) - room) > 0:
-            raise Conflict(f"the volume {CODE_VOLUME} is {size(lacking / 2**20, 'MiB')} too small for this image")
+            amount = size(lacking / 2**20, "MiB")
+            if self._is_pooled:
+                raise Conflict(f"this image needs {amount} more space; {MAKE_ROOM}")
+            raise Conflict(f"the volume {CODE_VOLUME} is {amount} too small for this image")
         staying = [manifest, *needed]
         for other in unused:
             if len(staying) < max_images and _count_bytes([*staying, other]) <= room:

@@ -5,6 +5,7 @@ import time
 from collections.abc import Collection, Mapping
 
 from ...rules.hosting._uploads import CodeReport
+from ..system._disks import is_pooled
 from ..system._workload import LocalWorkload
 from ._store import ImageStore
 
@@ -21,7 +22,8 @@ class CodeVolume:
     """
 
     def __init__(self, volume: LocalWorkload) -> None:
-        self.store = ImageStore(volume.folder / "disk", volume.uid_base)
+        disk = volume.folder / "disk"
+        self.store = ImageStore(disk, volume.uid_base, is_pooled(disk))
         self.images: Mapping[str, int] = {}
         self.uploading = threading.Lock()
         self._listing = threading.Lock()

@@ -1,4 +1,4 @@
-"""``from_docker`` with stand-ins for Docker and SSH. tests/node/test_node_moving_in.py has the real ones."""
+"""``from_docker`` with stand-ins for Docker and SSH. tests/node/own_server/ has the real ones."""
 
 import io
 import json

@@ -1,4 +1,4 @@
-"""Commands for an app in a pool. tests/node/test_node_pool.py has a real one."""
+"""Commands for an app in a pool. tests/node/own_server/test_node_pool.py has a real one."""
 
 import pytest
 

@@ -1,10 +1,13 @@
 """``up --from-docker`` and ``cp`` with a real node, and with real containers of Docker and podman."""
 
+import os
 import shlex
 import shutil
+import stat
+import tarfile
 
 import pytest
-from support.machines.images import busybox
+from support.machines.images import busybox, entry, folder
 from support.machines.node_grids import application
 from support.machines.old_host import OldHost
 from support.machines.real_node import pool_of
@@ -33,6 +36,20 @@ services:
 volumes: {rows: , notes: }
 x-workloadmanager: {skip_mounts: [./private]}
 """
+ODD_MOUNTS = """\
+name: choir
+services:
+  web:
+    image: example/odd:1
+    command: sleep 9999
+    init: true
+    volumes: ["./site:/srv", "./uploads:/uploads", "state:/var/run/app", "bound:/bound", "named-later:/cache"]
+volumes: {state: , bound: , named-later: }
+"""
+MAKE_ODD_FILES = """cd /srv; chown 33:33 /uploads; echo a > /var/run/app/a; echo b > /bound/b; echo c > /cache/c
+touch "$(printf 'caf\\351')" "$(printf 'two\\nlines')" $(printf %0250d 0); ln -s /etc/passwd out; ln -s loop loop"""
+LIST_ODD_FILES = """stat -c '%u:%g %a' /uploads; cat /var/run/app/a /bound/b /cache/c
+cd /srv; readlink out; readlink loop; find . -type f ! -name '*.sock' | sort | md5sum"""
 MAKE_TREE = """cd /srv; mkdir songs; echo la > songs/é; ln songs/é hard; ln -s /srv/hard soft
 chown -hR 1234:99 songs soft .; chmod 4751 hard; chmod 750 ."""
 LIST_TREE = "cd /srv; stat -c '%u:%g %a' .; stat -c '%n %u:%g %a %h %Y' songs songs/* hard; stat -c %u soft; cat soft"
@@ -159,3 +176,40 @@ def test_cp_names_its_copies_as_docker_does_also_in_a_stopped_service(grid):
     assert copied == ["-one", "new", "new/-one", "renamed"]
     assert alice("cp web:/srv/typo out", 1).endswith("has no /srv/typo\n")
     assert "one on this computer" in alice("cp songs out", 2)
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("program", ["docker", "podman"])
+def test_odd_mounts_and_names_arrive_as_the_old_container_saw_them(grid, program):
+    here = prepare(grid, ODD_MOUNTS, sizes=pool_of("1GiB"))
+    files = {"/uploads": folder(), "/run": folder(), "/var/run": entry(type=tarfile.SYMTYPE, linkname="/run")}
+    here.registry.push("example/odd:1", busybox(files, Volumes={"/cache": {}}))
+    old = OldHost(here, program, project="earlier-name")
+    for name in ("uploads", "disk"):
+        (old.home / name).mkdir()
+    for name in ("outer.sock", "site/own.sock"):
+        os.mknod(old.home / name, stat.S_IFSOCK | 0o600)
+    old.run("volume", "create", "--opt=type=none", "--opt=o=bind", f"--opt=device={old.home}/disk", "bound")
+    folders = [f"-v{old.home}/{mount}" for mount in ("site:/srv", "uploads:/uploads", "outer.sock:/srv/outer.sock")]
+    label = f"--label=com.docker.compose.project.working_dir={old.home}"
+    options = [*folders, "-vstate:/var/run/app", "-vbound:/bound", label]
+    old.start("web", "example/odd:1", *options, command=("sleep", "9999"))
+    before = old.inside("web", f"{MAKE_ODD_FILES}; {LIST_ODD_FILES}")
+    old.kill()
+    assert "written outside of mounts stays behind" in here.type_as_alice(MOVE_IN)
+    assert inside(here, "web", f"set +e; {LIST_ODD_FILES}") == before
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("program", ["docker", "podman"])
+def test_an_app_does_not_start_empty_if_its_folder_was_renamed_after_the_stop(grid, program):
+    here = prepare(grid, SMALL, sizes=pool_of("1GiB"))
+    old = start_site(here, program)
+    old.inside("web", "echo la > /srv/song")
+    old.kill()
+    (old.home / "site").rename(old.home / "renamed")
+    assert f"{old.home}/site" in here.type_as_alice(MOVE_IN, 1)
+    assert not (old.home / "site").exists()
+    (old.home / "renamed").rename(old.home / "site")
+    here.type_as_alice(MOVE_IN)
+    assert inside(here, "web", "cat /srv/song") == "la"

@@ -27,7 +27,7 @@ def app(shared_grid):
         app.wait()
         yield app
         assert "No space left" in app.inside(FILL)
-    assert [path.name for path in app.node.path(app.node.folder / "pool").iterdir()] == ["lost+found"]
+    assert {path.name for path in app.node.path(app.node.folder / "pool").iterdir()} == {"lost+found", "spare"}
     assert grid.traces() == [f"{app.node.folder}/pool", *app.node.disks()]
 
 

@@ -4,10 +4,11 @@ import json
 import shlex
 
 import pytest
-from support.machines.firewalls import REJECTS
+from support.machines.firewalls import DOCKER, REJECTS
 from support.machines.node_grids import application
 from support.machines.old_host import OldHost
 from support.machines.real_node import pool_of
+from support.machines.releases import command_of_release
 from support.machines.repositories import LOGIN, RestServer
 from support.waiting import until
 
@@ -15,12 +16,12 @@ pytestmark = [pytest.mark.node, pytest.mark.long]
 
 COMPOSE = """\
 name: choir
-services: {web: {build: code, init: true, volumes: ["./site:/site"]}}
+services: {web: {build: code, init: true, volumes: ["./site:/site", "./uploads:/srv"]}}
 """
 DOCKERFILE = "FROM docker.io/library/busybox:1\nCOPY edition /\nCMD sleep 9999\n"
 MAKE_FILES = """cd /site; mkdir -m 2770 empty; echo key > .hidden; echo 'echo runs' > 'a script'; ln -s nowhere link
-mkfifo pipe; chmod 700 'a script'; chmod 600 .hidden; chown -R 33:0 .; touch -d 2001-02-03 .hidden"""
-LIST_FILES = "cd /site; stat -c '%n %u:%g %a %F' . .hidden *; stat -c %Y .hidden; './a script'"
+mkfifo pipe; chmod 700 'a script'; chmod 600 .hidden; chown -R 33:0 . /srv; touch -d 2001-02-03 .hidden"""
+LIST_FILES = "cd /site; stat -c '%n %u:%g %a %F' . .hidden * /srv; stat -c %Y .hidden; './a script'"
 FILL = "for size in 99999 999 4; do while fallocate -l ${size}k /tmp/big$((i+=1)); do :; done; done 2>&1"
 
 
@@ -50,12 +51,12 @@ def test_it_keeps_its_files_through_a_rollback_a_restore_a_reboot_with_a_full_po
     here.laptop.environment |= LOGIN
     alice = here.type_as_alice
     home = here.laptop.home
-    for folder in ("site", "code"):
+    for folder in ("site", "code", "uploads"):
         (home / folder).mkdir()
     for name, text in {"compose.yaml": COMPOSE, "code/Dockerfile": DOCKERFILE, "code/edition": "first\n"}.items():
         (home / name).write_text(text)
     old = OldHost(here, "podman")
-    old.start("web", "library/busybox:1", f"-v{home}/site:/site", command=("sleep", "9999"))
+    old.start("web", "library/busybox:1", f"-v{home}/site:/site", f"-v{home}/uploads:/srv", command=("sleep", "9999"))
     expected = old.inside("web", f"{MAKE_FILES}; {LIST_FILES}") + "\nfirst\nonline"
     old.kill()
 
@@ -84,3 +85,42 @@ def test_it_keeps_its_files_through_a_rollback_a_restore_a_reboot_with_a_full_po
     assert look() == expected
     alice("up --yes")
     assert look() == expected.replace("first", "second")
+
+
+def test_a_live_node_of_0_18_beside_docker_takes_an_app_that_moves_in_once_it_is_upgraded(grid, tmp_path):
+    def look(app):
+        script = f"cat /site/song; cut -d ' ' -f 22 /proc/1/stat; timeout 2 wget -qO- {site.address}"
+        return here.start_as_alice(f"exec {app}/web -- sh -c {shlex.quote(script)}").communicate()[0].decode().split()
+
+    here = grid(0)
+    node = here.add_node("--trial-time", "1")
+    current = node.program
+    node.program = command_of_release("b86d8ad1", tmp_path)
+    node.run("iptables-restore", input=DOCKER)
+    node.start_agent()
+    site = here.add_host(10).serve("online")
+    here.accept_alice()
+    here.wait_for_offers()
+    here.give_laptop_to_alice()
+    alice = here.type_as_alice
+    service = '{image: "busybox:1", command: sleep 9999, init: true, volumes: ["site:/site"]}'
+    (here.laptop.home / "compose.yaml").write_text(f"name: choir\nservices: {{web: {service}}}\nvolumes: {{site: }}")
+    alice("up --yes --name earlier --volume-size site=1GiB")
+    alice("exec earlier/web -- sh -c 'echo do > /site/song'")
+    song, started, *rest = look("earlier")
+    assert "online" not in rest
+    old = OldHost(here, "podman")
+    old.start("web", "library/busybox:1", "-vsite:/site", command=("sleep", "9999"))
+    old.inside("web", "echo la > /site/song")
+    old.kill()
+    assert "needs version 0.19" in alice("up --from-docker --yes", 1)
+
+    node.program = current
+    node.options = [*node.options[: node.options.index("--root-size")], *pool_of("1GiB"), "--open-firewall"]
+    node.restart_agent("--trial-time", "1")
+    until(lambda: look("earlier") == [song, started, "online"], "the way out for the earlier app")
+    alice("up --from-docker --yes")
+    moved_in = look("choir")
+    assert (moved_in[0], moved_in[-1]) == ("la", "online")
+    node.restart_agent()
+    until(lambda: look("choir") == moved_in, "the same container after the next upgrade")
