@@ -187,7 +187,7 @@ def test_an_agent_that_is_killed_at_each_step_finishes_the_change(grid):
         pages = (here.laptop.fetch(f"http://10.10.1.2/{path}") for path in ("", "notes/second", "data/third"))
         return app.outcome(), *pages
 
-    swap = (f"rm * {name}", f"create --name {name} *", f"* init {name}", f"start {name}")
+    swap = (f"rm * {name}", f"create --replace --name {name} *", f"* init {name}", f"start {name}")
     new = {3: {"flist": here.registry.push("example/site:2", site("two"))}}
     found = killed(
         "pull *site:2", "create *-idle *", *swap, "images --all *", fields=new, then=lambda: is_tidy(node, 1)

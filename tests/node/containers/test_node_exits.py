@@ -19,12 +19,11 @@ from workloadmanager.node.system._tasks import KeyedSemaphore, Tasks, Trial  # p
 from workloadmanager.node.system._workload import LocalWorkload, Record  # private: as above
 from workloadmanager.rules import append_log_lines, split_log_lines
 
-pytestmark = pytest.mark.long
-
 SERVICE = "trap exit TERM; echo begins; until [ -e /end ]; do sleep 0.1; done; mv /end /last; . /last"
 
 
 @pytest.mark.node
+@pytest.mark.long
 def test_exits_and_log_outlive_the_agent_and_a_revision(here, launch):
     (node,) = here.nodes
     order = here.wait(launch(SERVICE))
@@ -51,6 +50,7 @@ def test_exits_and_log_outlive_the_agent_and_a_revision(here, launch):
 
 
 @pytest.mark.node
+@pytest.mark.long
 def test_a_retry_keeps_the_log(here, launch):
     order = here.wait(launch("echo no database; exit 3", options={"restart": "no"}), "error")
     here.world.call("workload_retry", gwid=f"{order.id}-1")
@@ -59,7 +59,9 @@ def test_a_retry_keeps_the_log(here, launch):
 
 @pytest.fixture
 def workload(tmp_path):
-    return LocalWorkload("1-2", "container", "1", {"capacity": {"memory": 64}, "volumes": []}, "wm-1-2", tmp_path)
+    return LocalWorkload(
+        "1-2", "container", "1", {"capacity": {"cpu": 1, "memory": 64}, "volumes": []}, "wm-1-2", tmp_path
+    )
 
 
 def test_a_node_counts_all_restarts_and_keeps_ten_exits(workload):
