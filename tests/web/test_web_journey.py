@@ -50,7 +50,8 @@ def test_two_people_with_phones_get_a_container_to_run(grid, open_page):
     expect(customer.get_by_text("Pay 5.10 EUR to Ingrid")).to_be_visible()
 
     recipients, subject, text = grid.mail.next()
-    assert (recipients, subject) == (["ingrid@example.org"], "Order 1: Confirm the payment of the customer")
+    assert recipients == ["ingrid@example.org"]
+    assert subject == "Order 1 (choir-website): Confirm the payment of the customer"
     farmer.goto(re.search(r"https://\S+", text)[0])
     tap(farmer, "Log in as Ingrid")
     expect(farmer.get_by_role("heading", name="Were you paid for this?")).to_be_visible()
