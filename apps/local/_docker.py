@@ -133,7 +133,7 @@ class Engine:
             return mount.source
         (volume,) = self._read(list[_Volume], "volume", "inspect", mount.name)
         options = volume.options or {}
-        if volume.driver == "local" and "device" not in options:
+        if volume.driver == "local" and options.get("device") in (None, "tmpfs"):
             return mount.source
         if "device" in options and {"bind", "rbind"} & {options.get("type"), *options.get("o", "").split(",")}:
             return options["device"]

@@ -231,7 +231,7 @@ class Containers:
         is_root = _runs_as_root(options, image)
         with self._mounted(workload.name) as root:
             for mountpoint, volume in empty.items():
-                populate_volume(volume, root, mountpoint, workload.uid_base, runs_as_root=is_root)
+                populate_volume(volume, root, mountpoint, keeps_open_for=None if is_root else workload.uid_base)
             for mountpoint, target in new.items():
                 anonymous.populate(target, root, mountpoint, workload.uid_base)
                 homes.note_filled(mountpoint)

@@ -89,10 +89,11 @@ def keep_owner(volume: Path) -> None:
     _owned_marker(volume).touch()
 
 
-def populate_volume(volume: Path, root: Path, mountpoint: str, root_uid: int, *, runs_as_root: bool) -> None:
+def populate_volume(volume: Path, root: Path, mountpoint: str, *, keeps_open_for: int | None) -> None:
     """Give an empty volume the files, the owner and the mode of a folder in the root file system of a container.
 
-    An empty folder of root changes nothing if the container runs as another user, or after `keep_owner`.
+    If the folder is missing, or is empty and belongs to the user ``keeps_open_for``, all users can write to the volume.
+    After `keep_owner`, no empty folder changes it.
     """
     with ExitStack() as stack:
         stack.enter_context(lock_volume(volume))
@@ -104,7 +105,7 @@ def populate_volume(volume: Path, root: Path, mountpoint: str, root_uid: int, *,
             return
         status = os.stat(source)  # noqa: PTH116 - a descriptor
         has_files = bool(os.listdir(source))  # noqa: PTH208 - a descriptor
-        stays_as_it_is = status.st_uid == root_uid and (not runs_as_root or _owned_marker(volume).exists())
+        stays_as_it_is = status.st_uid == keeps_open_for or _owned_marker(volume).exists()
         if has_files or not stays_as_it_is:
             os.chown(volume, status.st_uid, status.st_gid)
             volume.chmod(stat.S_IMODE(status.st_mode))

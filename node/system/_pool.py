@@ -50,7 +50,7 @@ class Pool:
     def open(self, size: int) -> None:
         """Mount it, after creating it or growing it to ``size`` bytes. With 0, only one that exists is mounted."""
         if self.mountpoint.exists() and not self.exists:  # its apps would start without their data, and back that up
-            advice = f"If it is lost, run rmdir {self.mountpoint}, and restore each app from its backups"
+            advice = f"If it is lost, run rmdir {self.mountpoint}, and restore each app --at a time before the loss"
             raise Unavailable(f"the pool {self._file} is missing; put it back. {advice}")
         if not (size or self.exists):
             return

@@ -213,3 +213,17 @@ def test_an_app_does_not_start_empty_if_its_folder_was_renamed_after_the_stop(gr
     (old.home / "renamed").rename(old.home / "site")
     here.type_as_alice(MOVE_IN)
     assert inside(here, "web", "cat /srv/song") == "la"
+
+
+@pytest.mark.long
+def test_a_volume_of_podman_on_a_disk_of_its_own_arrives_once_she_has_mounted_it(grid):
+    here = prepare(grid, SMALL, sizes=pool_of("1GiB"))
+    laptop = here.laptop
+    laptop.run("mkfs.ext4", "-q", "disk", "8M")
+    laptop.run("podman", "volume", "create", "--opt=type=ext4", f"--opt=device={laptop.home}/disk", "seed")
+    old = start_site(here, "podman")
+    old.inside("web", "echo a > /seed/a")
+    old.kill()
+    laptop.run(*here.type_as_alice(MOVE_IN, 1).partition("Next: ")[2].split())
+    here.type_as_alice(MOVE_IN)
+    assert inside(here, "web", "cat /seed/a") == "a"
