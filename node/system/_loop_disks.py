@@ -67,8 +67,8 @@ def mount_file(file: Path, mountpoint: Path, size: int, *mkfs_options: object, o
 def _use_direct_io(file: Path, mountpoint: Path) -> None:
     """Keep the kernel from caching each page twice: for the file system, and for its file."""
     with suppress(RuntimeError):  # a disk with sectors of 4 KiB refuses it
-        file_system = run("findmnt", "--noheadings", "--output", "FSTYPE", "--target", file).split()[-1]
-        if file_system in _SAFE_FOR_DIRECT_IO:
+        kinds = run("findmnt", "--noheadings", "--output", "FSTYPE", "--target", file).split()
+        if kinds and kinds[-1] in _SAFE_FOR_DIRECT_IO:  # the last mount hides the others
             run("losetup", "--direct-io=on", _find_device(mountpoint))
 
 
