@@ -189,8 +189,10 @@ class Server:
         """Return whether the limit of connections is reached. One can be open before its task has ended."""
         if len(self._connecting) + len(self.gedis.open) + (self.web.count() if self.web else 0) < self._max_connections:
             return False
-        groups = (self._connecting.values(), self.gedis.open, self.web.connections() if self.web else ())
-        return len(set[object]().union(*groups)) >= self._max_connections
+        return len({*self._connecting.values(), *self._list_open()}) >= self._max_connections
+
+    def _list_open(self) -> list[object]:
+        return [*self.gedis.open, *(self.web.connections() if self.web else ())]
 
     def _reject(self, client: socket.socket, address: Address) -> None:
         """Reject a connection above the limit, with an error unless TLS would be needed for it."""
@@ -208,9 +210,11 @@ class Server:
             self._half_closed.popleft().close()
 
     def _on_connected(self, client: socket.socket, task: asyncio.Task[None]) -> None:
-        del self._connecting[task]
+        protocol = self._connecting.pop(task)
         if task.cancelled():  # maybe before it began
             client.close()
+            if protocol in self._list_open():  # uvloop has closed its transport, and does not tell it
+                protocol.connection_lost(None)
 
     async def _connect(self, client: socket.socket, address: Address, protocol: asyncio.Protocol) -> None:
         """Make a connection from an accepted socket, with TLS if the address needs it."""

@@ -125,10 +125,11 @@ def test_a_stop_answers_what_is_in_flight_and_frees_the_port(host, connect):
     assert connect(host(gedis=address)).ask(PING) == b"PONG"
 
 
+@pytest.mark.parametrize("options", [{"gedis": TCP}, {"http": "http://127.0.0.1:0"}], ids=["gedis", "http"])
 @pytest.mark.parametrize("turns", range(5))
-def test_a_stop_closes_a_connection_that_arrives_at_the_same_moment(host, turns):
+def test_a_stop_closes_a_connection_that_arrives_at_the_same_moment(host, turns, options, caplog):
     """The stop comes some turns of the event loop after the client. A socket that is only dropped raises a warning."""
-    manager = host(gedis=TCP)
+    manager = host(**options)
     (server,) = (running for running in _running if running.addresses == manager.addresses)
     port = int(manager.addresses[0].rpartition(":")[2])
 
@@ -146,6 +147,7 @@ def test_a_stop_closes_a_connection_that_arrives_at_the_same_moment(host, turns)
         client.close()
         manager.stop()
     assert [str(warning.message) for warning in raised] == []
+    assert [record.message for record in caplog.records if record.levelno >= logging.WARNING] == []
 
 
 def test_a_server_whose_loop_dies_says_so_and_the_rest_goes_on(host, connect, log):
