@@ -87,6 +87,7 @@ def is_half_populated(volume: Path) -> bool:
 def keep_owner(volume: Path) -> None:
     """Note that a volume has got its owner and its mode with its data, even if it is empty."""
     _owned_marker(volume).touch()
+    sync(volume.parent)
 
 
 def populate_volume(volume: Path, root: Path, mountpoint: str, *, keeps_open_for: int | None) -> None:
