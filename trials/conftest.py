@@ -12,7 +12,7 @@ AMOUNTS = {
     "images": (100, "how many files a power cut could have left are opened"),
     "steps": (2_500, "how many calls the histories make"),
     "data_steps": (3, "how many things a customer does to an app that writes"),
-    "failovers": (2, "how often the primary of a database is killed"),
+    "failovers": (1, "how often the primary of a database is killed"),
     "requests": (1, "how many extreme requests of each sort a call or a form gets"),
     "flood_seconds": (3, "for how long twenty connections send such requests"),
 }

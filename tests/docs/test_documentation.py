@@ -48,6 +48,8 @@ HEADING = re.compile(r"^#+ (?P<words>.+)$", re.MULTILINE)
 
 PAGES_WITH_PYTHON = [page for page in PAGES if any(not block.file for block in blocks(page, "python"))]
 PAGES_WITH_COMMANDS = [page for page in PAGES if list(blocks(page, "console"))]
+LONG_PAGES = {"command-line.md", "complaints.md", "order-files.md", "paying.md", "prices.md"}
+"""Their many commands take too long for CI, where the tests of the command line run them without a shell."""
 PACKAGES = {"redis-cli": "redis-tools"}
 """The programs that pages need beside the package, each with the package of Debian that has it."""
 
@@ -96,7 +98,11 @@ def typed(tmp_path_factory):
 
 
 @pytest.mark.process
-@pytest.mark.parametrize("page", PAGES_WITH_COMMANDS, ids=names(PAGES_WITH_COMMANDS))
+@pytest.mark.parametrize(
+    "page",
+    [pytest.param(page, marks=pytest.mark.long if page.name in LONG_PAGES else ()) for page in PAGES_WITH_COMMANDS],
+    ids=names(PAGES_WITH_COMMANDS),
+)
 @pytest.mark.parametrize("shell", ["zsh", pytest.param("bash", marks=pytest.mark.long)])
 def test_the_commands_of_a_page_run_from_top_to_bottom(page, shell, typed):
     """A reader can type in a page's commands in order, in one terminal; each succeeds, and prints what is shown."""

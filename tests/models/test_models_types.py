@@ -64,7 +64,7 @@ def test_mypy_accepts_a_correct_program_and_finds_each_typo(repository, tmp_path
     lines = [*PROGRAM.splitlines(), *TYPOS]
     program = tmp_path / "program.py"
     program.write_text("\n".join(lines), encoding="utf-8")
-    options = ["--config-file", repository / "setup.cfg", "--cache-dir", tmp_path / "cache"]
+    options = ["--config-file", repository / "setup.cfg", "--cache-dir", repository / ".mypy_cache"]
     command = [sys.executable, "-m", "mypy", *options, program.name]
     done = subprocess.run(command, cwd=tmp_path, capture_output=True, text=True, check=False)
     errors = re.findall(r"(?m)^program\.py:(\d+): error: .*\[([a-z-]+)\]$", done.stdout)

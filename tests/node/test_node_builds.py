@@ -15,7 +15,7 @@ from support.waiting import until
 
 from workloadmanager.signing import Key
 
-pytestmark = pytest.mark.node
+pytestmark = [pytest.mark.node, pytest.mark.long]
 
 COMPOSE = """\
 services:
@@ -60,7 +60,6 @@ def farm(shared_grid):
     return grid
 
 
-@pytest.mark.long
 def test_her_code_goes_live_and_a_job_without_a_terminal_updates_it_with_the_old_rows(farm):
     def visit():
         return until(lambda: farm.public.visitor.fetch("https://choir.gw.example/visit", "--fail"), "an answer")
@@ -105,7 +104,6 @@ def test_an_image_that_can_be_pulled_runs_until_she_asks_for_a_build(farm):
     site.type("down --yes")
 
 
-@pytest.mark.long
 def test_an_image_that_is_not_there_is_pushed_after_a_login_and_only_with_her_consent(farm):
     private = Registry(PodmanHost(farm.internet, 6, FAR), is_private=True)
     compose = f"services: {{web: {{build: ., image: '{private.name}/team/wiki'}}}}"
@@ -122,7 +120,6 @@ def test_an_image_that_is_not_there_is_pushed_after_a_login_and_only_with_her_co
     wiki.type("down --yes")
 
 
-@pytest.mark.long
 def test_the_fingerprint_has_the_files_that_podman_copies_and_no_others(farm):
     def plan():
         return json.loads(tree.up("--registry registry.example --dry-run --json"))["built"]
@@ -144,7 +141,6 @@ def test_the_fingerprint_has_the_files_that_podman_copies_and_no_others(farm):
         tree.write({name: ""})
 
 
-@pytest.mark.long
 def test_an_image_is_built_for_the_architecture_of_its_node(farm):
     manager = farm.world.manager
     node_id = Key.generate().node_id
@@ -161,7 +157,6 @@ def test_an_image_is_built_for_the_architecture_of_its_node(farm):
     assert board.computer.run("podman", "inspect", "--format", "{{.Architecture}}", image) == "riscv64"
 
 
-@pytest.mark.long
 def test_uploads_beside_the_code_stop_a_deploy_until_she_has_moved_them_to_a_volume(farm):
     compose = "services: {web: {build: ., volumes: ['.:/srv']}}"
     files = {"compose.yaml": compose, "Dockerfile": "FROM busybox:1\nCOPY . /srv\n", "index.html": "first"}
@@ -185,7 +180,6 @@ def test_uploads_beside_the_code_stop_a_deploy_until_she_has_moved_them_to_a_vol
     album.type("down --yes")
 
 
-@pytest.mark.long
 def test_neither_a_volume_nor_the_cache_keeps_old_code_unnoticed(farm):
     farm.registry.push("library/base:1", busybox({"/srv/index.html": "published", "/static/site.css": "p {}"}))
     compose = "services: {web: {build: ., volumes: ['static:/static']}}\nvolumes: {static: }"
@@ -202,7 +196,6 @@ def test_neither_a_volume_nor_the_cache_keeps_old_code_unnoticed(farm):
     blog.type("down --yes")
 
 
-@pytest.mark.long
 @pytest.mark.parametrize("builder", ["rootless", "remote"])
 def test_a_user_who_is_not_root_deploys_her_code(farm, builder):
     """A remote podman is what a Mac has."""

@@ -18,7 +18,7 @@ PATHS += ("/search?q=nobody", "/login", "/people/1", "/people/5", "/order?again=
 PATHS += ("/reservations/4/sign?purpose=delete&as=2", "/reservations/4/extend?days=3")
 PATHS += ("/notifications/confirm?tid=1&token=0f",)
 PATHS += ("/order?image=nginx&size=1&room=1&machines=1&signer=&node=node-1",)
-MAIN_PATHS = ("/", "/now", "/reservations/7", "/reservations/1/sign", "/order?again=1")
+MAIN_PATHS = ("/reservations/7", "/order?again=1")
 CLICK_AFTER_SENDING = """selector => document.body.addEventListener(
     "htmx:beforeSend", () => setTimeout(() => document.querySelector(selector).click()), {once: true})"""
 

@@ -207,6 +207,7 @@ def test_the_camera_reads_a_code_on_the_page_that_asks_for_a_key(device):
     phone.wait_for_url("**/apps")
 
 
+@pytest.mark.long
 def test_the_file_of_a_key_logs_in_on_another_device_and_works_in_a_terminal(device, tmp_path):
     file = tmp_path / "mary.key"
     file.write_text(join(device(), "Mary"), encoding="utf-8")
@@ -273,6 +274,7 @@ def test_a_session_that_ends_while_somebody_orders_loses_nothing(device):
     expect(page.get_by_role("link", name="Cancel…")).to_be_visible()
 
 
+@pytest.mark.long
 def test_who_orders_in_the_browser_has_a_file_whose_private_key_nobody_else_saw(world, device):
     """The page of her device has it, also as a code for a phone."""
     machines = {world.north: world.frank, world.south: world.grace, world.named: world.frank}

@@ -52,7 +52,7 @@ def is_named(store):
         return says(str(error), "damaged")
 
 
-@pytest.mark.parametrize("how", PAGES)
+@pytest.mark.parametrize("how", [pytest.param(how, marks=() if how == "chance" else pytest.mark.long) for how in PAGES])
 def test_damaged_page(sound, store, how):
     """The doctor reports every relevant page. Opening the store raises an error, or LMDB aborts the process."""
     file, named, others = store / "data.mdb", [], bytearray(sound)

@@ -29,7 +29,7 @@ def documented_rows():
     }
 
 
-@pytest.fixture(scope="module", params=["memory", "lmdb"])
+@pytest.fixture(scope="module", params=[pytest.param("memory", marks=pytest.mark.long), "lmdb"])
 def host(request, tmp_path_factory):
     """A workload manager on each kind of store."""
     host = Host(":memory:" if request.param == "memory" else str(tmp_path_factory.mktemp("history") / "store"))

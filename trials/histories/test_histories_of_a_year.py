@@ -20,6 +20,7 @@ def test_reservations_are_looked_after_until_their_end(amount, first_seed, tmp_p
     live_years(Year, KINDS, amount, first_seed, tmp_path)
 
 
+@pytest.mark.long
 def test_balances_pay_for_renewals(amount, first_seed, tmp_path):
     """Each deposit, draw and renewal counts once, and the balances are right to the cent."""
     live_years(prepaid.PrepaidYear, prepaid.KINDS, amount, first_seed, tmp_path)

@@ -50,6 +50,7 @@ def test_a_program_that_needs_more_memory_ends_and_its_customer_reads_why(here, 
     assert re.fullmatch("it .*out of memory; its last output: begins", here.messages(reservation)["1"])
 
 
+@pytest.mark.long
 def test_a_container_that_runs_out_of_memory_leaves_no_file_where_the_node_was_started(here, launch):
     """The program that watches a container, conmon, would write ``oom`` there."""
     here.wait(launch("dd if=/dev/zero of=/dev/null bs=200M count=1"), "error")

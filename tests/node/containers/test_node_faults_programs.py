@@ -31,6 +31,7 @@ def test_texts_arrive_as_they_were_written(here, order):
     assert lines_of(here, reservation) == f"Grüße, 日本!\n{TEXT}\n{TEXT}\nthat is all"
 
 
+@pytest.mark.long
 def test_the_user_and_the_missing_folder_of_an_image_are_respected(here, order):
     image = here.registry.push("local/user:1", busybox(User="33:44", WorkingDir="/srv/missing"))
     script = "sh -c 'id -u; id -g; pwd; echo that is all; sleep 600'"
@@ -47,6 +48,7 @@ def test_a_container_that_never_started_leaves_nothing(here, order):
     assert [*here.folder.glob("*/node/logs/*/*"), *here.folder.glob("*/node/workloads/*/")] == []
 
 
+@pytest.mark.long
 def test_an_entry_point_that_does_not_exist_is_an_error(here, order):
     container = here.container(here.nodes[0], entrypoint="/bin/nothing")
     reservation = here.wait(order(containers=[container]), "error")

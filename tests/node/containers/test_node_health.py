@@ -73,6 +73,7 @@ def test_the_health_check_of_the_image_counts_unless_the_reservation_changes_it(
     assert "not today" in here.messages(reservation)["1"]
 
 
+@pytest.mark.long
 def test_a_health_check_that_hangs_fails_after_its_timeout(here, launch):
     check = {"test": ["CMD", "sleep", "600"], "timeout": 1, "retries": 1, **OFTEN}
     assert "health" in here.messages(here.wait(launch(options={"healthcheck": check}), "error"))["1"]

@@ -90,6 +90,7 @@ def test_a_broken_download_is_retried_and_a_missing_image_is_an_error_with_its_n
     until(lambda: here.status(reservation)["1"] == "ok", "another download")
 
 
+@pytest.mark.long
 def test_a_name_that_no_registry_has_and_an_image_for_another_processor_say_so(here, start):
     foreign = here.registry.push("example/mainframe:1", replace(busybox(), architecture="s390x"))
     reservation = here.wait(start("docker://ngnix:1.27", foreign), "error")
@@ -100,6 +101,7 @@ def test_a_name_that_no_registry_has_and_an_image_for_another_processor_say_so(h
     }
 
 
+@pytest.mark.long
 def test_a_moved_tag_reaches_new_reservations_and_never_those_that_run(here, start):
     image = here.registry.push("example/site:latest", old := site("old"))
     first = here.wait(start(image))

@@ -48,6 +48,7 @@ def test_the_node_sends_nothing_to_an_endpoint_in_the_network_of_the_farmer(here
     assert f"{NEAR}.90" not in endpoints(here.nodes[0])
 
 
+@pytest.mark.long
 def test_thousands_of_ranges_take_no_more_programs_than_a_few(here, order):
     (node,) = here.nodes
     programs = Programs(node)

@@ -56,6 +56,7 @@ def test_an_address_leads_to_its_app_for_14_days_even_after_a_restart_and_the_de
     assert read_traffic(node.folder, now=int(time.time()) + 14 * DAY + 60) == []
 
 
+@pytest.mark.long
 def test_a_network_that_sends_nothing_to_the_internet_is_saved_without_a_program(here):
     (node,) = here.nodes
     programs = Programs(node)

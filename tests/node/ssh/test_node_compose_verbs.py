@@ -11,7 +11,7 @@ import pytest
 from support.machines.nodes import COMMAND
 from support.waiting import TIMEOUT
 
-pytestmark = pytest.mark.node
+pytestmark = [pytest.mark.node, pytest.mark.long]
 
 
 def describe_service(here, name, address, **options):
@@ -94,7 +94,6 @@ def alice(here):
     return customer
 
 
-@pytest.mark.long
 def test_exec_and_run_take_a_folder_and_variables_which_no_process_list_shows(alice):
     secret = f' "{uuid4()}" = #ü '
     with alice.start(f"""exec -it -w /data -e 'A={secret}' web sh -c 'echo "$PWD:$A"; cat'""") as process:
@@ -106,7 +105,6 @@ def test_exec_and_run_take_a_folder_and_variables_which_no_process_list_shows(al
     assert alice.run("run --rm -e A=b -w /data --entrypoint env web sh -c 'echo $A $PWD'") == "b /data\n"
 
 
-@pytest.mark.long
 def test_top_and_stats_show_the_processes_of_a_service_and_what_they_use(alice):
     processes = json.loads(alice.run("top --json"))["services"]["web"]
     assert [(each["pid"], each["uid"], each["command"]) for each in processes] == [(1, 0, "httpd -f")]
@@ -118,7 +116,6 @@ def test_top_and_stats_show_the_processes_of_a_service_and_what_they_use(alice):
             process.terminate()
 
 
-@pytest.mark.long
 def test_logs_have_times_and_begin_at_one(alice):
     alice.run("exec web sh -c 'echo two > /proc/1/fd/1'")
     (_, first), (time, second) = map(str.split, alice.run("logs web -t --tail=all").splitlines())
@@ -126,7 +123,6 @@ def test_logs_have_times_and_begin_at_one(alice):
     assert alice.run(f"logs web --since {time}") == "two\n"
 
 
-@pytest.mark.long
 def test_force_recreate_gives_a_fresh_container_with_the_same_volume(alice):
     alice.run("exec web touch /mark /data/mark")
     alice.up("--force-recreate")

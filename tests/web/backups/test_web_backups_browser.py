@@ -11,7 +11,7 @@ from ..choir import Choir
 from .apps import Vault, read_login
 
 __all__ = ["browser", "open_page"]
-pytestmark = pytest.mark.browser
+pytestmark = [pytest.mark.browser, pytest.mark.long]
 
 
 @pytest.fixture

@@ -8,7 +8,7 @@ from support.world import World, key_of
 from ..browsers import browser, expect, findings, join, open_page
 
 __all__ = ["browser", "open_page"]
-pytestmark = pytest.mark.browser
+pytestmark = [pytest.mark.browser, pytest.mark.long]
 
 MACHINE = key_of("new").node_id
 TYPED = {"Name of the farm": "mill-loft", "Where it is": "Ghent, Belgium", "Core": "1,50", "GiB of memory": "1"}
@@ -47,7 +47,6 @@ def test_a_newcomer_joins_offers_a_machine_and_pauses_it(grid, open_page):
     assert [each for each in page.sent if token in each] == []
 
 
-@pytest.mark.long
 def test_a_farmer_suspends_and_resumes_an_app_refuses_its_customer_and_retires_the_node(grid, open_page):
     page = open_page(next(each for each in grid.manager.addresses if each.startswith("http")), "/offer")
     join(page, "Oda")
