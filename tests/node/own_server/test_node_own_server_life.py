@@ -25,7 +25,7 @@ LIST_FILES = "cd /site; stat -c '%n %u:%g %a %F' . .hidden * /srv; stat -c %Y .h
 FILL = "for size in 99999 999 4; do while fallocate -l ${size}k /tmp/big$((i+=1)); do :; done; done 2>&1"
 
 
-def test_it_keeps_its_files_through_a_rollback_a_restore_a_reboot_with_a_full_pool_and_a_move(grid):
+def test_it_keeps_its_files_through_a_rollback_a_restore_a_full_pool_a_lost_pool_and_a_move(grid):
     def inside(script):
         return alice(f"exec choir/web -- sh -ec {shlex.quote(script)}").strip()
 
@@ -78,6 +78,11 @@ def test_it_keeps_its_files_through_a_rollback_a_restore_a_reboot_with_a_full_po
     first.start_agent()
     until(answers, "the app after the reboot")
     inside("rm /tmp/big*")
+    assert look() == expected
+
+    first.reboot().run("rm", "-r", "node/pool.img", "node/pool")
+    first.start_agent()
+    alice(f"restore choir --yes --at {snapshot}")
     assert look() == expected
 
     alice("backup now choir")
