@@ -272,7 +272,7 @@ class _Settings:
     def network_mode(self, part: Part) -> None:
         mode = self._text(part)
         if mode == "host":
-            raise part.error(f"{keys.SHARED}, or leave it out if its ports only have to answer you")
+            raise part.error(f"{keys.SHARED}; without it, you still reach its ports")
         if mode not in ("", "bridge", "default"):
             raise part.error("all services share one network; leave it out, and reach the others by their names")
 
