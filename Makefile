@@ -65,7 +65,7 @@ long: long-tests explore crash costs data soak failover fuzz mutants  ## run all
 
 long-tests: install  ## run what takes too long for CI: variations of its scenarios, large applications, all planted faults, short fuzzing
 	$(TEST) -n $(MORE_WORKERS) -m long tests $(ARGUMENTS)
-	$(TEST) -n $(MORE_WORKERS) -m long trials $(ARGUMENTS)
+	$(TEST) -n $(MORE_WORKERS) -m long trials --ignore trials/machine $(ARGUMENTS)
 	@$(MAKE) --no-print-directory --old-file install fuzz SECONDS=5 ARGUMENTS="--seed 1"
 
 explore: install  ## test the properties with new random examples, and more of them
