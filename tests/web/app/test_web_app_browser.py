@@ -39,7 +39,7 @@ def test_the_page_follows_a_change_that_fails_and_keeps_open_what_was_opened(app
     log_in(page, app.world)
     expect(page.locator("h1")).to_have_text("app Running")
     expect(page.locator("#live")).to_have_text("live")
-    expect(page.get_by_text("its farmer has to upgrade first")).to_be_visible()
+    expect(page.get_by_text("needs an upgrade")).to_be_visible()
     page.get_by_text("Technical details").click()
     app.change(app.edited(4, flist=LONG))
     expect(page.locator("h1")).to_have_text("app Changing")
