@@ -12,7 +12,7 @@ from ..lifecycle._backing_up import describe_long_pause
 from ..reservation._case import Case, is_deletion
 from ..reservation._enums import NextAction
 from ..reservation._formats import Gwid, format_gwid, read_gwid, read_local_id
-from ..reservation._reports import full_volumes, list_ending_certificates, list_tls_sites, report_of
+from ..reservation._reports import full_volumes, is_in_pool, list_ending_certificates, list_tls_sites, report_of
 from ..status._backups import build_backup_status
 from ._known import iter_foreign_mounts, list_foreign_members
 
@@ -184,10 +184,10 @@ def _warn_of_image_volumes(case: Case, wording: Wording) -> Iterator[str]:
         if folders:
             who = wording.label(case, placement.workload_id)
             where = brief(", ".join(folders), 200)
-            yield (
-                f"{noun} {who} has no {wording.noun('volume')} at {where}, where its image keeps data: "
-                f"there is little space for it, and it is deleted with the {noun}"
-            )
+            risk = f"it is deleted with the {noun}"
+            if not is_in_pool(result):
+                risk = f"there is little space for it, and {risk}"
+            yield f"{noun} {who} has no {wording.noun('volume')} at {where}, where its image keeps data: {risk}"
         if written := list_written_without_volume(containers[placement.workload_id], report_of(result)):
             yield (
                 f"{noun} {wording.label(case, placement.workload_id)} has written to {brief(', '.join(written), 200)}, "

@@ -74,6 +74,20 @@ def test_data_that_an_image_keeps_without_a_volume_gets_a_warning(world):
     assert warning.startswith(f"container {reservation.id}-{DB} (db) has no volume at /var/lib/mysql")
 
 
+@pytest.mark.parametrize(
+    ("is_pooled", "risk"),
+    [
+        (False, "there is little space for it, and it is deleted with the container"),
+        (True, "it is deleted with the container"),
+    ],
+)
+def test_data_without_a_volume_is_short_of_space_only_outside_a_pool(world, is_pooled, risk):
+    reservation = world.bring("deploy", order(world))
+    report(world, reservation, image_volumes=["/var/lib/mysql"], pooled=is_pooled)
+    (warning,) = world.status(reservation).warnings
+    assert warning.endswith(f"where its image keeps data: {risk}")
+
+
 def test_interactive_gets_a_warning_only_where_it_gives_no_terminal(world):
     (warning,) = world.status(world.register(order(world, interactive=True))).warnings
     assert ("no terminal" in warning, "logs" in warning) == (True, True)
