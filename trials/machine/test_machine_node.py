@@ -193,9 +193,7 @@ def test_the_advice_of_the_doctor_lets_containers_through_ufw(around, machine, a
         systemctl daemon-reload
         systemctl restart workloadmanager-node""")
     eventually(lambda: "workloadmanager: UDP" in machine.run("iptables --list-rules"), "the rule for a tunnel")
-    eventually(
-        lambda: alice.type("exec", f"{SHOP}/web", "--", "echo", "here", status=None) == "here", "the node's tools"
-    )
+    eventually(lambda: inside(alice, "web", "echo here", status=None) == "here", "the node's tools")
     assert inside(alice, "web", "curl -sSm 60 http://outside.example") == "far away"
     wait_for_shop(around)
 
