@@ -5,6 +5,7 @@ import re
 import shutil
 import ssl
 import threading
+from concurrent.futures import ThreadPoolExecutor, wait
 from contextlib import contextmanager
 from pathlib import Path
 
@@ -114,6 +115,19 @@ def losing_no_row(around):
     assert set(acknowledged) <= set(query(around.alice, "select number from visits").split())
 
 
+def hold_backup_in_its_pause(machine, alice):
+    """Return the running command. It is repeated if it ends earlier, as a login at the busy machine can time out."""
+    command = (*COMMAND, "backup", "now", "choir")
+    backup = alice.start(*command)
+    with ThreadPoolExecutor(1) as threads:
+        frozen = threads.submit(machine.run, HOLD_PAUSE)
+        while not wait([frozen], timeout=1).done:
+            if backup.poll() is not None:
+                backup = alice.start(*command)
+    assert frozen.result()
+    return backup
+
+
 def list_processes(machine, services=SERVICES):
     return machine.run(f"systemctl show --property MainPID {services}")
 
@@ -175,8 +189,7 @@ def test_a_full_pool_loses_no_row_and_she_is_told_and_can_clean_up(around, machi
 
 def test_a_power_cut_during_the_pause_of_a_backup_loses_no_row(around, machine, alice):
     with losing_no_row(around):
-        backup = alice.start(*COMMAND, "backup", "now", "choir")
-        assert machine.run(HOLD_PAUSE)
+        backup = hold_backup_in_its_pause(machine, alice)
         machine.cut_power()
         backup.kill()
         machine.switch_on()
