@@ -17,6 +17,8 @@ AUTHORITIES = "/etc/ssl/trial.pem"
 _INTERVAL = 3  # seconds between two checks, each of which takes the machine's time
 _QEMU = (
     *("qemu-system-x86_64", "-accel", "tcg", "-machine", "q35", "-nodefaults", "-display", "none"),
+    # QEMU 7.2 can corrupt the flags after the instruction cmpxchg16b, and then the kernel panics.
+    *("-cpu", "qemu64,cx16=off"),
     *("-device", "virtio-rng-pci", "-nic", "tap,ifname=cable,script=no,downscript=no,model=virtio-net-pci"),
     *("-chardev", "file,id=console,path=console.log,append=on", "-serial", "chardev:console"),
     # A flush reaches this machine's kernel, and not its disk. That is enough to survive the end of QEMU.
@@ -54,6 +56,7 @@ class Machine:
             "/etc/network/interfaces.d/eth0": interface,
             "/etc/containers/registries.conf.d/trial.conf": REGISTRIES_CONF,
             "/root/.ssh/authorized_keys": (self._folder / "key.pub").read_text(),
+            "/var/lib/systemd/linger/root": "",  # or each command waits for a new user manager of systemd
             AUTHORITIES: authorities,
         }
         make_disk(self._folder, files, packages)
