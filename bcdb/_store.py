@@ -26,7 +26,7 @@ from .tables._keys import OWN, read_document
 from .tables._reader import Reader, TablesReader
 from .tables._recent import changing_all
 from .tables._records import Expected, Key, Progress, Statistics, StoreSize, T, Vitals
-from .tables._transaction import TablesTransaction, Transaction
+from .tables._transaction import TablesTransaction, Transaction, refuse_orphans
 from .tables._view import CLOSED, COUNTERS, DOCUMENTS, PENDING, TABLES, DraftView, View, WritableView
 from .tables._writer import Change, Committer, Listener, Writer
 
@@ -161,7 +161,10 @@ class Store(AbstractContextManager["Store"], ABC):
             return check_tables(view, self._reader(view), progress)
 
     def rebuild(self, progress: Progress | None = None) -> int:
-        """Rebuild all indexes from the documents in one transaction, and return the number of documents."""
+        """Rebuild all indexes from the documents in one transaction, and return the number of documents.
+
+        Rows that were written with a value of a wrong type are converted first.
+        """
         with self._writing() as view:
             return rebuild_tables(view, self._transaction(view), progress)
 
@@ -264,7 +267,9 @@ class Store(AbstractContextManager["Store"], ABC):
                     view.clear(table)
             elif any(view.first(table, stop=OWN if table == COUNTERS else b"") for table in TABLES):
                 raise Conflict("the store is not empty; load the archive into a new one")
-            yield self._transaction(view)
+            transaction = self._transaction(view)
+            yield transaction
+            refuse_orphans(transaction)
 
     @abstractmethod
     def _view(self) -> AbstractContextManager[View]:

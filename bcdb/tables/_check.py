@@ -8,13 +8,15 @@ from typing import NamedTuple
 
 from ...errors import InputError, Internal
 from . import _keys as keys
-from ._reader import Reader, TablesReader
-from ._records import Document, Key, Progress, Record, SignatureUse, counted, decode
-from ._transaction import TablesTransaction
+from ._mending import mend
+from ._reader import TablesReader
+from ._records import Document, Key, Progress, Record, SignatureUse, counted, decode, encode
+from ._transaction import TablesTransaction, orphan_problems
 from ._view import COUNTERS, DOCUMENTS, HISTORY, INDEX, PENDING, RESERVATIONS, SIGNATURES, View, WritableView
 
 _log = logging.getLogger(__name__)
 _REBUILD = "; rebuild the indexes"
+_WRONG_TYPE = "it was written with a value of a wrong type, which a rebuild converts"
 
 
 class Indexed(NamedTuple):
@@ -24,11 +26,12 @@ class Indexed(NamedTuple):
     label: str  # its name in messages
     stored: Record | Document | None  # None if it is damaged
     rows: dict[bytes, bytes]
+    damage: str = ""  # the message for a damaged one
 
 
 def is_index_problem(problem: str) -> bool:
     """Return whether `Store.rebuild` repairs a problem that a check has found."""
-    return problem.endswith(_REBUILD)
+    return problem.endswith((_REBUILD, _WRONG_TYPE))
 
 
 def _index_problem(cause: str) -> str:
@@ -60,6 +63,7 @@ def check_sample(view: View, reader: TablesReader, size: int, random: Random) ->
 
 def rebuild_tables(view: WritableView, transaction: TablesTransaction, progress: Progress | None = None) -> int:
     """Rebuild the indexes, skipping damaged documents. Return the number of documents, including the skipped ones."""
+    _mend_rows(view, transaction)
     view.clear(INDEX)
     for key, _ in view.scan(COUNTERS, keys.total(0), keys.total(255) + b"\0"):
         view.delete(COUNTERS, key)
@@ -67,7 +71,7 @@ def rebuild_tables(view: WritableView, transaction: TablesTransaction, progress:
     last = (0, 0)
     documents = 0
     total = view.count(RESERVATIONS) + view.count(DOCUMENTS)
-    for _, what, stored, rows in counted(_each_indexed(view), progress, total):
+    for _, what, stored, rows, _ in counted(_each_indexed(view), progress, total):
         documents += 1
         if stored is None:
             _log.warning("the indexes leave out %s, which is damaged", what)
@@ -76,12 +80,29 @@ def rebuild_tables(view: WritableView, transaction: TablesTransaction, progress:
             states[stored.state] += 1
             last = stored.id, max(last[1], stored.epoch)
     for state, number in states.items():
-        transaction.count(state, number)
+        view.put(COUNTERS, keys.total(state), keys.ID.pack(number))
     transaction.raise_number("reservation", last[0])
     transaction.raise_number("epoch", last[1])
     for collection in {keys.read_document(key)[0] for key, _ in view.scan(DOCUMENTS)}:
         transaction.raise_version(collection)
     return documents
+
+
+def _mend_rows(view: WritableView, transaction: TablesTransaction) -> None:
+    """Convert the rows that cannot be read because a value has a wrong type."""
+    for table, kind in ((RESERVATIONS, Record), (DOCUMENTS, Document), (SIGNATURES, SignatureUse)):
+        for key, stored in view.scan(table):
+            mended: object = mend(kind, stored)
+            if isinstance(mended, Record):
+                if mended.id == keys.number(key):  # else it would replace another reservation
+                    transaction.overwrite(mended)
+            elif mended is not None:
+                view.put(table, key, encode(mended))
+
+
+def _describe_damage(kind: type, stored: bytes, what: str) -> str:
+    cause = "its stored bytes are damaged" if mend(kind, stored) is None else _WRONG_TYPE
+    return f"{what} cannot be read: {cause}"
 
 
 def _each_indexed(view: View) -> Iterator[Indexed]:
@@ -98,14 +119,14 @@ def _indexed(table: str, key: bytes, stored: bytes) -> Indexed:
         record = decode(Record, stored, what)
         return Indexed(own, what, record, keys.reservation_rows(record))
     except (Internal, InputError):
-        return Indexed(own, what, None, {})
+        return Indexed(own, what, None, {}, _describe_damage(Document if collection else Record, stored, what))
 
 
 def _problems_of(view: View, reader: TablesReader, indexed: Indexed) -> list[str]:
     """Return a message for each problem of a document and its index rows."""
-    key, what, stored, rows = indexed
+    key, what, stored, rows, damage = indexed
     if stored is None:
-        return [f"{what} cannot be read: its stored bytes are damaged"]
+        return [damage]
     problem = reader.index_problem(stored, rows)
     found = [_index_problem(f"{what} {problem}")] if problem else []
     if isinstance(stored, Record) and stored.id != key:
@@ -123,7 +144,7 @@ def _check_indexed(view: View, reader: TablesReader) -> Iterator[list[str]]:
     last_epoch = 0
     needed = 0
     for indexed in _each_indexed(view):
-        _, what, stored, rows = indexed
+        _, what, stored, rows, _ = indexed
         found = _problems_of(view, reader, indexed)
         needed += len(rows)
         if isinstance(stored, Record):
@@ -143,19 +164,6 @@ def _check_indexed(view: View, reader: TablesReader) -> Iterator[list[str]]:
             yield [_index_problem(f"the counter {name} is {value}, below the stored {lowest}")]
 
 
-def orphan_problems(reader: Reader, what: str, reservation_id: int, node_id: str = "") -> list[str]:
-    """Return a problem if a row refers to a reservation that does not exist, or that is not on ``node_id``."""
-    try:
-        record = reader.get(reservation_id)
-    except Internal:
-        return []  # the check of reservations reports it
-    if record is None:
-        return [f"{what} belongs to reservation {reservation_id}, which does not exist"]
-    if node_id and node_id not in record.node_ids:
-        return [f"{what} belongs to reservation {reservation_id}, which is not on that node"]
-    return []
-
-
 def _check_pending(view: View, reader: TablesReader) -> Iterator[list[str]]:
     for key, _ in view.scan(PENDING):
         node_id, reservation_id, workload_id = keys.read_pending(key)
@@ -171,7 +179,7 @@ def _check_signatures(view: View, reader: TablesReader) -> Iterator[list[str]]:
         try:
             yield orphan_problems(reader, what, decode(SignatureUse, stored, what).reservation_id)
         except Internal:
-            yield [f"{what} cannot be read: its stored bytes are damaged"]
+            yield [_describe_damage(SignatureUse, stored, what)]
 
 
 def _check_history(view: View, reader: TablesReader) -> Iterator[list[str]]:

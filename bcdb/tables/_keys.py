@@ -11,7 +11,7 @@ from hashlib import blake2b
 from struct import Struct
 
 from ...errors import InputError, Internal
-from ._records import MAXIMUM_NUMBER, Document, Key, Record, T, check_range
+from ._records import MAXIMUM_NUMBER, Document, Key, Record, T, as_bytes, check_range, is_integer, refuse_type
 
 ID = Struct(">Q")
 PAIR = Struct(">QQ")
@@ -32,7 +32,7 @@ BY_STATE, BY_NODE, BY_CUSTOMER, BY_EPOCH, BY_DEADLINE, BY_VALUE = (letter.encode
 UNIQUE = b"\x01"  # the value of an index row if the indexed value is unique
 _TID_SHIFT = 2**63
 _DIGEST_SIZE = 32
-_CACHE_SIZE = 4096  # encoded strings; every change uses the same names of nodes, counters and collections
+_CACHE_SIZE = 4096  # keys of documents; most calls read the same users, farms and nodes
 
 
 class DamagedKeyError(Internal):
@@ -52,11 +52,12 @@ def _reads_key(read: Callable[[bytes], T]) -> Callable[[bytes], T]:
     return checked_read
 
 
-@lru_cache(_CACHE_SIZE)
 def text(value: str, what: str, max_length: int = 255) -> bytes:
     """Encode a string for a key. If it is empty, too long or invalid Unicode, the error names it as ``what``."""
     try:
-        encoded = value.encode()
+        encoded = str.encode(value)
+    except TypeError:
+        raise refuse_type(value, "a string", what) from None
     except UnicodeEncodeError as error:
         raise InputError(f"{what} is not valid Unicode text") from error
     if not 0 < len(encoded) <= max_length:
@@ -64,11 +65,16 @@ def text(value: str, what: str, max_length: int = 255) -> bytes:
     return encoded
 
 
-@lru_cache(_CACHE_SIZE)
 def prefixed(value: str, what: str, max_length: int = 64) -> bytes:
     """Encode a string with a length prefix, so that no encoded string is a prefix of another."""
     encoded = text(value, what, max_length)
-    return bytes((len(encoded),)) + encoded
+    return len(encoded).to_bytes() + encoded
+
+
+def pack_number(value: int, what: str) -> bytes:
+    """Encode a number for a key or a counter. If it is none, or out of range, the error names it as ``what``."""
+    check_range(value, 0, MAXIMUM_NUMBER, what)
+    return ID.pack(value)
 
 
 def number(key: bytes) -> int:
@@ -123,6 +129,7 @@ def customer(tid: int) -> bytes:
 
 
 def signature(tid: int, digest: bytes) -> bytes:
+    digest = as_bytes(digest, "the digest of a signature")
     if len(digest) != _DIGEST_SIZE:
         raise InputError(f"the digest of a signature has {len(digest)} bytes; it must have {_DIGEST_SIZE}")
     return customer(tid) + digest
@@ -139,6 +146,8 @@ def document_key(key: Key) -> bytes:
     """Encode the key of a document within its collection. Numbers sort before strings."""
     if isinstance(key, str):
         return b"\x02" + text(key, "a document's key")
+    if not is_integer(key):
+        raise refuse_type(key, "an integer or a string", "a document's key or indexed value")
     if not 0 <= key <= MAXIMUM_NUMBER:
         raise InputError(f"{key} is not a document key; a number must be 0 to 2^63-1")
     return b"\x01" + ID.pack(key)
@@ -169,11 +178,15 @@ def read_document(encoded: bytes) -> tuple[str, Key]:
     return encoded[1:end].decode(), read_document_key(encoded[end:])
 
 
+def values(collection: str) -> bytes:
+    """Return the prefix of all index rows of a collection."""
+    return BY_VALUE + prefixed(collection, "the collection's name")
+
+
 def value(collection: str, index: str, held: Key) -> bytes:
     """Return the prefix of the index rows of a value. The value is hashed, so that its size is fixed."""
     digest = blake2b(document_key(held), digest_size=_DIGEST_SIZE).digest()
-    names = prefixed(collection, "the collection's name") + prefixed(index, "the index's name")
-    return BY_VALUE + names + digest
+    return values(collection) + prefixed(index, "the index's name") + digest
 
 
 def value_of(row: bytes) -> bytes:
@@ -193,6 +206,8 @@ def reservation_rows(record: Record) -> dict[bytes, bytes]:
 
 
 def document_rows(collection: str, key: Key, stored: Document) -> dict[bytes, bytes]:
+    if not stored.unique and not stored.indexed:
+        return {}
     end = document_key(key)
     rows = {value(collection, index, held) + end: b"" for index, held in stored.indexed.items()}
     return rows | {value(collection, index, held) + end: UNIQUE for index, held in stored.unique.items()}

@@ -8,6 +8,7 @@ import secrets
 from collections.abc import Iterable, Iterator
 
 from . import _keys as keys
+from ._records import MAXIMUM_NUMBER, as_bytes, check_range
 from ._view import COUNTERS, View, WritableView
 
 _LIFETIME = 60  # seconds of a question and its answer
@@ -60,8 +61,9 @@ class WritableMailbox(Mailbox):
 
     def add_question(self, tid: int, node_id: str, question: bytes, now: int) -> bytes:
         """Store a customer's question to a node, and return its id."""
-        question_id = keys.PAIR.pack(now, secrets.randbits(64))
-        customer = keys.ID.pack(tid)
+        question = as_bytes(question, "the question")
+        question_id = keys.pack_number(now, "the time") + secrets.token_bytes(keys.ID.size)
+        customer = keys.pack_number(tid, "the threebot id")
         node = keys.node(node_id)
         self._view.put(COUNTERS, _ALL + question_id, customer + node)
         self._view.put(COUNTERS, _BY_CUSTOMER + customer + question_id)
@@ -70,6 +72,8 @@ class WritableMailbox(Mailbox):
 
     def add_answer(self, node_id: str, question_id: bytes, answer: bytes) -> bool:
         """Store an answer if the node has such an open question, and return whether it has."""
+        answer = as_bytes(answer, "the answer")
+        question_id = as_bytes(question_id, "the id of the question")
         key = _OPEN + keys.node(node_id) + question_id
         if self._view.get(COUNTERS, key) is None:
             return False
@@ -79,6 +83,7 @@ class WritableMailbox(Mailbox):
 
     def remove_expired(self, now: int) -> None:
         """Remove the questions that are a minute old, with their answers."""
+        check_range(now, 0, MAXIMUM_NUMBER, "the time")
         for question_id, parties in list(self._scan(_ALL)):
             if _is_expired(question_id, now):
                 customer = parties[: keys.ID.size]

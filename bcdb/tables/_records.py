@@ -19,6 +19,9 @@ Key = int | str
 Progress = Callable[[int, int], None]
 """Receives ``(done, total)`` during long work; total is 0 if unknown."""
 
+HOST_PREFIX = "workloadmanager:"
+"""Begins the name of each new collection or counter of the host. No package can claim such a name."""
+
 MAXIMUM_NUMBER = 2**63 - 1  # the highest id, epoch, deadline, counter or numeric document key
 MAXIMUM_BODY = 64 * 1024 * 1024  # the longest document, in bytes
 _PROGRESS_INTERVAL = 512  # items between two calls of a `Progress`
@@ -223,30 +226,65 @@ def decode(kind: type[T], stored: bytes, what: str) -> T:
         decoded: T = _decoders[kind].decode(stored)
     except (msgspec.MsgspecError, UnicodeDecodeError) as error:
         message = f"{what} cannot be read: its stored bytes are damaged; check the store, and load an archive"
-        raise Internal(message) from error
+        raise Internal(message, next_step="bcdb check") from error
     return decoded
 
 
+def encode_readable(kind: type[T], value: T, what: str) -> bytes:
+    """Encode a value. Raise `InputError` unless `decode` can read the result."""
+    try:
+        stored = encode(value)
+        _decoders[kind].decode(stored)
+    except (msgspec.MsgspecError, BufferError, OverflowError, TypeError, ValueError) as error:
+        raise InputError(f"{what} has a value of a wrong type: {error}") from error
+    return stored
+
+
+def refuse_type(value: object, wanted: str, what: str) -> InputError:
+    """Return the error for a value of a wrong type."""
+    return InputError(f"{what} must be {wanted}, not {type(value).__name__}")
+
+
+def is_integer(value: object) -> bool:
+    """Return whether a value is an integer, of Python or of a library such as NumPy."""
+    return hasattr(value, "__index__")
+
+
 def check_range(number: int, lowest: int, highest: int, what: str) -> None:
-    """Raise `InputError` if a number is out of range. The message names it as ``what``."""
+    """Raise `InputError` unless a value is an integer in a range. The message names it as ``what``."""
+    if type(number) is not int and not is_integer(number):
+        raise refuse_type(number, "an integer", what)
     if not lowest <= number <= highest:
         raise InputError(f"{what} {number} is out of range; it must be {lowest} to {highest}")
 
 
-def check_body(body: bytes) -> None:
+def as_bytes(body: bytes, what: str = "the document") -> bytes:
+    """Return the content of bytes or of another buffer. Raise `InputError` for other types, or if it is too long."""
+    if type(body) is not bytes:
+        try:
+            body = memoryview(body).tobytes()
+        except TypeError:
+            raise InputError(f"{what} must be bytes, not {type(body).__name__}; encode it first") from None
     if len(body) > MAXIMUM_BODY:
-        raise InputError(f"the document has {len(body)} bytes; the maximum is {MAXIMUM_BODY}")
+        raise InputError(f"{what} has {len(body)} bytes; the maximum is {MAXIMUM_BODY}")
+    return body
 
 
 def check_record(record: Record) -> None:
-    """Refuse a reservation that cannot be stored. Strings and threebot ids are checked when `_keys` encodes them."""
+    """Refuse a reservation that cannot be stored. The lengths of strings are checked when `_keys` encodes them."""
+    if not isinstance(record, Record):
+        raise refuse_type(record, "a Record", "a reservation")
     check_range(record.id, 1, MAXIMUM_NUMBER, "the reservation id")
     check_range(record.state, 0, 255, "the state")
     check_range(record.epoch, 0, MAXIMUM_NUMBER, "the epoch")
     check_range(record.deadline, 0, MAXIMUM_NUMBER, "the deadline")
+    check_range(record.customer_tid, -MAXIMUM_NUMBER - 1, MAXIMUM_NUMBER, "the threebot id")
+    as_bytes(record.body)
+    if not isinstance(record.node_ids, tuple | list | set | frozenset):
+        raise refuse_type(record.node_ids, "a tuple of strings", "the node ids")
+    encode_readable(Record, record, "the reservation")
     if len(set(record.node_ids)) != len(record.node_ids):
         raise InputError("the reservation has a node id twice")
-    check_body(record.body)
 
 
 def counted(items: Iterable[T], progress: Progress | None, total: int = 0) -> Iterator[T]:

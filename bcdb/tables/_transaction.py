@@ -2,7 +2,7 @@
 
 from collections.abc import Mapping
 
-from ...errors import Conflict, InputError, NotFound
+from ...errors import Conflict, InputError, Internal, NotFound
 from ...released import with_released
 from . import _keys as keys
 from ._mailbox import WritableMailbox
@@ -14,10 +14,13 @@ from ._records import (
     Key,
     Record,
     SignatureUse,
-    check_body,
+    as_bytes,
     check_range,
     check_record,
     encode,
+    encode_readable,
+    is_integer,
+    refuse_type,
 )
 from ._view import COUNTERS, DOCUMENTS, HISTORY, INDEX, PENDING, RESERVATIONS, SIGNATURES, WritableView
 
@@ -27,12 +30,14 @@ class Transaction(Reader):
     """Reads and writes in one transaction.
 
     Its writes are stored or dropped together, and later reads include them. A change can write while it iterates. The
-    transaction and its iterators end when the change returns.
+    transaction and its iterators end when the change returns. A write raises `InputError` for a value that could not
+    be read again. A change fails with `NotFound` if it leaves a row whose reservation does not exist.
     """
 
     appended: list[tuple[int, bytes]]  # the history entries that it appended: ``(reservation id, entry)``
     positions: list[tuple[int, int]]  # the keys of those entries: ``(reservation id, sequence number)``
     _raised: set[str]  # the collections whose version was increased
+    _references: dict[tuple[int, str], str]  # the name of a new row, by its reservation id and its node id or ""
     _view: WritableView
 
     @property
@@ -46,6 +51,8 @@ class Transaction(Reader):
 
     def raise_number(self, name: str, value: int) -> int:
         """Raise a counter to ``value`` if that is higher, and return its value."""
+        if not is_integer(value):
+            raise refuse_type(value, "an integer", "the value of a counter")
         current = self.number(name)
         return self._set_number(name, value) if value > current else current
 
@@ -55,7 +62,7 @@ class Transaction(Reader):
         rows = keys.reservation_rows(record)
         self._refuse_disorder(record)
         self._store(record, {}, rows)
-        self.count(record.state, 1)
+        self._count(record.state, 1)
         self.raise_number("reservation", record.id)
         self.raise_number("epoch", record.epoch)
 
@@ -69,7 +76,7 @@ class Transaction(Reader):
         if not earlier.epoch <= record.epoch <= later.epoch:
             raise Conflict(f"reservation {record.id} has epoch {record.epoch}, which is out of order")
         self._store(record, {}, keys.reservation_rows(record))
-        self.count(record.state, 1)
+        self._count(record.state, 1)
         self.raise_number("epoch", record.epoch)
 
     def replace(self, record: Record) -> None:
@@ -86,12 +93,13 @@ class Transaction(Reader):
                 raise Conflict(f"{message}: {was!r} is stored, {given[what]!r} was given")
         self._store(record, keys.reservation_rows(stored), rows)
         if stored.state != record.state:
-            self.count(stored.state, -1)
-            self.count(record.state, 1)
+            self._count(stored.state, -1)
+            self._count(record.state, 1)
 
     def enqueue(self, node_id: str, reservation_id: int, workload_id: int) -> None:
         """Add a row to a node's queue. Adding it twice has no effect."""
         self._view.put(PENDING, keys.pending(node_id, reservation_id, workload_id))
+        self._references[reservation_id, node_id] = f"workload {workload_id} in the queue of node {node_id!r}"
 
     def dequeue(self, node_id: str, reservation_id: int, workload_id: int) -> None:
         """Remove a row from a node's queue. A missing row is no error."""
@@ -100,10 +108,13 @@ class Transaction(Reader):
     def use_signature(self, tid: int, digest: bytes, use: SignatureUse) -> None:
         """Mark a signature as used. The same use again has no effect; any other use is a `Conflict`."""
         key = keys.signature(tid, digest)
+        if not isinstance(use, SignatureUse):
+            raise refuse_type(use, "a SignatureUse", "the use of a signature")
         check_range(use.reservation_id, 1, MAXIMUM_NUMBER, "the reservation id")
         earlier = self.signature_use(tid, digest)
         if earlier is None:
-            self._view.put(SIGNATURES, key, encode(use))
+            self._view.put(SIGNATURES, key, encode_readable(SignatureUse, use, "the use of a signature"))
+            self._references[use.reservation_id, ""] = "the use of a signature"
         elif earlier != use:
             used = f"this signature was used already, for {earlier.purpose} of reservation {earlier.reservation_id}"
             raise Conflict(f"{used}; sign again, with a signature that names its purpose")
@@ -111,10 +122,11 @@ class Transaction(Reader):
     def append_history(self, reservation_id: int, entry: bytes) -> None:
         """Append an entry to a reservation's history."""
         check_range(reservation_id, 1, MAXIMUM_NUMBER, "the reservation id")
-        check_body(entry)
+        entry = as_bytes(entry)
         last = self._view.last(HISTORY, keys.ID.pack(reservation_id), keys.ID.pack(reservation_id + 1))
         sequence = 1 if last is None else keys.number(last) + 1
         self._view.put(HISTORY, keys.PAIR.pack(reservation_id, sequence), entry)
+        self._references[reservation_id, ""] = "a history"
         self.appended.append((reservation_id, entry))
         self.positions.append((reservation_id, sequence))
 
@@ -127,53 +139,59 @@ class Transaction(Reader):
         unique: Mapping[str, Key] | None = None,
         indexed: Mapping[str, Key] | None = None,
     ) -> None:
-        """Store a document of a collection under a key. It replaces an earlier one.
+        """Store a document of a collection under a key. It replaces an earlier one, even if that is damaged.
 
         ``unique`` and ``indexed`` map index names to the values by which `Reader.lookup` finds the document.
         If another document has a value of ``unique``, that is a `Conflict` whose path is the name of the index.
         """
-        check_body(body)
-        document = Document(body, dict(unique or {}), dict(indexed or {}))
-        encoded = keys.document_if_valid(collection, key) or keys.document(collection, key)  # which raises the error
-        earlier = self._document(collection, key)
-        if unique or indexed or (earlier and (earlier.unique or earlier.indexed)):
+        encoded = keys.document(collection, key)
+        document = Document(as_bytes(body), _copy_values(unique, "unique"), _copy_values(indexed, "indexed"))
+        rows = keys.document_rows(collection, key, document)
+        stored = encode_readable(Document, document, "an index of the document")
+        earlier_rows = self._find_rows(collection, key) or {}
+        if rows or earlier_rows:
             self._refuse_taken(collection, key, document)
-            rows = keys.document_rows(collection, key, document)
-            self._index({} if earlier is None else keys.document_rows(collection, key, earlier), rows)
-        self._view.put(DOCUMENTS, encoded, encode(document))
+            self._index(earlier_rows, rows)
+        self._view.put(DOCUMENTS, encoded, stored)
         self.raise_version(collection)
 
     def delete_document(self, collection: str, key: Key) -> bool:
-        """Remove a document; return whether it was there."""
-        earlier = self._document(collection, key)
-        if earlier is None:
+        """Remove a document, even a damaged one; return whether it was there."""
+        try:
+            encoded = keys.document(collection, key)
+        except InputError:
+            return False  # no document can have this key
+        rows = self._find_rows(collection, key)
+        if rows is None:
             return False
-        self._index(keys.document_rows(collection, key, earlier), {})
-        self._view.delete(DOCUMENTS, keys.document(collection, key))
+        self._index(rows, {})
+        self._view.delete(DOCUMENTS, encoded)
         self.raise_version(collection)
         return True
 
     def raise_version(self, collection: str) -> None:
         """Increase the version of a collection, once in each transaction."""
+        key = keys.version(collection)
         if collection not in self._raised:
             self._raised.add(collection)
-            self._view.put(COUNTERS, keys.version(collection), keys.ID.pack(self.version(collection) + 1))
+            self._view.put(COUNTERS, key, keys.ID.pack(self._counter(key) + 1))
 
     def note_backup(self, made: int, *, has_failed: bool = False) -> None:
         """Store the time of a backup, or of an attempt that failed."""
-        self._view.put(COUNTERS, keys.BACKUP_FAILED if has_failed else keys.BACKED_UP, keys.ID.pack(made))
+        key = keys.BACKUP_FAILED if has_failed else keys.BACKED_UP
+        self._view.put(COUNTERS, key, keys.pack_number(made, "the time"))
 
     def name_backups(self, number: int) -> int:
         """Set the random number that identifies the store in its backups, unless it has one. Return the stored one."""
         if not self._counter(keys.BACKUP_NAME):
-            self._view.put(COUNTERS, keys.BACKUP_NAME, keys.ID.pack(number))
+            self._view.put(COUNTERS, keys.BACKUP_NAME, keys.pack_number(number, "the number"))
         return self._counter(keys.BACKUP_NAME)
 
     def note_derived(self, reservation_id: int) -> None:
         """Store up to which reservation the host has derived its documents."""
-        self._view.put(COUNTERS, keys.LAST_DERIVED, keys.ID.pack(reservation_id))
+        self._view.put(COUNTERS, keys.LAST_DERIVED, keys.pack_number(reservation_id, "the reservation id"))
 
-    def count(self, state: int, more: int) -> None:
+    def _count(self, state: int, more: int) -> None:
         """Change the number of reservations in a state."""
         key = keys.total(state)
         self._view.put(COUNTERS, key, keys.ID.pack(self._counter(key) + more))
@@ -195,6 +213,17 @@ class Transaction(Reader):
         for row, mark in after.items():
             if before.get(row) != mark:
                 self._view.put(INDEX, row, mark)
+
+    def _find_rows(self, collection: str, key: Key) -> dict[bytes, bytes] | None:
+        """Return the index rows of a document, or None if it is missing. Those of a damaged one are searched for."""
+        try:
+            stored = self._document(collection, key)
+        except Internal:
+            prefix = keys.values(collection)
+            end = keys.document_key(key)
+            rows = self._view.scan(INDEX, prefix, prefix + keys.HIGHEST)
+            return {row: mark for row, mark in rows if row == keys.value_of(row) + end}
+        return None if stored is None else keys.document_rows(collection, key, stored)
 
     def _latest(self) -> tuple[int, int]:
         """Return the highest id and the highest epoch that are stored, or 0."""
@@ -234,10 +263,44 @@ class TablesTransaction(TablesReader, Transaction):
         self.appended = []
         self.positions = []
         self._raised = set()
+        self._references = {}
 
     def index(self, stored: Record | Document | None, rows: dict[bytes, bytes]) -> None:  # noqa: ARG002 - a database needs it
         """Write the index rows of a stored document."""
         self._index({}, rows)
+
+    def overwrite(self, record: Record) -> None:
+        """Write a reservation over its damaged row. The indexes have to be rebuilt afterwards."""
+        self._store(record, {}, {})
+
+
+def refuse_orphans(transaction: Transaction) -> None:
+    """Raise `NotFound` if a row that was written since the last call lacks its reservation."""
+    references = transaction._references  # noqa: SLF001 - it is not for changes
+    while references:
+        (reservation_id, node_id), what = references.popitem()
+        for problem in orphan_problems(transaction, what, reservation_id, node_id):
+            raise NotFound(problem)
+
+
+def orphan_problems(reader: Reader, what: str, reservation_id: int, node_id: str = "") -> list[str]:
+    """Return a problem if a row refers to a reservation that does not exist, or that is not on ``node_id``."""
+    try:
+        record = reader.get(reservation_id)
+    except Internal:
+        return []  # the check of reservations reports it
+    if record is None:
+        return [f"{what} belongs to reservation {reservation_id}, which does not exist"]
+    if node_id and node_id not in record.node_ids:
+        return [f"{what} belongs to reservation {reservation_id}, which is not on that node"]
+    return []
+
+
+def _copy_values(values: Mapping[str, Key] | None, what: str) -> dict[str, Key]:
+    try:
+        return dict(values or {})
+    except (TypeError, ValueError):
+        raise refuse_type(values, "a mapping from index names to values", what) from None
 
 
 def fixed_fields(record: Record) -> dict[str, object]:

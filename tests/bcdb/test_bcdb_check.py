@@ -211,3 +211,35 @@ def test_a_rebuild_waits_for_no_change_while_another_rebuild_waits_for_it(sound)
         with pytest.raises(Internal, match="cannot wait"):
             sound.rebuild(listen)
     assert second[0].result() == 6
+
+
+def test_a_rebuild_converts_the_wrong_types_that_earlier_versions_have_stored(store):
+    store.write(lambda transaction: [transaction.insert(record(number)) for number in (1, 2)])
+    with store._writing() as tables:
+        store._transaction(tables).overwrite(record(1, state=True, deadline=0.0, nodes="node-1", body="é"))
+        tables.put("documents", keys.document("note", 1), encode(Document("milk", {"name": "milk"}, {"cold": True})))
+        tables.put("documents", keys.document("note", 2), encode(Document({"text": b"tea"})))
+        tables.put("signatures", keys.signature(7, DIGEST), encode(SignatureUse(2.0, b"customer")))
+    problems = store.check()
+    assert sum("a wrong type" in each for each in problems) == 4
+    assert all(map(is_index_problem, problems))
+    store.rebuild()
+    with store.read() as reader:
+        assert list(reader.find(Filter(node_id="node-1"))) == [record(1, body="é".encode()), record(2)]
+        assert dict(reader.documents("note")) == {1: b"milk", 2: encode({"text": b"tea"})}
+        assert list(reader.lookup("note", "cold", 1)) == [1]
+        assert reader.signature_use(7, DIGEST) == SignatureUse(2, "customer")
+    assert store.export(io.BytesIO()) == 7
+
+
+@pytest.mark.parametrize("damaged", [b"\xc1", encode(Document("text", {"name": "user 1"}))])
+def test_a_damaged_document_can_be_replaced_or_deleted_with_its_index_rows(store, damaged):
+    with store.rewriting() as transaction:
+        for key in (1, 2, 3):
+            transaction.put_document("users", key, b"old", unique={"name": f"user {key}"}, indexed={"farm": 1})
+    plant(store, *[("put", "documents", keys.document("users", key), damaged) for key in (1, 2)])
+    store.write(lambda transaction: transaction.put_document("users", 1, b"new"))
+    assert store.write(lambda transaction: transaction.delete_document("users", 2))
+    with store.read() as reader:
+        assert dict(reader.documents("users")) == {1: b"new", 3: b"old"}
+        assert list(reader.lookup("users", "farm", 1)) == [3]
