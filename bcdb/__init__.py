@@ -42,6 +42,7 @@ from .tables._records import (
     Vitals,
     WriterFigures,
 )
+from .tables._records import HOST_PREFIX as HOST_PREFIX
 from .tables._transaction import Transaction
 from .tables._writer import Change, Hear, Listener, next_origin, origin_name
 

@@ -1,9 +1,10 @@
 """Which services for notifications have refused their latest message. `doctor` reads that without a server."""
 
 from .tables._reader import Reader
+from .tables._records import HOST_PREFIX
 from .tables._transaction import Transaction
 
-_COLLECTION = "notification_refusal"
+_COLLECTION = f"{HOST_PREFIX}notification_refusal"
 
 
 def record_attempt(transaction: Transaction, service: str, refused_at: int | None) -> None:

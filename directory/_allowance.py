@@ -9,14 +9,14 @@ from shlex import quote
 
 import msgspec
 
-from ..bcdb import Key, Reader, Transaction
+from ..bcdb import HOST_PREFIX, Key, Reader, Transaction
 from ..errors import Conflict
 from ..words import DAY, count
 from ._entries import AVAILABILITY, summaries_of
 
 UNCLAIMED = "node_unclaimed"
 """The collection with an empty document for each unclaimed node."""
-_DAILY = "daily_count"
+_DAILY = f"{HOST_PREFIX}daily_count"
 """The collection with the day and the count of each thing that has a daily limit."""
 
 MAX_WAITING_BYTES = 16 * 1024  # of the entry of a node that waits, and of its offer

@@ -19,6 +19,7 @@ import pykka
 from ..actors import CallActor, call_of
 from ..errors import Conflict, Problem, SchemaError, WorkloadManagerError, in_words
 from ..schema import Registry, near_miss
+from ._collections import is_host_collection
 from ._discovery import PackageStatus, Records, Stage, discover
 from ._manifest import MANIFEST, Manifest, own_manifest
 from ._supervisor import ActorClass
@@ -28,15 +29,6 @@ logger = logging.getLogger(__name__)
 _IMPORT_PREFIX = "threebot_package_"
 """The prefix of the import names of packages that are not installed. Each start uses new names, to load new code."""
 _numbers = itertools.count(1)
-_HOST_COLLECTIONS = (
-    *("user", "user_change", "user_notification", "notification_sent", "farm", "node", "node_availability"),
-    *("node_lost", "node_moved", "node_name", "node_proof", "node_held", "deadline_clock", "registration_keys"),
-    *("reservation_metadata", "reservation_refund", "reserved_room", "node_reserved"),
-    *("farm_terms", "farm_former_nodes", "farm_token", "node_unclaimed", "name_skeleton", "user_invitation"),
-    *("notification_address", "notification_noted", "reservation_revision", "gateway_names"),
-    *("customer_borrower", "customer_free", "reservation_name", "reservation_postings", "farm_months"),
-    *("node_reported", "node_forgotten", "prepaid_balance", "prepaid_receipt", "prepaid_months"),
-)
 
 
 class Loaded(NamedTuple):
@@ -148,10 +140,10 @@ class Loader:
     def _check_collections(self, manifest: Manifest) -> None:
         """Refuse a bcdb collection that belongs to the host or to another package."""
         others = {name: loaded.manifest.name for loaded in self.packages for name in loaded.manifest.collections}
-        claimed = others | dict.fromkeys(_HOST_COLLECTIONS, "the host")
         for position, name in enumerate(manifest.collections):
-            if name in claimed:
-                raise Conflict(f'the bcdb "{name}" belongs to {claimed[name]}', path=f"bcdbs[{position}].name")
+            owner = "the host" if is_host_collection(name) else others.get(name)
+            if owner:
+                raise Conflict(f'the bcdb "{name}" belongs to {owner}', path=f"bcdbs[{position}].name")
 
     def _check_names(self, loaded: Loaded) -> None:
         """Refuse a call whose name is taken by another package or by an attribute of the handle."""

@@ -20,6 +20,7 @@ from ..directory import DIRECTORY_CALLS, PHONEBOOK_CALLS, Directory, Phonebook
 from ..errors import InputError, Problem, WorkloadManagerError
 from ..rules import Settings
 from ..schema import Registry, near_miss, shown
+from ._collections import vacate_collections
 from ._handle import REPLACEABLE, WorkloadManager
 from ._loader import Loaded, Loader
 from ._manifest import folder_at, folders_of, own_manifest
@@ -74,6 +75,7 @@ def start_host(
         if clock is None:
             context.timekeeper = Timekeeper(store, now, found=lambda _: logger.warning("%s", clock_warning(context)))
         upgrade_reservations(context)
+        vacate_collections(store)
         calls = Calls(supervisor.actors, chosen.timeout, context.meters, lambda: supervisor.were_all_stopped)
         stopper.callback(calls.close)
         runtime = Runtime(without_password(location), context, supervisor, calls, loader, stopper)
@@ -139,6 +141,7 @@ def _log_states(context: Context, entries: Sequence[tuple[int, bytes]]) -> None:
 
 def _start_package(runtime: Runtime, loaded: Loaded) -> None:
     """Start the actors of another package, or none of them. It stops before all that started earlier."""
+    vacate_collections(runtime.context.store, loaded.manifest.collections)
     context = PackageContext.of(runtime.context, loaded.manifest, runtime.calls)
     with ExitStack() as stopping:
         stopping.callback(runtime.supervisor.stop_actors, list(loaded.actors))

@@ -51,6 +51,7 @@ FAULTS = [
     ({}, '[[bcdbs]]\nname = "node_proof"\n', "manifest", 'the bcdb "node_proof" belongs to the host'),
     ({}, '[[bcdbs]]\nname = "node_name"\n', "manifest", 'the bcdb "node_name" belongs to the host'),
     ({}, '[[bcdbs]]\nname = "reservation_refund"\n', "manifest", 'the bcdb "reservation_refund" belongs to the host'),
+    ({}, '[[bcdbs]]\nname = "workloadmanager:new"\n', "manifest", '"workloadmanager:new" belongs to the host'),
     ({}, '[[bcdbs]]\nname = "first_bcdb"\n', "manifest", 'the bcdb "first_bcdb" belongs to first'),
     ({}, '[requires]\npython = ["no-such-distribution"]\n', "requirements", "not installed"),
     ({}, '[requires]\npython = ["pykka < 1"]\n', "requirements", "is installed"),
