@@ -75,7 +75,7 @@ crash: install  ## kill a writing process KILLS times, and open IMAGES files as 
 	$(TEST) trials/crash --kills $(or $(KILLS),1000) --images $(or $(IMAGES),1000) $(ARGUMENTS)
 
 costs: install  ## send each call and form REQUESTS extreme requests of each sort, and flood a small server for SECONDS
-	$(BIN)/pytest -s trials/costs --requests $(or $(REQUESTS),20) --flood-seconds $(or $(SECONDS),60) $(ARGUMENTS)
+	$(BIN)/pytest -s trials/costs --requests $(or $(REQUESTS),20) --connections 16000 --flood-seconds $(or $(SECONDS),60) $(ARGUMENTS)
 
 data: install  ## do STEPS ordinary things to apps on real NODES, which must lose no record; as root
 	$(TEST) -n $(or $(NODES),4) trials/data --data-steps $(or $(STEPS),1000) $(ARGUMENTS)

@@ -23,9 +23,13 @@ MAX_DEPTH = 128  # of lists and objects in each other
 MAX_FORM_ESCAPES = 500_000  # bytes in a form that browsers write as %XX
 MAX_FORM_LINES = 20_000  # of all fields together
 
-_JSON_FIELDS = frozenset({"json", "data_json"})
-"""The fields whose text is parsed again. Its values count towards those of the request."""
-_DOCUMENT_FIELDS = _JSON_FIELDS | {"data_reservation", "metadata", "message", "reason", "answer", "hardware", "disks"}
+_SIGNED_TEXT = "json"
+"""The field whose text is parsed again. Its values count towards those of the request."""
+_RESULT_DATA = ("result", "data_json")
+"""The path of a node's own data. It is stored as a text, whose size its call limits."""
+_DOCUMENT_FIELDS = frozenset(
+    {_SIGNED_TEXT, "data_json", "data_reservation", "metadata", "message", "reason", "answer", "hardware", "disks"}
+)
 """The fields in which texts can be long. Their calls limit their size, and have to read them in linear time."""
 _FORM_DOCUMENTS = {
     **dict.fromkeys(("file", "json", "kept", "sealed", "variable", "variables", "secrets"), 1024**2),
@@ -108,6 +112,8 @@ class _Walk:
 
     def check(self, container: dict[Any, Any] | list[Any], path: tuple[object, ...], *, is_document: bool) -> None:
         """Check a list or an object with all that is in it. ``path`` has the keys that lead to it."""
+        if path == _RESULT_DATA:
+            return
         if len(container) > MAX_ENTRIES:
             raise _refuse(path, f"has {len(container)} entries; the most is {MAX_ENTRIES}")
         if len(path) > MAX_DEPTH:
@@ -116,7 +122,7 @@ class _Walk:
         entries = container.items() if isinstance(container, dict) else enumerate(container)
         for key, value in entries:
             if isinstance(value, str):
-                if key in _JSON_FIELDS:
+                if key == _SIGNED_TEXT:
                     self._count(_count_json_values(value.encode(errors="replace"), self._max_values))
                 if not (is_document or key in _DOCUMENT_FIELDS):
                     _check_length((*path, key), len(value), MAX_TEXT_LENGTH)

@@ -24,6 +24,8 @@ from ..schema import brief
 
 _MAX_CONNECTIONS = 16  # per client; further calls wait for a free one
 _BACKOFF = EqualJitterBackoff(cap=2, base=0.025)
+_STRANGER_LIMITS = "maximum_stranger_"  # a refusal that names such a setting has carried out nothing
+_TIME_TO_ANSWER = 0.25  # seconds; a later repeat would only turn the refusal into a timeout
 _OTHER_WAYS = "if this network lets only web pages out, use the dashboard, a VPN or another network"
 _CLASSES = {
     "tcp": redis.asyncio.Connection,
@@ -101,8 +103,24 @@ class Connections:
         """Send a command, with retries, and return the reply.
 
         ``deadline`` is in the event loop's time, and ``call`` is the name for errors. If there is no reply, the error
-        says whether the command may have been carried out.
+        says whether the command may have been carried out. While the server's budget for strangers is used up, this
+        waits until the deadline, unless the client makes only one attempt.
         """
+        refusals = 0
+        while True:
+            try:
+                return await self._send_with_retries(deadline, call, command, repeatable=repeatable)
+            except errors.Overloaded as error:
+                refusals += 1
+                pause = _compute_pause(refusals)
+                has_time = asyncio.get_running_loop().time() + pause + _TIME_TO_ANSWER < deadline
+                if _STRANGER_LIMITS not in error.message or self._attempts == 1 or not has_time:
+                    raise
+            await asyncio.sleep(pause)
+
+    async def _send_with_retries(
+        self, deadline: float, call: str, command: tuple[bytes, ...], *, repeatable: bool
+    ) -> object:
         was_sent = False
         reason = ""
         cause = None
@@ -110,7 +128,7 @@ class Connections:
             async with asyncio.timeout_at(deadline):
                 for attempt in range(self._attempts):
                     if attempt:
-                        await asyncio.sleep(_BACKOFF.compute(min(attempt, 10)))  # old versions fail at 1024
+                        await asyncio.sleep(_compute_pause(attempt))
                     try:
                         async with self._connection() as connection:
                             was_sent = True
@@ -186,8 +204,7 @@ class Connections:
         if address.scheme == "tls":
             authority = link.certificate_authority or find_fallback_file()
             options |= {"ssl_check_hostname": True, "ssl_ca_certs": str(authority) if authority else None}
-        if link.key is not None or address.secret:  # else only that round trip shows that the server answers
-            options |= _WITHOUT_LIBRARY_NAME
+        options |= _WITHOUT_LIBRARY_NAME
         options["redis_connect_func"] = self._set_up
         if link.key is None and address.secret:
             options |= {"password": address.secret, "username": address.role or None}
@@ -201,6 +218,8 @@ class Connections:
         await connection.on_connect()
         if self._link.key is not None:
             await self._sign_in(self._link.key, connection)
+        elif not self._link.address.secret:
+            await _greet(connection)
 
     async def _sign_in(self, key: signing.Key, connection: redis.asyncio.Connection) -> None:
         """Log in on a new connection with the signature of a challenge."""
@@ -210,6 +229,20 @@ class Connections:
         signature = signing.sign_login(key, role=role, challenge=challenge)
         await connection.send_command("auth.answer", msgspec.json.encode({"signature": signature}))
         await connection.read_response()
+
+
+async def _greet(connection: redis.asyncio.Connection) -> None:
+    """Find out whether the server takes a connection, before a call is sent. Redis-py's own greeting hides errors."""
+    await connection.send_command("CLIENT", "SETINFO", "LIB-NAME", "workloadmanager")
+    try:
+        await connection.read_response()
+    except redis.ResponseError as error:
+        if _STRANGER_LIMITS in str(error):
+            raise
+
+
+def _compute_pause(failures: int) -> float:
+    return _BACKOFF.compute(min(failures, 10))  # old versions of redis-py fail at 1024
 
 
 def _advice(code: int) -> str:

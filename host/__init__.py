@@ -21,6 +21,7 @@ from ._health import (
     usage_check,
 )
 from ._health import notification_checks as notification_checks  # for the doctor alone
+from ._health import proxy_check as proxy_check
 from ._manifest import folder_at, folders_of, is_package_name, read_manifest
 from ._runtime import Calls, PackageContext, Runtime, ServerFigures
 from ._start import Periodic as Periodic  # for the server alone

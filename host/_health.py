@@ -169,12 +169,20 @@ def _check_space(folder: Path) -> Check:
     return disk_check(free)
 
 
+def proxy_check(address: str) -> Check:
+    """Return the warning of a proxy that the operator has not named."""
+    sentence = f"{address} forwards requests, but is not in the setting proxies, so its clients share their limits"
+    return Check("proxy", State.warning, sentence, f'if it is your proxy, add "{address}" to proxies in [web]')
+
+
 def _check_connections(runtime: Runtime) -> Iterator[Check]:
     figures = runtime.server()
     if figures is not None:
         sentence = f"{figures.connections:,} of at most {figures.max_connections:,} connections are open"
         share = figures.connections / figures.max_connections
         yield usage_check("connections", sentence, share, "find out who connects, or raise maximum_connections")
+        if figures.unnamed_proxy:
+            yield proxy_check(figures.unnamed_proxy)
         if figures.certificate_problem:
             sentence = f"the renewed TLS certificate is not used: {figures.certificate_problem}"
             yield Check("certificate", State.warning, sentence, "fix its files; no restart is needed")

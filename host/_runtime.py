@@ -62,6 +62,7 @@ class ServerFigures:
     unsent: int = 0  # bytes of replies that clients have not read yet
     certificate_until: int = 0  # when the TLS certificate expires, in Unix time; 0 without one
     certificate_problem: str = ""  # why the renewed one cannot be used
+    unnamed_proxy: str = ""  # the address of a proxy that forwards requests, and is not in the setting ``proxies``
 
 
 class Calls:

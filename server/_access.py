@@ -8,7 +8,7 @@ from collections.abc import Awaitable, Callable, Iterable, Iterator, Mapping
 from functools import partial
 from typing import Any, NamedTuple
 
-from ..actors import Actor, Caller, Context, Role, id_of
+from ..actors import Actor, Caller, Context, Role, id_of, is_admitted
 from ..directory import MAX_NODE_ID_LENGTH
 from ..errors import InputError, NotFound, Overloaded, PermissionDenied
 from ..rules import login_bytes, verifies
@@ -54,6 +54,15 @@ class MinuteCounter:
         self._counts[host] += 1
         return self._counts[host]
 
+    def subtract(self, host: str) -> None:
+        """Count one less, unless the count has begun anew."""
+        if self._counts[host]:
+            self._counts[host] -= 1
+
+    def get(self, host: str) -> int:
+        """Return the count of the latest minute."""
+        return self._counts[host]
+
 
 class Access:
     """Authenticates clients. The actors authorize their calls.
@@ -78,6 +87,7 @@ class Access:
         self.has_secrets = bool(self._secrets)  # whether anybody can log in with a secret
         self.grants = Grants(context)
         self._sessions = OrderedDict[bytes, tuple[Grant, float]]()
+        self._outsider_sessions = OrderedDict[bytes, tuple[Grant, float]]()  # these push out none of a member
         self._challenges = OrderedDict[str, Challenge]()
         self._failures = MinuteCounter(monotonic)  # of logins
 
@@ -151,8 +161,14 @@ class Access:
         if caller is not None:
             for key in self._keys(caller):
                 if verifies(key, challenge.signed.encode(), raw):
-                    return Grant(caller, key)
+                    return Grant(caller, key, is_admitted=self._is_admitted(caller))
         raise PermissionDenied(f"the signature does not verify with the key of {challenge.role}", path="signature")
+
+    def _is_admitted(self, caller: Caller) -> bool:
+        """Return whether the owner of a key belongs to the grid. One that keeps no list of nodes admits them all."""
+        settings = self._context.settings
+        takes_any_node = settings.newcomers and settings.unknown_nodes == "declared"
+        return caller.role is not Role.node or takes_any_node or is_admitted(self._context, caller.node_id)
 
     def _named(self, role: str) -> Caller | None:
         """Return the caller for a role with an id or a name, such as ``user:alice``; None for an unknown name."""
@@ -185,19 +201,35 @@ class Access:
         token = random.token_urlsafe(32)
         self.grants.watch(grant)
         session = grant, self._monotonic() + SESSION_LIFETIME
-        remember(self._sessions, self._digest(token.encode()), session, max_size=_MAX_SESSIONS)
+        digest = self._digest(token.encode())
+        if grant.is_admitted:
+            remember(self._sessions, digest, session, max_size=_MAX_SESSIONS)
+        else:
+            remember(self._outsider_sessions, digest, session)
         return token
 
     def by_token(self, token: str) -> Caller | None:
         """Return the caller of a session, or None if the token is unknown, expired or revoked."""
-        grant, until = self._sessions.get(self._digest(token.encode()), (None, 0.0))
+        grant = self._find_session(self._digest(token.encode()))
+        return grant.caller if grant else None
+
+    def find_grant(self, credential: str) -> Grant | None:
+        """Return the login of a token or a secret, or None. A wrong one is not counted as a failed login."""
+        digest = self._digest(credential.encode())
+        caller = self._secrets.get(digest)
+        return Grant(caller) if caller else self._find_session(digest)
+
+    def _find_session(self, digest: bytes) -> Grant | None:
+        sessions = self._sessions if digest in self._sessions else self._outsider_sessions
+        grant, until = sessions.get(digest, (None, 0.0))
         if grant is None or grant.is_revoked or self._monotonic() >= until:
             return None
-        return grant.caller
+        return grant
 
     def close_session(self, token: str) -> None:
         """Close a session. An unknown token is ignored."""
-        self._sessions.pop(self._digest(token.encode()), None)
+        for sessions in (self._sessions, self._outsider_sessions):
+            sessions.pop(self._digest(token.encode()), None)
 
     def _digest(self, secret: bytes) -> bytes:
         return hashlib.blake2b(secret, key=self._key).digest()

@@ -15,6 +15,7 @@ class Grant:
     caller: Caller
     key: bytes = b""  # the public key that verified the login; empty for a secret
     is_revoked: bool = False
+    is_admitted: bool = True  # false for a node that has only made a key, which anybody can
 
 
 class Grants:

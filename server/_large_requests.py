@@ -14,18 +14,21 @@ class LargeRequests:
     def __init__(self, monotonic: Callable[[], float]) -> None:
         self._monotonic = monotonic
         self._waiting: dict[object, Callable[[], None]] = {}  # in order, each with the function that starts it
+        self._of_strangers: dict[object, Callable[[], None]] = {}  # the same; they come after all others
         self._running: object = None
         self._turn_end = 0.0
 
-    def add(self, request: object, start: Callable[[], None]) -> None:
+    def add(self, request: object, start: Callable[[], None], *, is_member: bool = True) -> None:
         """Call ``start`` when it is the turn of a request, which can be now."""
-        self._waiting[request] = start
+        queue = self._waiting if is_member else self._of_strangers
+        queue[request] = start
         if self._running is None:
             self._start_next()
 
     def withdraw(self, request: object) -> None:
         """Forget a request unless it has started."""
         self._waiting.pop(request, None)
+        self._of_strangers.pop(request, None)
 
     def finish(self, request: object) -> None:
         """End the turn of a request, or its wait. Any other request is ignored."""
@@ -39,8 +42,9 @@ class LargeRequests:
             self._start_next()
 
     def _start_next(self) -> None:
-        self._running = next(iter(self._waiting), None)
+        queue = self._waiting or self._of_strangers
+        self._running = next(iter(queue), None)
         if self._running is not None:
             self._turn_end = self._monotonic() + _MAX_TURN
-            start = self._waiting.pop(self._running)
+            start = queue.pop(self._running)
             start()

@@ -45,6 +45,9 @@ class Limits:
         request_seconds: seconds in which a whole command has to arrive.
         drain_seconds: seconds after which a connection is closed whose client reads no replies.
         maximum_stranger_calls: calls in a minute from one IP address without a login, where the server is closed.
+            Those with the valid signature of a known user or node do not count.
+        maximum_stranger_connections: connections without the login of a member; one IP address can have a quarter.
+        maximum_stranger_bytes: bytes that these connections hold, with TLS; one IP address can have a quarter.
 
     Raises:
         InputError: a limit is not a whole number, or too small for any call; all errors at once.
@@ -63,6 +66,8 @@ class Limits:
     request_seconds: int = 30
     drain_seconds: int = 30
     maximum_stranger_calls: int = 6000
+    maximum_stranger_connections: int = 2000
+    maximum_stranger_bytes: int = 128 * 1024**2
 
     def __post_init__(self) -> None:
         problems = []

@@ -10,7 +10,6 @@ import resource
 import socket
 import threading
 import weakref
-from collections import deque
 from concurrent.futures import Future
 from dataclasses import replace
 from functools import partial
@@ -20,15 +19,18 @@ from typing import TYPE_CHECKING, Any
 import pykka
 import uvloop
 
-from ..actors import RateLimit, catch_up
+from ..actors import RateLimit, catch_up, find_approved
 from ..address import ENCRYPTED, HTTP, Address
 from ..errors import Overloaded, Unavailable, in_words
 from ..host import Periodic, Runtime, ServerFigures, WorkloadManager, info_of
 from ._access import LOGIN, WATCH, Login, Watch
+from ._budget import Slot
 from ._certificate import Certificate
+from ._farewell import Refusal
 from ._listen import Listener, listen
 from ._options import Gedis, Http
 from ._state import STOP_TIMEOUT, THREAD, Names, ServerState
+from ._tls import TLS_BYTES, TlsLayer
 from .gedis import Connection, Connections, error_line
 
 if TYPE_CHECKING:
@@ -41,8 +43,8 @@ _LOG_INTERVAL = 60.0  # seconds between log lines for the same problem
 _SWEEP_INTERVAL = 1.0  # seconds between checks of the timeouts
 _KEY_INTERVAL = 1.0  # seconds between checks of the keys of logged-in users
 _ACCEPT_RETRY_INTERVAL = 1.0  # seconds
-_MAX_HALF_CLOSED = 64  # rejected connections that stay half open, so that their clients can read the error
-_HTTP_503 = b"HTTP/1.1 503 Service Unavailable\r\nRetry-After: 2\r\nConnection: close\r\nContent-Length: 0\r\n\r\n"
+_MAX_TLS_REFUSALS = 32  # handshakes in each sweep's interval that only send an error; further clients get none
+_MAX_KERNEL_BACKLOG = 64 * 1024  # unsent bytes of a connection in the kernel, where no budget could count them
 
 _running: weakref.WeakSet[Server] = weakref.WeakSet()
 
@@ -61,7 +63,7 @@ class Server:
         self._certificate = Certificate(state.gedis)
         self._listeners: list[Listener] = []
         self._connecting: dict[asyncio.Task[None], asyncio.Protocol] = {}  # being set up, as by a TLS handshake
-        self._half_closed: deque[socket.socket] = deque()  # the latest rejected connections
+        self._tls_refusals = 0  # since the last sweep
         # These limit the lines in the log.
         self._rejections = RateLimit(_LOG_INTERVAL)
         self._accept_errors = RateLimit(_LOG_INTERVAL)
@@ -79,6 +81,7 @@ class Server:
         self.state.bound = tuple(listener.address for listener in self._listeners)
         _running.add(self)
         self._max_connections = _raise_file_limit(self._max_connections)
+        self.state.strangers.leave_half_of(self._max_connections)
         self._thread.start()
         if failure := self._ready.exception():
             self._thread.join()
@@ -102,6 +105,7 @@ class Server:
         return replace(
             self.state.figures,
             max_connections=self._max_connections,
+            refused=self.state.figures.refused + self.state.strangers.refused,
             runs=self._thread.is_alive(),
             connections=len(self.gedis.open),
             certificate_until=self._certificate.until,
@@ -161,71 +165,94 @@ class Server:
             await web
             sweep.cancel()
             key_checks.cancel()
-            for client in self._half_closed:
-                client.close()
+            self.state.farewells.close()
 
     async def _accept(self, listener: Listener) -> None:
         """Accept connections. If that fails, as with too many open files, retry after a second."""
         listener.socket.settimeout(0)
         while True:
             try:
-                client = await _accept_client(listener.socket)
+                client, host = await _accept_client(listener.socket)
             except OSError as error:
                 if self._accept_errors.take() is not None:
                     logger.error("cannot accept connections: %s", in_words(error))
                 await asyncio.sleep(_ACCEPT_RETRY_INTERVAL)
                 continue
-            if self._is_full():
-                self._reject(client, listener.address)
-                continue
-            address = listener.address
-            web = self.web if listener.address.scheme in HTTP else None
-            protocol = web.connect(address) if web else Connection(self.gedis, address, self.loop)
-            task = self.loop.create_task(self._connect(client, address, protocol))
-            self._connecting[task] = protocol  # the loop has only a weak reference to the task
-            task.add_done_callback(partial(self._on_connected, client))
+            self._take(client, host, listener.address)
 
-    def _is_full(self) -> bool:
-        """Return whether the limit of connections is reached. One can be open before its task has ended."""
-        if len(self._connecting) + len(self.gedis.open) + (self.web.count() if self.web else 0) < self._max_connections:
-            return False
-        return len({*self._connecting.values(), *self._list_open()}) >= self._max_connections
+    def _take(self, client: socket.socket, host: str, address: Address) -> None:
+        """Set up an accepted connection, or reject it."""
+        slot = Slot(TLS_BYTES if address.scheme in ENCRYPTED else 0)
+        error = self._refuse_if_full()
+        if error is not None and address.scheme in ENCRYPTED:  # there is no room for a handshake
+            client.close()
+            return
+        if error is None and not self.state.gedis.is_open(address):
+            error = self.state.strangers.enter(slot, host)
+        web = self.web if address.scheme in HTTP else None
+        if error is not None:
+            self._reject(client, address, web.format_refusal(error) if web else error_line(error))
+            return
+        with contextlib.suppress(AttributeError, OSError):  # a Unix socket, or a system without this option
+            client.setsockopt(socket.IPPROTO_TCP, socket.TCP_NOTSENT_LOWAT, _MAX_KERNEL_BACKLOG)
+        protocol = web.connect(address, slot) if web else Connection(self.gedis, address, self.loop, slot)
+        self._start_connecting(client, address, protocol, slot)
 
-    def _list_open(self) -> list[object]:
-        return [*self.gedis.open, *(self.web.connections() if self.web else ())]
-
-    def _reject(self, client: socket.socket, address: Address) -> None:
-        """Reject a connection above the limit, with an error unless TLS would be needed for it."""
-        self.state.figures.refused += 1
+    def _refuse_if_full(self) -> Overloaded | None:
+        """Return an error if the limit of connections is reached. One can be open before its task has ended."""
         limit = self._max_connections
+        free = limit - len(self.gedis.open) - (self.web.count() if self.web else 0)
+        if len(self._connecting) < free:
+            return None
+        if sum(not self._is_open(each) and not isinstance(each, Refusal) for each in self._connecting.values()) < free:
+            return None
+        self.state.figures.refused += 1
         if (others := self._rejections.take()) is not None:
             logger.warning("rejected %d connections: the limit is %d", others + 1, limit)
-        error = Overloaded(f"the server has reached its limit of {limit} connections; try again later")
-        with contextlib.suppress(OSError):  # the client has disconnected
-            if address.scheme not in ENCRYPTED:
-                client.send(_HTTP_503 if address.scheme in HTTP else error_line(error))
-            client.shutdown(socket.SHUT_WR)
-        self._half_closed.append(client)  # if it were closed now, the client could lose the error
-        if len(self._half_closed) > _MAX_HALF_CLOSED:
-            self._half_closed.popleft().close()
+        return Overloaded(f"the server has reached its limit of {limit} connections; try again later")
 
-    def _on_connected(self, client: socket.socket, task: asyncio.Task[None]) -> None:
+    def _is_open(self, protocol: asyncio.Protocol) -> bool:
+        return protocol in self.gedis.open or (self.web is not None and self.web.is_open(protocol))
+
+    def _reject(self, client: socket.socket, address: Address, reply: bytes) -> None:
+        """Reject a connection with a reply, unless that would take too many TLS handshakes."""
+        farewells = self.state.farewells
+        if address.scheme not in ENCRYPTED:
+            farewells.send_to_socket(client, reply)
+        elif self._tls_refusals < _MAX_TLS_REFUSALS:
+            self._tls_refusals += 1
+            task = self._start_connecting(client, address, Refusal(farewells, reply), Slot())
+            farewells.keep(task.cancel)
+        else:
+            client.close()
+
+    def _start_connecting(
+        self, client: socket.socket, address: Address, protocol: asyncio.Protocol, slot: Slot
+    ) -> asyncio.Task[None]:
+        task = self.loop.create_task(self._connect(client, address, protocol))
+        self._connecting[task] = protocol  # the loop has only a weak reference to the task
+        task.add_done_callback(partial(self._on_connected, client, slot))
+        slot.evict = lambda _: task.cancel()  # the protocol replaces this once it is connected
+        return task
+
+    def _on_connected(self, client: socket.socket, slot: Slot, task: asyncio.Task[None]) -> None:
         protocol = self._connecting.pop(task)
         if task.cancelled():  # maybe before it began
             client.close()
-            if protocol in self._list_open():  # uvloop has closed its transport, and does not tell it
+            if self._is_open(protocol):  # uvloop has closed its transport, and does not tell it
                 protocol.connection_lost(None)
+        if not self._is_open(protocol):
+            self.state.strangers.leave(slot)
+            slot.evict = None
 
     async def _connect(self, client: socket.socket, address: Address, protocol: asyncio.Protocol) -> None:
         """Make a connection from an accepted socket, with TLS if the address needs it."""
-        is_encrypted = address.scheme in ENCRYPTED
+        context = self._certificate.context if address.scheme in ENCRYPTED else None
         try:
-            await self.loop.connect_accepted_socket(
-                lambda: protocol,
-                client,
-                ssl=self._certificate.context if is_encrypted else None,
-                ssl_handshake_timeout=self.state.limits.request_seconds if is_encrypted else None,
-            )
+            tls = TlsLayer(protocol, context) if context else None
+            await self.loop.connect_accepted_socket(lambda: tls or protocol, client)
+            if tls is not None:
+                await tls.wait_for_handshake(self.state.limits.request_seconds)
         except OSError as error:  # the client has disconnected, or the TLS handshake failed
             logger.info("cannot set up a connection on %s: %s", address, in_words(error))
 
@@ -233,6 +260,7 @@ class Server:
         """Check the timeouts of all connections at intervals."""
         while True:
             await asyncio.sleep(self._sweep_interval)
+            self._tls_refusals = 0
             self.state.large_requests.sweep()
             self.gedis.sweep(self.state.monotonic())
             if self.web is not None:
@@ -246,6 +274,7 @@ class Server:
         while True:
             await asyncio.sleep(_KEY_INTERVAL)
             try:
+                await self._admit_approved()
                 callers = await self.state.access.grants.revoke_outdated()
             except Exception as error:  # noqa: BLE001 - a host's own phonebook can raise anything
                 if failures.take() is not None:
@@ -259,6 +288,18 @@ class Server:
                 if request.caller in callers:
                     request.end()
 
+    async def _admit_approved(self) -> None:
+        """Take the connections of nodes out of the strangers' budget once they have joined, or were approved."""
+        outsiders = self.state.strangers.list_outsiders()
+        if not outsiders:
+            return
+        node_ids = {grant.caller.node_id for grant in outsiders.values()}
+        approved = await asyncio.to_thread(find_approved, self.state.context, node_ids)
+        for slot, grant in outsiders.items():
+            if grant.caller.node_id in approved and slot.is_counted:
+                grant.is_admitted = True
+                self.state.strangers.note_login(slot, grant, slot.address)
+
     def _close_listeners(self) -> None:
         listeners = self._listeners
         self._listeners = []
@@ -268,8 +309,8 @@ class Server:
         _running.discard(self)
 
 
-async def _accept_client(server: socket.socket) -> socket.socket:
-    """Wait for a connection, and accept it.
+async def _accept_client(server: socket.socket) -> tuple[socket.socket, str]:
+    """Wait for a connection, accept it, and return it with the address of its client.
 
     The loop's own ``sock_accept`` accepts before its caller wakes up, so a caller that is cancelled loses the socket.
     """
@@ -282,9 +323,9 @@ async def _accept_client(server: socket.socket) -> socket.socket:
         finally:
             loop.remove_reader(server)
         with contextlib.suppress(BlockingIOError):  # the client has left already
-            client, _ = server.accept()
+            client, peer = server.accept()
             client.settimeout(0)
-            return client
+            return client, peer[0] if isinstance(peer, tuple) else "unix"
 
 
 def _raise_file_limit(connections: int) -> int:

@@ -27,7 +27,9 @@ from ..directory import DIRECTORY_CALLS, PHONEBOOK_CALLS
 from ..errors import NotFound
 from ..host import Calls, Health, ServerFigures
 from ..schema import brief, closest
-from ._access import Access, MinuteCounter, TooManyRequests
+from ._access import Access
+from ._budget import StrangerBudget
+from ._farewell import Farewells
 from ._large_requests import LargeRequests
 from ._options import Gedis, Http, Limits
 
@@ -40,6 +42,10 @@ OWN_NAMESPACE = "tfgrid.workloadmanager"
 MAX_NAME_LENGTH = 255
 PAGED = frozenset({"reservation_list", "workloads_list", "nodes_list", "farms_list", "users_list"})
 """The calls whose replies are pages of a list."""
+_UNSIGNED = frozenset(
+    {"users_register", "users_get_invitation", "users_accept_invitation", "users_confirm_notifications"}
+)
+"""The only calls of this package that a stranger can make without the signature of a known user or node."""
 _DIGITS = re.compile(r"[0-9]{1,20}")
 
 Actors = Mapping[str, type[pykka.ThreadingActor]]
@@ -136,7 +142,8 @@ class ServerState:
     limits: Limits = field(init=False)
     large_requests: LargeRequests = field(init=False)
     started: int = field(init=False)  # in Unix time
-    _stranger_calls: MinuteCounter = field(init=False)
+    strangers: StrangerBudget = field(init=False)
+    farewells: Farewells = field(default_factory=Farewells)
 
     def __post_init__(self) -> None:
         gedis = self.gedis
@@ -144,20 +151,31 @@ class ServerState:
         self.limits = gedis.limits
         self.large_requests = LargeRequests(self.monotonic)
         self.started = self.context.clock()
-        self._stranger_calls = MinuteCounter(self.monotonic)
+        self.strangers = StrangerBudget(self.limits, self.monotonic)
 
     @property
     def max_values(self) -> int:
         """The number of values that one request can have."""
         return self.context.settings.maximum_request_values
 
+    def max_values_of(self, route: Route, *, is_member: bool) -> int:
+        """Return the number of values that are decoded for a call. In JSON, each takes at least two bytes."""
+        if route.namespace != OWN_NAMESPACE and is_member:
+            return self.limits.maximum_request_bytes
+        if route.name == "set_workload_result":  # only its size limits the data of a result
+            return self.max_values + self.context.settings.maximum_document_bytes // 2
+        return self.max_values
+
     def admit_call(self, call: Call, caller: Caller, host: str) -> None:
         """Refuse a call that its caller may not make, or one too many of a stranger at the address ``host``."""
         check_access(call, caller)
-        limit = self.limits.maximum_stranger_calls
-        if caller.role is Role.stranger and self._stranger_calls.add(host) > limit:
-            message = f"an address can make {limit} calls a minute without a login (maximum_stranger_calls)"
-            raise TooManyRequests(f"{message}; log in, or wait a minute")
+        if caller.role is Role.stranger:
+            self.strangers.count_call(host)
+
+    def note_success(self, name: str, caller: Caller, host: str) -> None:
+        """Do not count a stranger's call if it has proved a known signer by succeeding."""
+        if caller.role is Role.stranger and name in _CALLS and name not in _UNSIGNED:
+            self.strangers.refund_call(host)
 
     def anonymous(self, address: Address) -> Caller:
         """Return the caller for clients that are not logged in, at an address of the server."""

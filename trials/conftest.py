@@ -14,7 +14,8 @@ AMOUNTS = {
     "data_steps": (3, "how many things a customer does to an app that writes"),
     "failovers": (1, "how often the primary of a database is killed"),
     "requests": (1, "how many extreme requests of each sort a call or a form gets"),
-    "flood_seconds": (3, "for how long twenty connections send such requests"),
+    "connections": (400, "how many connections strangers try at each address of a server"),
+    "flood_seconds": (3, "for how long a server is flooded with requests, or with connections"),
 }
 
 

@@ -3,6 +3,8 @@
 Anybody can make a key, log in with it as a node, and add that node to a farm. So such a login proves no membership.
 """
 
+from collections.abc import Collection
+
 from ...bcdb import Filter
 from ...errors import PermissionDenied
 from ...rules import AVAILABLE, OPEN
@@ -39,14 +41,22 @@ def needs_admission(context: Context, caller: Caller) -> bool:
 
 def is_outsider(context: Context, caller: Caller) -> bool:
     """Return whether a caller needs admission, but is not approved and has no open reservation. May block."""
-    if not needs_admission(context, caller):
-        return False
-    node_id = caller.node_id
-    is_listed = context.farmer_of(node_id) is not None
-    if is_listed and not context.availability_of([node_id]).get(node_id, AVAILABLE).waits:
-        return False
+    return needs_admission(context, caller) and not is_admitted(context, caller.node_id)
+
+
+def is_admitted(context: Context, node_id: str) -> bool:
+    """Return whether a node is approved, or has an open reservation. May block."""
+    if find_approved(context, [node_id]):
+        return True
     with context.store.read() as reader:
-        return not any(reader.find_ids(Filter(node_id=node_id, states=OPEN)))
+        return any(reader.find_ids(Filter(node_id=node_id, states=OPEN)))
+
+
+def find_approved(context: Context, node_ids: Collection[str]) -> set[str]:
+    """Return those of some nodes that are in a farm, and do not wait for its farmer. May block."""
+    listed = context.farmers_of(node_ids)
+    availability = context.availability_of(listed)
+    return {node_id for node_id in listed if not availability.get(node_id, AVAILABLE).waits}
 
 
 def demote_outsider(context: Context, caller: Caller) -> Caller:

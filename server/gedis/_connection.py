@@ -15,6 +15,7 @@ from typing import cast
 from ...actors import Caller, Role, WaitingRequest
 from ...address import Address
 from ...errors import InputError, Overloaded, WorkloadManagerError
+from .._budget import Slot
 from .._state import STOP_TIMEOUT, ServerState
 from ._commands import handle
 from ._resp import error_line, next_command
@@ -100,7 +101,10 @@ class Connection(asyncio.Protocol):
     transport: asyncio.Transport
     _session: Session
 
-    def __init__(self, connections: Connections, address: Address, loop: asyncio.AbstractEventLoop) -> None:
+    def __init__(
+        self, connections: Connections, address: Address, loop: asyncio.AbstractEventLoop, slot: Slot | None = None
+    ) -> None:
+        self._slot = slot or Slot()
         self._all = connections
         self._state = connections.state
         self._limits = connections.state.limits
@@ -114,6 +118,7 @@ class Connection(asyncio.Protocol):
         self._max_pending = 0
         self._pending_bytes = 0
         self._written = 0  # the bytes of all replies
+        self._is_paused = False  # nothing is read
         self._has_eof = False  # the client sends nothing more
         self._progress: object = None  # what the last sweep found
         self._progress_at = 0.0  # when that last changed
@@ -123,7 +128,8 @@ class Connection(asyncio.Protocol):
         self.transport = cast("asyncio.Transport", transport)
         self.transport.set_write_buffer_limits(high=self._limits.maximum_unsent_bytes)
         host, self._peer = _peer_of(transport)
-        self._session = Session(self._state, host, self._state.anonymous(self._address))
+        self._session = Session(self._state, host, self._state.anonymous(self._address), self._slot)
+        self._slot.evict = self._evict
         self._all.open.add(self)
         logger.debug("%s connected to %s", self._peer, self._address)
 
@@ -145,6 +151,9 @@ class Connection(asyncio.Protocol):
         for pending in self._pending:
             self._state.large_requests.withdraw(pending)
         self._pending.clear()
+        self._buffer.clear()
+        self._state.strangers.leave(self._slot)
+        self._slot.evict = None
         self._end_wait()
         self._all.open.discard(self)
         self._all.polling.discard(self)
@@ -227,7 +236,7 @@ class Connection(asyncio.Protocol):
         if pending.reply:
             self._send()
         elif pending.is_large:
-            self._state.large_requests.add(pending, partial(self._ask, pending))
+            self._state.large_requests.add(pending, partial(self._ask, pending), is_member=self._session.is_member)
         else:
             self._ask(pending)
 
@@ -263,6 +272,15 @@ class Connection(asyncio.Protocol):
         self._pending.append(Pending(error_line(error)))
         self._send()
 
+    def _evict(self, error: Overloaded) -> None:
+        """End the connection of a stranger. The error must not pass for the reply to a command that is under way."""
+        if self._pending or self._session.is_closing:
+            self.transport.abort()
+        else:
+            self._state.farewells.send(self.transport, error_line(error))
+        self._session.is_closing = True
+        self._buffer.clear()
+
     def _end(self) -> None:
         """Let the client close first; if it does not, `sweep` closes after a second."""
         self._session.is_closing = True
@@ -278,14 +296,19 @@ class Connection(asyncio.Protocol):
     def _update_flow_control(self) -> None:
         """Record how many bytes the connection holds, and pause or resume reading."""
         held = len(self._buffer) + self._pending_bytes + self.transport.get_write_buffer_size()
-        if held <= _SMALL and self not in self._all.large:
+        if error := self._state.strangers.hold(self._slot, held):
+            self._evict(error)
             return
+        if held <= _SMALL and self not in self._all.large and not self._is_paused:
+            return
+        shared = held if held > _SMALL and not self._slot.is_counted else 0  # strangers have their own budget
         is_stuck = self._is_stuck()
         has_enough = len(self._buffer) > _SMALL and (is_stuck or bool(self._pending))
-        if self._all.hold(self, held if held > _SMALL else 0, is_stuck=is_stuck) and not has_enough:
-            self.transport.resume_reading()
-        else:
+        self._is_paused = not self._all.hold(self, shared, is_stuck=is_stuck) or has_enough
+        if self._is_paused:
             self.transport.pause_reading()
+        else:
+            self.transport.resume_reading()
 
     def sweep(self, now: float) -> int:
         """Apply the timeouts, and return how many bytes of replies the client has not read."""

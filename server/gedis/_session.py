@@ -18,6 +18,7 @@ from ...actors import Caller, ErrorDetails, Request, Role, WaitingRequest, secon
 from ...directory import MAX_NODE_ID_LENGTH
 from ...errors import PermissionDenied, WorkloadManagerError
 from .._access import LOGIN, Challenge, remember
+from .._budget import Slot
 from .._grants import Grant
 from .._large_requests import LARGE
 from .._logs import log_unexpected
@@ -59,9 +60,10 @@ class Pending(msgspec.Struct, eq=False):
 class Session:
     """The state of one connection."""
 
-    def __init__(self, state: ServerState, host: str, anonymous: Caller) -> None:
+    def __init__(self, state: ServerState, host: str, anonymous: Caller, slot: Slot) -> None:
         self.state = state
         self.host = host
+        self.slot = slot
         self.anonymous = anonymous
         self.number = state.figures.accepted = state.figures.accepted + 1
         self.since = state.context.clock()
@@ -74,10 +76,16 @@ class Session:
         """Who the client is. After its key was replaced, it is no longer logged in."""
         return self.anonymous if self._grant.is_revoked else self._grant.caller
 
+    @property
+    def is_member(self) -> bool:
+        """Whether the client is a guest, or has a login that is admitted."""
+        return self.caller.role is not Role.stranger and not self.slot.is_counted
+
     def log_in(self, grant: Grant) -> None:
         """Give the connection the role of a login."""
         self._grant = grant
         self.state.access.grants.watch(grant)
+        self.state.strangers.note_login(self.slot, grant, self.host)
 
     def reset(self) -> None:
         """Reset everything but the count of failed logins."""
@@ -100,7 +108,8 @@ class Session:
     def prepare(self, route: Route, command: list[bytes]) -> Pending:
         """Prepare the message for the actor of a call."""
         self.state.admit_call(route.call, self.caller, self.host)
-        payload = read_payload(command, self.content, self.response, self.state.max_values)
+        max_values = self.state.max_values_of(route, is_member=self.is_member)
+        payload = read_payload(command, self.content, self.response, max_values)
         arguments = payload.arguments
         caller = self.caller
         encode = payload.encode
@@ -132,6 +141,7 @@ class Session:
     def reply(self, pending: Pending, value: object, error: BaseException | None) -> bytes:
         """Return the reply for an actor's answer: a value or an error."""
         if error is None:
+            self.state.note_success(pending.actor, self.caller, self.host)
             try:
                 return pending.encode(value)
             except Exception as unexpected:  # noqa: BLE001 - an actor of another package can answer with anything

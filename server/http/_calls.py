@@ -19,7 +19,7 @@ from ...errors import InputError, NotFound, Problem, WorkloadManagerError
 from ...rules import node_key
 from ...schema import brief, near_miss
 from .._state import PAGED, Route, ServerState
-from ._identity import caller_of, host_of
+from ._identity import IS_MEMBER, caller_of, client_of
 from ._requests import RouteSpec, human, read_body, read_query, refusal, reply_with
 from ._table import BASE, TABLE, WITH_BODY, Endpoint
 
@@ -59,7 +59,10 @@ async def ask_actor(
         logger.debug("%s is called over HTTP", name, extra={"request": message.name, "caller": str(caller)})
     if request is None or not isinstance(message, WaitingRequest):
         await asyncio.sleep(0)  # read the other requests that have arrived, before an actor competes for the GIL
-        return await state.calls.ask_async(name, message)
+        reply = await state.calls.ask_async(name, message)
+        if request is not None:
+            state.note_success(name, caller, client_of(request))
+        return reply
     state.waiting[message.number] = message
     watch = asyncio.create_task(_end_with_client(request, message, state.stopping))
     try:
@@ -85,8 +88,9 @@ async def _call_by_name(state: ServerState, request: Request) -> Response:
     if route is None:
         raise NotFound(f'there is no call "{brief(name)}"{near_miss(name.rpartition(".")[2], state.names.routes)}')
     try:
-        state.admit_call(route.call, caller, host_of(request))
-        arguments = await read_body(request, state.max_values) or {}
+        state.admit_call(route.call, caller, client_of(request))
+        max_values = state.max_values_of(route, is_member=bool(request.scope.get(IS_MEMBER)))
+        arguments = await read_body(request, max_values) or {}
         if not isinstance(arguments, dict):
             raise InputError("send the arguments as one JSON object")
         if route.name in PAGED:
@@ -119,11 +123,11 @@ class EndpointHandler:
         """Make the call, and return its reply or all validation errors."""
         caller = None
         name = self._route.name
-        max_values = self._state.max_values
+        max_values = self._state.max_values_of(self._route, is_member=bool(request.scope.get(IS_MEMBER)))
         has_body = request.method in WITH_BODY
         try:
             caller = caller_of(request, self._state)
-            self._state.admit_call(self._route.call, caller, host_of(request))
+            self._state.admit_call(self._route.call, caller, client_of(request))
             given, problems = read_query(request, self._endpoint, self._state, self._booleans)
             if problems and request.method not in _READING:
                 raise InputError.of(problems)  # a wrong parameter prevents any change

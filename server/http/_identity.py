@@ -25,6 +25,10 @@ _PORT = re.compile(r":[0-9]*$")
 _READING = frozenset({"GET", "HEAD", "OPTIONS"})
 _MAX_LOGIN_VALUES = 100
 
+# What a connection adds to the scope of each request.
+CLIENT = "workloadmanager.client"  # the address under which a stranger is counted
+IS_MEMBER = "workloadmanager.is_member"  # whether the client is a guest, or has a login that is admitted
+
 
 class Guard:
     """Middleware that rejects cross-origin requests from browsers.
@@ -71,6 +75,14 @@ def caller_of(request: Request, state: ServerState) -> Caller:
     return state.anonymous(address_of(request, state))
 
 
+def find_grant(request: Request, state: ServerState) -> Grant | None:
+    """Return any login that a request carries. That shows who has sent it; `caller_of` decides what it may do."""
+    credentials = [request.headers.get("authorization", "").partition(" ")[2].strip()]
+    credentials += [token for name, token in request.cookies.items() if name.startswith(("wm", "__Host-wm"))]
+    grants = (state.access.find_grant(each) for each in credentials if each)
+    return next(filter(None, grants), None)
+
+
 def _bearer_of(request: Request) -> str:
     """Return the secret or token in the ``Authorization`` header, or an empty string."""
     kind, _, secret = request.headers.get("authorization", "").partition(" ")
@@ -93,6 +105,11 @@ def _cookie_name(request: Request) -> str:
 def host_of(request: Request) -> str:
     """Return the address of a client, for counting failed logins and streams."""
     return request.client.host if request.client else "unix"
+
+
+def client_of(request: Request) -> str:
+    """Return the address under which a stranger is counted. For that, any proxy on this machine is believed."""
+    return str(request.scope.get(CLIENT) or host_of(request))
 
 
 def command_address(request: Request, state: ServerState) -> tuple[str, bool]:

@@ -91,12 +91,13 @@ class LegacyRequest(Request):
         """Return parameters of the query, by the names of the arguments. Those that are missing are empty."""
         return {argument: self.query_params.get(name, "") for argument, name in names.items()}
 
-    async def json(self, kind: type = dict) -> Any:  # noqa: ANN401 - JSON data
+    async def json(self, kind: type = dict, max_values: int = 0) -> Any:  # noqa: ANN401 - JSON data
         """Return the JSON object in the body, or the list; refuse anything else.
 
         Some clients send no ``Content-Type``. ``data_json`` stays as it was sent, since nodes signed it.
         """
-        value = await read_body(self, self.server_state.max_values, verbatim=("data_json",), any_type=True)
+        max_values = max_values or self.server_state.max_values
+        value = await read_body(self, max_values, verbatim=("data_json",), any_type=True)
         if value is None and kind is list:  # as Go writes an empty one
             return []
         if not isinstance(value, kind):
@@ -301,7 +302,10 @@ async def _workloads(request: LegacyRequest) -> object:
 
 async def _report(request: LegacyRequest) -> None:
     """Store the result of a workload. The node id in the path counts, not the one in the result."""
-    result = {name: value for name, value in (await request.json()).items() if name != "node_id"}
+    state = request.server_state
+    max_values = state.max_values_of(state.names.routes["set_workload_result"], is_member=False)
+    sent = await request.json(max_values=max_values)
+    result = {name: value for name, value in sent.items() if name != "node_id"}
     await request.call("set_workload_result", {**request.path_params, "result": result}, request.reporter)
 
 

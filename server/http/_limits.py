@@ -12,6 +12,8 @@ from starlette.types import ASGIApp, Message, Receive, Scope, Send
 from ...request_limits import estimate_memory
 from .._large_requests import LARGE
 from .._state import ServerState
+from ._connection import HttpConnection
+from ._identity import IS_MEMBER
 from ._requests import problem
 
 logger = logging.getLogger(__name__)
@@ -28,16 +30,25 @@ class LimitedApp:
         self._app = app
         self._limits = state.limits
         self._large_requests = state.large_requests
-        self._held = 0  # bytes of all current requests
+        self._held = 0  # bytes of the current requests of members; strangers have their own budget
         self._garbage = 0
 
     async def __call__(self, scope: Scope, receive: Receive, send: Send) -> None:
         """Handle a request."""
+        connection: HttpConnection = scope["state"]["connection"]
+        connection.admit(scope)
+        if connection.has_ended and not scope[IS_MEMBER]:
+            return
         if len(scope["raw_path"]) + len(scope["query_string"]) > MAX_HEADER_BYTES:  # h11 checks only incomplete ones
             await problem(414, f"the URL is too long: at most {MAX_HEADER_BYTES} bytes")(scope, receive, send)
             return
+        await self._answer(connection, scope, receive, send)
+
+    async def _answer(self, connection: HttpConnection, scope: Scope, receive: Receive, send: Send) -> None:
+        is_member = scope[IS_MEMBER]
         until = asyncio.get_running_loop().time() + self._limits.request_seconds
         turn = asyncio.Event()
+        connection.turn = turn
         size = 0
         memory = 0
         is_whole = False
@@ -49,13 +60,16 @@ class LimitedApp:
             message = await self._receive_until(receive, until)
             chunk = message.get("body", b"")
             size += len(chunk)
-            self._held += len(chunk)
-            self._check_size(size)
+            if is_member:
+                self._held += len(chunk)
+            self._check_size(size, is_member=is_member)
             memory += estimate_memory(chunk)
             is_whole = not message.get("more_body", False)
-            if is_whole and memory > LARGE:
-                self._large_requests.add(turn, turn.set)
+            if is_whole and memory > LARGE and not connection.has_ended:
+                self._large_requests.add(turn, turn.set, is_member=is_member)
                 await turn.wait()
+            if connection.has_ended and scope["method"] not in ("GET", "HEAD"):
+                raise HTTPException(400, "the connection has ended")
             return message
 
         try:
@@ -65,7 +79,8 @@ class LimitedApp:
             with suppress(RuntimeError):  # the response has already begun
                 await PlainTextResponse("the server is stopping\n", 503)(scope, receive, send)
         finally:
-            self._held -= size
+            if is_member:
+                self._held -= size
             self._collect_garbage(memory if turn.is_set() else size)
             self._large_requests.finish(turn)
 
@@ -83,8 +98,8 @@ class LimitedApp:
         except TimeoutError:
             raise HTTPException(408, f"the request did not arrive within {self._limits.request_seconds} s") from None
 
-    def _check_size(self, size: int) -> None:
+    def _check_size(self, size: int, *, is_member: bool) -> None:
         if size > (limit := self._limits.maximum_request_bytes):
             raise HTTPException(413, f"the request is too large: at most {limit} bytes")
-        if size > _SMALL and self._held > self._limits.maximum_total_waiting_bytes:
+        if is_member and size > _SMALL and self._held > self._limits.maximum_total_waiting_bytes:
             raise HTTPException(503, "the server is handling too many large requests; try again later")

@@ -16,16 +16,17 @@ from starlette.requests import Request
 from starlette.responses import JSONResponse, Response
 from starlette.routing import BaseRoute
 from starlette.types import ASGIApp, Message, Receive, Scope, Send
-from uvicorn.protocols.http.h11_impl import H11Protocol
 
 from ...actors import HOST, Caller, demote_outsider, sees_queues
 from ...address import Address
 from ...errors import PermissionDenied
 from ...host import CONTENT_TYPE
 from ...web import Site, dashboard_routes, missing_page
+from .._budget import Slot
 from .._options import METRICS_PATH
 from .._state import STOP_TIMEOUT, THREAD, ServerState
 from ._calls import call_routes
+from ._connection import HttpConnection, format_refusal
 from ._events import Streams
 from ._identity import Guard, caller_of, command_address, end_session, log_in_browser, session_routes
 from ._legacy import legacy_routes
@@ -47,6 +48,7 @@ class Web:
     """Answers HTTP requests on the connections that the server accepts."""
 
     def __init__(self, state: ServerState) -> None:
+        self._state = state
         self._limits = state.limits
         self._waiting = state.waiting
         self._configs: dict[str, uvicorn.Config] = {}  # by the path of an address
@@ -68,15 +70,19 @@ class Web:
         self._server = uvicorn.Server(next(iter(self._configs.values())))
         self._stalled: dict[object, float] = {}  # when each stalled connection last made progress
 
-    def connect(self, address: Address) -> H11Protocol:
+    def connect(self, address: Address, slot: Slot) -> HttpConnection:
         """Return the protocol for a new connection."""
-        connection = _Connection(self._configs[address.path], self._server.server_state, {})
-        connection.access_log = False  # the option of `Config` would change the loggers of the host
-        return connection
+        return HttpConnection(self._configs[address.path], self._server, self._state, slot)
 
-    def connections(self) -> list[H11Protocol]:
+    format_refusal = staticmethod(format_refusal)
+
+    def connections(self) -> list[HttpConnection]:
         """Return the open connections."""
-        return [each for each in self._server.server_state.connections if isinstance(each, H11Protocol)]
+        return [each for each in self._server.server_state.connections if isinstance(each, HttpConnection)]
+
+    def is_open(self, connection: object) -> bool:
+        """Return whether a connection is one of the open ones."""
+        return connection in self._server.server_state.connections
 
     def count(self) -> int:
         """Return the number of open connections."""
@@ -100,27 +106,17 @@ class Web:
         before = self._stalled
         self._stalled = {}
         for connection in self.connections():
+            connection.count_bytes()
             cycle = connection.cycle
             unsent = connection.transport.get_write_buffer_size()
             parser = connection.conn
             is_answered = getattr(cycle, "response_complete", None)  # None: no request so far
             is_idle = is_answered and parser.their_state is h11.IDLE and not parser.trailing_data[0]
-            if unsent or (is_answered is not False and not is_idle):
+            if unsent or connection.has_ended or (is_answered is not False and not is_idle):
                 state = (connection, cycle, unsent)
                 since = self._stalled[state] = before.get(state, now)
                 if now - since >= (self._limits.drain_seconds if unsent else self._limits.request_seconds):
                     connection.transport.abort()
-
-
-class _Connection(H11Protocol):
-    """A connection that rejects the Redis protocol at once. H11 would wait for the end of the headers."""
-
-    def data_received(self, data: bytes) -> None:
-        """Handle received data."""
-        if data.startswith(b"*") and self.conn.their_state is h11.IDLE and not self.conn.trailing_data[0]:
-            self.send_400_response("this address is for HTTP, not for the Redis protocol\n")
-        else:
-            super().data_received(data)
 
 
 _NO_STORE = {"cache-control": "no-store"}
@@ -196,7 +192,7 @@ _LINK = re.compile(rb'((?:href|src|action|hx-get|spec-url|data-next)=")(?=/(?!/)
 class PathPrefix:
     """Middleware for a server below a path prefix (in ``url``), which a reverse proxy may have stripped.
 
-    Without a path in ``url``, a proxy can name it in ``X-Forwarded-Prefix``.
+    Without a path in ``url``, one of the ``proxies`` can name it in ``X-Forwarded-Prefix``.
     Routes are found without the path. It is added to redirects, and to the links of pages; `Request.base_url` has it.
     """
 

@@ -116,13 +116,15 @@ def word_of(reply):
 class Client:
     """A client that sends bytes and reads replies, at any kind of address."""
 
-    def __init__(self, address):
+    def __init__(self, address, source=None):
         scheme, _, host_port = address.partition("://")
         host, _, port = host_port.rpartition(":")
         family = socket.AF_UNIX if scheme == "unix" else socket.AF_INET6 if "[" in host_port else socket.AF_INET
         self.socket = socket.socket(family)
         self.socket.settimeout(30)
         try:
+            if source:
+                self.socket.bind((source, 0))
             self.socket.connect(host_port if scheme == "unix" else (host.strip("[]"), int(port)))
         except OSError:
             self.socket.close()

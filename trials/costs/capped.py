@@ -18,12 +18,15 @@ from support.world import Clock, World
 
 MIB = 2**20
 ROLES = {"operator": "operator", "customer": "user:1", "farmer": "user:5"}
-CONFIGURATION = """
+CERTIFICATE = Path(__file__).parents[2] / "tests" / "server" / "certificates" / "certificate.pem"
+CONFIGURATION = f"""
 [serve]
 closed = true
 secrets = "secrets.toml"
-listen = ["tcp://127.0.0.1:0"]
-http = ["127.0.0.1:0"]
+listen = ["tcp://127.0.0.1:0", "tls://127.0.0.1:0"]
+http = ["127.0.0.1:0", "https://127.0.0.1:0"]
+tls_certificate = "{CERTIFICATE}"
+tls_key = "{CERTIFICATE.with_name("key.pem")}"
 [web]
 legacy = true
 """
@@ -61,7 +64,10 @@ class CappedServer:
         self.order = order  # a valid one, with all kinds of workloads
         self.revision = revision  # the next one of reservation 1
         self._proc = Path(f"/proc/{process.pid}")
-        self.address, self.url = re.findall(r'"((?:tcp|http)://[^"]+)"', read_json_text(process.stdout))[:2]
+        found = re.findall(r'"((\w+)://[^"]+)"', read_json_text(process.stdout))
+        self.addresses = {scheme: address for address, scheme in reversed(found)}
+        self.address = self.addresses["tcp"]
+        self.url = self.addresses["http"]
 
     def send(self, request):
         return self._send_http(request) if request.method else self._send_redis(request)
@@ -106,9 +112,11 @@ def read_json_text(stream):
 
 
 @contextmanager
-def run_capped_server(folder):
+def run_capped_server(folder, node_keys=()):
     with World(path=str(folder / "store"), clock=Clock(int(time.time()))) as world:
         set_prices(world)
+        for key in node_keys:
+            world.call("nodes_add", node={"node_id": key.node_id, "farm_id": 1})
         world.call(
             "nodes_update_total_capacity",
             node_id=world.north.node_id,
