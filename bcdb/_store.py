@@ -26,7 +26,7 @@ from .tables._keys import OWN, read_document
 from .tables._reader import Reader, TablesReader
 from .tables._recent import changing_all
 from .tables._records import Expected, Key, Progress, Statistics, StoreSize, T, Vitals
-from .tables._transaction import TablesTransaction, Transaction, refuse_orphans
+from .tables._transaction import TablesTransaction, Transaction
 from .tables._view import CLOSED, COUNTERS, DOCUMENTS, PENDING, TABLES, DraftView, View, WritableView
 from .tables._writer import Change, Committer, Listener, Writer
 
@@ -267,9 +267,7 @@ class Store(AbstractContextManager["Store"], ABC):
                     view.clear(table)
             elif any(view.first(table, stop=OWN if table == COUNTERS else b"") for table in TABLES):
                 raise Conflict("the store is not empty; load the archive into a new one")
-            transaction = self._transaction(view)
-            yield transaction
-            refuse_orphans(transaction)
+            yield self._transaction(view)
 
     @abstractmethod
     def _view(self) -> AbstractContextManager[View]:

@@ -8,11 +8,12 @@ from typing import BinaryIO
 import msgpack  # type: ignore[import-untyped]  # the library carries no types
 import msgspec
 
-from ...errors import Conflict, InputError, NotFound, Unavailable
+from ...errors import Conflict, InputError, Unavailable
 from . import _keys as keys
 from ._archive_layout import LATEST_LAYOUT
+from ._check import orphan_problems
 from ._records import Document, Key, Progress, Record, SignatureUse, counted, decode, encode
-from ._transaction import Transaction, refuse_orphans
+from ._transaction import Transaction
 from ._view import COUNTERS, DOCUMENTS, HISTORY, PENDING, RESERVATIONS, SIGNATURES, TABLES, View
 
 ARCHIVE = 1  # the version of the archive's format
@@ -193,16 +194,22 @@ def store_entry(transaction: Transaction, entry: Entry) -> None:
         case ReservationEntry(record):
             transaction.insert(record)
         case HistoryEntry(reservation_id, body):
+            _refuse_orphan(transaction, "a history", reservation_id)
             transaction.append_history(reservation_id, body)
         case PendingEntry(node_id, reservation_id, workload_id):
+            what = f"workload {workload_id} in the queue of node {node_id!r}"
+            _refuse_orphan(transaction, what, reservation_id, node_id)
             transaction.enqueue(node_id, reservation_id, workload_id)
         case SignatureEntry(tid, digest, use):
+            _refuse_orphan(transaction, "the use of a signature", use.reservation_id)
             transaction.use_signature(tid, digest, use)
         case CounterEntry(name, value):
             transaction.raise_number(name, value)
         case DocumentEntry(collection, key, body, unique, indexed):
             transaction.put_document(collection, key, body, unique=unique, indexed=indexed)
-    try:
-        refuse_orphans(transaction)  # reservations come first in an archive
-    except NotFound as error:
-        raise InputError(error.message) from None
+
+
+def _refuse_orphan(transaction: Transaction, what: str, reservation_id: int, node_id: str = "") -> None:
+    """Refuse an entry without its reservation. Reservations come first in an archive."""
+    for problem in orphan_problems(transaction, what, reservation_id, node_id):
+        raise InputError(problem)

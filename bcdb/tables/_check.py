@@ -9,9 +9,9 @@ from typing import NamedTuple
 from ...errors import InputError, Internal
 from . import _keys as keys
 from ._mending import mend
-from ._reader import TablesReader
+from ._reader import Reader, TablesReader
 from ._records import Document, Key, Progress, Record, SignatureUse, counted, decode, encode
-from ._transaction import TablesTransaction, orphan_problems
+from ._transaction import TablesTransaction
 from ._view import COUNTERS, DOCUMENTS, HISTORY, INDEX, PENDING, RESERVATIONS, SIGNATURES, View, WritableView
 
 _log = logging.getLogger(__name__)
@@ -162,6 +162,19 @@ def _check_indexed(view: View, reader: TablesReader) -> Iterator[list[str]]:
     for name, lowest in (("reservation", last_id), ("epoch", last_epoch)):
         if (value := reader.number(name)) < lowest:
             yield [_index_problem(f"the counter {name} is {value}, below the stored {lowest}")]
+
+
+def orphan_problems(reader: Reader, what: str, reservation_id: int, node_id: str = "") -> list[str]:
+    """Return a problem if a row refers to a reservation that does not exist, or that is not on ``node_id``."""
+    try:
+        record = reader.get(reservation_id)
+    except Internal:
+        return []  # the check of reservations reports it
+    if record is None:
+        return [f"{what} belongs to reservation {reservation_id}, which does not exist"]
+    if node_id and node_id not in record.node_ids:
+        return [f"{what} belongs to reservation {reservation_id}, which is not on that node"]
+    return []
 
 
 def _check_pending(view: View, reader: TablesReader) -> Iterator[list[str]]:

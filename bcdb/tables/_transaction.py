@@ -31,13 +31,12 @@ class Transaction(Reader):
 
     Its writes are stored or dropped together, and later reads include them. A change can write while it iterates. The
     transaction and its iterators end when the change returns. A write raises `InputError` for a value that could not
-    be read again. A change fails with `NotFound` if it leaves a row whose reservation does not exist.
+    be read again.
     """
 
     appended: list[tuple[int, bytes]]  # the history entries that it appended: ``(reservation id, entry)``
     positions: list[tuple[int, int]]  # the keys of those entries: ``(reservation id, sequence number)``
     _raised: set[str]  # the collections whose version was increased
-    _references: dict[tuple[int, str], str]  # the name of a new row, by its reservation id and its node id or ""
     _view: WritableView
 
     @property
@@ -99,7 +98,6 @@ class Transaction(Reader):
     def enqueue(self, node_id: str, reservation_id: int, workload_id: int) -> None:
         """Add a row to a node's queue. Adding it twice has no effect."""
         self._view.put(PENDING, keys.pending(node_id, reservation_id, workload_id))
-        self._references[reservation_id, node_id] = f"workload {workload_id} in the queue of node {node_id!r}"
 
     def dequeue(self, node_id: str, reservation_id: int, workload_id: int) -> None:
         """Remove a row from a node's queue. A missing row is no error."""
@@ -114,7 +112,6 @@ class Transaction(Reader):
         earlier = self.signature_use(tid, digest)
         if earlier is None:
             self._view.put(SIGNATURES, key, encode_readable(SignatureUse, use, "the use of a signature"))
-            self._references[use.reservation_id, ""] = "the use of a signature"
         elif earlier != use:
             used = f"this signature was used already, for {earlier.purpose} of reservation {earlier.reservation_id}"
             raise Conflict(f"{used}; sign again, with a signature that names its purpose")
@@ -126,7 +123,6 @@ class Transaction(Reader):
         last = self._view.last(HISTORY, keys.ID.pack(reservation_id), keys.ID.pack(reservation_id + 1))
         sequence = 1 if last is None else keys.number(last) + 1
         self._view.put(HISTORY, keys.PAIR.pack(reservation_id, sequence), entry)
-        self._references[reservation_id, ""] = "a history"
         self.appended.append((reservation_id, entry))
         self.positions.append((reservation_id, sequence))
 
@@ -263,7 +259,6 @@ class TablesTransaction(TablesReader, Transaction):
         self.appended = []
         self.positions = []
         self._raised = set()
-        self._references = {}
 
     def index(self, stored: Record | Document | None, rows: dict[bytes, bytes]) -> None:  # noqa: ARG002 - a database needs it
         """Write the index rows of a stored document."""
@@ -272,28 +267,6 @@ class TablesTransaction(TablesReader, Transaction):
     def overwrite(self, record: Record) -> None:
         """Write a reservation over its damaged row. The indexes have to be rebuilt afterwards."""
         self._store(record, {}, {})
-
-
-def refuse_orphans(transaction: Transaction) -> None:
-    """Raise `NotFound` if a row that was written since the last call lacks its reservation."""
-    references = transaction._references  # noqa: SLF001 - it is not for changes
-    while references:
-        (reservation_id, node_id), what = references.popitem()
-        for problem in orphan_problems(transaction, what, reservation_id, node_id):
-            raise NotFound(problem)
-
-
-def orphan_problems(reader: Reader, what: str, reservation_id: int, node_id: str = "") -> list[str]:
-    """Return a problem if a row refers to a reservation that does not exist, or that is not on ``node_id``."""
-    try:
-        record = reader.get(reservation_id)
-    except Internal:
-        return []  # the check of reservations reports it
-    if record is None:
-        return [f"{what} belongs to reservation {reservation_id}, which does not exist"]
-    if node_id and node_id not in record.node_ids:
-        return [f"{what} belongs to reservation {reservation_id}, which is not on that node"]
-    return []
 
 
 def _copy_values(values: Mapping[str, Key] | None, what: str) -> dict[str, Key]:

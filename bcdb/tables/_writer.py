@@ -18,7 +18,7 @@ from weakref import WeakSet
 
 from ...errors import Overloaded, Unavailable
 from ._records import Expected, T, WriterFigures
-from ._transaction import Transaction, refuse_orphans
+from ._transaction import Transaction
 from ._view import CLOSED
 
 Change = Callable[[Transaction], T]
@@ -66,7 +66,6 @@ class Job(Generic[T]):
         self.appended = []
         self.positions = []
         self._result = self._change(transaction)
-        refuse_orphans(transaction)
         self.appended = transaction.appended
         self.positions = transaction.positions
 

@@ -92,11 +92,6 @@ def other_history(transaction):
     transaction.append_history(1, b"theirs")
 
 
-def other_use(transaction):
-    transaction.insert(record(1, deadline=1, nodes=("a", "b")))
-    transaction.use_signature(7, bytes(32), SignatureUse(1, "delete"))
-
-
 OTHER_GRID = {
     "another customer": insert(1, epoch=5, customer=99, nodes=("z",)),
     "a higher id": insert(9999, epoch=5),
@@ -104,7 +99,7 @@ OTHER_GRID = {
 OTHER = {
     **OTHER_GRID,
     "another history": other_history,
-    "another use of a signature": other_use,
+    "another use of a signature": methodcaller("use_signature", 7, bytes(32), SignatureUse(1, "delete")),
     "a higher counter": methodcaller("raise_number", "counted", 6),
     "other documents": other_documents,
 }

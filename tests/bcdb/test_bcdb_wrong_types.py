@@ -52,7 +52,8 @@ VALUES = st.recursive(SCALARS, lambda inner: st.lists(inner) | st.dictionaries(s
 
 def list_variants(valid, value):
     """Yield what an argument becomes with the value in its place, and in the place of each of its parts."""
-    yield value
+    if isinstance(value, bool) or not (isinstance(valid, int | str) and isinstance(value, type(valid))):
+        yield value  # another id or name would have the right type
     if isinstance(valid, Record | SignatureUse):
         for name, part in msgspec.structs.asdict(valid).items():
             for variant in list_variants(part, value):
@@ -97,10 +98,7 @@ def is_refused(store, name, arguments):
             return True
         return False
 
-    try:
-        return store.write(change)
-    except NotFound:
-        return True
+    return store.write(change)
 
 
 def try_everywhere(store, name, values):
@@ -174,18 +172,3 @@ def test_lists_buffers_and_enumerations_come_back_as_their_plain_values(store):
     with store.read() as reader:
         assert reader.get(1) == record(1, state=200, nodes=("a",), body=b"\0")
         assert list(reader.documents("note")) == [("GET", b"tea")]
-
-
-@pytest.mark.parametrize(
-    ("name", "arguments"),
-    [
-        ("enqueue", ["node-1", 9, 1]),
-        ("append_history", [9, b"signed"]),
-        ("use_signature", [7, bytes(32), SignatureUse(9, "customer")]),
-    ],
-)
-def test_a_row_needs_its_reservation_by_the_end_of_the_change(store, name, arguments):
-    with pytest.raises(NotFound, match="belongs to reservation 9, which does not exist"):
-        store.write(lambda transaction: write(transaction, name, arguments))
-    store.write(lambda transaction: (write(transaction, name, arguments), transaction.insert(record(9))))
-    assert store.check() == []
