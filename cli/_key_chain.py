@@ -5,8 +5,8 @@ The file of logins lists these keys. So nobody who has not agreed is ever asked 
 
 from __future__ import annotations
 
-from collections.abc import Collection
-from contextlib import suppress
+from collections.abc import Collection, Iterator
+from contextlib import contextmanager, suppress
 from pathlib import Path
 from typing import TYPE_CHECKING
 
@@ -66,15 +66,21 @@ class KeyChain:
 
     def forget(self, public_key: str) -> None:
         """Take a passphrase out of the key chain. Raise `Unavailable` if that refuses."""
-        from keyring.errors import KeyringError
-
-        backend = _require_backend()
-        try:
-            if backend.get_password(_SERVICE, public_key) is not None:
-                backend.delete_password(_SERVICE, public_key)
-        except (KeyringError, OSError) as error:
-            raise Unavailable(f"the key chain refuses: {in_words(error)}") from error
+        _delete(public_key)
         self._write_kept(set(self.list_kept()) - {public_key})
+
+    @staticmethod
+    def forget_all(public_keys: Collection[str]) -> None:
+        """Take out all passphrases without the file of logins. Raise `Unavailable` if the key chain refuses.
+
+        Not every key chain can be searched, so ``public_keys`` names those that it may have.
+        """
+        for public_key in public_keys:
+            _delete(public_key)
+        backend = _find_backend()
+        with _translating_refusal():
+            while backend and (entry := backend.get_credential(_SERVICE, None)):
+                backend.delete_password(_SERVICE, entry.username)
 
     def list_kept(self) -> list[str]:
         """Return the public keys whose passphrases are in the key chain."""
@@ -100,6 +106,23 @@ class KeyChain:
             with suppress(Unavailable):  # the next command asks again
                 self.keep(file.public_key)
         return key
+
+
+def _delete(public_key: str) -> None:
+    backend = _require_backend()
+    with _translating_refusal():
+        if backend.get_password(_SERVICE, public_key) is not None:
+            backend.delete_password(_SERVICE, public_key)
+
+
+@contextmanager
+def _translating_refusal() -> Iterator[None]:
+    from keyring.errors import KeyringError
+
+    try:
+        yield
+    except (KeyringError, OSError) as error:
+        raise Unavailable(f"the key chain refuses: {in_words(error)}") from error
 
 
 def _recall(public_key: str) -> str | None:

@@ -251,7 +251,12 @@ def log_out(session: Session, name: Name = "", *, forget_all: All = False) -> No
     if forget_all:
         if name:
             raise InputError("give a name or --all, but not both")
-        _forget_passphrases(session, ())
+        try:
+            read_logins(session.logins)
+        except WorkloadManagerError:
+            _forget_unlisted_passphrases(session)
+        else:
+            _forget_passphrases(session, ())
         session.logins.unlink(missing_ok=True)
         session.say({"forgotten": "all"}, "All logins are forgotten.")
         return
@@ -279,3 +284,16 @@ def _forget_passphrases(session: Session, remaining: Iterable[Grid]) -> None:
         except Unavailable as error:
             advice = f"delete the entry of workloadmanager for {public_key} there"
             sys.stderr.write(f"Warning: a passphrase stays in the key chain, as {error.message}; {advice}.\n")
+
+
+def _forget_unlisted_passphrases(session: Session) -> None:
+    """Take all passphrases out of the key chain, as the file that lists them cannot be read."""
+    files = []
+    for name in session.keyring().names():
+        with suppress(WorkloadManagerError):  # one bad file hides no other
+            files.append(session.key_file(name))
+    try:
+        session.key_chain.forget_all([file.public_key for file in files if file.lock])
+    except Unavailable as error:
+        advice = "delete the entries of workloadmanager there"
+        sys.stderr.write(f"Warning: passphrases may stay in the key chain, as {error.message}; {advice}.\n")

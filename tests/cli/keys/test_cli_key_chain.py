@@ -78,6 +78,19 @@ def test_she_types_it_once_and_again_after_a_change_and_logout_forgets_it(login,
     assert (works_unasked("logout"), count_entries()) == (True, 0)
 
 
+@pytest.mark.usefixtures("key_chain")
+@pytest.mark.parametrize(
+    "damaged", [["logins.json"], pytest.param(["logins.json", "alice.key"], marks=pytest.mark.long)]
+)
+def test_logout_of_all_forgets_it_although_the_file_of_logins_is_damaged(login, on_a_terminal, folder, damaged):
+    on_a_terminal(*login, answers=[(ASKED, "open sesame"), (OFFER, "")])
+    assert count_entries() == 1
+    for name in damaged:
+        next(folder.rglob(name)).write_text("{")
+    subprocess.run([*COMMAND, "logout", "--all"], check=True)
+    assert count_entries() == 0
+
+
 def test_a_backend_that_is_no_key_chain_of_the_system_is_not_offered(login, on_a_terminal, monkeypatch):
     monkeypatch.setenv("PYTHON_KEYRING_BACKEND", "keyring.backends.null.Keyring")
     status, printed = on_a_terminal(*login, answers=[(ASKED, "open sesame")])
