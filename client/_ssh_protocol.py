@@ -84,7 +84,19 @@ class Import(_Request, frozen=True):
     path: bytes
     stop: bool = False
     replace: bool = False  # whether the other files of the folder are deleted, once all of the input has arrived
-    quiet: bool = False  # whether the other files go unnamed
+    quiet: bool = False  # for cp: the other files go unnamed, and no file replaces one of another kind
+
+
+class Compare(_Request, frozen=True):
+    """Fails if its input, an archive whose files can be empty, would replace a file by one of another kind."""
+
+    path: bytes
+
+
+class Resolve(_Request, frozen=True):
+    """Writes the path to which a path leads through all of its links."""
+
+    path: bytes
 
 
 class Fill(_Request, frozen=True):
@@ -128,7 +140,23 @@ class Upload(_Request, frozen=True):
     blobs: tuple[str, ...]
 
 
-Request = Exec | Run | Logs | Restart | Export | Import | Fill | Usage | Top | Written | Backup | Offer | Upload
+Request = (
+    Exec
+    | Run
+    | Logs
+    | Restart
+    | Export
+    | Import
+    | Compare
+    | Resolve
+    | Fill
+    | Usage
+    | Top
+    | Written
+    | Backup
+    | Offer
+    | Upload
+)
 
 
 class Amount(msgspec.Struct, frozen=True, omit_defaults=True):

@@ -24,7 +24,7 @@ def require_end(chunks: Iterable[bytes], error: WorkloadManagerError) -> Iterato
         raise error
 
 
-def pack_files(entries: Mapping[str, Path], *, keeps_owners: bool) -> Iterator[bytes]:
+def pack_files(entries: Mapping[str, Path], *, keeps_owners: bool, with_content: bool = True) -> Iterator[bytes]:
     """Yield an archive with some files and folders, by their names in it. By default, all belong to root."""
     waiting = sorted(entries.items(), reverse=True)
     with tarfile.open(fileobj=io.BytesIO(), mode="w") as links:  # it only recognises hard links
@@ -37,6 +37,8 @@ def pack_files(entries: Mapping[str, Path], *, keeps_owners: bool) -> Iterator[b
                 if not keeps_owners:
                     member.uid = 0
                     member.gid = 0
+                if not with_content:
+                    member.size = 0
                 with path.open("rb") if member.isfile() else nullcontext() as content:
                     yield from _write_member(member, content)
                 if member.isdir():

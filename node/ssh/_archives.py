@@ -100,6 +100,13 @@ class Archives:
             names = ", ".join(writer.options.name or writer.gwid for writer in writers)
             raise Conflict(f"other running containers can write to {path}: {names}; stop them first, or use --live")
 
+    def look(self, task: Task, step: _unpacker.Step) -> None:
+        """Do a step that changes nothing, in a running or idle container."""
+        with process_of(task) as (process, is_there):
+            job = Job(0, self._build_argv(step, process), on_host=True)
+            if self._work.run(job, _unpacker_env(), self._watch(is_there, "copy"), reads=True):
+                raise Conflict("nothing is copied")
+
     def unpack(self, task: Task, *, replaces: bool, is_quiet: bool) -> None:
         """Unpack the input in a running or idle container. If it ``replaces``, nothing changes before its end."""
         merge: _unpacker.Step = "add" if is_quiet else "merge"

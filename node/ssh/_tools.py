@@ -77,6 +77,8 @@ class Tools:
                 self._export(work, task, request)
             case protocol.Import():
                 self._import(work, task, request)
+            case protocol.Compare() | protocol.Resolve():
+                self._prepare_copy(work, request)
             case protocol.Fill():
                 self._fill(work, task, _folder_in(request.path), request.revision)
             case _:
@@ -256,6 +258,12 @@ class Tools:
                 archives.export_from_volume(task, *volume)  # it lacks only what her computer has
             else:
                 archives.export_from_container(entered, pauses=pauses)
+
+    def _prepare_copy(self, work: Work, request: protocol.Compare | protocol.Resolve) -> None:
+        """Look at the files of a container. Its program goes on."""
+        archives = Archives(self._inside, work, self._task, _folder_in(request.path))
+        with self._entered(work, stops=False) as entered:
+            archives.look(entered, "compare" if isinstance(request, protocol.Compare) else "resolve")
 
     def _import(self, work: Work, task: Task, request: protocol.Import) -> None:
         self._require_consent()

@@ -17,19 +17,20 @@ import tarfile
 import time
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import suppress
-from functools import partial
 from itertools import islice
 from pathlib import Path, PurePosixPath
 from typing import Literal
 
-Step = Literal["merge", "add", "stage", "swap", "discard", "fill"]
-"""An import merges, adds quietly, or stages and then swaps. One that has failed discards. An empty volume is filled."""
+Step = Literal["merge", "stage", "swap", "discard", "resolve", "compare", "add", "fill"]
+"""An import merges, or stages and swaps; a failed one discards. cp resolves, compares and adds. Moving in fills."""
 Members = Iterator[tarfile.TarInfo]
 
-_STAGING = Path(".workloadmanager-import")  # in the target folder, and so on its file system
+_STAGING = Path(".workloadmanager-import")  # in the target folder, and in each volume below it
 _NEW = _STAGING / "new"
 _LOG_SUFFIXES = ("-wal", "-shm", "-journal")  # SQLite plays these files over whichever database has their name
 _COPY_STAYS = "{} stays as it is, as it is a copied file of the service."
+_KINDS = {stat.S_IFREG: "file", stat.S_IFDIR: "folder", stat.S_IFLNK: "link"}
+_MAX_RECURSION = 10_000  # os and shutil call themselves for each nested folder
 _SPARE_ROOM = 2**20  # bytes
 _MAX_NAMED = 10  # files
 _CLOCK_OF_FILES = 5  # CLOCK_REALTIME_COARSE
@@ -60,13 +61,32 @@ def _list_mountpoints(process: Path) -> set[Path]:
     return {Path(os.fsdecode(path)) for path in paths}
 
 
-def _add(mounts: set[Path]) -> None:
+def _check_kinds(members: Members) -> Members:
+    """Yield the members, and raise at one that would replace a file of another kind."""
+    for member in members:
+        kinds = {"folder": member.isdir(), "link": member.issym(), "special file": member.isdev()}
+        new = next((kind for kind, applies in kinds.items() if applies), "file")
+        with suppress(FileNotFoundError):
+            old = _KINDS.get(stat.S_IFMT(os.lstat(member.name).st_mode), "special file")
+            if old != new:
+                raise ValueError(f"a {new} cannot replace this {old}; remove it, or copy to another path")
+        yield member
+
+
+def _compare(members: Members) -> Members:
+    """Check all members, and extract none."""
+    for _ in _check_kinds(members):
+        pass
+    return iter(())
+
+
+def _add(mounts: set[Path], check: Callable[[Members], Members] = iter) -> None:
     """Unpack the input among the files of the working folder."""
     waiting = dict[str, Path]()
-    if _unpack(partial(_merge_members, mounts, waiting)):
+    if _unpack(lambda members: _merge_members(mounts, waiting, check(members))):
         for log, staged in waiting.items():
             _put(staged, Path(log), mounts)
-    _discard()
+    _discard(mounts)
 
 
 def _merge(mounts: set[Path]) -> None:
@@ -96,14 +116,15 @@ def _merge_members(mounts: set[Path], waiting: dict[str, Path], members: Members
             own_logs.add(name)
         if member.islnk() and member.linkname in waiting:
             _put(waiting.pop(member.linkname), Path(member.linkname), mounts)
-        if not (is_replacing and _can_stage(member, mounts)):
+        staging = _find_staging(member, mounts) if is_replacing else None
+        if staging is None:
             _remove_logs(stale_logs, mounts)
             if Path(name) not in mounts:
                 _make_way(member)
             yield member
             continue
-        _NEW.mkdir(parents=True, exist_ok=True)
-        staged = _NEW / str(number)
+        staging.mkdir(parents=True, exist_ok=True)
+        staged = staging / str(number)
         member.name = str(staged)
         yield member
         if is_log:
@@ -114,7 +135,7 @@ def _merge_members(mounts: set[Path], waiting: dict[str, Path], members: Members
         for log in waiting.keys() & logs:
             _put(waiting.pop(log), Path(log), mounts)
     if not waiting:
-        _discard()  # before the folder gets its time
+        _discard(mounts)  # before the folder gets its time
 
 
 def _skip_fixed_copies(members: Members, mounts: set[Path]) -> Members:
@@ -127,11 +148,15 @@ def _skip_fixed_copies(members: Members, mounts: set[Path]) -> Members:
             yield member
 
 
-def _can_stage(member: tarfile.TarInfo, mounts: set[Path]) -> bool:
-    """Return whether a member is a file that has room beside the one that it replaces."""
+def _find_staging(member: tarfile.TarInfo, mounts: set[Path]) -> Path | None:
+    """Return a folder on the mount of the file that a member replaces, if that has room for both."""
     path = Path(member.name)
-    is_here = mounts.isdisjoint(path.parents) and path.parent.resolve() == path.parent.absolute()
-    return member.isfile() and is_here and shutil.disk_usage(".").free > member.size + _SPARE_ROOM
+    path = path.parent.resolve() / path.name
+    if not (member.isfile() and path.is_relative_to(Path.cwd())):
+        return None
+    top = next((parent for parent in path.relative_to(Path.cwd()).parents if parent in mounts), Path())
+    has_room = os.access(top, os.W_OK) and shutil.disk_usage(top).free > member.size + _SPARE_ROOM
+    return top / _NEW if has_room else None
 
 
 def _remove_logs(names: Iterable[str], mounts: set[Path]) -> None:
@@ -226,11 +251,12 @@ def _throw_away(entry: Path, trash: Path) -> None:
         shutil.rmtree(entry)
 
 
-def _discard() -> None:
+def _discard(mounts: set[Path]) -> None:
     """Remove what was unpacked and is not in place. Earlier files that a crash has left in the trash stay."""
-    shutil.rmtree(_NEW, ignore_errors=True)
-    with suppress(OSError):
-        _STAGING.rmdir()
+    for top in (Path(), *mounts):
+        shutil.rmtree(top / _NEW, ignore_errors=True)
+        with suppress(OSError):
+            (top / _STAGING).rmdir()
 
 
 def _put(staged: Path, target: Path, mounts: set[Path]) -> None:
@@ -256,23 +282,31 @@ def _unpack(prepare: Callable[[Members], Members]) -> bool:
     """Extract the input into the working folder, and return whether it had the end of an archive."""
     with tarfile.open(fileobj=sys.stdin.buffer, mode="r|", bufsize=_CHUNK, errorlevel=2) as archive:
         archive.extraction_filter = lambda member, _: member  # the filters of tarfile drop owners and modes
-        archive.extractall(members=prepare(_read_members(archive)), numeric_owner=True)  # noqa: S202 - see `_confine`
+        current = list[str]()
+        try:
+            archive.extractall(members=prepare(_read_members(archive, current)), numeric_owner=True)  # noqa: S202 - see `_confine`
+        except Exception as error:
+            name = current[0] if current else getattr(error.__cause__, "filename", ".")  # folders get their owners last
+            error.add_note(str(Path(name).absolute()))
+            raise
         while rest := archive.fileobj.read(_CHUNK):  # tarfile takes a damaged header for the end
             if any(rest):
                 raise tarfile.ReadError("the archive is damaged")
         return archive.fileobj.tell() >= archive.offset + 2 * tarfile.BLOCKSIZE
 
 
-def _read_members(archive: tarfile.TarFile) -> Members:
-    """Yield each member with a relative name."""
+def _read_members(archive: tarfile.TarFile, current: list[str]) -> Members:
+    """Yield each member with a relative name. ``current`` has that name meanwhile."""
     while member := archive.next():
         archive.members.clear()  # type: ignore[attr-defined]  # or they all stay in memory
         member.name = _make_relative(member.name)
         if member.islnk():
             member.linkname = _make_relative(member.linkname)
         is_own_link = member.islnk() and member.linkname == member.name
-        if not is_own_link and not Path(member.name).is_relative_to(_STAGING):
+        if not is_own_link and _STAGING.name not in Path(member.name).parts:
+            current.append(member.name)
             yield member
+            current.clear()
 
 
 def _make_way(member: tarfile.TarInfo) -> None:
@@ -302,18 +336,28 @@ def _remark(text: str) -> None:
 
 
 def carry_out(step: str, folder: Path, mountpoints: set[Path]) -> None:
-    """Do one `Step` of an import."""
+    """Do one `Step`."""
+    if step == "resolve":
+        sys.stdout.write(os.path.realpath(folder, strict=True))
+    elif step != "compare":
+        _change(step, folder, mountpoints)
+    elif os.path.lexists(folder):
+        os.chdir(folder)
+        _unpack(_compare)
+
+
+def _change(step: str, folder: Path, mountpoints: set[Path]) -> None:
     folder.mkdir(parents=True, exist_ok=True)
     os.chdir(folder)
     here = Path.cwd()
     mounts = {path.relative_to(here) for path in mountpoints if here in path.parents}
     if step != "swap":
-        _discard()
+        _discard(mounts)
     match step:
         case "merge":
             _merge(mounts)
         case "add":
-            _add(mounts)
+            _add(mounts, _check_kinds)
         case "fill":
             _fill()
         case "stage":
@@ -325,12 +369,13 @@ def carry_out(step: str, folder: Path, mountpoints: set[Path]) -> None:
 
 def main(step: str, process: str, root: str, folder: str, *cgroups: str) -> str | None:
     """Do a step in a container, and return why that failed, if it did."""
+    sys.setrecursionlimit(_MAX_RECURSION)
     try:
         mountpoints = _list_mountpoints(Path(process))
         _confine(Path(process), root, list(cgroups))
         carry_out(step, Path(folder), mountpoints)
-    except (OSError, ValueError, KeyError, OverflowError, tarfile.TarError) as error:
-        return str(error)
+    except (OSError, ValueError, KeyError, OverflowError, RecursionError, tarfile.TarError) as error:
+        return ": ".join([*getattr(error, "__notes__", ()), str(error)])
     return None
 
 

@@ -4,15 +4,15 @@ from __future__ import annotations
 
 import os
 import posixpath
-import subprocess
-from contextlib import suppress
+import sys
+from collections.abc import Iterable
+from functools import partial
 from pathlib import Path
-from tempfile import TemporaryDirectory
 from typing import Annotated
 
 from typer import Argument, Option
 
-from ....errors import InputError, NotFound, Unavailable, WorkloadManagerError, printable
+from ....errors import InputError, NotFound, printable
 from ..._command import NO_JSON, command
 from ..._files import STANDARD, open_input
 from ..._lazy import apps, client
@@ -34,6 +34,7 @@ def copy_files(
     target: Annotated[str, Argument(metavar="TO", help=f"{_PLACE} stdout.")],
     *,
     archive: Annotated[bool, Option("--archive", "-a", help="Keep the owners of the files.")] = False,
+    follow_link: Annotated[bool, Option("--follow-link", "-L", help="If FROM is a link, copy its target.")] = False,
     live: Live = False,
     key: OwnKey = "",
     name: Name = "",
@@ -43,14 +44,15 @@ def copy_files(
     to_service, target = _split(target)
     if bool(from_service) == bool(to_service) or not (source and target):
         session.fail("Name one path in a service and one on this computer, as in: web:/data/notes.txt .")
-    if to_service and source != STANDARD and not os.path.lexists(source):
+    exists = os.path.exists if follow_link else os.path.lexists
+    if to_service and source != STANDARD and not exists(source):
         raise NotFound(f"there is no file {printable(source)}")
     gwid = select_service(Owner(session, key), from_service or to_service, name)
     with apps.advising_of_older_node(_OLD_NODE), open_connection(session, gwid, key) as connection:
         if to_service:
-            _copy_in(connection, source, target, keeps_owners=archive, live=live)
+            _copy_in(connection, source, target, keeps_owners=archive, follows=follow_link, live=live)
         else:
-            _copy_out(connection, source, target, keeps_owners=archive)
+            _copy_out(connection, source, target, keeps_owners=archive, follows=follow_link)
 
 
 def _split(argument: str) -> tuple[str, str]:
@@ -75,68 +77,65 @@ def _is_folder(connection: client.SshConnection, path: str) -> bool:
     return True
 
 
-def _copy_in(connection: client.SshConnection, source: str, target: str, *, keeps_owners: bool, live: bool) -> None:
+def _compare_kinds(connection: client.SshConnection, folder: str, listing: Iterable[bytes]) -> bool:
+    """Let the node refuse an archive that would replace a file of another kind. Return whether it knows that rule."""
+    try:
+        run_tool(connection, client.ssh_protocol.Compare(os.fsencode(folder)), stdin=listing)
+    except client.ssh_protocol.NotUnderstood:
+        sys.stderr.write("Warning: its node has an older version, so a copy can replace a file of another kind.\n")
+        return False
+    return True
+
+
+def _copy_in(
+    connection: client.SshConnection, source: str, target: str, *, keeps_owners: bool, follows: bool, live: bool
+) -> None:
     if source == STANDARD:
         with open_input(source) as stream:
-            request = client.ssh_protocol.Import(os.fsencode(target), stop=not live)
-            run_tool(connection, request, stdin=Archive(stream, "the input"))
+            archive = Archive(stream, "the input")
+            knows_kinds = _compare_kinds(connection, target, apps.pack_files({}, keeps_owners=False))
+            request = client.ssh_protocol.Import(os.fsencode(target), stop=not live, quiet=knows_kinds)
+            run_tool(connection, request, stdin=archive)
         return
-    path = Path(source)
+    path = Path(source).resolve() if follows else Path(source)
     folder = target
     if _means_content(source):
         entries = {entry.name: entry for entry in path.iterdir()}
     elif _is_folder(connection, target) or (target.endswith("/") and not path.is_dir()):
-        entries = {path.name: path}
+        entries = {Path(source).name: path}
     else:
         folder, name = posixpath.split(target.rstrip("/"))
         entries = {name: path}
+    _compare_kinds(connection, folder, apps.pack_files(entries, keeps_owners=False, with_content=False))
     request = client.ssh_protocol.Import(os.fsencode(folder), stop=not live, quiet=True)
     run_tool(connection, request, stdin=apps.pack_files(entries, keeps_owners=keeps_owners))
 
 
-def _copy_out(connection: client.SshConnection, source: str, target: str, *, keeps_owners: bool) -> None:
-    folder, name = (source, ".") if _means_content(source) else posixpath.split(source.rstrip("/"))
-    request = client.ssh_protocol.Export(os.fsencode(folder), only=(os.fsencode(name),))
+def _resolve(connection: client.SshConnection, path: str) -> str:
+    resolved = bytearray()
+    with apps.advising_of_older_node("leave out -L, and name the target of the link"):
+        run_tool(connection, client.ssh_protocol.Resolve(os.fsencode(path)), resolved.extend)
+    return os.fsdecode(bytes(resolved))
+
+
+def _split_entry(path: str) -> tuple[str, str]:
+    """Return the folder to export, and the name in it."""
+    return (path, ".") if _means_content(path) else posixpath.split(path.rstrip("/"))
+
+
+def _copy_out(connection: client.SshConnection, source: str, target: str, *, keeps_owners: bool, follows: bool) -> None:
+    folder, name = _split_entry(source)
+    member = name
+    if follows and name != ".":
+        folder, member = _split_entry(_resolve(connection, source))
+    request = client.ssh_protocol.Export(os.fsencode(folder), only=(os.fsencode(member),))
     if target == STANDARD:
         with new_archive(target) as write:
             run_tool(connection, request, write)
         return
     path = Path(target)
     if path.is_dir():
-        home = path.resolve()
-        path = home / name
+        path = path.resolve() / name
     elif target.endswith("/") or not path.parent.is_dir():
         raise NotFound(f"there is no folder {printable(posixpath.dirname(target))} on this computer")
-    else:
-        home = path.parent
-    with TemporaryDirectory(prefix=".workloadmanager-", dir=home) as staging:
-        unpacked = Path(staging, "files")
-        unpacked.mkdir()
-        _unpack(connection, request, unpacked, keeps_owners=keeps_owners)
-        _merge(unpacked / name, path)
-
-
-def _unpack(
-    connection: client.SshConnection, request: client.ssh_protocol.Export, folder: Path, *, keeps_owners: bool
-) -> None:
-    """Let tar unpack an export into an empty folder. It lets no member out of that."""
-    owners = ["--numeric-owner"] if keeps_owners else ["--no-same-owner", "--no-same-permissions"]
-    argv = ["tar", "-x", *owners, "-f", "-", "-C", str(folder)]
-    with suppress(BrokenPipeError), subprocess.Popen(argv, stdin=subprocess.PIPE) as tar:  # noqa: S603 - no shell
-        assert tar.stdin  # noqa: S101 - for the type checker
-        try:
-            run_tool(connection, request, tar.stdin.write)
-        except WorkloadManagerError:
-            tar.kill()
-            raise
-    if tar.returncode:
-        raise Unavailable("the files could not be unpacked, so nothing is copied")
-
-
-def _merge(new: Path, target: Path) -> None:
-    """Move a file or a folder into place. This follows no symlink, as an earlier copy can have brought any."""
-    if all(path.is_dir() and not path.is_symlink() for path in (new, target)):
-        for entry in list(new.iterdir()):
-            _merge(entry, target / entry.name)
-    else:
-        new.replace(target)
+    apps.receive_files(partial(run_tool, connection, request), member, path, keeps_owners=keeps_owners)

@@ -94,6 +94,9 @@ def test_an_app_of_podman_moves_in_with_its_owners_and_links_and_cp_takes_files_
     here.type_as_alice("cp --live compose.yaml web:/srv/songs")
     here.type_as_alice("cp web:/srv/songs copied")
     assert {path.name: path.read_text() for path in old.home.glob("copied/*")} == {"é": "la\n", "compose.yaml": SMALL}
+    assert "/srv/hard: a folder cannot replace this file" in here.type_as_alice("cp copied web:/srv/hard", 1)
+    here.type_as_alice("cp -L web:/srv/soft copied")
+    assert (old.home / "copied/soft").read_text() == "la\n"
 
 
 @pytest.mark.long
@@ -176,6 +179,31 @@ def test_cp_names_its_copies_as_docker_does_also_in_a_stopped_service(grid):
     assert copied == ["-one", "new", "new/-one", "renamed"]
     assert alice("cp web:/srv/typo out", 1).endswith("has no /srv/typo\n")
     assert "one on this computer" in alice("cp songs out", 2)
+
+
+@pytest.mark.long
+def test_a_cp_that_is_refused_or_cut_leaves_the_files_of_the_service(grid):
+    here = prepare(grid, SMALL.replace("{external: true}", ""), sizes=pool_of("1GiB"))
+    alice = here.type_as_alice
+    home = here.laptop.home
+    alice("up --yes")
+    (home / "srv/later").mkdir(parents=True)
+    (home / "srv/film").write_text("old")
+    (home / "film").symlink_to("srv/film")
+    alice("cp -L film web:/srv")
+    look = "ls -A /srv; head -c 9 /srv/film"
+    before = inside(here, "web", f"ln -s /tmp /srv/later; {look}")
+    os.truncate(home / "srv/film", 400 * 2**20)
+    assert "/srv/later: " in alice("cp srv web:/", 1)
+    assert inside(here, "web", look) == before
+
+    (home / "srv/later").rmdir()
+    (node,) = here.nodes
+    copy = here.start_as_alice("cp --live srv web:/")
+    until(lambda: list(node.path(node.folder).glob("workloads/*/disk/.workloadmanager-import/new/*")), "the copy")
+    copy.terminate()
+    copy.communicate()
+    until(lambda: inside(here, "web", look) == before, "the earlier files")
 
 
 @pytest.mark.long

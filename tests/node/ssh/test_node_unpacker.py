@@ -4,6 +4,7 @@ import io
 import os
 import sys
 import tarfile
+from pathlib import Path
 
 import pytest
 
@@ -13,11 +14,12 @@ OLD = {"db": "old", "db-wal": "old log", "db-shm": "old index", "other": "other"
 OTHERS = {"other": "other", "other-wal": "other log"}
 
 
-def pack(files):
+def pack(files, kind=tarfile.REGTYPE):
     stream = io.BytesIO()
     with tarfile.open(fileobj=stream, mode="w") as archive:
         for name, text in files.items():
             member = tarfile.TarInfo(name)
+            member.type = kind
             member.size = len(text)
             member.uid = os.getuid()
             archive.addfile(member, io.BytesIO(text.encode()))
@@ -74,3 +76,44 @@ def test_a_folder_with_another_volume_in_it_is_not_replaced(unpack):
     unpack(pack({"inner/file": "new"}), "merge")
     with pytest.raises(ValueError, match="inner is a mount of its own"):
         unpack(pack({"db": "new"}), "stage", mounts=["inner"])
+
+
+@pytest.mark.parametrize("name", ["volume/db", "link/db"])
+def test_a_copy_that_is_cut_in_a_volume_below_its_folder_leaves_the_earlier_file_and_names_it(unpack, name):
+    unpack(pack({"volume/db": "old"}), "add")
+    Path("link").symlink_to("volume")
+    with pytest.raises(tarfile.ReadError) as cut:
+        unpack(pack({name: "new" * 1000})[:2048], "add", mounts=["volume"])
+    unpack(b"", "discard", mounts=["volume"])
+    assert {path.name: path.read_text() for path in Path("volume").iterdir()} == {"db": "old"}
+    assert cut.value.__notes__ == [str(Path(name).absolute())]
+
+
+@pytest.mark.parametrize("step", ["compare", "add"])
+@pytest.mark.parametrize(
+    ("name", "kind"),
+    [
+        ("db", tarfile.DIRTYPE),
+        ("db", tarfile.SYMTYPE),
+        ("db", tarfile.FIFOTYPE),
+        ("inner", tarfile.REGTYPE),
+        ("inner/link", tarfile.DIRTYPE),
+        ("inner/link", tarfile.REGTYPE),
+    ],
+)
+def test_a_copy_replaces_nothing_of_another_kind(unpack, step, name, kind):
+    Path("inner").mkdir()
+    Path("inner/link").symlink_to("..")
+    before = os.lstat(name)
+    with pytest.raises(ValueError, match="cannot replace"):
+        unpack(pack({name: ""}, kind), step)
+    assert os.lstat(name) == before
+
+
+def test_a_comparison_changes_nothing(unpack):
+    assert unpack(pack({"db": "", "more": ""}), "compare") == OLD
+
+
+def test_an_import_replaces_a_file_with_a_folder(unpack):
+    unpack(pack({"db": ""}, tarfile.DIRTYPE), "merge")
+    assert Path("db").is_dir()
