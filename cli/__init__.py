@@ -22,7 +22,7 @@ def main(arguments: Sequence[str] | None = None) -> int:
 
     Returns:
         0 if it is done, 1 if it was refused, 2 if the command line is wrong, 130 after Ctrl-C, 141 if the
-        reader of the output has closed it.
+        reader of the output has closed it, 143 after SIGTERM.
     """
     if sys.platform == "win32":
         sys.stderr.write(

@@ -2,10 +2,11 @@
 
 import io
 import os
+import signal
 import sys
 import traceback
-from collections.abc import Collection, Mapping, Sequence
-from contextlib import suppress
+from collections.abc import Collection, Iterator, Mapping, Sequence
+from contextlib import ExitStack, contextmanager, suppress
 from difflib import get_close_matches
 from functools import cache, partial
 from importlib import import_module
@@ -37,6 +38,7 @@ from .commands._index import NOUNS, ROLES
 
 DEBUG = "WORKLOADMANAGER_DEBUG"
 INTERRUPTED = 130  # the exit status after Ctrl-C: 128 + SIGINT
+TERMINATED = 143  # 128 + SIGTERM
 CLOSED_PIPE = 141  # the exit status after the reader of a pipe has closed it: 128 + SIGPIPE
 
 MODULES = {
@@ -135,11 +137,15 @@ def run(arguments: Sequence[str]) -> int:
     if isinstance(sys.stdout, io.TextIOWrapper):
         sys.stdout.reconfigure(errors="backslashreplace")  # as stderr does it
     try:
-        status = _run(list(arguments))
+        with _unwinding_at_sigterm():
+            status = _run(list(arguments))
         sys.stdout.flush()
     except (typer.Abort, KeyboardInterrupt):
         _mark_interrupt_handled()
         return INTERRUPTED
+    except _Terminated:
+        _close_quietly()  # or the exit waits for a pipe that nobody reads
+        return TERMINATED
     except SystemExit as error:  # typer raises it after printing a completion script
         return error.code if isinstance(error.code, int) else 0
     except Exception as error:  # noqa: BLE001 - an internal error is one line, too
@@ -153,6 +159,25 @@ def run(arguments: Sequence[str]) -> int:
             sys.stderr.writelines(f"{printable(note)}\n" for note in getattr(refusal, "__notes__", ()))
         return USAGE if isinstance(refusal, Misuse) else REFUSED
     return status
+
+
+class _Terminated(SystemExit):
+    """SIGTERM has arrived."""
+
+
+@contextmanager
+def _unwinding_at_sigterm() -> Iterator[None]:
+    """Turn SIGTERM into an exception, so that commands remove their unfinished files, as after Ctrl-C."""
+
+    def leave(_number: int, _frame: object) -> None:
+        raise _Terminated(TERMINATED)
+
+    with ExitStack() as stack:
+        if signal.getsignal(signal.SIGTERM) is signal.SIG_DFL:
+            with suppress(ValueError):  # this is not the main thread
+                signal.signal(signal.SIGTERM, leave)
+                stack.callback(signal.signal, signal.SIGTERM, signal.SIG_DFL)
+        yield
 
 
 def _run(arguments: list[str]) -> int:

@@ -9,7 +9,6 @@ from __future__ import annotations
 import json
 import os
 import select
-import signal
 import subprocess
 import sys
 import time
@@ -333,7 +332,6 @@ def run(*, gedis: bool, simulate: bool, timeout: float) -> int:
     """
     began = time.monotonic()
     _show(Style.HEADING, "The life of a reservation" + (", over gedis" if gedis else ""))
-    usual = signal.signal(signal.SIGTERM, lambda number, _: sys.exit(128 + number))  # so that the folder is removed
     try:
         with TemporaryDirectory(prefix="workloadmanager-demo-") as name, ExitStack() as stack:
             folder = Path(name)
@@ -349,8 +347,6 @@ def run(*, gedis: bool, simulate: bool, timeout: float) -> int:
     except WorkloadManagerError as error:
         _show(Style.ERROR, f"The demo failed: {error}")
         return 1
-    finally:
-        signal.signal(signal.SIGTERM, usual)
     _show(Style.HEADING, f"Done: {story.steps} steps in {time.monotonic() - began:.1f} s")
     _show(Style.DIM, "To see a running grid in your browser: workloadmanager demo --web")
     return 0

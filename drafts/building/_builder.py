@@ -260,9 +260,13 @@ class Builder:
             env=self._environment | variables,
             errors="replace",
         ) as process:
-            for line in filter(None, map(_strip_line, process.stdout or ())):
-                lines.append(line)
-                report(line)
+            try:
+                for line in filter(None, map(_strip_line, process.stdout or ())):
+                    lines.append(line)
+                    report(line)
+            except SystemExit:  # unlike Ctrl-C, SIGTERM reaches only this process
+                process.terminate()
+                raise
         output = "\n".join(lines)
         if process.returncode:
             reasons = [line for line in lines if line.lower().startswith("error")] or lines

@@ -69,20 +69,15 @@ def raw_terminal(resize: Callable[[int, int], None]) -> Iterator[None]:
     import termios
     import tty
 
-    def leave(number: int, _frame: object) -> None:
-        raise SystemExit(128 + number)
-
-    handlers = {signal.SIGWINCH: lambda *_: resize(*os.get_terminal_size()), signal.SIGTERM: leave}
     settings = termios.tcgetattr(0)
-    before = {number: signal.signal(number, each) for number, each in handlers.items()}
+    before = signal.signal(signal.SIGWINCH, lambda *_: resize(*os.get_terminal_size()))
     try:
         tty.setraw(0, termios.TCSADRAIN)  # keeps what was typed ahead
         yield
     finally:
         with suppress(termios.error):  # the window is closed
             termios.tcsetattr(0, termios.TCSADRAIN, settings)
-        for number, each in before.items():
-            signal.signal(number, each)
+        signal.signal(signal.SIGWINCH, before)
 
 
 @contextmanager

@@ -2,6 +2,7 @@
 
 import gzip
 import io
+import socket
 import subprocess
 import sys
 import tarfile
@@ -9,6 +10,8 @@ import tarfile
 import pytest
 
 from workloadmanager.signing import Key
+
+from ..conftest import COMMAND
 
 HOME = Key(bytes([22]) * 32)
 SHOP = "name: shop\nexpiration_reservation: 30 days\ncontainers: [{name: web, flist: 'https://hub.example/a.flist'}]\n"
@@ -79,6 +82,20 @@ def test_bad_input_is_refused_before_anything_is_asked(cli, folder, command_line
         (folder / name).write_bytes(content)
     refused = cli("workload", *command_line.split())
     assert (refused.status, said in refused.err) == (1, True), refused.err
+
+
+@pytest.mark.process
+def test_sigterm_leaves_no_unfinished_file(folder, monkeypatch):
+    monkeypatch.delenv("WORKLOADMANAGER_STORE")
+    with socket.create_server(("127.0.0.1", 0)) as silent:
+        silent.settimeout(60)
+        address = f"tcp://127.0.0.1:{silent.getsockname()[1]}"
+        argv = [*COMMAND, "workload", "export", "1-1", "/data", "data.tar", "--connect", address]
+        with subprocess.Popen(argv) as export, silent.accept()[0]:
+            assert list(folder.glob("data.tar*"))
+            export.terminate()
+            export.wait()
+    assert (export.returncode, list(folder.glob("data.tar*"))) == (143, [])
 
 
 @pytest.mark.process

@@ -3,6 +3,7 @@
 import os
 import shlex
 import shutil
+import subprocess
 import tempfile
 from pathlib import Path
 from unittest.mock import Mock
@@ -236,3 +237,15 @@ def test_the_finders_file_is_no_code_and_an_exception_opens_no_other_ignored_fol
     monkeypatch.setattr(os, "scandir", Mock(wraps=os.scandir))
     assert plan(shop) == {}
     assert {Path(call.args[0]).name for call in os.scandir.call_args_list} & {"dist", "node_modules"} == {"dist"}
+
+
+def test_sigterm_ends_a_silent_builder_and_leaves_no_temporary_files(shop, keys, monkeypatch):
+    temporary = keys.parent / "temporary"
+    temporary.mkdir()
+    monkeypatch.setenv("TMPDIR", str(temporary))
+    monkeypatch.setenv("WORKLOADMANAGER_CHECK_IMAGES", "no")
+    # More than a pipe holds, so the command is reading it.
+    monkeypatch.setenv("DURING_BUILD", "printf %0200000d 0; kill $PPID; exec sleep 100")
+    login = f"--connect {shop.manager.addresses[0]} --keys {keys} --role user:alice --login alice"
+    ended = subprocess.run([*COMMAND, *shlex.split(f"up --yes {REGISTRY} {login}")], timeout=60, check=False)
+    assert (ended.returncode, list(temporary.iterdir())) == (143, [])
