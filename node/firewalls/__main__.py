@@ -4,11 +4,11 @@ import logging
 import threading
 
 from ._monitor import ChangeMonitor
-from ._openings import SERVER_NEEDS, find_blockages, open_blockages
+from ._openings import SERVER_NEEDS, Openings, is_of_server
 
 
 def _open_ports() -> None:
-    open_blockages(find_blockages(SERVER_NEEDS))
+    Openings(is_of_server).sync(SERVER_NEEDS)
 
 
 if __name__ == "__main__":

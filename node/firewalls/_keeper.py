@@ -35,7 +35,9 @@ class FirewallKeeper:
         options = self._options if self._options.gateway else replace(self._options, ssh_port=0)
         try_update(self._sync_openings)
         with suppress(RuntimeError):
-            return bool(find_blockages(Needs.of_node(options)))
+            blockages = find_blockages(Needs.of_node(options))
+            private = (f"TCP {options.ssh_port}", f"TCP {options.server_port}")  # she may keep these for herself
+            return any(blockage.command or blockage.label not in private for blockage in blockages)
         return False
 
     def _sync_openings(self) -> None:

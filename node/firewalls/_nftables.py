@@ -3,16 +3,17 @@
 import json
 import re
 from collections import defaultdict
-from collections.abc import Collection, Iterator
+from collections.abc import Collection, Iterator, Sequence
 from contextlib import suppress
 from dataclasses import replace
 from typing import Any
 
 from ..network._lan import HOST_VETH_PREFIX
 from ..system._process import run
-from ._rules import TAG, BaseChain, Command, Condition, Field, Packet, Rule, Table
+from ._rules import EARLY_HOOKS, TAG, BaseChain, Command, Condition, Field, Packet, Place, Rule, Table
 
-_VERSIONS = {"ip": {4}, "ip6": {6}, "inet": {4, 6}}
+_VERSIONS = {"ip": {4}, "ip6": {6}, "inet": {4, 6}, "netdev": {4, 6}}
+_HOOKS = (*EARLY_HOOKS, "input", "forward", "output")
 _FIELDS: dict[str, Field] = {
     "iif": "incoming",
     "iifname": "incoming",
@@ -23,17 +24,17 @@ _FIELDS: dict[str, Field] = {
 }
 _RICH_RULE = 'rule priority="30573" port port="{port}" protocol="{protocol}" accept'
 """firewalld has no comments, so this priority marks the node's rules. It also puts them after the owner's."""
+_LATE_CHAIN = "filter_IN_{zone}_post"  # has the rich rules with such a priority
 
 
-def list_tables(versions_of_iptables: Collection[int]) -> Iterator[Table]:
+def list_tables(of_iptables: Collection[tuple[str, str]]) -> Iterator[Table]:
     """Yield the tables that filter, but for the node's own, and for those that were read through iptables."""
     bases = defaultdict[tuple[str, str], list[BaseChain]](list)
     for chain in _list("chain", "list", "chains"):
-        versions = _VERSIONS.get(chain["family"])
-        if not versions or chain.get("type") != "filter" or chain["hook"] not in ("input", "forward", "output"):
+        if chain["family"] not in _VERSIONS or chain.get("type") != "filter" or chain["hook"] not in _HOOKS:
             continue
-        is_of_iptables = chain["family"] != "inet" and chain["name"] == chain["hook"].upper()
-        if chain["table"] == "workloadmanager" or (is_of_iptables and versions.issubset(versions_of_iptables)):
+        is_of_iptables = (chain["family"], chain["table"]) in of_iptables and chain["name"] == chain["hook"].upper()
+        if chain["table"] == "workloadmanager" or is_of_iptables:
             continue
         bases[chain["family"], chain["table"]].append(
             BaseChain(chain["name"], chain["hook"], chain["policy"] == "drop")
@@ -52,17 +53,14 @@ class Nftables(Table):
     """One table. Raises `RuntimeError` if it cannot be read."""
 
     def __init__(self, family: str, name: str, bases: list[BaseChain]) -> None:
+        super().__init__(f"the nftables table {name}", _VERSIONS[family], bases)
         self._table = (family, name)
-        self.name = f"the nftables table {name}"
-        self.versions = _VERSIONS[family]
-        self.bases = bases
-        self.chains = chains = defaultdict[str, list[Rule]](list)
         for entry in _list("rule", "--terse", "list", "table", *self._table):
-            chains[entry["chain"]] += self._read_rules(entry)
+            self.chains.setdefault(entry["chain"], []).extend(self._read_rules(entry))
 
-    def build_opening(self, packet: Packet, chain: str, before: Rule | None) -> Command:
-        place = " ".join((*self._table, chain))
-        action = f"insert rule {place} position {before.position}" if before else f"add rule {place}"
+    def build_opening(self, packet: Packet, place: Place) -> Command:
+        chain = " ".join((*self._table, place.chain))
+        action = f"insert rule {chain} position {place.position}" if place.position else f"add rule {chain}"
         if packet.port:
             condition = f"{packet.protocol} dport {packet.port}"
         else:
@@ -70,17 +68,16 @@ class Nftables(Table):
             condition = f'{side} "{HOST_VETH_PREFIX}*"'
         return ["nft", f'{action} {condition} accept comment "{TAG}{packet.label}"']
 
-    def build_removals(self, kept_labels: Collection[str]) -> Iterator[Command]:
-        for chain, rule in self.list_stale_rules(kept_labels):
-            yield ["nft", "delete", "rule", *self._table, chain, "handle", str(rule.position)]
+    def build_removal(self, chain: str, rule: Rule) -> Command:
+        return ["nft", "delete", "rule", *self._table, chain, "handle", str(rule.position)]
 
     def _read_rules(self, entry: dict[str, Any]) -> Iterator[Rule]:
         """Yield a rule, after one for each line of its verdict map."""
         rule = Rule(entry["handle"], comment=entry.get("comment", ""))
         for statement in entry["expr"]:
             match statement:
-                case {"vmap": {"key": key, "data": {"set": lines}}}:
-                    for value, verdict in lines:
+                case {"vmap": {"key": key, "data": lines}}:
+                    for value, verdict in self._list_elements(lines, "map"):
                         branch = replace(rule, conditions=list(rule.conditions))
                         self._add_condition(branch, key, value, is_negated=False)
                         _set_verdict(branch, verdict)
@@ -103,25 +100,49 @@ class Nftables(Table):
                 field = "port"
                 if protocol != "th":
                     rule.conditions.append(Condition("protocol", [protocol]))
-            case _:
-                rule.has_unknown_conditions = True
+            case {"payload": {"field": "saddr"}}:
+                rule.sources = "unlisted" if is_negated else "listed"
                 return
-        rule.conditions.append(Condition(field, list(self._read_values(value)), is_negated))
+            case {"concat": keys} if not is_negated:
+                rule.has_unknown_conditions = True  # not each combination of the columns is in the set
+                rows = [element["concat"] for element in self._list_elements(value)]
+                for index, column in enumerate(keys):
+                    self._add_condition(rule, column, [row[index] for row in rows], is_negated=False)
+                return
+            case _:
+                _note_unknown(rule, key, is_negated=is_negated)
+                return
+        rule.conditions.append(Condition(field, list(map(_read_value, self._list_elements(value))), is_negated))
 
-    def _read_values(self, value: object) -> Iterator[str | range]:
+    def _list_elements(self, value: object, kind: str = "set") -> Iterator[Any]:
+        """Yield a single value, or the elements of a set or a map."""
         match value:
             case {"set": elements} | [*elements]:
                 for element in elements:
-                    yield from self._read_values(element)
+                    yield from [element] if kind == "map" else self._list_elements(element)
             case {"elem": {"val": element}}:
-                yield from self._read_values(element)
-            case {"range": [int(first), int(last)]}:
-                yield range(first, last + 1)
+                yield element
             case str(name) if name.startswith("@"):
-                for named in _list("set", "list", "set", *self._table, name.removeprefix("@")):
-                    yield from self._read_values(named.get("elem", []))
+                for named in _list(kind, "list", kind, *self._table, name.removeprefix("@")):
+                    yield from self._list_elements(named.get("elem", []), kind)
             case _:
-                yield str(value)
+                yield value
+
+
+def _read_value(value: object) -> str | range:
+    match value:
+        case {"range": [int(first), int(last)]}:
+            return range(first, last + 1)
+    return str(value)
+
+
+def _note_unknown(rule: Rule, expression: object, *, is_negated: bool = False) -> None:
+    """Note a condition that the node cannot evaluate. ``xt`` is an extension of iptables, which nft does not show."""
+    words = set(re.findall(r"[\w-]+", json.dumps(expression)))
+    rule.has_unknown_conditions = True
+    rule.has_unknown_ports |= not words.isdisjoint(("dport", "proto-dst", "offset", "xt"))
+    if is_negated and "saddr" in words:
+        rule.sources = "unlisted"
 
 
 def _set_verdict(rule: Rule, statement: dict[str, Any]) -> None:
@@ -131,14 +152,23 @@ def _set_verdict(rule: Rule, statement: dict[str, Any]) -> None:
         rule.target = statement[kind]["target"]
     elif kind in ("accept", "drop", "reject", "return"):
         rule.verdict = kind
+    elif kind == "mangle":
+        rule.verdict = "mark"
     else:
-        rule.has_unknown_conditions = True
+        _note_unknown(rule, statement)
 
 
 class Firewalld(Nftables):
-    """The table of firewalld, which only that program may change."""
+    """The table of firewalld, which only that program may change. It also chooses the places of the rules."""
 
-    def build_opening(self, packet: Packet, chain: str, before: Rule | None) -> Command:  # noqa: ARG002 - it has zones
+    def __init__(self, family: str, name: str, bases: list[BaseChain]) -> None:
+        super().__init__(family, name, bases)
+        self._removals: dict[Rule, Command] = {}
+        if any(re.fullmatch(_LATE_CHAIN.format(zone=".+"), chain) for chain in self.chains):  # firewall-cmd is slow
+            for description in re.split(r"\n(?=\S)", run("firewall-cmd", "--list-all-zones")):
+                self._label_openings(description)
+
+    def build_opening(self, packet: Packet, place: Place) -> Command:  # noqa: ARG002 - it has zones
         if packet.port:
             rule = _RICH_RULE.format(port=packet.port, protocol=packet.protocol)
             return ["firewall-cmd", f"--zone={_find_zone(packet.incoming)}", f"--add-rich-rule={rule}"]
@@ -146,12 +176,29 @@ class Firewalld(Nftables):
             return ["firewall-cmd", "--zone=trusted", f"--add-interface={HOST_VETH_PREFIX}+"]
         return []  # visitors of public addresses need a policy, which firewalld cannot add without a reload
 
-    def build_removals(self, kept_labels: Collection[str]) -> Iterator[Command]:
+    def build_removal(self, chain: str, rule: Rule) -> Command:  # noqa: ARG002
+        return self._removals[rule]
+
+    def is_misplaced(self, chain: str, opening: Rule, packets: Sequence[Packet]) -> bool:  # noqa: ARG002
+        return False
+
+    def _is_overridden(self, base: BaseChain, packet: Packet) -> bool:  # noqa: ARG002
+        return False
+
+    def _is_shared(self, chain: str) -> bool:  # noqa: ARG002
+        return False
+
+    def _label_openings(self, description: str) -> None:
+        """Find the rules that firewalld has made of the node's rich rules in a zone."""
+        zone = description.split(maxsplit=1)[0]
         pattern = _RICH_RULE.format(port="(?P<port>[0-9]+)", protocol="(?P<protocol>tcp|udp)")
-        for description in re.split(r"\n(?=\S)", run("firewall-cmd", "--list-all-zones")):
-            for rule in re.finditer(pattern, description):
-                if f"{rule['protocol'].upper()} {rule['port']}" not in kept_labels:
-                    yield ["firewall-cmd", f"--zone={description.split()[0]}", f"--remove-rich-rule={rule[0]}"]
+        for found in re.finditer(pattern, description):
+            packet = Packet.to_port(4, "", found["protocol"], int(found["port"]))
+            for rule in reversed(self.chains.get(_LATE_CHAIN.format(zone=zone), [])):
+                if rule.verdict == "accept" and rule.may_match(packet) and not rule.sources and not rule.label:
+                    rule.comment = TAG + packet.label
+                    self._removals[rule] = ["firewall-cmd", f"--zone={zone}", f"--remove-rich-rule={found[0]}"]
+                    break
 
 
 def _find_zone(interface: str) -> str:

@@ -3,7 +3,7 @@
 import logging
 import shlex
 import threading
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from contextlib import suppress
 from pathlib import Path
 from shutil import which
@@ -14,9 +14,9 @@ from .._options import Options
 from ..gateway._caddy import PORTS
 from ..network._lan import HOST_VETH_PREFIX, Lan, own_resolver
 from ..system._process import run
-from ._iptables import PROGRAMS, Iptables, list_hidden_tables
+from ._iptables import list_iptables
 from ._nftables import list_tables
-from ._rules import Blockage, Packet, Table
+from ._rules import Blockage, Command, Packet, Table
 
 logger = logging.getLogger(__name__)
 
@@ -57,7 +57,7 @@ class Needs(NamedTuple):
     def _list_packets_at(self, version: int, uplink: str) -> Iterator[Packet]:
         for protocol, ports in (("tcp", self.tcp_ports), ("udp", self.udp_ports)):
             for port in filter(None, ports):
-                yield Packet(f"{protocol.upper()} {port}", version, uplink, protocol=protocol, port=port)
+                yield Packet.to_port(version, uplink, protocol, port)
         if self.has_containers and (version == 4 or self.has_public_addresses):
             yield Packet("traffic from containers", version, _VETH, uplink)
             yield Packet(
@@ -71,8 +71,12 @@ SERVER_UNIT = Path("/etc/systemd/system/workloadmanager-firewall.service")
 """The service that keeps those ports open. While it exists, their rules are not those of a node beside it."""
 
 
-def _list_server_labels() -> set[str]:
-    return {packet.label for packet in SERVER_NEEDS.list_packets()} if SERVER_UNIT.exists() else set()
+def is_of_server(label: str) -> bool:
+    return label in (f"TCP {port}" for port in SERVER_NEEDS.tcp_ports)
+
+
+def _is_of_node(label: str) -> bool:
+    return not (is_of_server(label) and SERVER_UNIT.exists())
 
 
 def find_blockages(needs: Needs) -> list[Blockage]:
@@ -83,7 +87,7 @@ def find_blockages(needs: Needs) -> list[Blockage]:
 def has_openings() -> bool:
     """Return whether a firewall has rules of a node, so that its owner has agreed to them before."""
     with suppress(RuntimeError):
-        return any(any(table.build_removals(_list_server_labels())) for table in _read_tables())
+        return any(_is_of_node(rule.label) for table in _read_tables() for _, rule in table.list_openings())
     return False
 
 
@@ -95,51 +99,63 @@ def describe_blockages(blockages: Sequence[Blockage]) -> str:
 
 
 class Openings:
-    """The rules of a node in other firewalls. They are never saved, so they end with a reboot. Thread-safe."""
+    """The rules of a node in other firewalls. They are never saved, so they end with a reboot. Thread-safe.
 
-    def __init__(self) -> None:
+    ``owns`` says by its label whether a rule is among them.
+    """
+
+    def __init__(self, owns: Callable[[str], bool] = _is_of_node) -> None:
         self._lock = threading.Lock()
-        self._labels: set[str] | None = None  # at the last removal of stale rules
+        self._owns = owns
 
     def sync(self, needs: Needs) -> None:
-        """Add the rules that are missing, and remove those that are not needed any more."""
+        """Remove the rules that are not needed or admit too many, and add those that are missing."""
         with self._lock:
-            packets = list(needs.list_packets())
-            labels = {packet.label for packet in packets} | _list_server_labels()
+            packets = [packet for packet in needs.list_packets() if self._owns(packet.label)]
             tables = _read_tables()
-            has_stale_rules = any(any(table.list_stale_rules(labels)) for table in tables)  # its owner has saved them
-            if has_stale_rules or labels != self._labels:
-                for table in tables:
-                    for command in table.build_removals(labels):
-                        run(*command)
-                self._labels = labels
+            if removals := list(self._list_removals(tables, packets)):
+                for command in removals:
+                    logger.info("removing a rule from the firewall: %s", shlex.join(command))
+                    run(*command)
                 tables = _read_tables()
             open_blockages(_find_blockages(tables, packets))
+
+    def _list_removals(self, tables: Sequence[Table], packets: Sequence[Packet]) -> Iterator[Command]:
+        limited = _list_limited_labels(tables, packets)
+        for table in tables:
+            for chain, rule in table.list_openings():
+                served = [packet for packet in packets if packet.label == rule.label and packet.label not in limited]
+                if self._owns(rule.label) and (not served or table.is_misplaced(chain, rule, served)):
+                    yield table.build_removal(chain, rule)
 
 
 def open_blockages(blockages: Sequence[Blockage]) -> None:
     """Add the rules that let some traffic through."""
-    for blockage in blockages:
+    for blockage in sorted(blockages, key=lambda each: -each.position):  # iptables renumbers the rules that follow
         if blockage.command:
             logger.info("opening the firewall: %s", shlex.join(blockage.command))
             run(*blockage.command)
 
 
 def _find_blockages(tables: Sequence[Table], packets: Sequence[Packet]) -> list[Blockage]:
+    limited = _list_limited_labels(tables, packets)
     blockages: list[Blockage] = []
     for table in tables:
         for packet in packets:
-            blockages += [blockage for blockage in table.list_blockages(packet) if blockage not in blockages]
+            found = table.list_blockages(packet, is_limited=packet.label in limited)
+            blockages += [blockage for blockage in found if blockage not in blockages]
     return blockages
 
 
+def _list_limited_labels(tables: Sequence[Table], packets: Sequence[Packet]) -> set[str]:
+    """Return the ports that the owner has limited in one firewall, so that they get an opening in none."""
+    return {packet.label for packet in packets if packet.port and any(table.limits(packet) for table in tables)}
+
+
 def _read_tables() -> list[Table]:
-    tables: dict[int, Table] = {}
     try:
-        for version, program in PROGRAMS.items():
-            with suppress(RuntimeError):  # the kernel lacks this version of IP, or only nft can read the table
-                if which(program):
-                    tables[version] = Iptables(program, version)
-        return [*tables.values(), *list_hidden_tables(), *(list_tables(tables.keys()) if which("nft") else ())]
-    except (ValueError, KeyError) as error:
+        iptables = list(list_iptables())
+        known = {table.key for table in iptables if not table.name.endswith("-legacy")}
+        return [*iptables, *(list_tables(known) if which("nft") else ())]
+    except (ValueError, KeyError, TypeError) as error:
         raise UnknownRule(f"a rule has an unknown form: {error}") from error

@@ -68,7 +68,12 @@ def prepare_machine(session: Session, host: str, typed: NodeOptions, *, yes: boo
     if not failures:
         choice = offer_to_open(session, list_needs(typed), choice=choice, yes=yes)
     if choice is not False and not SINGLE_HOST.exists():  # a closed port must not prevent an upgrade
-        firewall = node.check_firewall(list_needs(typed))
+        needs = list_needs(typed)
+        if (
+            choice and not failures
+        ):  # what is still closed is her decision, and only the certificate cannot do without its ports
+            needs = needs._replace(tcp_ports=(80, 443))
+        firewall = node.check_firewall(needs)
         if firewall.state is State.warning:
             advice = f"{firewall.next}; --no-open-firewall goes on without that"
             failures.append(Check("firewall", State.wrong, firewall.sentence, advice))

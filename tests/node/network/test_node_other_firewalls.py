@@ -1,15 +1,13 @@
 """A node beside the firewalls that machines already have. What it says of them is compared with real connections."""
 
-import shutil
-import subprocess
 import sys
 from contextlib import closing
 
 import pytest
-from support.machines.firewalls import DOCKER, REJECTS
+from support.machines.firewalls import REJECTS, start_firewall
 from support.machines.hosts import FAR, NEAR, Host, Internet
 from support.machines.joining import RentedServer
-from support.machines.node_grids import lacks, public_around
+from support.machines.node_grids import public_around
 from support.waiting import until
 
 from workloadmanager.node import Needs, check_firewall, find_blockages, open_blockages
@@ -18,10 +16,6 @@ pytestmark = pytest.mark.node
 
 WEB = Needs([80], has_containers=False)
 BANNED = f"{FAR}.66"
-NFTABLES = """table inet own {
-    chain input { type filter hook input priority 0; policy drop; ct state established,related accept; }
-    chain forward { type filter hook forward priority 0; ct state established,related accept; counter reject; }
-}"""
 
 
 def nft(rules, more=""):
@@ -97,25 +91,6 @@ def test_the_service_of_a_server_opens_its_ports_again_after_a_reload(server):
         server.run("iptables-restore", input=REJECTS)
         until(lambda: "TCP 8901" in server.run("iptables", "--list-rules"), "the rules")
         assert is_reached(server, visitor)
-
-
-def start_firewall(node, name):
-    """Start a firewall, and return the command that loads its rules anew."""
-    if name in ("ufw", "firewalld") and not shutil.which(name):
-        lacks(f"this needs the package {name}")
-    if name == "firewalld":
-        node.run("sh", "-ec", "mkdir /run/dbus; dbus-daemon --system --fork")
-        node.start("firewalld", "--nofork", "--log-target", "console", stdout=subprocess.DEVNULL)
-        until(lambda: node.run("firewall-cmd", "--state", check=False) == "running", "the start of firewalld")
-    reload = {
-        "Docker": f"echo '{DOCKER}' | iptables-restore",
-        "a last REJECT": f"echo '{REJECTS}' | iptables-restore",
-        "nftables": f"nft 'flush ruleset; {NFTABLES}'",
-        "ufw": "ufw logging off; ufw --force enable; ufw reload",
-        "firewalld": "firewall-cmd --reload",
-    }[name]
-    node.run("sh", "-ec", reload)
-    return reload
 
 
 @pytest.mark.parametrize(
