@@ -9,6 +9,7 @@ import threading
 import time
 from collections.abc import Callable, Mapping
 from contextlib import ExitStack, closing, suppress
+from dataclasses import replace
 from functools import partial
 
 import msgspec
@@ -101,7 +102,8 @@ class Node(NodeAgent):
         self._closed = threading.Event()
         claim_layout(options.folder, has_pool=bool(options.pool))
         self._machine = machine = Machine(key.node_id, partial(signing.unseal, key), options, self._hosts_of)
-        self._firewalls = FirewallKeeper(options, machine.firewall, machine.networks, self._get_address)
+        actual = replace(options, ssh_port=machine.ssh_ports.port)
+        self._firewalls = FirewallKeeper(actual, machine.firewall, machine.networks, self._get_address)
         self._ssh = SshServer(manager, key, options.folder, machine.ssh_ports, machine.inside)
         with ExitStack() as undo:
             undo.callback(self._ssh.close)

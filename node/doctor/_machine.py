@@ -79,8 +79,10 @@ def examine(
     yield from found
     if all(check.state != WRONG for check in found if check.name in ("rights", "programs", "podman")):
         yield _container(Path(mkdtemp(prefix="workloadmanager-", dir="/var/tmp")).resolve())
-        web_ports = PORTS if read_setup(folder / "gateway") else ()
-        yield check_firewall(Needs((*web_ports, ssh_port, server_port)))
+        needs = Needs((ssh_port, server_port))
+        if gateway := read_setup(folder / "gateway"):
+            needs = Needs((*PORTS, *needs.tcp_ports), web_address=gateway.options.listen)
+        yield check_firewall(needs.omit_taken_ports())
         yield from [check_port(ssh_port)] if ssh_port else ()
     yield from _users(system)
     yield from _folder(folder)

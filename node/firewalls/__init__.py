@@ -2,7 +2,8 @@
 
 A packet has to pass all of them, so the node's own rules cannot let it through. `_rules` finds what a firewall does to
 the node's traffic, `_iptables` and `_nftables` read and change one, and `_openings` opens them. `_keeper` repeats that
-for a node, and `__main__` for a server, whenever `_monitor` sees a change.
+for a node, and `__main__` for a server, whenever `_monitor` sees a change. `_listeners` finds the ports that other
+programs have.
 """
 
 __all__: list[str] = []

@@ -8,7 +8,7 @@ from ._openings import SERVER_NEEDS, Openings, is_of_server
 
 
 def _open_ports() -> None:
-    Openings(is_of_server).sync(SERVER_NEEDS)
+    Openings(is_of_server).sync(SERVER_NEEDS.omit_taken_ports())
 
 
 if __name__ == "__main__":

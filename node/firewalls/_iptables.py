@@ -68,6 +68,8 @@ class Iptables(Table):
             condition = ["-p", packet.protocol, "--dport", str(packet.port)]
         else:
             condition = ["-i" if packet.key_field == "incoming" else "-o", f"{HOST_VETH_PREFIX}+"]
+        if packet.address:
+            condition += ["-d", packet.address]
         return [*self._program, *action, *condition, "-j", "ACCEPT", "-m", "comment", "--comment", TAG + packet.label]
 
     def build_removal(self, chain: str, rule: Rule) -> Command:

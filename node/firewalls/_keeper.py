@@ -14,7 +14,10 @@ from ._openings import Needs, Openings, find_blockages
 
 
 class FirewallKeeper:
-    """``get_address`` returns the address or the host name that the node publishes."""
+    """``get_address`` returns the address or the host name that the node publishes.
+
+    ``options`` have the SSH port that the node has got, or 0.
+    """
 
     def __init__(
         self, options: Options, firewall: Firewall, networks: NetworkManager, get_address: Callable[[], str]
@@ -35,17 +38,22 @@ class FirewallKeeper:
         options = self._options if self._options.gateway else replace(self._options, ssh_port=0)
         try_update(self._sync_openings)
         with suppress(RuntimeError):
-            blockages = find_blockages(Needs.of_node(options))
+            blockages = find_blockages(_find_needs(options))
             private = (f"TCP {options.ssh_port}", f"TCP {options.server_port}")  # she may keep these for herself
             return any(blockage.command or blockage.label not in private for blockage in blockages)
         return False
 
     def _sync_openings(self) -> None:
         if self._options.open_firewall:
-            self._openings.sync(Needs.of_node(self._options)._replace(udp_ports=self._networks.list_tunnel_ports()))
+            self._openings.sync(_find_needs(self._options)._replace(udp_ports=self._networks.list_tunnel_ports()))
         elif self._options.open_firewall is not None:
             self._openings.sync(Needs(has_containers=False))
 
     def _sync_hairpin(self) -> None:
         if self._options.gateway and (addresses := resolve(self._get_address())):
             self._firewall.set_published_addresses({str(address) for address in addresses if address.version == 4})
+
+
+def _find_needs(options: Options) -> Needs:
+    needs = Needs.of_node(replace(options, ssh_port=0)).omit_taken_ports()  # not each kernel shows the mark of SSH
+    return needs._replace(tcp_ports=(*needs.tcp_ports, options.ssh_port))

@@ -22,8 +22,9 @@ _FIELDS: dict[str, Field] = {
     "l4proto": "protocol",
     "state": "state",
 }
-_RICH_RULE = 'rule priority="30573" port port="{port}" protocol="{protocol}" accept'
+_RICH_RULE = 'rule priority="30573" {destination}port port="{port}" protocol="{protocol}" accept'
 """firewalld has no comments, so this priority marks the node's rules. It also puts them after the owner's."""
+_DESTINATION = 'family="ipv4" destination address="{address}" '
 _LATE_CHAIN = "filter_IN_{zone}_post"  # has the rich rules with such a priority
 
 
@@ -66,6 +67,8 @@ class Nftables(Table):
         else:
             side = "iifname" if packet.key_field == "incoming" else "oifname"
             condition = f'{side} "{HOST_VETH_PREFIX}*"'
+        if packet.address:
+            condition += f" ip daddr {packet.address}"
         return ["nft", f'{action} {condition} accept comment "{TAG}{packet.label}"']
 
     def build_removal(self, chain: str, rule: Rule) -> Command:
@@ -170,7 +173,8 @@ class Firewalld(Nftables):
 
     def build_opening(self, packet: Packet, place: Place) -> Command:  # noqa: ARG002 - it has zones
         if packet.port:
-            rule = _RICH_RULE.format(port=packet.port, protocol=packet.protocol)
+            destination = _DESTINATION.format(address=packet.address) if packet.address else ""
+            rule = _RICH_RULE.format(destination=destination, port=packet.port, protocol=packet.protocol)
             return ["firewall-cmd", f"--zone={_find_zone(packet.incoming)}", f"--add-rich-rule={rule}"]
         if packet.key_field == "incoming":
             return ["firewall-cmd", "--zone=trusted", f"--add-interface={HOST_VETH_PREFIX}+"]
@@ -191,11 +195,15 @@ class Firewalld(Nftables):
     def _label_openings(self, description: str) -> None:
         """Find the rules that firewalld has made of the node's rich rules in a zone."""
         zone = description.split(maxsplit=1)[0]
-        pattern = _RICH_RULE.format(port="(?P<port>[0-9]+)", protocol="(?P<protocol>tcp|udp)")
+        destination = _DESTINATION.format(address="(?P<address>[0-9.]+)")
+        pattern = _RICH_RULE.format(
+            destination=f"(?:{destination})?", port="(?P<port>[0-9]+)", protocol="(?P<protocol>tcp|udp)"
+        )
         for found in re.finditer(pattern, description):
-            packet = Packet.to_port(4, "", found["protocol"], int(found["port"]))
+            packet = Packet.to_port(4, "", found["protocol"], int(found["port"]), found["address"] or "")
             for rule in reversed(self.chains.get(_LATE_CHAIN.format(zone=zone), [])):
-                if rule.verdict == "accept" and rule.may_match(packet) and not rule.sources and not rule.label:
+                is_alike = rule.may_match(packet) and rule.has_unknown_conditions == bool(packet.address)
+                if is_alike and rule.verdict == "accept" and not rule.sources and not rule.label:
                     rule.comment = TAG + packet.label
                     self._removals[rule] = ["firewall-cmd", f"--zone={zone}", f"--remove-rich-rule={found[0]}"]
                     break

@@ -15,6 +15,7 @@ from ..gateway._caddy import PORTS
 from ..network._lan import HOST_VETH_PREFIX, Lan, own_resolver
 from ..system._process import run
 from ._iptables import list_iptables
+from ._listeners import ALL_ADDRESSES, list_taken_ports
 from ._nftables import list_tables
 from ._rules import Blockage, Command, Packet, Table
 
@@ -35,12 +36,23 @@ class Needs(NamedTuple):
     has_containers: bool = True
     has_public_addresses: bool = False
     nameserver: str = ""  # of containers; by default that of the machine
+    web_address: str = ""  # the IPv4 address of a gateway that leaves the others to another web server
 
     @classmethod
     def of_node(cls, options: Options) -> "Needs":
         """Return those of a node that has no tunnels yet."""
         ports = (*(PORTS if options.gateway else ()), options.ssh_port, options.server_port)
-        return cls(ports, has_public_addresses=options.public_ip6 is not None, nameserver=options.nameserver)
+        return cls(
+            ports,
+            has_public_addresses=options.public_ip6 is not None,
+            nameserver=options.nameserver,
+            web_address=options.gateway.listen if options.gateway else "",
+        )
+
+    def omit_taken_ports(self) -> "Needs":
+        """Return them without the TCP ports at which another program listens."""
+        taken = list_taken_ports(self.web_address)
+        return self._replace(tcp_ports=[port for port in self.tcp_ports if port not in taken])
 
     def list_packets(self) -> Iterator[Packet]:
         """Yield an example of each kind of this traffic, for each interface that leads to the internet."""
@@ -57,7 +69,9 @@ class Needs(NamedTuple):
     def _list_packets_at(self, version: int, uplink: str) -> Iterator[Packet]:
         for protocol, ports in (("tcp", self.tcp_ports), ("udp", self.udp_ports)):
             for port in filter(None, ports):
-                yield Packet.to_port(version, uplink, protocol, port)
+                address = self.web_address if port in PORTS and self.web_address not in ALL_ADDRESSES else ""
+                if version == 4 or not address:
+                    yield Packet.to_port(version, uplink, protocol, port, address)
         if self.has_containers and (version == 4 or self.has_public_addresses):
             yield Packet("traffic from containers", version, _VETH, uplink)
             yield Packet(

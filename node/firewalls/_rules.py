@@ -30,11 +30,14 @@ class Packet(NamedTuple):
     protocol: str = "tcp"
     port: int = 0  # of the node; 0 for the traffic of containers
     state: str = "new"
+    address: str = ""  # of the machine, if the node has the port at only this one
 
     @classmethod
-    def to_port(cls, version: int, uplink: str, protocol: str, port: int) -> "Packet":
+    def to_port(cls, version: int, uplink: str, protocol: str, port: int, address: str = "") -> "Packet":
         label = f"{protocol.upper()} {port}"
-        return cls(label, version, uplink, protocol=protocol, port=port)
+        if address:
+            label += f" at {address}"
+        return cls(label, version, uplink, protocol=protocol, port=port, address=address)
 
     @property
     def hook(self) -> str:
@@ -246,7 +249,8 @@ class Table(ABC):
         for rule in self.chains.get(chain, ()):
             if rule.comment == without or not rule.may_match(packet):
                 continue
-            if rule.is_selective and not (rule.verdict == "accept" and rule.names(packet)):
+            admits_some = rule.verdict == "accept" and rule.names(packet) and rule.label in ("", packet.label)
+            if rule.is_selective and not admits_some:
                 may_return |= rule.verdict == "return"
                 continue
             path = [rule, *self._trace(rule.target, packet, without=without)]

@@ -89,6 +89,7 @@ class NetworkManager:
                 netns.gateway_cidr = f"{subnet[1]}/{subnet.prefixlen}"
                 _ensure_bridge(netns)
                 if netns.wireguard_interface not in netns.interfaces():
+                    netns.tunnel_port = 0  # another program can have taken it meanwhile
                     create_tunnel(netns.wireguard_interface, netns.name)
                 key = self._unseal(resource["wireguard_private_key_encrypted"])
                 configure_tunnel(netns.wireguard_interface, netns.path, resource, key)

@@ -71,7 +71,7 @@ def join_farm(
         client.connect(server, role=f"node:{key.node_id}", key=key, connect_timeout=CONNECT_TIMEOUT)
     )
     _examine(session, manager, server, options)
-    needs = Needs.of_node(options)
+    needs = Needs.of_node(options).omit_taken_ports()
     typed = replace(typed, open_firewall=offer_to_open(session, needs, choice=typed.open_firewall))
     firewall = check_firewall(needs)
     warn_of_nat(session, typed)

@@ -47,7 +47,12 @@ def gateway_of(typed: NodeOptions) -> node.GatewayOptions:
 def list_needs(typed: NodeOptions) -> node.Needs:
     """Return what has to pass the firewall of a single host."""
     ports = (80, 443, typed.ssh_port, DEFAULT_PORT)
-    return node.Needs(ports, has_public_addresses=bool(typed.public_ip6), nameserver=typed.nameserver)
+    return node.Needs(
+        ports,
+        has_public_addresses=bool(typed.public_ip6),
+        nameserver=typed.nameserver,
+        web_address=gateway_of(typed).listen,
+    )
 
 
 def prepare_machine(session: Session, host: str, typed: NodeOptions, *, yes: bool) -> bool | None:

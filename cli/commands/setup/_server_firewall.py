@@ -20,12 +20,15 @@ def open_server_ports(session: Session, *, choice: bool | None, yes: bool) -> st
             _remove_service()
         else:
             choice = True
-    if ask_to_open(session, SERVER_NEEDS, "May a service add and keep them?", choice=choice, yes=yes):
+    needs = SERVER_NEEDS.omit_taken_ports()
+    if ask_to_open(session, needs, "May a service add and keep them?", choice=choice, yes=yes):
+        for port in sorted(set(SERVER_NEEDS.tcp_ports).difference(needs.tcp_ports)):
+            session.note(f"Warning: another program has TCP port {port}, so open that port yourself if it needs it.")
         SERVER_UNIT.write_text(read_shipped(SERVER_UNIT.name).replace(_PYTHON, quote_value(sys.executable)))
         SERVER_UNIT.chmod(0o644)
         systemctl("enable", SERVER_UNIT.name)
         systemctl("restart", SERVER_UNIT.name)
-    blockages = [blockage for blockage in read_blockages(session, SERVER_NEEDS) if blockage.label != _RENEWAL_PORT]
+    blockages = [blockage for blockage in read_blockages(session, needs) if blockage.label != _RENEWAL_PORT]
     if not blockages:
         return ""
     advice = "; --open-firewall adds the rules" if all(blockage.command for blockage in blockages) else ""

@@ -93,7 +93,7 @@ def set_up(session: Session, grid: SingleHost, owner: str, node_options: dict[st
 def check_installed() -> list[Check]:
     """Check what keeps visitors from this single host: its firewall, DNS and certificates."""
     typed = read_node_options()
-    return [check_firewall(list_needs(typed)), *examine_gateway(Path(typed.data_dir))]
+    return [check_firewall(list_needs(typed).omit_taken_ports()), *examine_gateway(Path(typed.data_dir))]
 
 
 def _has_backups() -> bool:

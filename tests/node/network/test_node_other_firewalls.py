@@ -1,5 +1,10 @@
 """A node beside the firewalls that machines already have. What it says of them is compared with real connections."""
 
+import os
+import re
+import shutil
+import signal
+import socket
 import sys
 from contextlib import closing
 
@@ -8,6 +13,7 @@ from support.machines.firewalls import REJECTS, start_firewall
 from support.machines.hosts import FAR, NEAR, Host, Internet
 from support.machines.joining import RentedServer
 from support.machines.node_grids import public_around
+from support.machines.public import Gateway
 from support.waiting import until
 
 from workloadmanager.node import Needs, check_firewall, find_blockages, open_blockages
@@ -84,13 +90,80 @@ def test_what_the_owner_closes_afterwards_is_reported_and_stays_closed(server, r
     assert not is_reached(server)
 
 
-def test_the_service_of_a_server_opens_its_ports_again_after_a_reload(server):
+def start_service(server):
     as_in_its_unit = ("setpriv", "--no-new-privs", "--bounding-set=-all,+net_admin,+net_raw")
     server.start(*as_in_its_unit, sys.executable, "-I", "-m", "workloadmanager.node.firewalls")
+
+
+def test_the_service_of_a_server_opens_its_ports_again_after_a_reload_and_port_80_only_for_certbot(server):
+    (server.home / "certbot").symlink_to(shutil.which("sleep"))
+    certbot = server.start(server.home / "certbot", "infinity")
+    start_service(server)
     for visitor in (9, 10):
         server.run("iptables-restore", input=REJECTS)
         until(lambda: "TCP 8901" in server.run("iptables", "--list-rules"), "the rules")
         assert is_reached(server, visitor)
+    certbot.kill()
+    certbot.wait()
+    server.run("iptables", "-N", "change")
+    until(lambda: "TCP 80" not in server.run("iptables", "--list-rules"), "the end of the rule")
+    assert not is_reached(server, 11)
+
+
+def test_the_service_tells_the_server_from_another_program(server):
+    listen = ("setpriv", "--reuid=61234", "busybox", "httpd", "-h", "/usr", "-p", "8901")
+    server.run(*listen, "-r", "serve", "-r", "/etc/workloadmanager/serve.toml")  # as in the server's command line
+    server.run("busybox", "httpd", "-p", "443")
+    server.run("iptables-restore", input=REJECTS)
+    start_service(server)
+    until(lambda: "TCP 8901" in server.run("iptables", "--list-rules"), "the rule")
+    assert server.run("iptables", "--list-rules").count("workloadmanager:") == 1
+
+
+@pytest.mark.parametrize(
+    "name", ["a last REJECT", *(pytest.param(name, marks=pytest.mark.long) for name in ("nftables", "firewalld"))]
+)
+def test_a_gateway_opens_neither_a_taken_ssh_port_nor_the_web_server_at_another_address(grid, name):
+    def answers(target):
+        return bool(public.visitor.fetch(f"http://{target}", "--head", "--connect-timeout", "1"))
+
+    here = grid(0)
+    public = public_around(here)
+    node = public.add_gateway("--open-firewall", kind=RentedServer if name == "firewalld" else Gateway)
+    node.ip(f"address add {NEAR}.77/24 dev eth0")
+    others = (f"{node.address}:2222", f"{NEAR}.77:80")
+    for target in others:
+        node.run("busybox", "httpd", "-p", target)
+    assert all(map(answers, others))
+    start_firewall(node, name)
+    node.start_agent("--gateway-listen", node.address)
+    here.wait_for_offers()
+    assert answers(node.address)
+    assert not any(map(answers, others))
+    assert here.world.manager.nodes_find(node_id=node.node_id).nodes[0].warnings == []
+    node.restart_agent("--gateway-listen", node.address, "--no-open-firewall")
+    until(lambda: not answers(node.address), "the end of the rule")
+
+
+@pytest.mark.long
+def test_the_port_of_a_tunnel_is_not_opened_for_another_program(grid):
+    here = grid(0)
+    node = here.add_node("--open-firewall")
+    start_firewall(node, "a last REJECT")
+    node.start_agent()
+    here.wait(here.order(networks=[here.network(node)]))
+    until(lambda: f"UDP {node.port}" in node.run("iptables", "--list-rules"), "the rule")
+    netns = node.ip("netns list").split()[0]
+    tunnel = re.search(r": (w\w+):", node.run("ip", "-n", netns, "link"))[1]
+    node.process.send_signal(signal.SIGSTOP)
+    node.run("ip", "-n", netns, "link", "delete", tunnel)
+    until(lambda: f":{node.port} " not in node.run("ss", "-lun"), "the free port")
+    with node.network(), socket.socket(type=socket.SOCK_DGRAM) as other:
+        other.bind(("", node.port))
+        node.process.send_signal(signal.SIGCONT)
+        os.kill(node.process.pid, signal.SIGCONT)  # nsenter has stopped with it
+        node.run("iptables", "-N", "change")
+        until(lambda: f"UDP {node.port}" not in node.run("iptables", "--list-rules"), "the end of the rule")
 
 
 @pytest.mark.parametrize(

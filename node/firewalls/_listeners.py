@@ -1,0 +1,49 @@
+"""Finds the TCP ports at which other programs listen, as an opening would expose those."""
+
+import re
+from contextlib import suppress
+from pathlib import Path
+
+from ...address import DEFAULT_PORT
+from ..gateway._caddy import PORTS, UID
+from ..network._firewall import SSH_MARK
+from ..system._process import run
+
+_SERVER_ARGUMENTS = {b"serve", b"/etc/workloadmanager/serve.toml"}  # as in its unit
+ALL_ADDRESSES = ("", "*", "0.0.0.0")  # noqa: S104 - nothing listens here
+
+
+def list_taken_ports(web_address: str) -> set[int]:
+    """Return them. If a gateway has a ``web_address``, web servers at other addresses do not count."""
+    own = _list_own_users()
+    listeners = run("ss", "--no-header", "--listening", "--tcp", "--numeric", "--extended")
+    own |= _list_own_users()  # a program can have started meanwhile
+    taken = set()
+    for line in listeners.splitlines():
+        host, _, number = line.split()[3].rpartition(":")
+        address = host.partition("%")[0]
+        port = int(number)
+        user = re.search(r" uid:([0-9]+)", line)  # ss prints none for root
+        is_own = (port, int(user[1]) if user else 0) in own or f"fwmark:{SSH_MARK:#x}" in line
+        is_elsewhere = port in PORTS and address != web_address and {address, web_address}.isdisjoint(ALL_ADDRESSES)
+        if not (is_own or is_elsewhere or address.startswith(("127.", "[::1]"))):
+            taken.add(port)
+    return taken
+
+
+def _list_own_users() -> set[tuple[int, int]]:
+    """Return the ports of the gateway, the server and certbot, each with the UID that has it.
+
+    The server's firewall service may not look up the process of a socket.
+    """
+    users = {(port, UID) for port in PORTS}
+    for process in Path("/proc").glob("[0-9]*"):
+        with suppress(OSError):  # it has ended
+            uid = process.stat().st_uid
+            if uid >= UID:  # of a container
+                continue
+            if (process / "comm").read_bytes() == b"certbot\n":
+                users.add((80, uid))
+            elif _SERVER_ARGUMENTS.issubset((process / "cmdline").read_bytes().split(b"\0")):
+                users |= {(443, uid), (DEFAULT_PORT, uid)}
+    return users
