@@ -220,6 +220,14 @@ def test_a_firewall_stays_closed_without_her_consent_and_the_grid_is_not_said_to
 
 
 @pytest.mark.long
+def test_a_port_that_she_has_limited_does_not_stop_the_setup_and_gets_no_rule(around, server):
+    server.run("iptables-restore", input=REJECTS)
+    server.run("iptables", "-I", "INPUT", "-i", "wg0", "-p", "tcp", "--dport", "2222", "-j", "ACCEPT")
+    assert "but the firewall blocks TCP 2222 (in iptables)" in set_up(around, server, "--yes")
+    assert re.findall("workloadmanager: TCP ([0-9]+)", server.run("iptables", "--list-rules")) == ["8901", "443", "80"]
+
+
+@pytest.mark.long
 def test_a_grid_gets_another_domain_as_the_manual_says(around, server):
     alice = around.alice
     alice.type("login", link_in(set_up(around, server, "--title", "Choir")), "--no-passphrase")

@@ -51,7 +51,7 @@ def list_needs(typed: NodeOptions) -> node.Needs:
         ports,
         has_public_addresses=bool(typed.public_ip6),
         nameserver=typed.nameserver,
-        web_address=gateway_of(typed).listen,
+        web_address=typed.gateway_listen,
     )
 
 

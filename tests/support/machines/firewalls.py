@@ -24,7 +24,7 @@ COMMIT
 """
 """For ``iptables-restore``: the last rule rejects all, as in the images of some providers."""
 NFTABLES = """table inet own {
-    chain input { type filter hook input priority 0; policy drop; ct state established,related accept; }
+    chain input { type filter hook input priority 0; policy drop; iif lo accept; ct state established,related accept; }
     chain forward { type filter hook forward priority 0; ct state established,related accept; counter reject; }
 }"""
 
