@@ -27,10 +27,11 @@ class FirewallKeeper:
         self._networks = networks
         self._get_address = get_address
         self._openings = Openings()
+        self._avoid_collisions()  # before any network is set up
 
     def start(self, closed: threading.Event) -> None:
         """Work in a thread, until ``closed`` is set."""
-        steps = (self._firewall.sync, self._sync_openings, self._sync_hairpin)
+        steps = (self._avoid_collisions, self._firewall.sync, self._sync_openings, self._sync_hairpin)
         threading.Thread(target=ChangeMonitor().repeat, args=(steps, closed), name="firewall", daemon=True).start()
 
     def is_blocked(self) -> bool:
@@ -42,6 +43,9 @@ class FirewallKeeper:
             private = (f"TCP {options.ssh_port}", f"TCP {options.server_port}")  # she may keep these for herself
             return any(blockage.command or blockage.label not in private for blockage in blockages)
         return False
+
+    def _avoid_collisions(self) -> None:
+        self._networks.avoid_collisions(self._options.nameserver)
 
     def _sync_openings(self) -> None:
         if self._options.open_firewall:

@@ -12,30 +12,31 @@ import shutil
 from collections import defaultdict
 from collections.abc import Collection, Iterable, Mapping
 from contextlib import suppress
+from ipaddress import IPv4Address, IPv4Network
 from pathlib import Path
 from string import Template
 from typing import NamedTuple
 
 from ...errors import in_words
-from ..network._firewall import HOST_GATEWAY
+from ..network._addresses import EGRESS_POOLS, HOST_ADDRESSES
 from ..network._lan import nft_list
 from ..network._namespace import Namespace
-from ..network._networks import EGRESS_POOL, NetworkManager
+from ..network._networks import NetworkManager
 from ..system._loop_disks import make_traversable
 from ..system._process import enter_netns, ip, run
 from ._claims import Claim
 
 logger = logging.getLogger(__name__)
 
-_NOWHERE = str(EGRESS_POOL[0])  # for a name whose network is not there: its visitors get 503
-_UNUSED = f"unreachable {EGRESS_POOL} metric 9999"  # or requests for a network that is gone would leave the machine
+_UNUSED = "unreachable {pool} metric 9999"  # or requests for a network that is gone would leave the machine
 
 _RULES = Template(f"""
 table ip publish
 delete table ip publish
 table ip publish {{
   chain closed {{ type filter hook prerouting priority mangle; iifname != "out" return; $closed }}
-  chain in {{ type nat hook prerouting priority dstnat; iifname != "out" return; ip saddr != {HOST_GATEWAY} return;
+  chain in {{ type nat hook prerouting priority dstnat; iifname != "out" return;
+    ip saddr != {nft_list(HOST_ADDRESSES)} return
     $targets
   }}
   chain answers {{ type nat hook postrouting priority srcnat; iifname "out" ct status dnat snat to $own; }}
@@ -59,16 +60,16 @@ class Routes:
         self._folder = folder
         self._networks = networks
         self._tables: dict[str, _Table] = {}  # as last written, by the name of the namespace
+        self._pool: IPv4Network | None = None  # that has the route `_UNUSED`
 
     def open(self) -> None:
-        ip(f"route replace {_UNUSED}")
+        self._reserve_pool(self._networks.addresses.pool)
         make_traversable(self._folder).chmod(0o711)
 
     def close(self) -> None:
         """Remove the route and the files, if this node was a gateway."""
         if self._folder.exists():
-            with suppress(RuntimeError):  # it is not there
-                ip(f"route delete {_UNUSED}")
+            self._reserve_pool(None)
             shutil.rmtree(self._folder)
 
     def address_of(self, claim: Claim) -> str:
@@ -79,12 +80,23 @@ class Routes:
 
     def sync(self, claims: Iterable[Claim], winners: Mapping[str, Claim], closed: Collection[int]) -> None:
         """Write the nftables rules of all claims, and then the files of the ``winners``."""
+        if self._pool != self._networks.addresses.pool:
+            self._reserve_pool(self._networks.addresses.pool)
         self._sync_tables(claims, closed)
         for folder in self._folder.iterdir():
             if folder.name not in winners:
                 shutil.rmtree(folder)
         for name, claim in winners.items():
             self._point(self._folder / name, self.address_of(claim), claim.port)
+
+    def _reserve_pool(self, wanted: IPv4Network | None) -> None:
+        for pool in EGRESS_POOLS:
+            if pool == wanted:
+                ip(f"route replace {_UNUSED.format(pool=pool)}")
+            else:
+                with suppress(RuntimeError):  # it is not there
+                    ip(f"route delete {_UNUSED.format(pool=pool)}")
+        self._pool = wanted
 
     def _sync_tables(self, claims: Iterable[Claim], closed: Collection[int]) -> None:
         self._tables = {name: table for name, table in self._tables.items() if table.netns.egress}
@@ -117,14 +129,16 @@ class Routes:
             run("nft", "-f", "-", stdin=rules)
         self._tables[table.netns.name] = table
 
-    @staticmethod
-    def _point(folder: Path, address: str, port: int) -> None:
+    def _point(self, folder: Path, address: str, port: int) -> None:
         """Create or rename a name's only file. Without an address, an earlier agent's file for the same port stays."""
         present = next(folder.glob("*"), None)
-        wanted = folder / f"{address or _NOWHERE}:{port}"
+        pool = self._networks.addresses.pool
+        wanted = folder / f"{address or pool[0]}:{port}"  # without a network, visitors get 503
         if present is None:
             folder.mkdir(exist_ok=True)
             folder.chmod(0o755)
             wanted.touch()
-        elif present != wanted and (address or not present.name.endswith(f":{port}")):
+            return
+        earlier_address, _, earlier_port = present.name.partition(":")
+        if present != wanted and (address or earlier_port != str(port) or IPv4Address(earlier_address) not in pool):
             present.rename(wanted)

@@ -18,10 +18,11 @@ from ...client import ssh_protocol
 from ...private_files import replace_private_file
 from ..system._loop_disks import make_traversable
 from ..system._process import CURRENT_NETNS, enter_netns, ip, run
+from ._addresses import HOST_ADDRESSES
 from ._destinations import RECORDING_RULES
 from ._lan import HOST_VETH_PREFIX, Lan, nft_list, own_resolver
 
-HOST_GATEWAY = "169.254.0.1"  # the host end of every egress veth, and the DNS server of every container
+HOST_GATEWAY = "169.254.0.1"  # the DNS server of every container; with DNAT, the host need not have this address
 SSH_MARK = 0x776D0022  # marks the sockets of the SSH listener, which must not open connections
 
 _SYSCTLS = Path("/proc/sys/net")
@@ -100,7 +101,7 @@ table inet workloadmanager {{
     iifname "out" oifname "out" drop
     jump suspended
     oifname "out" goto egress
-    iifname "out" ip saddr {HOST_GATEWAY} ct status dnat accept comment "from a gateway's Caddy"
+    iifname "out" ip saddr {nft_list(HOST_ADDRESSES)} ct status dnat accept comment "from a gateway's Caddy"
     iifname "out" oifname != "p*" ct state != {{ established, related }} drop
   }}
   chain output {{ type filter hook output priority filter;
@@ -276,7 +277,7 @@ def _host_rules(lan: Lan, resolver: str, web: str, hairpin: str) -> str:
     if original.get(_FORWARDING_6) == "0":
         others += [f"meta nfproto ipv6 iifname {json.dumps(uplink)} drop" for uplink in lan.uplinks6]
         others += ['meta iifkind "bridge" accept', "meta nfproto ipv6 drop"]  # those of the farmer's own containers
-    to = f"dnat ip to {resolver}" if resolver else ""
+    to = f"dnat ip to {resolver}" if resolver else "redirect"
     return _HOST_RULES.substitute(sets=lan.nft_sets(), to=to, web=web, hairpin=hairpin, others="\n".join(others))
 
 

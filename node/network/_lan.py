@@ -91,9 +91,14 @@ def resolve(host: str) -> list[IPv4Address | IPv6Address]:
 
 def own_resolver() -> str:
     """Return the IPv4 address of the host's DNS resolver, preferably not on loopback, or ``""``."""
+    return min(list_resolvers(), key=lambda address: address.startswith("127."), default="")
+
+
+def list_resolvers() -> list[str]:
+    """Return the IPv4 addresses of all DNS resolvers of the host."""
     found = list[str]()
     for path in ("/run/systemd/resolve/resolv.conf", "/etc/resolv.conf"):
         with suppress(OSError):
             text = Path(path).read_text(encoding="utf-8", errors="replace")
             found += re.findall(r"(?m)^\s*nameserver\s+([0-9.]+)(?:\s|$)", text)
-    return min(found, key=lambda address: address.startswith("127."), default="")
+    return found

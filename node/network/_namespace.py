@@ -7,6 +7,7 @@ from typing import IO, NamedTuple
 
 from ..system._process import short_hash
 from ..system._workload import LocalWorkload
+from ._addresses import EgressAddresses
 from ._lan import HOST_VETH_PREFIX
 
 # Interface names inside a namespace.
@@ -33,6 +34,7 @@ class Namespace:
     gateway_cidr: str = ""  # the node's address on the bridge, such as 10.20.1.1/24
     cidr: str = ""  # of the whole network, on all nodes; empty until the setup is complete
     egress: str = ""  # its source address on the host; empty once it is deleted
+    addresses: EgressAddresses | None = None  # that its egress veth was set up with
     tunnel_port: int = 0  # the UDP port that WireGuard has got on the host
     members: dict[str, LocalWorkload] = field(default_factory=dict)  # the last container that had each address
     _lock: threading.Lock = field(default_factory=threading.Lock)  # threads share the file offset of `net_dev`

@@ -12,6 +12,7 @@ again by the next version of the agent: do not change them.
 """
 
 import os
+import re
 import signal
 import socket
 import threading
@@ -25,14 +26,14 @@ from typing import Any
 
 from ..system._process import CURRENT_NETNS, enter_netns, ip, ip_batch, short_hash
 from ..system._workload import LocalWorkload
+from ._addresses import EgressAddresses
 from ._bandwidth import limit_bandwidth
-from ._firewall import HOST_GATEWAY, Firewall
+from ._firewall import Firewall
 from ._lan import Lan, has_ipv6
 from ._namespace import BRIDGE, EGRESS, Namespace, interfaces_in, path_of_netns
 from ._wireguard import check_port, configure_tunnel, create_tunnel, wait_until_closed
 
-# Both pools are in 198.18.0.0/15, which RFC 2544 reserves for benchmarks, so they collide with no real network.
-EGRESS_POOL = IPv4Network("198.18.0.0/16")  # one address for each namespace
+# RFC 2544 reserves this range for benchmarks, so it hides nothing of the internet.
 _DUAL_STACK_POOL = IPv4Network("198.19.0.0/16")  # one address for each container in an IPv6 network
 
 # The two ends of the veth pairs that carry public addresses.
@@ -53,6 +54,11 @@ class NetworkManager:
     _bandwidth: int  # of each network, in kbit/s; 0 for no limit
     _namespaces: dict[str, Namespace] = field(default_factory=dict)
     _locks: defaultdict[str, threading.Lock] = field(default_factory=lambda: defaultdict(threading.Lock))  # by customer
+    addresses: EgressAddresses = field(default_factory=EgressAddresses)
+
+    def avoid_collisions(self, nameserver: str) -> None:
+        """Give up the egress addresses that the machine uses. `check` then has the networks set up again."""
+        self.addresses = self.addresses.avoid_collisions(nameserver)
 
     def find(self, customer: str, network: str) -> Namespace | None:
         """Return the namespace of a network, or None unless its setup is complete."""
@@ -94,7 +100,7 @@ class NetworkManager:
                 key = self._unseal(resource["wireguard_private_key_encrypted"])
                 configure_tunnel(netns.wireguard_interface, netns.path, resource, key)
                 netns.tunnel_port = resource["wireguard_listen_port"]
-                _ensure_egress(netns)
+                _ensure_egress(netns, self.addresses)
                 exits = (EGRESS, netns.wireguard_interface, BRIDGE)  # the bridge gets what comes from the tunnel
                 limit_bandwidth(self._bandwidth, netns.host_veth, netns.path, exits)
                 self._firewall.sync(only=netns.path)
@@ -119,6 +125,8 @@ class NetworkManager:
             return "its network is not there"
         if netns.reservation_id < workload.reservation_id:
             return "its network has the settings of an earlier reservation"
+        if netns.addresses not in (None, self.addresses):
+            return "its network has an address that the machine needs"
         missing = sorted({BRIDGE, EGRESS, netns.wireguard_interface} - netns.interfaces())
         return f"its network lacks the interface {missing[0]}" if missing else ""
 
@@ -231,18 +239,30 @@ def _ensure_bridge(netns: Namespace) -> None:
                 raise
 
 
-def _ensure_egress(netns: Namespace) -> None:
+def _ensure_egress(netns: Namespace, addresses: EgressAddresses) -> None:
     """Connect the namespace to the host with a veth pair, and make that its default route."""
     veth = netns.host_veth
     if EGRESS not in netns.interfaces():
         with suppress(RuntimeError):  # the end of a namespace that was deleted by hand
             ip(f"link delete {veth}")
         ip(f"link add {veth} group {_link_group(netns.name)} type veth peer name {EGRESS} netns {netns.name}")
-    address = EGRESS_POOL[socket.if_nametoindex(veth) % EGRESS_POOL.num_addresses]  # unique without an allocator
-    ip_batch([*_link_up(veth, f"{HOST_GATEWAY}/32"), f"route replace {address} dev {veth}"])
-    routes = [f"route replace {to} dev {EGRESS}" for to in (HOST_GATEWAY, f"0.0.0.0/0 via {HOST_GATEWAY}")]
+    host, pool = addresses
+    address = str(pool[socket.if_nametoindex(veth) % pool.num_addresses])  # unique without an allocator
+    _remove_other_addresses(netns, host, address)
+    ip_batch([*_link_up(veth, f"{host}/32"), f"route replace {address} dev {veth}"])
+    routes = [f"route replace {to} dev {EGRESS}" for to in (host, f"0.0.0.0/0 via {host}")]
     ip_batch([*_link_up(EGRESS, f"{address}/32"), *routes], netns.path)
-    netns.egress = str(address)
+    netns.egress = address
+    netns.addresses = addresses
+
+
+def _remove_other_addresses(netns: Namespace, *wanted: str) -> None:
+    """If the egress veth has other IPv4 addresses than these, remove all. Its routes go with them."""
+    ends = {netns.host_veth: CURRENT_NETNS, EGRESS: netns.path}
+    listed = "".join(ip(f"-4 address show dev {name}", path) for name, path in ends.items())
+    if set(re.findall(r"inet ([0-9.]+)", listed)).difference(wanted):
+        for name, path in ends.items():
+            ip(f"-4 address flush dev {name}", path)
 
 
 def _attach(netns: Namespace, pid: int, index: int, container: LocalWorkload, address: str) -> None:
