@@ -128,8 +128,7 @@ class Node(NodeAgent):
             )
             undo.callback(super().close)
             self._resume()
-            _, hard_limit = resource.getrlimit(resource.RLIMIT_NOFILE)  # for containers, logs and gateway traffic
-            resource.setrlimit(resource.RLIMIT_NOFILE, (hard_limit, hard_limit))
+            _raise_file_limit()
             machine.gateway.start(self._closed)
             undo.pop_all()
         if machine.ssh_ports.problem:
@@ -342,3 +341,8 @@ class Node(NodeAgent):
         found = [node.address, node.public_config.ipv4, node.public_config.ipv6]
         found += [address for interface in node.ifaces for address in interface.addrs]
         return [text.partition("/")[0] for text in found if text]
+
+
+def _raise_file_limit() -> None:
+    _, hard_limit = resource.getrlimit(resource.RLIMIT_NOFILE)  # for containers, logs and gateway traffic
+    resource.setrlimit(resource.RLIMIT_NOFILE, (hard_limit, hard_limit))
