@@ -33,6 +33,7 @@ from .network._networks import NetworkManager
 from .network._wireguard import NodeHosts
 from .network._wireguard_peers import Peers
 from .ssh import Inside, Ports
+from .system._cgroup import prepare_parent_cgroup
 from .system._disks import remove_workload_folder
 from .system._exits import is_shutting_down
 from .system._logs import Logs
@@ -96,6 +97,8 @@ class Machine:
         storage = Storage(
             folder, parse_size(options.image_space) if options.image_space else default_image_space(folder)
         )
+        if storage.exists:  # containers can be running already
+            prepare_parent_cgroup()
         containers = Containers(storage.podman, unseal)
         legacy = LegacyContainers(node_id, folder, farmers)
         images = Images(storage, farmers, self._folder, options.registries, UploadedImages(self.apps))

@@ -1,4 +1,4 @@
-"""The cgroups of containers. The memory limit of their parent leaves the machine what it needs for itself."""
+"""The cgroups of containers. The limits of their parent leave the machine memory and processes for itself."""
 
 import logging
 import os
@@ -13,6 +13,13 @@ logger = logging.getLogger(__name__)
 
 _CGROUPS = Path("/sys/fs/cgroup")
 _RESERVED_MEMORY = 512 * 2**20  # bytes for the system, the agent, Caddy, and a server on the same machine
+_PROCESS_SHARE = 0.75  # of the processes and threads that the machine can have
+_PROCESS_LIMITS = (
+    Path("/proc/sys/kernel/pid_max"),
+    Path("/proc/sys/kernel/threads-max"),
+    _CGROUPS / "pids.max",  # this or the next exists if the machine is a container itself
+    _CGROUPS / "pids/pids.max",
+)
 _SLICE = "machine-workloadmanager.slice"  # its name puts it into machine.slice, where podman's containers belong
 
 
@@ -27,35 +34,45 @@ def prepare_parent_cgroup() -> tuple[str, ...]:
 
     This is idempotent. On a machine that allows no such cgroup, containers run with only their own limits.
     """
-    limit = container_memory()
-    if not limit:  # this machine offers no memory, but it can still run a gateway and the doctor's test
+    memory = container_memory()
+    if not memory:  # this machine offers no memory, but it can still run a gateway and the doctor's test
         return ()
     try:
+        processes = _compute_process_limit()
         if cgroup_manager() == "systemd":
-            return "--cgroup-parent", _prepare_slice(limit)
-        return "--cgroup-parent", _prepare_folder(limit)
+            return "--cgroup-parent", _prepare_slice(memory, processes)
+        return "--cgroup-parent", _prepare_folder(memory, processes)
     except (OSError, RuntimeError) as error:
-        logger.warning("the memory of all containers together could not be limited: %s", in_words(error))
+        logger.warning("the memory and processes of all containers together could not be limited: %s", in_words(error))
         return ()
 
 
-def _prepare_slice(limit: int) -> str:
-    """Let systemd set the limit. At its next reload, it would overwrite one that was written to the cgroup."""
+def _compute_process_limit() -> int:
+    """Return how many processes and threads all containers together can have."""
+    limits = [file.read_text("ascii").strip() for file in _PROCESS_LIMITS if file.exists()]
+    lowest = min(int(limit) for limit in limits if limit != "max")
+    return int(lowest * _PROCESS_SHARE)
+
+
+def _prepare_slice(memory: int, processes: int) -> str:
+    """Let systemd set the limits. At its next reload, it would overwrite those that were written to the cgroup."""
     run("systemctl", "start", _SLICE)  # a slice needs no unit file
-    run("systemctl", "set-property", "--runtime", _SLICE, f"MemoryMax={limit}")
+    run("systemctl", "set-property", "--runtime", _SLICE, f"MemoryMax={memory}", f"TasksMax={processes}")
     return _SLICE
 
 
-def _prepare_folder(limit: int) -> str:
-    """Set the limit in the cgroup file system, of version 2 or 1."""
-    name = f"workloadmanager-{limit >> 20}m"  # nodes in namespaces of one kernel must not change each other's limit
+def _prepare_folder(memory: int, processes: int) -> str:
+    """Set the limits in the cgroup file system, of version 2 or 1."""
+    name = f"workloadmanager-{memory >> 20}m"  # nodes in namespaces of one kernel must not change each other's limit
     if (_CGROUPS / "cgroup.controllers").exists():
-        (_CGROUPS / "cgroup.subtree_control").write_text("+memory", "ascii")
-        limit_file = _CGROUPS / name / "memory.max"
+        (_CGROUPS / "cgroup.subtree_control").write_text("+memory +pids", "ascii")
+        limits = {f"{name}/memory.max": memory, f"{name}/pids.max": processes}
     else:
-        limit_file = _CGROUPS / "memory" / name / "memory.limit_in_bytes"
-    limit_file.parent.mkdir(exist_ok=True)
-    limit_file.write_text(str(limit), "ascii")
+        limits = {f"memory/{name}/memory.limit_in_bytes": memory, f"pids/{name}/pids.max": processes}
+    for path, limit in limits.items():
+        file = _CGROUPS / path
+        file.parent.mkdir(exist_ok=True)
+        file.write_text(str(limit), "ascii")
     return f"/{name}"
 
 
