@@ -13,11 +13,10 @@ from ..containers._idle import PAUSE
 from ..containers._images import image_name
 from ..containers._lifecycle import ContainerLifecycle
 from ..containers._watcher import report_of
-from ..system._disks import mount_disk
 from ..system._tasks import Task
 from ..system._workload import Record
+from ._scratch import Scratch
 
-CACHE = "/cache"
 _MANIFEST = PurePosixPath(MANIFEST_PATH)
 LATCH = _MANIFEST.with_name("latch")
 """A named pipe. restic reads it as a list of exclusions: after it has opened the repository, and before any file."""
@@ -32,6 +31,7 @@ class BackupContainer:
         mounts = task.workload.spec["volumes"]
         self.volume_ids: dict[str, str] = {PurePosixPath(each["mountpoint"]).name: each["volume_id"] for each in mounts}
         self.disks: dict[str, Path] = {}  # the volumes by the names of their folders, once it has started
+        self.scratch = Scratch(task.workload)
         self._shared = task.workload.folder / "app"  # read-only in the container
 
     def start(self) -> None:
@@ -47,8 +47,8 @@ class BackupContainer:
         volumes = lifecycle.dependencies.volumes(task)
         mounts = workload.spec["volumes"]
         self.disks = {name: volumes[gwid] for name, gwid in self.volume_ids.items()}
-        disk = mount_disk(workload.folder, lifecycle.root_size, workload.uid_base)
-        folders = self._make_folders(disk)
+        disk = workload.root_disk
+        folders = self._make_folders()
         mounts = [*mounts, *({"volume_id": path, "mountpoint": path} for path in folders)]
         bare = {"entrypoint": "", "environment": {}, "secret_environment": {}, "volumes": mounts}
         idle = replace(workload, spec=workload.spec | bare)
@@ -82,6 +82,7 @@ class BackupContainer:
         state = podman.state(workload.name)
         end_program(podman, workload.name, state)
         remove_container(podman, workload.name, state, is_replaced=True)
+        self.scratch.release()
         self.task.result_data = report_of(workload, workload.load_record() or Record())
 
     def write_manifest(self, manifest: Manifest) -> None:
@@ -96,9 +97,9 @@ class BackupContainer:
         except OSError:
             return None
 
-    def _make_folders(self, disk: Path) -> dict[str, Path]:
-        """Create the folders that all its versions share, and return them by mount point."""
-        folders = {CACHE: disk / "cache", str(_MANIFEST.parent): self._shared}
+    def _make_folders(self) -> dict[str, Path]:
+        """Create the folders for the caches and the manifest, and return them by mount point."""
+        folders = {**self.scratch.mount(self.lifecycle.root_size), str(_MANIFEST.parent): self._shared}
         for folder in folders.values():
             folder.mkdir(exist_ok=True)
             self._hand_over(folder)

@@ -8,6 +8,7 @@ from contextlib import suppress
 from ...errors import InputError, in_words
 from ...rules.reservation._backups import DAMAGED
 from ...schema import brief
+from ._scratch import SPARE_CACHE
 
 # Exit statuses of restic.
 INCOMPLETE = 3
@@ -28,6 +29,7 @@ _CAUSES = {
     r"x509:|tls:": "the certificate of the repository's server is not accepted",
     r"\((507|413)\)|Insufficient Storage|[Qq]uota|minimum free": "the repository is full",
     r"dial tcp|connection reset|i/o timeout|\(50[234]\)": "the repository cannot be reached",
+    f" {SPARE_CACHE}/.*no space left": "the pool and restic's cache are full; up --backup-memory enlarges the cache",
     r"no space left on device": "there is not enough space",
     r"verification failed|invalid data|contains errors|not found in|<data/.*not exist": DAMAGED,
     r"missing in repo|index is not complete": DAMAGED,

@@ -16,8 +16,9 @@ from ...rules import container_resources
 from ..containers._arguments import count_usable_cores
 from ..system._exec_processes import ExecTimer, kill_marked
 from ..system._process import spawn
-from ._container import CACHE, BackupContainer
+from ._container import BackupContainer
 from ._failures import LOCKED, ResticError
+from ._scratch import SPARE_CACHE
 from ._state import Access
 
 T = TypeVar("T")
@@ -69,9 +70,20 @@ class Restic:
         return self.run(*argv, watch=watch, patience=2)
 
     def _run(self, argv: tuple[object, ...], watch: Watch, patience: int) -> bytes:
+        """Run a command, and repeat it with an empty spare cache if the pool or that cache fills up meanwhile."""
+        scratch = self.container.scratch
+        try:
+            return self._execute(argv, watch, patience, scratch.choose_cache())
+        except ResticError as error:
+            if not scratch.has_run_out(error.errors):
+                raise
+        scratch.empty_spare_cache()
+        return self._execute(argv, watch, patience, SPARE_CACHE)
+
+    def _execute(self, argv: tuple[object, ...], watch: Watch, patience: int, cache: str) -> bytes:
         task = self.container.task
         variables = self._unseal()
-        lines = self._format(variables)
+        lines = self._format(variables, cache)
         command = ("podman", "exec", "--env-file", "/dev/stdin", "--", task.workload.name, "restic", *argv)
         with spawn(command, env=self.container.lifecycle.containers.podman.env) as process:
             assert process.stdin  # noqa: S101 - for the type checker
@@ -124,12 +136,12 @@ class Restic:
         unseal = self.container.lifecycle.containers.unseal_secret
         return {**self.access.variables, **{name: unseal(name, box) for name, box in self.access.sealed.items()}}
 
-    def _format(self, variables: Mapping[str, str]) -> bytes:
+    def _format(self, variables: Mapping[str, str], cache: str) -> bytes:
         """Return the env file of a command."""
         workload = self.container.task.workload
         resources = container_resources(workload.spec["capacity"])
         limits = {"GOMAXPROCS": max(count_usable_cores(workload), 2), "GOMEMLIMIT": f"{resources.memory * 3 // 4}MiB"}
-        places = {"RESTIC_REPOSITORY": self.access.url, "RESTIC_CACHE_DIR": CACHE}
+        places = {"RESTIC_REPOSITORY": self.access.url, "RESTIC_CACHE_DIR": cache}
         lines = [f"{name}={value}" for name, value in {**limits, **variables, **places}.items()]
         content = "\n".join([*lines, _MARKER, ""]).encode()
         if len(content) > _MAX_VARIABLES or any("\n" in line or "\r" in line for line in lines):

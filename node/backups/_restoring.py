@@ -7,17 +7,21 @@ from dataclasses import dataclass
 import msgspec
 
 from ...rules import GOOD_TAG, SOURCE_PREFIX, VOLUMES_FOLDER, Restore
+from ..system._disks import find_pool, is_pooled, measure_disk
+from ..system._loop_disks import measure_fill
+from ..system._pool import MAKE_ROOM
 from ..uploads._store import name_manifest
 from ._app import App
 from ._failures import Interrupted, ResticError, describe_error
 from ._pausing import stop_users
 from ._repository import ensure_repository
-from ._restic import Restic, read_messages
+from ._restic import Restic, read_message, read_messages
 from ._snapshots import Snapshots
 from ._state import Overwrite, read_access
 from ._writing import empty_volumes, write_volumes
 
 _LIST_TIMEOUT = 120.0  # seconds; restic loads the whole index
+_BLOCK = 4096  # bytes that a file can take beyond its size
 
 
 class _Listed(msgspec.Struct):
@@ -26,6 +30,11 @@ class _Listed(msgspec.Struct):
     tags: tuple[str, ...] = ()
     path: str = ""
     type: str = ""
+
+
+class _Stats(msgspec.Struct):
+    total_size: int
+    total_file_count: int = 0
 
 
 @dataclass(frozen=True, slots=True)
@@ -47,6 +56,8 @@ class Restoring:
         task.set("pending", progress)
         folders = _list_folders(source, restore.snapshot)
         folders = {name for name in folders if self._is_needed(source, restore.snapshot, name)}
+        if app.state.overwrite is None:
+            _check_room(source, restore.snapshot, folders)
         task.set("pending", f"{progress}: stopping the app")
         stop_users(app, task, container.lifecycle)
         earlier = app.state.overwrite
@@ -131,6 +142,21 @@ class Restoring:
             empty_volumes(container.disks[name] for name in mounted)
         if code := self._app.code:  # each restore and each undo ends here
             code.refresh()
+
+
+def _check_room(restic: Restic, snapshot: str, folders: Collection[str]) -> None:
+    """Refuse a snapshot that a full pool cannot take. After a failed attempt, the present data might not fit either."""
+    disks = restic.container.disks
+    pool = find_pool(restic.container.task.workload.folder)
+    if not any(is_pooled(disks[name]) for name in folders) or not pool.is_full():
+        return
+    needed = read_message(restic.run("stats", "--json", "--no-lock", snapshot), _Stats)
+    present = [measure_disk(disk) for disk in disks.values()]
+    fill = measure_fill(pool.mountpoint)
+    room = fill.max_bytes - fill.used_bytes + sum(volume.used_bytes for volume in present)
+    inodes = fill.max_files - fill.used_files + sum(volume.used_files for volume in present)
+    if needed.total_size + needed.total_file_count * _BLOCK > room or needed.total_file_count > inodes:
+        raise RuntimeError(f"snapshot {snapshot[:8]} does not fit; {MAKE_ROOM}, or restore with --node NODE")
 
 
 def _list_entries(restic: Restic, snapshot: str, folder: str) -> list[_Listed]:

@@ -90,11 +90,12 @@ class Snapshots:
                 watch()
                 check_unchanged(app, tasks)
                 freeze.check()
-                if not moment and (latch := container.open_latch()) is not None:
+                if (latch := container.open_latch()) is not None:
                     with os.fdopen(latch, "wb"):
-                        freeze.begin()
-                        moment = int(time.time())
-                        self._check_whole()
+                        if not moment:  # a repeated command finds the volumes frozen
+                            freeze.begin()
+                            moment = int(time.time())
+                            self._check_whole()
             except Exception:
                 freeze.close()  # restic takes a moment to end
                 raise

@@ -172,7 +172,7 @@ class ContainerLifecycle:
 
     def write_hosts(self, workload: LocalWorkload) -> None:
         """Update a container's /etc/hosts from its workload."""
-        write_hosts(workload, unseal_options(workload.options, self.unseal, workload.spec), workload.folder / "disk")
+        write_hosts(workload, unseal_options(workload.options, self.unseal, workload.spec), workload.root_disk)
 
     def delete(self, task: Task) -> None:
         """Stop a container, and delete its root file system, its logs, and its image unless others use it."""

@@ -6,6 +6,7 @@ All versions share a name, addresses and a disk. Each has its own record, and it
 import logging
 import shutil
 from collections.abc import Callable
+from contextlib import suppress
 from dataclasses import dataclass
 from pathlib import Path
 
@@ -177,6 +178,8 @@ def _take_root(workload: LocalWorkload, other: LocalWorkload) -> None:
     if source.exists():
         _remove_root(workload)
         source.rename(workload.root_folders["UpperDir"])
+        with suppress(FileNotFoundError):  # a full pool has no room for a new one
+            other.root_folders["WorkDir"].rename(workload.root_folders["WorkDir"])
         sync(source.parent)
 
 

@@ -56,12 +56,17 @@ def mount_file(file: Path, mountpoint: Path, size: int, *mkfs_options: object, o
         fresh.rename(file)
     if not mountpoint.is_mount():
         mountpoint.mkdir(exist_ok=True)
-        options = ["loop", "nodev", "noinit_itable"]
-        if Path("/sys/fs/selinux/enforce").exists():
-            options.append(_SELINUX_LABEL)
-        run("mount", "-o", ",".join(options), file, mountpoint)
+        run("mount", "-o", format_mount_options("loop", "noinit_itable"), file, mountpoint)
         _use_direct_io(file, mountpoint)
     _keep_allocated(file, mountpoint)
+
+
+def format_mount_options(*own: str) -> str:
+    """Return the options of a file system that containers write to."""
+    options = [*own, "nodev"]
+    if Path("/sys/fs/selinux/enforce").exists():
+        options.append(_SELINUX_LABEL)
+    return ",".join(options)
 
 
 def _use_direct_io(file: Path, mountpoint: Path) -> None:

@@ -25,6 +25,8 @@ logger = logging.getLogger(__name__)
 _ROOT_RESERVE = 2  # percent; with these blocks, the node can still start containers when volumes have filled the pool
 _SPARE_INODES = 2000  # ext4 reserves none for root
 _INODES_FOR_A_START = 30
+_FEW_BYTES = 64 * 2**20
+_FEW_INODES = 2000
 _REMOVE_TIMEOUT = 3600.0  # seconds
 MAKE_ROOM = "delete something in the pool of its node, or enlarge that with --pool"
 
@@ -46,6 +48,11 @@ class Pool:
     def size(self) -> int:
         """The bytes that it takes of the machine's disk."""
         return self._file.stat().st_size if self.exists else 0
+
+    def is_full(self) -> bool:
+        """Return whether apps have hardly any bytes or inodes left in it."""
+        status = os.statvfs(self.mountpoint)
+        return status.f_bavail * status.f_frsize < _FEW_BYTES or status.f_ffree < _FEW_INODES
 
     def open(self, size: int) -> None:
         """Mount it, after creating it or growing it to ``size`` bytes. With 0, only one that exists is mounted."""

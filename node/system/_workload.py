@@ -10,7 +10,7 @@ import msgspec
 
 from ...private_files import replace_private_file
 from ...rules import Healthcheck, Resources, WorkloadOptions, container_resources, options_in
-from ._disks import find_pool
+from ._disks import find_pool, is_pooled
 from ._process import short_hash
 
 FIRST_UID = 2**31  # the user ids of customers begin here
@@ -119,10 +119,20 @@ class LocalWorkload:
         return self.folder / f"container{self._suffix}.json"
 
     @property
+    def has_scratch(self) -> bool:
+        """Whether its root file system is in memory: a backup container has to work while the pool is full."""
+        return bool(self.options.backup) and is_pooled(self.folder / "disk")
+
+    @property
+    def root_disk(self) -> Path:
+        """The mount point with the root file systems of its versions, and with files such as /etc/hosts."""
+        return self.folder / ("scratch" if self.has_scratch else "disk")
+
+    @property
     def root_folders(self) -> dict[str, Path]:
         """The overlay's upper and work folders on its disk, keyed by podman's names for them."""
         names = {"UpperDir": "changes", "WorkDir": "work"}
-        return {kind: self.folder / "disk" / f"{name}{self._suffix}" for kind, name in names.items()}
+        return {kind: self.root_disk / f"{name}{self._suffix}" for kind, name in names.items()}
 
     @property
     def _suffix(self) -> str:

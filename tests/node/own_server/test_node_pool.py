@@ -2,11 +2,12 @@
 
 import json
 import mmap
+import shlex
 import shutil
 import signal
 
 import pytest
-from support.machines.backed_up import FILES, ROWS, WRITER, Writer, prepare_grid
+from support.machines.backed_up import BACKUP, FILES, ROWS, WRITER, Writer, prepare_grid
 from support.machines.node_grids import lacks
 from support.machines.real_node import pool_of
 from support.machines.releases import command_of_release
@@ -65,6 +66,39 @@ def test_a_full_pool_is_reported_with_its_largest_app_and_the_app_can_be_restart
     app.wait_for_writes()
     assert app.count() > written
     until(lambda: not find(app.node, app.grid).warnings, "the end of the warning")
+
+
+def test_a_backup_works_in_a_full_pool_and_gives_its_memory_back_once_there_is_room(app):
+    spare_cache = app.disk(BACKUP).with_name("scratch") / "spare-cache"
+    assert "No space left" in app.inside(FILL.replace("/rows", ""))
+    assert app.back_up()["id"] in app.list_good()
+    assert list(spare_cache.iterdir())
+    assert shutil.disk_usage(spare_cache).total == 512 * 2**20
+    app.inside("rm /big*")
+    app.back_up()
+    assert not list(spare_cache.iterdir())
+
+
+@pytest.mark.long
+def test_a_backup_works_although_the_pool_fills_up_during_its_pause(app):
+    fill = FILL.replace("/rows", "/cache")
+    script = f"""#!/bin/sh
+case "$*" in *--exclude-file*) echo $RESTIC_CACHE_DIR >> /caches; ({fill}) > /dev/null;; esac
+exec /usr/bin/restic "$@"
+"""
+    wrapper = "/usr/local/sbin/restic"
+    app.grid.inside(app.reservation, BACKUP, f"echo {shlex.quote(script)} > /new; install -D /new {wrapper}")
+    assert app.back_up()["id"] in app.list_good()
+    assert app.grid.inside(app.reservation, BACKUP, f"rm /cache/big* {wrapper}; cat /caches") == "/cache\n/spare-cache"
+
+
+@pytest.mark.long
+def test_an_app_that_has_filled_the_pool_can_be_restored_to_the_time_before(app):
+    snapshot = app.back_up()
+    assert "No space left" in app.inside(FILL)
+    assert app.run(options=app.restoring(snapshot)) == "ok"
+    assert not list(app.disk(ROWS).glob("big*"))
+    app.wait_for_writes()
 
 
 def test_a_service_has_only_the_limits_that_are_signed(app):
