@@ -40,10 +40,8 @@ class EgressAddresses(NamedTuple):
 def _list_routed() -> Iterator[str]:
     """Yield the machine's own addresses, and the destinations and routers of its routes, in all routing tables."""
     for route in json.loads(ip("-4 -json route show table all") or "[]"):
-        if route.get("dev", "").startswith(HOST_VETH_PREFIX) or route.get("type", "unicast") not in (
-            "unicast",
-            "local",
-        ):
+        is_own = route.get("dev", "").startswith(HOST_VETH_PREFIX)
+        if is_own or route.get("type", "unicast") not in ("unicast", "local"):
             continue
         if route["dst"] not in ("default", _LINK_LOCAL):
             yield route["dst"]

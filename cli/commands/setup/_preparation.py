@@ -74,9 +74,8 @@ def prepare_machine(session: Session, host: str, typed: NodeOptions, *, yes: boo
         choice = offer_to_open(session, list_needs(typed), choice=choice, yes=yes)
     if choice is not False and not SINGLE_HOST.exists():  # a closed port must not prevent an upgrade
         needs = list_needs(typed)
-        if (
-            choice and not failures
-        ):  # what is still closed is her decision, and only the certificate cannot do without its ports
+        if choice and not failures:
+            # What is still closed is her decision. Only the certificate cannot do without its ports.
             needs = needs._replace(tcp_ports=(80, 443))
         firewall = node.check_firewall(needs)
         if firewall.state is State.warning:
