@@ -162,7 +162,7 @@ def document(collection: str, key: Key) -> bytes:
     return prefixed(collection, "the collection's name") + document_key(key)
 
 
-@lru_cache(_CACHE_SIZE)
+@lru_cache(_CACHE_SIZE, typed=True)
 def document_if_valid(collection: str, key: Key) -> bytes:
     """Return the stored key of a document, or empty bytes if no document can have this key."""
     try:

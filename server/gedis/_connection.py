@@ -249,7 +249,7 @@ class Connection(asyncio.Protocol):
     def _on_answer(self, pending: Pending, value: object, error: BaseException | None) -> None:
         """Send an actor's answer in its turn. Drop it if the connection is closed or the answer is too late."""
         self._state.large_requests.finish(pending)
-        if pending.reply or not self._pending:
+        if pending.reply or not self._pending or self.transport.is_closing():
             return
         pending.reply = self._session.reply(pending, value, error)
         self._max_pending = 1 + self._limits.maximum_unsent_bytes // len(pending.reply)  # the next may be as large

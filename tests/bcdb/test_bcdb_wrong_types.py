@@ -172,3 +172,11 @@ def test_lists_buffers_and_enumerations_come_back_as_their_plain_values(store):
     with store.read() as reader:
         assert reader.get(1) == record(1, state=200, nodes=("a",), body=b"\0")
         assert list(reader.documents("note")) == [("GET", b"tea")]
+
+
+def test_a_search_by_a_float_does_not_hide_the_document_of_the_equal_integer(store):
+    with store.read() as reader:
+        assert reader.document("shelf", 41.0) is None
+    store.write(lambda transaction: transaction.put_document("shelf", 41, b"tea"))
+    with store.read() as reader:
+        assert reader.document("shelf", 41) == b"tea"
