@@ -94,9 +94,7 @@ class Machine:
         self.logs = Logs(folder / "logs")
         self._log_server = LogServer(self.logs)
         farmers = Podman()
-        storage = Storage(
-            folder, parse_size(options.image_space) if options.image_space else default_image_space(folder)
-        )
+        storage = Storage(folder, parse_size(options.image_space or "0") or default_image_space(folder))
         if storage.exists:  # containers can be running already
             prepare_parent_cgroup()
         containers = Containers(storage.podman, unseal)

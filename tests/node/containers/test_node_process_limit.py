@@ -15,7 +15,8 @@ MEMORY = 1024 + os.getpid() % 256
 SMALL_MEMORY = f"""\
 import os
 sysconf = os.sysconf
-os.sysconf = lambda name: {MEMORY + 512} * 2**20 // sysconf("SC_PAGE_SIZE") if name == "SC_PHYS_PAGES" else sysconf(name)
+pages = {MEMORY + 512} * 2**20 // sysconf("SC_PAGE_SIZE")
+os.sysconf = lambda name: pages if name == "SC_PHYS_PAGES" else sysconf(name)
 """
 FEW_THREADS = """\
 mount --mkdir -t proc proc /run/proc
