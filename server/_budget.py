@@ -17,7 +17,7 @@ logger = logging.getLogger(__name__)
 
 OWN_MACHINE = frozenset({"127.0.0.1", "::1", "unix"})
 _SHARES = 4  # one address can have one of so many parts of the budget
-_TIME_TO_LOG_IN = 2.0  # seconds; an older connection gives way to any other one
+_TIME_TO_LOG_IN = 10.0  # seconds, also for hundreds at once; an older connection gives way to any other one
 _MAX_FAMILIAR = 50_000  # addresses
 
 

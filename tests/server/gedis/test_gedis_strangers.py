@@ -113,7 +113,7 @@ def test_one_address_has_a_quarter_of_the_connections_and_its_refusal_names_the_
 def test_a_ping_now_and_then_does_not_keep_a_connection_from_giving_way(new_grid):
     grid = new_grid(maximum_stranger_connections=4)
     old = grid.enter(9)
-    grid.seconds.now += 2
+    grid.seconds.now += 10
     assert old.ask(PING) == b"PONG"
     grid.enter(9)
     assert "maximum_stranger_connections" in read_refusal(old)
@@ -123,7 +123,7 @@ def test_an_unfinished_handshake_counts_and_gives_way(new_grid):
     grid = new_grid(maximum_stranger_connections=4)
     with closing(Client(grid.addresses["tls"], "127.0.0.9")) as silent:
         assert "one address" in read_refusal(grid.connect(9, "tls"))
-        grid.seconds.now += 2
+        grid.seconds.now += 10
         grid.enter(9, "tls")
         assert silent.is_closed()
 
@@ -135,7 +135,7 @@ def test_this_machine_and_the_address_of_a_member_get_into_a_full_budget(new_gri
     assert "all clients without a login can have 4 connections" in read_refusal(grid.connect(14))
     owners = [grid.enter(1), grid.enter(50)]
     assert all("maximum_stranger_connections" in read_refusal(client) for client in strangers[:2])
-    grid.seconds.now += 2
+    grid.seconds.now += 10
     grid.enter(15)
     assert [client.ask(PING) for client in owners] == [b"PONG"] * 2
 
