@@ -69,7 +69,7 @@ async def connect_nodes(source, server, keys):
     return max(attempts for _, attempts in connected)
 
 
-@pytest.mark.parametrize("sources", [1, 1000])
+@pytest.mark.parametrize("sources", [pytest.param(1, marks=pytest.mark.long), 1000])
 def test_the_owner_and_her_nodes_are_answered_while_strangers_hold_connections(tmp_path, amount, sources):
     with run_capped_server(tmp_path) as server, ProcessPoolExecutor(4, get_context("spawn")) as pool:
         north = server.world.north
@@ -91,6 +91,7 @@ def test_the_owner_and_her_nodes_are_answered_while_strangers_hold_connections(t
         assert server.read_peak() < MAX_MIB
 
 
+@pytest.mark.long
 def test_a_thousand_nodes_behind_one_address_get_into_a_server_that_has_just_started(tmp_path):
     allow_many_files()
     keys = [key_of(f"node {number}") for number in range(1000)]
