@@ -94,7 +94,10 @@ class Machine:
         self.logs = Logs(folder / "logs")
         self._log_server = LogServer(self.logs)
         farmers = Podman()
-        storage = _open_storage(folder, options.image_space)
+        image_space = parse_size(options.image_space) if options.image_space else default_image_space(folder)
+        storage = Storage(folder, image_space)
+        if storage.exists:  # containers can be running already
+            prepare_parent_cgroup()
         containers = Containers(storage.podman, unseal)
         legacy = LegacyContainers(node_id, folder, farmers)
         images = Images(storage, farmers, self._folder, options.registries, UploadedImages(self.apps))
@@ -391,11 +394,3 @@ def _is_blocked(task: Task) -> bool:
         return True
     other = task.waits_for()
     return other is not None and (other.state == "failed" or _is_blocked(other))
-
-
-def _open_storage(folder: Path, image_space: str) -> Storage:
-    """Return podman's storage, and renew the shared limits of the containers that already run in it."""
-    storage = Storage(folder, parse_size(image_space) if image_space else default_image_space(folder))
-    if storage.exists:
-        prepare_parent_cgroup()
-    return storage
