@@ -14,6 +14,7 @@ from shutil import which
 from typing import get_origin
 
 import pytest
+from support.steps.commands import VERBS
 
 from workloadmanager import errors, start
 from workloadmanager.actors import CALLS
@@ -143,6 +144,11 @@ def test_the_index_of_the_manual_leads_to_every_page():
     linked = {found["target"] for found in LINK.finditer(index.read_text(encoding="utf-8"))}
     pages = {page.relative_to(index.parent).as_posix() for page in index.parent.rglob("*.md") if page != index}
     assert pages - linked == set()
+
+
+def test_the_index_of_the_commands_has_each_once():
+    page = (REPOSITORY / "docs/reference/commands.md").read_text(encoding="utf-8")
+    assert sorted(f"workloadmanager {path}" for path in re.findall(r"(?m)^- `(.+?)`: \w", page)) == sorted(VERBS)
 
 
 def find_dead_references(text):

@@ -5,6 +5,7 @@ import tomllib
 
 import pytest
 from packaging.version import Version
+from support.steps.commands import COMMANDS
 
 from workloadmanager import __version__
 from workloadmanager.actors import CALLS
@@ -19,6 +20,12 @@ TYPED_IN_ORDER_FILES = {
     *("node_id", "volume_id", "workload_id"),
     *("network_connection", "network_id", "network_resources", "wireguard_listen_port"),
 }
+SYNONYMS = re.compile(
+    r"(?<!-)\b(?:web address|sealed setting|(?:more|added) room|places and prices|(?:version|disk) \d+(?![.\d])"
+    r"|(?:its|no|all|empty|add a) disks?\b|(?:its|no|these|all) machines? (?:is|are|has|can|takes)\b)",
+    re.IGNORECASE,
+)
+"""Phrases with another word for a public name, a variable, capacity, a farm, a revision, a volume or a node."""
 
 
 def list_customer_pages():
@@ -68,3 +75,11 @@ def test_only_the_page_on_compatibility_tells_of_releases():
     """Benchmarks also name the version that they measured, and the steps of a release have an example."""
     pages = {page.name for page in PAGES if find_releases(page.read_text(encoding="utf-8"))}
     assert pages == {"compatibility.md", "performance.md", "CONTRIBUTING.md"}
+
+
+def test_the_help_names_no_release_and_uses_no_synonym_of_a_main_word():
+    """The manual leaves the options to the help, so its rules for words hold there, too."""
+    parts = [part for command in COMMANDS.values() for part in (command, *command.params)]
+    texts = {" ".join(part.help.split()) for part in parts if part.help}
+    assert "Sign without asking." in texts
+    assert [text for text in texts if find_releases(text) or SYNONYMS.search(text)] == []
