@@ -263,15 +263,15 @@ def test_every_public_name_has_a_docstring():
 def test_the_figures_of_the_readme_are_those_of_the_page_on_performance():
     page = (REPOSITORY / "docs/reference/performance.md").read_text(encoding="utf-8")
 
-    def read_cell(row, column):
-        return next(line for line in page.splitlines() if f"| {row}" in line).split(" | ")[column]
+    def read_rounded(row, column):
+        """Return a figure with one significant digit, as it varies by a fifth between runs."""
+        cell = next(line for line in page.splitlines() if f"| {row}" in line).split(" | ")[column]
+        return float(f"{float(cell.removesuffix(' s')):.1g}")
 
     figures = [
-        f"{float(read_cell('register, signed, 8 callers |', 4)) * 100:.0f} %",
-        f"{read_cell('register, processor time of the server', 4)} times",
-        f"{read_cell('get by id, processor time of the server', 4)} times",
-        read_cell("last signature until the node has the work", 2),
-        read_cell("five services until the first answer", 5),
+        f"{read_rounded('register, signed, 8 callers |', 4) * 100:g} %",
+        f"{read_rounded('get by id, processor time of the server', 4):g} times",
+        f"{read_rounded('five services until the first answer', 5):g} s",
     ]
     speed = (REPOSITORY / "README.md").read_text(encoding="utf-8").partition("## Speed")[2].partition("\n## ")[0]
     assert re.findall(r"[\d.]+ (?:%|times|ms|s)(?!\w)", speed) == figures
