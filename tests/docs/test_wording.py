@@ -6,6 +6,7 @@ import tomllib
 import pytest
 from packaging.version import Version
 from support.steps.commands import COMMANDS
+from support.steps.wording import SYNONYMS
 
 from workloadmanager import __version__
 from workloadmanager.actors import CALLS
@@ -20,12 +21,6 @@ TYPED_IN_ORDER_FILES = {
     *("node_id", "volume_id", "workload_id"),
     *("network_connection", "network_id", "network_resources", "wireguard_listen_port"),
 }
-SYNONYMS = re.compile(
-    r"(?<!-)\b(?:web address|sealed setting|(?:more|added) room|places and prices|(?:version|disk) \d+(?![.\d])"
-    r"|(?:its|no|all|empty|add a) disks?\b|(?:its|no|these|all) machines? (?:is|are|has|can|takes)\b)",
-    re.IGNORECASE,
-)
-"""Phrases with another word for a public name, a variable, capacity, a farm, a revision, a volume or a node."""
 
 
 def list_customer_pages():

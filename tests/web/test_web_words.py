@@ -7,6 +7,7 @@ from html import unescape
 import pytest
 from support.http_app import Server
 from support.money import DAY
+from support.steps.wording import SYNONYMS
 from support.world import NOW
 
 from .choir import Choir
@@ -23,12 +24,6 @@ PROTOCOL = re.compile(r"\b\d+ d\b|\b\d+(?:-\d+)? \([\w-]+\)|\bthreebot\b|\b[Cc]o
 EVERYDAY = ("offline", "extension", "operator", "sealed", "lost", "3Bot")
 """Words of the glossary that pages use on purpose. The last one is in the names of the tests' users."""
 
-SYNONYMS = re.compile(
-    r"(?<!-)\b(?:web address|sealed setting|(?:more|added) room|places and prices|(?:version|disk) \d+(?![.\d])"
-    r"|(?:its|no|all|empty|add a) disks?\b|(?:its|no|these|all) machines? (?:is|are|has|can|takes)\b)",
-    re.IGNORECASE,
-)
-"""Phrases with another word for a public name, a variable, capacity, a farm, a revision, a volume or a node."""
 
 OTHER_THINGS = re.compile(
     r"\b(?:(?<!hard )(?<!of )disk(?! space)|(?<!Kubernetes )(?<!a )(?<!server.s )machine"
