@@ -43,6 +43,12 @@ _DAY = 86_400  # seconds
 _GO_TUNING = {"GOGC": "400", "GOMEMLIMIT": "512MiB"}
 """Caddy's heap is small, so with Go's defaults it spends much of its time on garbage collection."""
 _INHERITED_VARIABLES = ("SSL_CERT_FILE", "SSL_CERT_DIR")
+_REMOVE_EMPTIED = (
+    'for file in "$0"/certificates/*/*/* "$0"/acme/*/users/*/* "$0"/locks/*; do '
+    'if [ -f "$file" ] && [ ! -s "$file" ]; then rm -r "$(dirname "$file")"; fi; '
+    'done; exec "$@"'
+)
+"""Caddy does not sync its files. If a power cut empties one, Caddy replaces it only when its whole folder is gone."""
 
 
 class Setup(NamedTuple):
@@ -177,7 +183,9 @@ class Caddy:
         write_pid = ("sh", "-c", 'echo $$ > "$0" && exec "$@"', str(self._folder / "caddy.pid"))
         user = ("setpriv", f"--reuid={UID}", f"--regid={UID}", "--clear-groups", "--no-new-privs")
         capabilities = (f"--{kind}=-all,+net_bind_service" for kind in ("inh-caps", "ambient-caps", "bounding-set"))
-        return [*write_pid, *user, *capabilities, "caddy", "run", "--config", str(self._folder / "caddy.json")]
+        clean_up = ("sh", "-c", _REMOVE_EMPTIED, str(self.home))
+        caddy = ("caddy", "run", "--config", str(self._folder / "caddy.json"))
+        return [*write_pid, *user, *capabilities, *clean_up, *caddy]
 
     def environment(self) -> dict[str, str]:
         """Return the variables for `command`."""

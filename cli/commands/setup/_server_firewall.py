@@ -4,6 +4,7 @@ import sys
 
 from ....errors import Unavailable, printable
 from ....node import SERVER_NEEDS, SERVER_UNIT, Needs, Openings, describe_blockages
+from ....private_files import replace_private_file
 from ..._session import Session
 from .._systemd import quote_value, systemctl
 from ..farmer._node_firewall import ask_to_open, read_blockages
@@ -24,7 +25,8 @@ def open_server_ports(session: Session, *, choice: bool | None, yes: bool) -> st
     if ask_to_open(session, needs, "May a service add and keep them?", choice=choice, yes=yes):
         for port in sorted(set(SERVER_NEEDS.tcp_ports).difference(needs.tcp_ports)):
             session.note(f"Warning: another program has TCP port {port}, so open that port yourself if it needs it.")
-        SERVER_UNIT.write_text(read_shipped(SERVER_UNIT.name).replace(_PYTHON, quote_value(sys.executable)))
+        unit = read_shipped(SERVER_UNIT.name).replace(_PYTHON, quote_value(sys.executable))
+        replace_private_file(SERVER_UNIT, unit.encode())
         SERVER_UNIT.chmod(0o644)
         systemctl("enable", SERVER_UNIT.name)
         systemctl("restart", SERVER_UNIT.name)

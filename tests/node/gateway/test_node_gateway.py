@@ -356,6 +356,19 @@ def test_neither_a_container_nor_a_stale_route_reaches_another_customer(lab):
         lab.grid.delete(each)
 
 
+def test_a_name_gets_a_new_certificate_after_a_power_cut_has_emptied_the_files_of_caddy(lab):
+    reservation = lab.grid.wait(lab.order(lab.alice, "torn", "torn.gw.example"))
+    home = lab.node.folder / "gateway/caddy"
+    certificate = list(home.glob("certificates/*/torn.gw.example/*"))
+    account = list(home.glob("acme/*/users/*/*"))
+    assert (len(certificate), len(account)) == (3, 2)
+    for file in certificate + account:
+        file.write_bytes(b"")
+    lab.node.reboot().start_agent()
+    lab.shows("torn.gw.example", "torn")
+    lab.grid.delete(reservation)
+
+
 @pytest.mark.long
 def test_after_a_restored_backup_a_name_stays_with_its_new_customer_whatever_restarts(grid):
     lab = Lab(grid(0))
