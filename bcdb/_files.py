@@ -34,6 +34,15 @@ def is_folder(path: str | Path) -> bool:
     return text != MEMORY and not _SCHEME.match(text) and not _DATABASE.match(text)
 
 
+def path_exists(path: Path) -> bool:
+    """Return whether a path exists, or raise the `OSError` that hides it. From Python 3.14, `Path.exists` does not."""
+    try:
+        path.stat()
+    except (FileNotFoundError, NotADirectoryError, ValueError):
+        return False
+    return True
+
+
 def store_exists(path: str | Path) -> bool:
     """Return whether a folder has a store. True for all other paths, as only opening them shows it."""
     try:
@@ -174,7 +183,7 @@ def made_beside(target: Path) -> Iterator[Path]:
     require_folder(target)
     staging = target.parent / f".{target.name}.{_UNFINISHED}"
     try:
-        if not target.parent.is_dir():
+        if not (path_exists(target.parent) and target.parent.is_dir()):
             raise InputError(f"there is no folder {target.parent}; make it, or name another path")
         staging.mkdir(mode=0o700, exist_ok=True)
         with ExitStack() as cleaning:
@@ -197,5 +206,5 @@ def made_beside(target: Path) -> Iterator[Path]:
 
 
 def _refuse_taken(target: Path) -> None:
-    if target.is_symlink() or (target.exists() and not (target.is_dir() and not any(target.iterdir()))):
+    if target.is_symlink() or (path_exists(target) and not (target.is_dir() and not any(target.iterdir()))):
         raise Conflict(f"there is something at {target} already; name a new folder, or move that one away")

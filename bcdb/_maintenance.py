@@ -14,7 +14,7 @@ from typing import NamedTuple
 from ..errors import Conflict, InputError, NotFound, Unavailable
 from ..private_files import new_private_file
 from ._backup import Backup, Contents, backed_up, copy_backup, read_copy, refuse_problems
-from ._files import DATA_FILE, is_database, locked, made_beside, made_inside, require_folder
+from ._files import DATA_FILE, is_database, locked, made_beside, made_inside, path_exists, require_folder
 from ._lmdb import LmdbView
 from ._lmdb_open import LAYOUT, closed_store, find_earlier_layout, open_exclusively, opened, upgrade_tables
 from ._open import import_postgres, open_store
@@ -90,7 +90,7 @@ def restore_store(source: str | Path, target: str | Path, progress: Progress | N
     require_folder(source)
     source = Path(source)
     try:
-        if not source.exists():
+        if not path_exists(source):
             raise NotFound(f"there is no backup {source}")
     except OSError as error:
         raise Unavailable(f"the backup {source} cannot be read: {error.strerror}") from error

@@ -45,6 +45,7 @@ _KEY_INTERVAL = 1.0  # seconds between checks of the keys of logged-in users
 _ACCEPT_RETRY_INTERVAL = 1.0  # seconds
 _MAX_TLS_REFUSALS = 32  # handshakes in each sweep's interval that only send an error; further clients get none
 _MAX_KERNEL_BACKLOG = 64 * 1024  # unsent bytes of a connection in the kernel, where no budget could count them
+_NOTSENT_LOWAT = getattr(socket, "TCP_NOTSENT_LOWAT", 25)  # some builds of Python for Linux lack the name
 
 _running: weakref.WeakSet[Server] = weakref.WeakSet()
 
@@ -193,8 +194,8 @@ class Server:
         if error is not None:
             self._reject(client, address, web.format_refusal(error) if web else error_line(error))
             return
-        with contextlib.suppress(AttributeError, OSError):  # a Unix socket, or a system without this option
-            client.setsockopt(socket.IPPROTO_TCP, socket.TCP_NOTSENT_LOWAT, _MAX_KERNEL_BACKLOG)
+        with contextlib.suppress(OSError):  # a Unix socket, or a system without this option
+            client.setsockopt(socket.IPPROTO_TCP, _NOTSENT_LOWAT, _MAX_KERNEL_BACKLOG)
         protocol = web.connect(address, slot) if web else Connection(self.gedis, address, self.loop, slot)
         self._start_connecting(client, address, protocol, slot)
 

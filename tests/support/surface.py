@@ -9,6 +9,7 @@ import io
 import json
 import re
 from contextlib import closing, redirect_stdout
+from enum import EnumType
 from http.client import HTTPConnection
 from pathlib import Path
 
@@ -27,6 +28,8 @@ MODULES = (
 
 def arguments_of(thing):
     """Return the arguments of a function or a class, as ``name! other``."""
+    if isinstance(thing, EnumType):  # newer Pythons show another signature, and still take these arguments
+        return "value! names module qualname type start boundary"
     try:
         parameters = inspect.signature(thing).parameters.values()
     except (TypeError, ValueError):

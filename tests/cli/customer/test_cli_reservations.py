@@ -53,7 +53,7 @@ def test_every_error_of_a_reservation_is_a_line(cli, reservation):
         ("{", "stdin:1: this is not JSON: Expecting property name enclosed in double quotes"),
         ("nonsense", "stdin is not a reservation, which has fields such as customer_tid"),
         ("[" * 10_000, "stdin:1: this is not TOML: "),
-        ('{"a":' * 10_000, "stdin: this is not JSON: it is nested too deeply"),
+        ('{"a":' * 140_000, "stdin: this is not JSON: it is nested too deeply"),
         ("a: " + "[" * 500, "stdin is nested too deeply"),
     ],
 )

@@ -10,7 +10,6 @@ import pytest
 from support.machines.real_node import Revisions, shell
 from support.waiting import until
 
-from workloadmanager.node.containers._commands import pidfd_of  # private: as below
 from workloadmanager.node.containers._watcher import Watcher  # private: a real node would wait for five minutes
 from workloadmanager.node.system._exits import load_runs, record_exit, record_kills, record_start  # private: as above
 from workloadmanager.node.system._log_quote import quote_log  # private: these languages have no images here
@@ -84,7 +83,8 @@ def test_processes_that_are_killed_for_memory_are_recorded_once_a_minute_and_are
 @contextmanager
 def watching(workload, record, age, trial=None):
     """Yield the task that watches this process as a container of some age. It listens only on loopback."""
-    with socket.create_server(("127.0.0.1", 0)) as server, pidfd_of(os.getpid()) as pidfd:
+    with socket.create_server(("127.0.0.1", 0)) as server:
+        pidfd = server.fileno()  # like that of a running process, it is never readable; some Pythons open no pidfds
         ports = {server.getsockname()[1]}
 
         def work(task):

@@ -106,7 +106,7 @@ REFUSED = [
     ([GET, ""], "the payload is empty"),
     ([GET, '{"id":1}'], "2 mistakes: id: is not an argument of reservation_get"),
     ([GET, '{"reservation_id":' + "9" * 4000 + "}"], "reservation_id: must be from"),
-    ([GET, '{"reservation_id":' + "[" * 5000 + "]" * 5000 + "}"], "the payload is nested too deeply"),
+    ([GET, '{"reservation_id":' + "[" * 140_000 + "]" * 140_000 + "}"], "the payload is nested too deeply"),
     ([GET, '{"reservation_id":1}', "{}", "{}"], "a call has a name, arguments and at most a header"),
     ([GET, "reservation_id", "7"], "a call takes its arguments as one JSON object, as in"),
     ([GET, "{}", "[]"], "header: the header after the arguments is invalid"),
