@@ -104,7 +104,6 @@ def test_all_runs_again_with_its_data_after_a_restart_of_the_machine(here, node,
     assert seen == {"ok"}
 
 
-@pytest.mark.long
 def test_a_container_runs_again_after_a_power_cut_has_emptied_the_files_of_its_new_layer(here, node, shop):
     here.wait(shop())
     until(lambda: starts(node) == 1, "the first start")
@@ -147,7 +146,6 @@ def test_half_a_container_from_a_killed_podman_is_replaced_or_deleted(here, node
     assert len(node.podman("ps", "--all", "--external", "--quiet").split()) == 1
 
 
-@pytest.mark.long
 def test_an_image_is_pulled_again_after_a_power_cut_has_emptied_the_files_of_its_pull(here, node, launch):
     image = here.registry.push("example/torn:1", busybox().but({"/greeting": "hello"}))
     here.wait(launch("sleep 600"))
@@ -215,7 +213,6 @@ def test_a_second_agent_with_the_same_folder_is_refused(node):
     assert "another agent" in node.log.read_text()
 
 
-@pytest.mark.long
 def test_the_volume_of_an_id_that_repeats_stays_with_its_customer(here, node):
     """A restored backup of the server does not know the newest orders, and gives their ids again."""
     with here.manager_away() as store:

@@ -57,7 +57,6 @@ def test_a_requested_snapshot_has_what_was_written_through_mmap_after_its_warm_p
     until(lambda: snapshot in app.snapshots())
 
 
-@pytest.mark.long
 def test_a_stop_is_followed_by_a_snapshot_with_the_last_write(app):
     number = app.history().next
     app.sign(options={WRITER: {"stopped": True}})

@@ -5,7 +5,7 @@ from base64 import b64encode
 from datetime import UTC, datetime, timedelta
 
 import pytest
-from support.machines.backed_up import BACKUP, ROWS, WRITER, Writer, prepare_grid
+from support.machines.backed_up import BACKUP, ROWS, WRITER, Writer, keeping_images, prepare_grid
 from support.machines.hosts import run
 from support.machines.node_faults import Programs
 from support.machines.repositories import LOGIN, PASSWORD
@@ -21,7 +21,8 @@ pytestmark = [pytest.mark.node, pytest.mark.long]
 def here(shared_grid):
     """One node and a store. Afterwards, nothing may be left."""
     grid = prepare_grid(shared_grid)
-    yield grid
+    with keeping_images(grid):
+        yield grid
     assert grid.traces() == []
 
 

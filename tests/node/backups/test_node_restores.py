@@ -1,7 +1,7 @@
 """Restores on a real node: in place, into a new app, and as the steps of a move."""
 
 import pytest
-from support.machines.backed_up import BACKUP, FILES, ROWS, WRITER, Writer, prepare_grid
+from support.machines.backed_up import BACKUP, FILES, ROWS, WRITER, Writer, keeping_images, prepare_grid
 from support.waiting import until
 
 from workloadmanager.client import ssh_protocol
@@ -16,7 +16,8 @@ MISSING = {"id": "5" * 64}
 def here(shared_grid):
     """One node and a store. Afterwards, nothing may be left."""
     grid = prepare_grid(shared_grid)
-    yield grid
+    with keeping_images(grid):
+        yield grid
     assert grid.traces() == []
 
 
@@ -47,7 +48,6 @@ def test_a_restore_in_place_saves_the_present_starts_only_the_new_version_and_is
     assert app.starts() == ["1:new", "2:new", "2:newest"]
 
 
-@pytest.mark.long
 def test_hard_links_and_holes_come_back_as_they_were_saved(app):
     describe = "cd /rows; md5sum linked link changed deleted emptied; stat -c %h linked"
     app.inside("cd /rows; head -c 12000000 /dev/urandom > linked; ln linked link")

@@ -149,7 +149,6 @@ def test_programs_get_their_signal_and_their_time_and_stop_in_reverse_order(here
     assert log()[2:] == ["web saves", "web has saved", "db saves", "db has saved"]
 
 
-@pytest.mark.long
 def test_a_stopped_container_keeps_all_its_files_and_its_host_name(here, order):
     files = {"/etc/app.conf": {"content": base64.b64encode(b"ordered\n").decode()}}
     script = SAVES.format(name="$(hostname)", seconds=1, signal="USR1")

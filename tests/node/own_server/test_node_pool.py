@@ -109,7 +109,6 @@ def test_a_service_has_only_the_limits_that_are_signed(app):
     assert json.loads(app.ask(WRITER, ssh_protocol.Usage()))["memory"]["shared"]
 
 
-@pytest.mark.long
 def test_the_next_snapshot_has_a_write_to_a_mapped_page_that_was_dirty_during_the_pause(app):
     app.inside("head -c 8 /dev/zero > /rows/mapped")
     with (app.disk(ROWS) / "mapped").open("r+b") as file, mmap.mmap(file.fileno(), 0) as page:
@@ -137,7 +136,6 @@ def test_the_next_agent_resumes_an_app_whose_freezer_was_killed_with_the_last_on
     app.wait_for_writes()
 
 
-@pytest.mark.long
 def test_after_a_power_cut_during_the_pause_the_app_has_its_data_in_a_larger_pool(app):
     app.grid.wait(app.reservation)
     until(lambda: not app.back_up_meanwhile().exception(), "the tools of the node")

@@ -53,6 +53,18 @@ install -d -m 1777 tmp
 echo root:x:0:0::/root:/bin/sh > etc/passwd
 cd ..
 """
+# Each test pulls its images anew, which takes time for each byte. Debian's wrappers of psql and the like need Perl.
+_SLIM = """
+mkdir layer
+tar -C layer --numeric-owner --xattrs --xattrs-include security.capability -xzf "$@"
+find layer -lname '*/pg_wrapper' -delete
+"""
+_UNUSED = (
+    *(f"./usr/share/{name}" for name in ("doc", "man", "info", "locale", "i18n", "perl*", "zoneinfo/right")),
+    *(f"./usr/lib/*/{name}" for name in ("gconv", "perl", "perl-base", "libperl.*", "libapt-*")),
+    *(f"./usr/lib/*/{name}" for name in ("libLLVM*", "libz3*", "llvmjit*", "bitcode")),  # PostgreSQL's compiler
+    *("./usr/bin/perl*", "./var/lib/dpkg", "./var/cache/debconf"),
+)
 _PACK = "tar -C layer --numeric-owner --xattrs --xattrs-include security.capability -cf layer.tar ."
 
 
@@ -149,12 +161,13 @@ def debian():
 
 def restic():
     """Stands in for ``restic/restic:0.18.0``."""
-    return Image((_read(_built(_RESTIC)),), {"Env": [PATH], "Entrypoint": ["/usr/bin/restic"]})
+    return Image((_read(_built(_RESTIC), "*rest-server"),), {"Env": [PATH], "Entrypoint": ["/usr/bin/restic"]})
 
 
 def rest_server():
     """Stands in for ``restic/rest-server:0.13.0``."""
-    image = Image(restic().layers, {"Env": [PATH], "Cmd": ["rest-server", "--path", "/data"]})
+    layer = _read(_built(_RESTIC), "./usr/bin/restic")
+    image = Image((layer,), {"Env": [PATH], "Cmd": ["rest-server", "--path", "/data"]})
     return image.but(Volumes={"/data": {}}, ExposedPorts={"8000/tcp": {}})
 
 
@@ -190,7 +203,9 @@ def _installed(packages="", before="", after=""):
     return _read(_built(_INSTALL, _built(_BASE), f"{before}\n{install}\n{after}"))
 
 
-def _read(path):
+def _read(archive, *unused):
+    """Return the layer in a file, without the files that no test needs, and without those of some more patterns."""
+    path = _built(_SLIM, archive, *(f"--exclude={pattern}" for pattern in (*_UNUSED, *unused)))
     return Layer(path.read_bytes(), path.with_suffix(".id").read_text())
 
 

@@ -19,7 +19,9 @@ ROWS, FILES, WRITER, BACKUP = 2, 3, 4, 5
 
 _IMAGE = "docker://docker.io/library/writer:1"
 _SCRIPT = """echo "$VERSION:$(cat /rows/note)" >> /files/starts
-while sleep 0.02; do echo >> /rows/count; echo >> /files/count; done"""
+exec 3<> /dev/ptmx
+until read -t 0.02 <&3; do echo >> /rows/count; echo >> /files/count; done"""
+"""Nobody types at that terminal. Unlike ``sleep``, ``read`` starts no process."""
 _RESTIC = """#!/bin/sh
 /usr/bin/restic "$@" || exit
 case "$*" in *--exclude-file*) step=final;; *) step=$1;; esac
@@ -40,6 +42,21 @@ def prepare_grid(make_grid, pool=""):
     grid.registry.push("library/writer:1", busybox(files))
     grid.store = RestServer(grid.add_host(9))
     return grid
+
+
+@contextmanager
+def keeping_images(grid):
+    """Let stopped containers hold the images of such apps. Otherwise, the node would pull them again for each test."""
+    (node,) = grid.nodes
+    stopped = {"stopped": True, "millicores": 100}
+    containers = [
+        grid.container(node, "10.10.1.2", flist=_IMAGE, options=stopped),
+        grid.container(node, "10.10.1.3", flist=RESTIC_IMAGE, options=stopped),
+    ]
+    reservation = grid.wait(grid.order(networks=[grid.network(node)], containers=containers))
+    yield
+    if grid.world.state(reservation) != "deleted":  # a test can let it expire
+        grid.delete(reservation)
 
 
 def seal_login(node, prefix="", **changes):

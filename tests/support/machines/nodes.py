@@ -190,7 +190,8 @@ class RealNode(PodmanHost):
     def close(self):
         """Switch it off. If the test has failed, pytest shows the log."""
         self.kill_agent()
-        self.podman("rm", "--all", "--force", "--time", "0", check=False)  # their cgroups are those of this machine
+        if self.path(self.folder / "podman").exists():
+            self.podman("rm", "--all", "--force", "--time", "0", check=False)  # their cgroups are this machine's
         sys.stdout.write(self.log.read_text())
         self._cut_power()
 
