@@ -5,7 +5,7 @@ import time
 
 import pytest
 
-pytest.register_assert_rewrite("data.compose", "data.customer", "data.mishaps", "data.server")
+pytest.register_assert_rewrite("data.compose", "data.customer", "data.mishaps", "data.server", "machine.own_server")
 
 AMOUNTS = {
     "kills": (40, "how often a writing process is killed"),

@@ -1,12 +1,14 @@
-"""The disk of a Debian 13 machine, on which this checkout is installed as the manual says.
+"""The disk of a new Debian 13 machine, which has all that its owner would download from the internet.
 
-The first use downloads Debian's packages, and keeps the system in `CACHE`. Each machine installs the package anew.
+That is a repository of Debian's packages, the wheels that the package needs, and this checkout as a git repository.
+The first use downloads the former two, and keeps them in `CACHE`.
 """
 
+import configparser
 import fcntl
 import hashlib
-import os
 import shutil
+import sys
 from pathlib import Path
 
 from platformdirs import user_cache_path
@@ -14,79 +16,76 @@ from support.machines.hosts import run
 
 CACHE = user_cache_path("workloadmanager-tests") / "machines"
 REPOSITORY = Path(__file__).resolve().parents[2]
-TIMEOUT = 3600  # seconds for a build
+CLONE_URL = "file://localhost/srv/clone"
+"""Where the machine finds this checkout, with the changes that are not committed."""
 
-PACKAGES = ("podman", "catatonit", "wireguard-tools", "nftables", "caddy", "certbot", "ufw")
-"""The packages that the manual names. They are not installed, but in a repository on the machine's own disk."""
-
-_BUILD = f"""
+_TIMEOUT = 3600  # seconds for a build
+_PACKAGES = "git pipx podman catatonit wireguard-tools wireguard-go nftables caddy certbot ufw docker.io"
+_BUILD_SYSTEM = f"""
 mmdebstrap --quiet --variant=important --dpkgopt=force-unsafe-io \
-    --include=systemd-sysv,systemd-timesyncd,dbus,libpam-systemd,apparmor,openssh-server,ca-certificates,curl \
-    --chrooted-customize-hook='apt-get install -y --install-recommends linux-image-amd64 pipx git' \
+    --include=systemd-sysv,systemd-timesyncd,dbus,libpam-systemd,apparmor,openssh-server,ca-certificates \
+    --include=curl,python3,perl,sudo,busybox,zstd,linux-image-amd64 \
     --chrooted-customize-hook='systemctl mask apt-daily.timer apt-daily-upgrade.timer' \
     --chrooted-customize-hook='mkdir -p /srv/packages/partial' \
     --chrooted-customize-hook='apt-get install -y --install-recommends --download-only \
-        -o Dir::Cache::Archives=/srv/packages {" ".join(PACKAGES)} docker.io firewalld' \
+        -o Dir::Cache::Archives=/srv/packages {_PACKAGES}' \
     --chrooted-customize-hook='cd /srv/packages && apt-ftparchive packages . > Packages' \
     trixie root
 echo 'deb [trusted=yes] file:/srv/packages ./' > root/etc/apt/sources.list
 cp root/boot/vmlinuz-* kernel
 cp root/boot/initrd.img-* initrd
-mke2fs -q -t ext4 -d root disk.new 40G
+mke2fs -q -t ext4 -d root disk 40G
 rm -rf --one-file-system root
-mv disk.new disk
 """
-_INSTALL = """
+_DOWNLOAD_WHEELS = '"$0" -m pip download --quiet --python-version 3.13 --only-binary :all: pip setuptools "$@"'
+_FILL = r"""
 mount --mkdir -o loop disk root
-mount --rbind /dev root/dev
-mkdir root/root/clone
-git -C "$1" ls-files -z --cached --others --exclude-standard |
-    tar -C "$1" --create --null --ignore-failed-read --files-from - | tar -C root/root/clone --extract
-cp "$2" root/tmp/authorities.pem
-cp --remove-destination /etc/resolv.conf root/etc/
-chroot root env -i PATH=/usr/sbin:/usr/bin PIP_CERT=/tmp/authorities.pem sh -ec '
-    git init --quiet /root/clone
-    git -C /root/clone add --all
-    git -C /root/clone -c user.name=trial -c user.email=trial@example.org commit --quiet --message checkout
-    pipx install --global "workloadmanager[server,notify] @ git+file://localhost/root/clone"'
-if [ -n "$3" ]; then
-    mount -t proc proc root/proc
-    chroot root env -i PATH=/usr/sbin:/usr/bin DEBIAN_FRONTEND=noninteractive sh -ec "
-        apt-get update
-        apt-get install -y --install-recommends $3
-        systemctl disable caddy || true"
-    umount root/proc
-fi
+cp --recursive "$2" root/srv/wheels
+printf '[global]\nno-index = true\nfind-links = /srv/wheels\n' > root/etc/pip.conf
+git init --quiet --bare root/srv/clone
+export GIT_DIR=$PWD/root/srv/clone GIT_WORK_TREE=$1 GIT_CONFIG_GLOBAL=/dev/null
+git -C "$1" add --all
+git -c user.name=trial -c user.email=trial@example.org commit --quiet --message checkout
 cp --recursive --remove-destination files/. root/
-umount --recursive root
+umount root
 """
 
 
-def make_disk(folder, files, packages):
-    """Put ``disk``, ``kernel`` and ``initrd`` into a folder. The disk gets packages, and texts by their paths."""
-    system = _provide_system()
-    run("cp", "--sparse=always", system / "disk", system / "kernel", system / "initrd", folder, timeout=TIMEOUT)
+def make_disk(folder, files):
+    """Put ``disk``, ``kernel`` and ``initrd`` into a new folder. The disk also gets some texts, by their paths."""
+    wheels = _provide(_DOWNLOAD_WHEELS, *_list_requirements())
+    run("cp", "--recursive", "--sparse=always", _provide(_BUILD_SYSTEM), folder, timeout=_TIMEOUT)
     for path, text in files.items():
         file = folder / "files" / path.lstrip("/")
         file.parent.mkdir(parents=True, exist_ok=True)
         file.write_text(text)
-    authorities = os.environ.get("PIP_CERT", "/etc/ssl/certs/ca-certificates.crt")
-    _run_script(_INSTALL, folder, REPOSITORY, authorities, " ".join(packages))
+    _run_script(_FILL, folder, REPOSITORY, wheels)
 
 
-def _provide_system():
-    """Return the folder with Debian alone. Of several processes, one builds it."""
-    folder = CACHE / hashlib.sha256(_BUILD.encode()).hexdigest()[:16]
+def _list_requirements():
+    """Return the libraries that a server needs."""
+    settings = configparser.ConfigParser()
+    settings.read(REPOSITORY / "setup.cfg")
+    extras = settings["options.extras_require"]
+    lines = settings["options"]["install_requires"] + extras["server"] + extras["notify"]
+    return lines.strip().splitlines()
+
+
+def _provide(script, *arguments):
+    """Return a folder in which a script has run. Of several processes, one runs it."""
+    folder = CACHE / hashlib.sha256(repr((script, arguments)).encode()).hexdigest()[:16]
     CACHE.mkdir(parents=True, exist_ok=True)
     with folder.with_suffix(".lock").open("w") as lock:
         fcntl.flock(lock, fcntl.LOCK_EX)
-        if not (folder / "disk").exists():
-            shutil.rmtree(folder, ignore_errors=True)
-            folder.mkdir()
-            _run_script(_BUILD, folder)
+        if not folder.exists():
+            unfinished = folder.with_suffix(".new")
+            shutil.rmtree(unfinished, ignore_errors=True)
+            unfinished.mkdir()
+            _run_script(script, unfinished, *arguments)
+            unfinished.rename(folder)
     return folder
 
 
 def _run_script(script, folder, *arguments):
-    """Run a script whose mounts end with it."""
-    run("unshare", "--mount", "sh", "-ec", script, "build", *arguments, cwd=folder, timeout=TIMEOUT)
+    """Run a script whose mounts end with it. Its ``$0`` is this Python."""
+    run("unshare", "--mount", "sh", "-ec", script, sys.executable, *arguments, cwd=folder, timeout=_TIMEOUT)

@@ -1,4 +1,4 @@
-# The profile comes with a second `up`: an emulated machine is too slow to unpack two images at once.
+# The profile comes with a second `up`, which adds its services to the running app.
 name: shop
 services:
   web:

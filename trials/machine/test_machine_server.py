@@ -1,7 +1,7 @@
 """An operator makes a whole machine the server of a grid, as ``docs/setup.md`` says."""
 
 import pytest
-from machine.virtual import AUTHORITIES, eventually
+from machine.base import AUTHORITIES
 from support.machines.public import DOMAIN
 
 pytestmark = [pytest.mark.node, pytest.mark.long]
@@ -12,10 +12,11 @@ CONFIG = "--config /etc/workloadmanager/serve.toml"
 
 
 def wait_for_server(around):
-    eventually(lambda: around.visit(f"{URL}/ready"), "an answer of the server")
+    around.machine.wait_for(lambda: around.visit(f"{URL}/ready"), "an answer of the server")
 
 
 def test_certbot_and_setup_make_a_grid_that_a_customer_joins(around, machine, alice):
+    machine.install("docs/setup.md", "Install and start")
     machine.run(f"cat {AUTHORITIES} >> /etc/ssl/certs/ca-certificates.crt")
     account = f"--server {around.authority.url} --non-interactive --agree-tos --register-unsafely-without-email"
     machine.run(f"certbot certonly --standalone -d {HOST} {account}")
@@ -48,11 +49,14 @@ def test_a_restored_backup_has_the_users_of_its_time(around, machine, alice):
 
 
 def test_behind_a_firewall_setup_reports_no_success_until_it_may_keep_its_rules(around, machine):
+    machine.follow("apt-get install ufw")
     machine.run("ufw allow 22/tcp; ufw --force enable")
     assert "the firewall blocks TCP 443, TCP 8901" in machine.run(f"workloadmanager setup {HOST}")
     assert "The grid runs" in machine.run(f"workloadmanager setup {HOST} --open-firewall")
     machine.run("iptables-save | grep -v workloadmanager: | iptables-restore")
-    eventually(lambda: machine.run("iptables --list-rules").count("workloadmanager:") == 3, "the return of the rules")
+    machine.wait_for(
+        lambda: machine.run("iptables --list-rules").count("workloadmanager:") == 3, "the return of the rules"
+    )
     wait_for_server(around)
 
 

@@ -1,0 +1,112 @@
+"""What the owner of a single host does with it, and with her app ``choir``."""
+
+import re
+import shutil
+import threading
+from contextlib import contextmanager
+from pathlib import Path
+
+from machine.base import ADDRESS, AUTHORITIES, list_commands
+from machine.surroundings import SIGNED
+from support.machines import applications
+from support.machines.hosts import FAR, Host
+from support.machines.images import busybox
+from support.machines.public import DOMAIN
+from support.machines.repositories import LOGIN, RestServer
+
+INSTALLATION = ("README.md", "A first app on your own server")
+URL = f"https://{DOMAIN}"
+APP = f"https://choir.{DOMAIN}"
+SERVICES = "workloadmanager workloadmanager-node workloadmanager-gateway"
+PAGE = "Second edition, +PONG, singers: ada bea"
+POOL = "/var/lib/workloadmanager-node/pool"
+
+
+def set_up(around):
+    """Run the README's ``setup``, and return the invitation."""
+    around.dns[DOMAIN] = ADDRESS
+    command = list_commands(*INSTALLATION)[-1].removeprefix("sudo ").replace("grid.example", DOMAIN)
+    printed = around.machine.run(f"sudo SSL_CERT_FILE={AUTHORITIES} {command} --yes --acme {around.authority.url}")
+    print(printed)
+    assert "does not answer" not in printed
+    return re.search(f"{URL}/login#invitation=[^']+", printed)[0]
+
+
+def bring_choir(around):
+    """Put the folder of the app on her computer, and the images that it needs into the registry."""
+    images = {"postgres:15": applications.postgres(), "redis:7": applications.redis(), "busybox:1": busybox()}
+    around.publish(images | {"restic/restic:0.18.0": applications.restic()})
+    shutil.copytree(Path(__file__).with_name("choir"), around.alice.home / "choir")
+
+
+def edit_page(alice):
+    page = alice.home / "choir/index.cgi"
+    page.write_text(page.read_text().replace("First", "Second"))
+
+
+def start_repository(around):
+    """Return the address for her backups, at another provider."""
+    around.alice.environment |= LOGIN
+    return RestServer(Host(around.internet, 9, FAR)).url("alice")
+
+
+def deploy(alice, *options):
+    printed = alice.type("up", *SIGNED, *options, cwd=alice.home / "choir")
+    print(printed)
+    return printed
+
+
+def query(alice, statement, **how):
+    return alice.type("exec", "choir/web", "--", "psql", "-qAt", "-c", statement, **how)
+
+
+def wait_for_database(around):
+    """Wait until ``exec`` reaches PostgreSQL."""
+    around.machine.wait_for(lambda: query(around.alice, "select 6 * 7", status=None) == "42", "an answer of PostgreSQL")
+
+
+def create_tables(around):
+    wait_for_database(around)
+    query(around.alice, "create table singers (name text); insert into singers values ('ada'), ('bea')")
+    query(around.alice, "create table visits (number serial, filler text default repeat('x', 1900))")
+
+
+def wait_for_grid(around):
+    """Wait until the dashboard, the app and port 8901 answer."""
+    around.machine.wait_for(lambda: around.visit(f"{URL}/ready"), "an answer of the dashboard")
+    around.machine.wait_for(lambda: around.visit(APP) == PAGE, "the page of the app")
+    assert "cache" in around.alice.type("ps", "choir")
+
+
+@contextmanager
+def losing_no_row(around):
+    """Let a visitor write rows before, during and after a block. Each acknowledged one has to be there in the end."""
+    acknowledged = []
+    stop = threading.Event()
+
+    def write():
+        while not stop.wait(around.machine.interval / 2):
+            if number := around.visit(f"{APP}/cgi-bin/visit.cgi"):
+                acknowledged.append(number)
+
+    def await_rows():
+        before = len(acknowledged)
+        around.machine.wait_for(lambda: len(acknowledged) > before + 3, "more rows")
+
+    visitor = threading.Thread(target=write)
+    visitor.start()
+    try:
+        await_rows()
+        yield
+        await_rows()
+    finally:
+        stop.set()
+        visitor.join()
+    wait_for_database(around)
+    print(f"{len(acknowledged)} rows were acknowledged")
+    assert len(set(acknowledged)) == len(acknowledged)
+    assert set(acknowledged) <= set(query(around.alice, "select number from visits").split())
+
+
+def list_processes(machine, services=SERVICES):
+    return machine.run(f"systemctl show --property MainPID {services}")

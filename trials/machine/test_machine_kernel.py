@@ -1,0 +1,172 @@
+"""What needs Debian's own kernel: a machine in QEMU is first a farmer's node, and then a single host beside Docker."""
+
+import shutil
+from concurrent.futures import ThreadPoolExecutor, wait
+from pathlib import Path
+
+import pytest
+from machine.base import AUTHORITIES, list_commands
+from machine.emulated import PROGRAMS
+from machine.own_server import (
+    INSTALLATION,
+    POOL,
+    bring_choir,
+    create_tables,
+    deploy,
+    edit_page,
+    list_processes,
+    losing_no_row,
+    set_up,
+    start_repository,
+    wait_for_grid,
+)
+from machine.surroundings import GRID, SIGNED
+from support.machines.hosts import FAR, Host
+from support.machines.images import busybox
+from support.machines.nodes import COMMAND
+from support.machines.public import DOMAIN
+
+pytestmark = [pytest.mark.node, pytest.mark.long]
+
+LIMITED = Path(__file__).with_name("limited.yaml")
+HOLD_PAUSE = """
+until grep -qx 1 $(find /sys/fs/cgroup -name cgroup.freeze) 2>/dev/null; do sleep 0.2; done
+pkill -STOP -x restic
+grep -rlx 'frozen 1' --include cgroup.events /sys/fs/cgroup"""
+
+
+def inside(alice, script, **how):
+    return alice.type("exec", "limited/web", "--", "sh", "-c", script, **how)
+
+
+def hold_backup_in_its_pause(machine, alice):
+    """Return the running command. It is repeated if it ends earlier, as a login at the busy machine can time out."""
+    command = (*COMMAND, "backup", "now", "choir")
+    backup = alice.start(*command)
+    with ThreadPoolExecutor(1) as threads:
+        frozen = threads.submit(machine.run, HOLD_PAUSE)
+        while not wait([frozen], timeout=1).done:
+            if backup.poll() is not None:
+                backup = alice.start(*command)
+    assert frozen.result()
+    return backup
+
+
+def test_debian_13_boots_with_cgroups_2_and_crun(around):
+    assert all(map(shutil.which, PROGRAMS)), f"an emulated machine needs {' and '.join(PROGRAMS)}"
+    around.machine.install(*INSTALLATION)
+    around.machine.follow("apt-get install podman crun catatonit wireguard-tools nftables caddy docker.io")
+    around.machine.run("systemctl disable caddy docker.service docker.socket containerd")
+    around.emulate_machine()
+    print(around.machine.run("uname -r; systemctl --version; podman --version; crun --version"))
+    assert around.machine.run("podman info --format '{{.Host.CgroupsVersion}} {{.Host.OCIRuntime.Name}}'") == "v2 crun"
+
+
+def test_as_a_node_it_runs_an_app_under_apparmor(around, machine, alice):
+    join = f"workloadmanager node join https://{GRID} {around.start_server()}"
+    assert "polls for workloads" in machine.run(f"SSL_CERT_FILE={AUTHORITIES} {join}")
+    around.publish({"busybox:1": busybox({"/srv/index.html": "a page"})})
+    alice.type("up", LIMITED, *SIGNED, "--volume-size", "files=1GiB", "--access", "limited.conf")
+    machine.wait_for(lambda: inside(alice, "echo here", status=None) == "here", "the node's tools")
+    assert inside(alice, "cat /proc/1/attr/current").endswith("(enforce)")
+
+
+def test_the_customer_reaches_it_through_the_wireguard_of_the_kernel(machine, alice):
+    assert "wireguard" in machine.run("ip -all netns exec ip -details link")
+    address = inside(alice, "hostname -i").split()[0]
+    alice.run("wg-quick", "up", "./limited.conf")
+    machine.wait_for(lambda: alice.fetch(f"http://{address}") == "a page", "an answer in the tunnel")
+    alice.run("wg-quick", "down", "./limited.conf")
+
+
+def test_a_container_has_its_limits_and_she_reads_its_usage(alice):
+    limits = inside(alice, "cd /sys/fs/cgroup; cat memory.max memory.swap.max cpu.max pids.max")
+    assert limits.splitlines() == [str(128 * 2**20), "0", "100000 100000", "4096"]
+    assert inside(alice, "tail /dev/zero; echo $?").endswith("137")
+    assert "128 MiB" in alice.type("workload", "usage", "limited/web")
+
+
+def test_all_containers_together_leave_the_machine_some_processes(machine):
+    together = machine.run("cat /sys/fs/cgroup/machine.slice/machine-workloadmanager.slice/pids.max")
+    assert int(together) < int(machine.run("cat /proc/sys/kernel/threads-max"))
+
+
+def test_a_volume_grows_while_it_is_in_use(machine, alice):
+    before = machine.run("pgrep -ox httpd")
+    alice.type("up", LIMITED, *SIGNED, "--volume-size", "files=2GiB", "--no-access")
+    assert int(inside(alice, "df -Pm /files").splitlines()[-1].split()[1]) > 1800
+    assert machine.run("pgrep -ox httpd") == before
+
+
+def test_a_program_that_runs_out_of_memory_is_said_to(machine, alice):
+    alice.type("up", LIMITED, *SIGNED, "--profile", "hungry", "--no-access", status=None)
+    machine.wait_for(lambda: "it ran out of memory" in alice.type("ps", "limited"), "the failure of eats")
+
+
+def test_the_removed_node_becomes_a_single_host_beside_docker(around, machine, alice):
+    alice.type("down", LIMITED, "--yes")
+    alice.type("reservation", "watch", 1, "--until", "deleted", "--timeout", machine.timeout)
+    machine.follow(*(command for command in list_commands("docs/nodes.md", "Remove a node") if "caddy" not in command))
+    machine.run("systemctl enable --now docker")
+    alice.type("logout")
+    alice.type("login", set_up(around), "--key", "alice")
+
+
+def test_three_services_and_their_backups_fit_into_its_memory(around, alice):
+    bring_choir(around)
+    edit_page(alice)
+    backups = ("--backup", start_repository(around), "--max-pause", "5min")  # emulation makes the pause long
+    deploy(alice, "--publish", "web", *backups)
+    create_tables(around)
+    wait_for_grid(around)
+
+
+def test_a_power_cut_during_the_pause_of_a_backup_loses_no_row(around, machine, alice):
+    with losing_no_row(around):
+        backup = hold_backup_in_its_pause(machine, alice)
+        machine.cut_power()
+        backup.kill()
+        machine.switch_on()
+        wait_for_grid(around)
+    machine.wait_for(lambda: "snapshot_id" in alice.type("backup", "now", "choir", "--json", status=None), "a backup")
+
+
+def test_an_app_and_a_container_of_docker_reach_a_site_after_that_boot_and_a_restart_of_docker(around, machine, alice):
+    around.dns["outside.example"] = Host(around.internet, 11, FAR).serve("far away").address
+    fetch = "busybox wget -qO- http://outside.example"
+    machine.run(
+        "tar -c -C / usr/bin/busybox $(ldd /usr/bin/busybox | grep -o '/\\S*') --dereference | docker import - own"
+    )
+    for command in ("start", "restart"):
+        machine.run(f"systemctl {command} docker")
+        assert "-P FORWARD DROP" in machine.run("iptables --list-rules")
+        assert machine.run(f"docker run --rm own {fetch}") == "far away"
+        assert alice.type("exec", "choir/web", "--", *fetch.split()) == "far away"
+
+
+def test_setup_again_enlarges_the_pool_and_leaves_caddy_and_the_containers_running(around, machine):
+    processes = "pgrep -x caddy; pgrep -ox postgres"
+    before = machine.run(processes)
+    gibibytes = int(machine.run(f"stat --format %s {POOL}.img")) // 2**30
+    count_blocks = f"stat --file-system --format %b {POOL}"
+    blocks = int(machine.run(count_blocks))
+    assert "invitation" not in machine.run(f"workloadmanager setup {DOMAIN} --pool {gibibytes + 1}GiB")
+    assert int(machine.run(count_blocks)) > blocks
+    wait_for_grid(around)
+    assert machine.run(processes) == before
+    print(machine.run("workloadmanager doctor"))
+
+
+def test_containers_that_eat_all_memory_take_down_neither_server_nor_agent_nor_caddy(around, machine, alice):
+    machine.run("systemctl daemon-reload")
+    before = list_processes(machine)
+    hold = "exec >&- 2>&-; (head -c 1300M /dev/zero; sleep 1h) | tail > /dev/null"
+    alice.type("exec", "choir/web", "--", "setsid", "--fork", "sh", "-c", hold)
+    machine.wait_for(lambda: "memory of its node is nearly full" in alice.type("ps", "choir"), "the warning")
+    alice.type("exec", "choir/cache", "--", "setsid", "--fork", "sh", "-c", hold)
+    kills = machine.wait_for(lambda: machine.run("dmesg | grep oom-kill:", check=False), "the end of a process")
+    print(kills)
+    assert "global_oom" not in kills
+    machine.run("pkill -x tail", check=False)
+    wait_for_grid(around)
+    assert list_processes(machine) == before
