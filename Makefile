@@ -13,8 +13,9 @@ PIP    := -m pip --disable-pip-version-check --quiet install --no-compile
 unexport PYTHONDONTWRITEBYTECODE
 
 .DEFAULT_GOAL := help
-.PHONY: help install demo demo-gedis demo-web shell test processes browsers nodes sweeps trials
-.PHONY: long long-tests explore crash costs data machine failover soak fuzz mutants coverage
+.PHONY: help install demo demo-gedis demo-web shell test processes browsers nodes sweeps trials readme ci
+.PHONY: release last-release long long-tests long-nodes long-others short-fuzz
+.PHONY: explore crash costs data machine kernel failover soak fuzz mutants coverage
 .PHONY: lint types lowest newest format docs stubs released bench clean
 
 help:  ## this list
@@ -59,13 +60,33 @@ sweeps: install  ## run the tests that go through many cases, or through long sc
 	$(TEST) -m "sweep and not long" $(ARGUMENTS)
 
 trials: install  ## run the trials for a short time: crashes, random calls, data, planted faults
-	$(TEST) -n $(MORE_WORKERS) -m "not long" trials $(ARGUMENTS)
+	$(TEST) -n $(MORE_WORKERS) -m "not long" trials --ignore trials/machine $(ARGUMENTS)
+
+readme: install  ## follow the README on a whole Debian 13 machine in a container, up to a power cut; as root
+	$(STORIES) -m "not long" trials/machine $(ARGUMENTS)
+
+ci:
+	.ci/run
+
+release:  ## run all that a release needs, in under an hour; after a failure, it goes on there; as root
+	@CI=true $(PARTS) ci machine failover lowest newest last-release
+
+last-release: install  ## run the quick tests of the last release against this code
+	$(BIN)/python scripts/run_released_tests.py -n $(MORE_WORKERS) --dist worksteal -m "$(QUICK)" $(ARGUMENTS)
 
 long: long-tests explore crash costs data soak failover fuzz mutants  ## run all trials for hours, to find rare faults
 
-long-tests: install  ## run what takes too long for CI: variations of its scenarios, large applications, all planted faults, short fuzzing
-	$(TEST) -n $(MORE_WORKERS) -m long tests $(ARGUMENTS)
-	$(TEST) -n $(MORE_WORKERS) -m long trials --ignore trials/machine $(ARGUMENTS)
+long-tests:  ## run the tests that take too long for CI; after a failure, it goes on there
+	@$(PARTS) long-others long-nodes short-fuzz
+
+long-others: install
+	$(TEST) -n $(MORE_WORKERS) -m "long and not node" $(LONG_TESTS) $(ARGUMENTS)
+
+# A module stays with one worker, so that its tests share one grid.
+long-nodes: install
+	$(TEST) -n $$(($(CORES) * 2)) --dist loadfile -m "long and node" $(LONG_TESTS) $(ARGUMENTS)
+
+short-fuzz: install
 	@$(MAKE) --no-print-directory --old-file install fuzz SECONDS=5 ARGUMENTS="--seed 1"
 
 explore: install  ## test the properties with new random examples, and more of them
@@ -80,8 +101,11 @@ costs: install  ## send each call and form REQUESTS extreme requests of each sor
 data: install  ## do STEPS ordinary things to apps on real NODES, which must lose no record; as root
 	$(TEST) -n $(or $(NODES),4) trials/data --data-steps $(or $(STEPS),1000) $(ARGUMENTS)
 
-machine: install  ## set up a single host, a node and a server, each on a whole Debian 13 machine in QEMU; as root
-	$(BIN)/pytest -n 2 --dist loadfile --exitfirst --verbose --durations 0 trials/machine $(ARGUMENTS)
+machine: install  ## set up a single host, a node and a server, each on a whole Debian 13 machine in a container; as root
+	$(STORIES) -n 3 --dist loadfile $(GO_ON) trials/machine --ignore $(KERNEL_STORY) $(ARGUMENTS)
+
+kernel: install  ## take the steps that need Debian's own kernel, on such a machine in QEMU; as root
+	$(STORIES) $(KERNEL_STORY) $(ARGUMENTS)
 
 soak: install  ## compare STEPS random calls with a model of the rules
 	$(TEST) trials/histories --steps $(or $(STEPS),1000000) $(ARGUMENTS)
@@ -112,7 +136,7 @@ types: install  ## mypy strict on the source, and a stricter check of the keys i
 
 lowest: install $(VENV)/lowest/bin/pytest  ## run some tests of each library with the lowest version that setup.cfg allows
 	rm -rf build *.egg-info && $(VENV)/lowest/bin/python $(PIP) --no-deps --no-build-isolation . && rm -rf build *.egg-info
-	$(VENV)/lowest/bin/pytest -m "not browser and not node and not sweep" $(LIBRARY_TESTS) $(ARGUMENTS)
+	$(VENV)/lowest/bin/pytest -n auto --dist worksteal -m "not browser and not node and not sweep" $(LIBRARY_TESTS) $(ARGUMENTS)
 
 # This does not build the package, so it can run in parallel with `install`.
 $(VENV)/lowest/bin/pytest: setup.cfg | $(BIN)/python
@@ -125,7 +149,7 @@ $(VENV)/lowest/bin/pytest: setup.cfg | $(BIN)/python
 newest: $(BIN)/python  ## the same, and all tests of the command line, with the newest versions
 	$(BIN)/python -m venv --clear $(VENV)/newest
 	$(VENV)/newest/bin/python $(PIP) --upgrade --upgrade-strategy eager '.[all,test]' && rm -rf build *.egg-info
-	$(VENV)/newest/bin/pytest -m "not browser and not node and not sweep" $(filter-out tests/cli/%,$(LIBRARY_TESTS)) tests/cli $(ARGUMENTS)
+	$(VENV)/newest/bin/pytest -n $(MORE_WORKERS) --dist worksteal -m "not browser and not node and not sweep" $(filter-out tests/cli/%,$(LIBRARY_TESTS)) tests/cli $(ARGUMENTS)
 
 format: install  ## format the code, and fix what ruff can fix
 	$(BIN)/ruff check --fix .
@@ -166,8 +190,15 @@ wanted = '$(shell sed -n 's/^    \($(1) .*\)/\1/p' setup.cfg)'
 # Each worker gets tests of the same files, which share their fixtures; an idle worker takes tests from another one.
 TEST := $(BIN)/pytest -n auto --dist worksteal
 QUICK := not process and not browser and not node and not sweep and not long
+CORES := $$(getconf _NPROCESSORS_ONLN)
 # One worker more than there are cores, for tests that often wait for a thread or a program.
-MORE_WORKERS ?= $$(($$(getconf _NPROCESSORS_ONLN) + 1))
+MORE_WORKERS ?= $$(($(CORES) + 1))
+# Runs other targets as the parts of this one. Those get a folder for their PROGRESS.
+PARTS = $(PYTHON) scripts/run_parts.py $(if $(ANEW),--anew) $@
+GO_ON = $(if $(PROGRESS),-p support.resuming --progress=$(PROGRESS)/$@.jsonl)
+LONG_TESTS = $(GO_ON) --durations 20 tests trials --ignore trials/machine
+STORIES := $(BIN)/pytest --verbose --durations 0 --durations-min 1
+KERNEL_STORY := trials/machine/test_machine_kernel.py
 
 $(BIN)/python:
 	$(or $(PYTHON),$(error Python 3.11 or newer was not found; name it: make PYTHON=/path/to/python)) -m venv $(VENV)

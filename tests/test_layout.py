@@ -391,3 +391,12 @@ def test_each_name_that_type_checkers_see_in_a_doorway_is_imported_at_its_first_
             assert alias.name in dir(package)
             assert getattr(package, alias.name) is getattr(module, alias.name)
     assert not hasattr(package, "no_such_name")
+
+
+def test_the_workflows_run_each_stage_of_ci_and_each_part_of_a_release():
+    def list_words(file, pattern):
+        return set(re.split("[, ]+", re.search(pattern, (REPOSITORY / file).read_text("utf-8"))[1]))
+
+    assert list_words(".github/workflows/ci.yml", r"stage: \[(.*)\]") == list_words(".ci/run", r"STAGES=\((.*)\)")
+    nightly = list_words(".github/workflows/nightly.yml", r"target: \[(.*)\]")
+    assert nightly == list_words("Makefile", r"\$\(PARTS\) ci (.*)") | {"long-tests", "kernel"}

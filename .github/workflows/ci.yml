@@ -13,17 +13,29 @@ concurrency:
   cancel-in-progress: true
 
 jobs:
-  check:
+  stage:
+    strategy:
+      fail-fast: false
+      matrix:
+        stage: [quick, processes, sweeps, nodes, trials, readme]
     runs-on: ubuntu-latest
-    timeout-minutes: 120
+    timeout-minutes: 45
     steps:
       - uses: actions/checkout@v4
         with:
           fetch-depth: 0  # tests of upgrades install earlier releases from the history
           persist-credentials: false
-      # .ci/run installs Debian's packages. Real nodes need root, namespaces and loop devices, and podman's storage
-      # cannot be on Docker's overlay file system.
-      - name: Run .ci/run on Debian
-        run: >-
-          docker run --rm --init --privileged --volume /dev:/dev --volume /tmp --volume "$PWD:/source:ro" python:3.11-bookworm
-          bash -ec '/source/.ci/delegate-cgroups && git config --global safe.directory "*" && git clone --quiet /source /tmp/clone && /tmp/clone/.ci/run'
+      - run: .ci/on-debian '.ci/run ${{ matrix.stage }}'
+
+  newest-python:
+    runs-on: ubuntu-latest
+    timeout-minutes: 30
+    steps:
+      - uses: actions/checkout@v4
+        with:
+          fetch-depth: 0
+          persist-credentials: false
+      - uses: actions/setup-python@v5
+        with:
+          python-version: "3.14"  # the newest one for which all dependencies have wheels
+      - run: make test

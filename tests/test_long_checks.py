@@ -1,0 +1,111 @@
+"""The commands of a release go on where they failed, and let no failure pass."""
+
+import os
+import re
+import subprocess
+import sys
+from pathlib import Path
+
+import pytest
+
+pytestmark = pytest.mark.process
+
+REPOSITORY = Path(__file__).resolve().parent.parent
+MAKEFILE = "first second third:\n\ttest ! -e $@.broken\n"
+OLD_TESTS = """import pytest
+from json import _decode as decode
+def test_good(): assert decode("1") == 1
+def test_changed(): assert False
+"""
+MOVED = '[moved]\n"import _decode" = "import loads"\n'
+
+
+def run(folder, *argv):
+    """Return the status of a program, and all that it printed."""
+    variables = os.environ | {"PYTHONPATH": str(REPOSITORY / "tests"), "PYTEST_DISABLE_PLUGIN_AUTOLOAD": "1"}
+    done = subprocess.run(argv, cwd=folder, env=variables, capture_output=True, text=True, check=False)
+    return done.returncode, done.stdout + done.stderr
+
+
+def run_parts(folder, *options):
+    """Return the status, the parts that ran, and the parts that the table shows as passed."""
+    script = REPOSITORY / "scripts/run_parts.py"
+    status, printed = run(folder, sys.executable, script, *options, "check", "first", "second", "third")
+    return status, re.findall(r"(?m)^== (\w+)", printed), re.findall(r"(?m)^(\w+) +passed +0 min +\d+ s", printed)
+
+
+@pytest.fixture
+def mended(tmp_path):
+    """A project whose second part has failed, and would pass now."""
+    (tmp_path / "Makefile").write_text(MAKEFILE)
+    (tmp_path / "second.broken").touch()
+    assert run_parts(tmp_path) == (1, ["first", "second", "third"], ["first", "third"])
+    (tmp_path / "second.broken").unlink()
+    return tmp_path
+
+
+def test_a_check_goes_on_with_its_failed_part_and_begins_anew_when_all_have_passed(mended):
+    assert run_parts(mended) == (0, ["second"], ["first", "second", "third"])
+    assert run_parts(mended)[1] == ["first", "second", "third"]
+
+
+def test_a_check_begins_anew_on_request(mended):
+    assert run_parts(mended, "--anew")[1] == ["first", "second", "third"]
+
+
+def test_what_has_passed_long_ago_counts_no_more(mended):
+    os.utime(mended / ".ci/reports/check/unfinished", (0, 0))
+    assert run_parts(mended)[1] == ["first", "second", "third"]
+
+
+@pytest.mark.parametrize("workers", ["0", pytest.param("2", marks=pytest.mark.long)])
+def test_a_module_runs_again_until_all_its_tests_pass_in_one_run(tmp_path, workers):
+    def run_tests(first, second):
+        (tmp_path / "test_story.py").write_text(f"def test_one(): assert {first}\ndef test_two(): assert {second}\n")
+        plugins = ("-p", "xdist", "-n", workers, "-p", "support.resuming")
+        printed = run(tmp_path, sys.executable, "-B", "-m", "pytest", "-rA", *plugins, "--progress=progress")[1]
+        return sorted(re.findall(r"(?m)^(?:PASSED|FAILED) \S+::test_(\w+)", printed))
+
+    (tmp_path / "test_other.py").write_text("def test_alone(): pass\n")
+    assert run_tests(first=1, second=0) == ["alone", "one", "two"]
+    assert run_tests(first=0, second=1) == ["one", "two"]
+    assert run_tests(first=1, second=1) == ["one", "two"]
+
+
+def run_released_tests(folder, settings, **modules):
+    """Release some modules of tests, and run them when they are gone from the checkout."""
+    (folder / "tests").mkdir()
+    for name, text in modules.items():
+        (folder / f"tests/{name}.py").write_text(text)
+    commit = "git -c user.name=test -c user.email=test@example.org commit --no-gpg-sign --message release"
+    assert run(folder, "sh", "-ec", f"git init; git add .; {commit}; rm tests/*")[0] == 0
+    (folder / "tests/last_release.toml").write_text(f'commit = "HEAD"\n{settings}')
+    return run(folder, sys.executable, REPOSITORY / "scripts/run_released_tests.py")
+
+
+def test_released_tests_find_moved_names_and_may_fail_for_a_listed_reason(tmp_path):
+    settings = f'{MOVED}[failures]\n"test_old::test_changed" = "It was wrong."'
+    status, printed = run_released_tests(tmp_path, settings, test_old=OLD_TESTS)
+    assert status == 0, printed
+    assert "It was wrong." in printed
+
+
+def test_a_released_test_counts_if_it_fails_or_cannot_start_and_so_does_an_outdated_reason(tmp_path):
+    settings = f'{MOVED}[failures]\n"test_old::test_good" = "Outdated."\n"test_old::test_lacking" = "No excuse."'
+    tests = f"{OLD_TESTS}def test_lacking(fixture): pass\ndef test_skipped(): pytest.skip()\n"
+    status, printed = run_released_tests(tmp_path, settings, test_old=tests, test_lost="import json._lost")
+    assert status == 1
+    assert re.findall(r"(?m)^(did not run|did not fail|failed)\b.*\btest_(\w+)$", printed) == [
+        ("did not run", "lost"),
+        ("did not run", "lacking"),
+        ("did not run", "skipped"),
+        ("failed", "changed"),
+        ("did not fail", "good"),
+        ("did not fail", "lacking"),
+    ]
+
+
+def test_released_tests_fail_if_none_of_them_can_start(tmp_path):
+    status, printed = run_released_tests(tmp_path, "[moved]\n[failures]", conftest="import json._lost")
+    assert status == 1
+    assert "The tests did not run" in printed
