@@ -34,7 +34,7 @@ class EmulatedMachine(Machine):
     """Takes over the disk of a `ContainedMachine`, on which things are installed much faster."""
 
     timeout = 1200
-    interval = 3
+    interval = 6
 
     def __init__(self, internet, folder, container):
         self._router = internet

@@ -22,11 +22,12 @@ PAGE = "Second edition, +PONG, singers: ada bea"
 POOL = "/var/lib/workloadmanager-node/pool"
 
 
-def set_up(around):
+def set_up(around, options=""):
     """Run the README's ``setup``, and return the invitation."""
     around.dns[DOMAIN] = ADDRESS
     command = list_commands(*INSTALLATION)[-1].removeprefix("sudo ").replace("grid.example", DOMAIN)
-    printed = around.machine.run(f"sudo SSL_CERT_FILE={AUTHORITIES} {command} --yes --acme {around.authority.url}")
+    options += f" --yes --acme {around.authority.url}"
+    printed = around.machine.run(f"sudo SSL_CERT_FILE={AUTHORITIES} {command} {options}")
     print(printed)
     assert "does not answer" not in printed
     return re.search(f"{URL}/login#invitation=[^']+", printed)[0]

@@ -1,11 +1,13 @@
-"""What needs Debian's own kernel: a machine in QEMU is first a farmer's node, and then a single host beside Docker."""
+"""What needs Debian's own kernel, on a single host with 2 GiB and Docker.
+
+Emulation is slow, so the first two steps still run in a container. At each boot, the node creates its containers anew.
+"""
 
 import shutil
 from concurrent.futures import ThreadPoolExecutor, wait
 from pathlib import Path
 
 import pytest
-from machine.base import AUTHORITIES, list_commands
 from machine.emulated import PROGRAMS
 from machine.own_server import (
     INSTALLATION,
@@ -20,7 +22,7 @@ from machine.own_server import (
     start_repository,
     wait_for_grid,
 )
-from machine.surroundings import GRID, SIGNED
+from machine.surroundings import SIGNED
 from support.machines.hosts import FAR, Host
 from support.machines.images import busybox
 from support.machines.nodes import COMMAND
@@ -52,26 +54,36 @@ def hold_backup_in_its_pause(machine, alice):
     return backup
 
 
-def test_debian_13_boots_with_cgroups_2_and_crun(around):
+def test_a_host_without_a_pool_gets_an_app_with_limits_and_a_disk_of_its_own(around, machine, alice):
     assert all(map(shutil.which, PROGRAMS)), f"an emulated machine needs {' and '.join(PROGRAMS)}"
-    around.machine.install(*INSTALLATION)
-    around.machine.follow("apt-get install podman crun catatonit wireguard-tools nftables caddy docker.io")
-    around.machine.run("systemctl disable caddy docker.service docker.socket containerd")
-    around.emulate_machine()
-    print(around.machine.run("uname -r; systemctl --version; podman --version; crun --version"))
-    assert around.machine.run("podman info --format '{{.Host.CgroupsVersion}} {{.Host.OCIRuntime.Name}}'") == "v2 crun"
-
-
-def test_as_a_node_it_runs_an_app_under_apparmor(around, machine, alice):
-    join = f"workloadmanager node join https://{GRID} {around.start_server()}"
-    assert "polls for workloads" in machine.run(f"SSL_CERT_FILE={AUTHORITIES} {join}")
-    around.publish({"busybox:1": busybox({"/srv/index.html": "a page"})})
+    machine.install(*INSTALLATION)
+    machine.follow("apt-get install --no-install-recommends crun docker.io docker-cli")
+    alice.type("login", set_up(around, "--pool none --image-space 4GiB"), "--no-passphrase")
+    around.publish({"page:1": busybox({"/srv/index.html": "a page"})})
     alice.type("up", LIMITED, *SIGNED, "--volume-size", "files=1GiB", "--access", "limited.conf")
+
+
+def test_it_gets_a_pool_with_three_services_and_their_backups(around, machine, alice):
+    machine.run(f"workloadmanager setup {DOMAIN} --pool 10GiB")
+    bring_choir(around)
+    edit_page(alice)
+    backups = ("--backup", start_repository(around), "--max-pause", "5min")  # emulation makes the pause long
+    deploy(alice, "--publish", "web", *backups)
+    create_tables(around)
+    assert "snapshot_id" in alice.type("backup", "now", "choir", "--json")
+
+
+def test_with_its_own_kernel_they_run_under_cgroups_2_crun_and_apparmor(around, alice):
+    around.emulate_machine()
+    machine = around.machine
+    wait_for_grid(around)
     machine.wait_for(lambda: inside(alice, "echo here", status=None) == "here", "the node's tools")
+    print(machine.run("uname -r; systemctl --version; podman --version; crun --version"))
+    assert machine.run("podman info --format '{{.Host.CgroupsVersion}} {{.Host.OCIRuntime.Name}}'") == "v2 crun"
     assert inside(alice, "cat /proc/1/attr/current").endswith("(enforce)")
 
 
-def test_the_customer_reaches_it_through_the_wireguard_of_the_kernel(machine, alice):
+def test_the_customer_reaches_her_app_through_the_wireguard_of_the_kernel(machine, alice):
     assert "wireguard" in machine.run("ip -all netns exec ip -details link")
     address = inside(alice, "hostname -i").split()[0]
     alice.run("wg-quick", "up", "./limited.conf")
@@ -101,24 +113,7 @@ def test_a_volume_grows_while_it_is_in_use(machine, alice):
 def test_a_program_that_runs_out_of_memory_is_said_to(machine, alice):
     alice.type("up", LIMITED, *SIGNED, "--profile", "hungry", "--no-access", status=None)
     machine.wait_for(lambda: "it ran out of memory" in alice.type("ps", "limited"), "the failure of eats")
-
-
-def test_the_removed_node_becomes_a_single_host_beside_docker(around, machine, alice):
     alice.type("down", LIMITED, "--yes")
-    alice.type("reservation", "watch", 1, "--until", "deleted", "--timeout", machine.timeout)
-    machine.follow(*(command for command in list_commands("docs/nodes.md", "Remove a node") if "caddy" not in command))
-    machine.run("systemctl enable --now docker")
-    alice.type("logout")
-    alice.type("login", set_up(around), "--key", "alice")
-
-
-def test_three_services_and_their_backups_fit_into_its_memory(around, alice):
-    bring_choir(around)
-    edit_page(alice)
-    backups = ("--backup", start_repository(around), "--max-pause", "5min")  # emulation makes the pause long
-    deploy(alice, "--publish", "web", *backups)
-    create_tables(around)
-    wait_for_grid(around)
 
 
 def test_a_power_cut_during_the_pause_of_a_backup_loses_no_row(around, machine, alice):
