@@ -53,8 +53,8 @@ umount root
 
 def make_disk(folder, files):
     """Put ``disk``, ``kernel`` and ``initrd`` into a new folder. The disk also gets some texts, by their paths."""
-    wheels = _provide(_DOWNLOAD_WHEELS, *_list_requirements())
-    run("cp", "--recursive", "--sparse=always", _provide(_BUILD_SYSTEM), folder, timeout=_TIMEOUT)
+    wheels = provide_folder(_DOWNLOAD_WHEELS, *_list_requirements())
+    run("cp", "--recursive", "--sparse=always", provide_folder(_BUILD_SYSTEM), folder, timeout=_TIMEOUT)
     for path, text in files.items():
         file = folder / "files" / path.lstrip("/")
         file.parent.mkdir(parents=True, exist_ok=True)
@@ -71,7 +71,7 @@ def _list_requirements():
     return lines.strip().splitlines()
 
 
-def _provide(script, *arguments):
+def provide_folder(script, *arguments):
     """Return a folder in which a script has run. Of several processes, one runs it."""
     folder = CACHE / hashlib.sha256(repr((script, arguments)).encode()).hexdigest()[:16]
     CACHE.mkdir(parents=True, exist_ok=True)

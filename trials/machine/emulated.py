@@ -1,23 +1,22 @@
-"""A machine that QEMU emulates: it has Debian's kernel with cgroups 2 and AppArmor, one slow core, and 2 GiB."""
+"""A machine that QEMU emulates: it has Debian's kernel with cgroups 2 and AppArmor, two slow cores, and 2 GiB."""
 
 import shlex
 
 from machine.base import ADDRESS, Machine
+from machine.disk import provide_folder
 from support.machines.hosts import NEAR, run
 
-PROGRAMS = ("qemu-system-x86_64", "ssh")
-
-_QEMU = (
-    *("qemu-system-x86_64", "-accel", "tcg", "-machine", "q35", "-nodefaults", "-display", "none"),
-    # With two cores, QEMU 7.2 can run code that the kernel has just patched away, and then that panics.
-    *("-smp", "1", "-m", "2G", "-no-reboot"),
-    # QEMU 7.2 can corrupt the flags after the instruction cmpxchg16b, and then the kernel panics.
-    *("-cpu", "qemu64,cx16=off"),
-    *("-device", "virtio-rng-pci", "-nic", "tap,ifname=cable,script=no,downscript=no,model=virtio-net-pci"),
+# Debian 12's QEMU is slower, and makes a kernel with two cores panic.
+_UNPACK_QEMU = "mmdebstrap --quiet --variant=extract --include=qemu-system-x86 trixie root"
+_HARDWARE = (
+    *("-accel", "tcg", "-machine", "q35", "-nodefaults", "-display", "none"),
+    *("-smp", "2", "-m", "2G", "-no-reboot"),
+    *("-device", "virtio-rng-pci", "-device", "virtio-net-pci,netdev=cable,romfile="),
+    *("-netdev", "tap,id=cable,ifname=cable,script=no,downscript=no"),
     *("-chardev", "file,id=console,path=console.log,append=on", "-serial", "chardev:console"),
     # A flush reaches this computer's kernel, and not its disk. That is enough to survive the end of QEMU.
     *("-drive", "file=disk,format=raw,if=virtio,cache=unsafe", "-kernel", "kernel", "-initrd", "initrd"),
-    *("-append", "root=/dev/vda ro console=ttyS0 loglevel=4 net.ifnames=0 mitigations=off panic=-1"),
+    *("-append", "root=/dev/vda ro console=ttyS0 loglevel=4 net.ifnames=0 mitigations=off init_on_alloc=0 panic=-1"),
 )
 _SSH = (
     *("ssh", "-q", "-F", "none", "-i", "key", "-o", "BatchMode=yes", "-o", "ConnectTimeout=120"),
@@ -28,6 +27,14 @@ echo '/dev/vda / ext4 errors=remount-ro 0 1' > /etc/fstab
 printf 'auto eth0\niface eth0 inet static\naddress {ADDRESS}/24\ngateway {NEAR}.254\n' > /etc/network/interfaces.d/eth0
 loginctl enable-linger root  # or each command waits for a new user manager of systemd
 """
+
+
+def _provide_qemu():
+    """Return the command that runs Debian 13's QEMU, with its own libraries and firmware."""
+    files = provide_folder(_UNPACK_QEMU) / "root/usr"
+    libraries = files / "lib/x86_64-linux-gnu"
+    loader = (libraries / "ld-linux-x86-64.so.2", "--library-path", libraries)
+    return (*loader, files / "bin/qemu-system-x86_64", "-L", files / "share/seabios", "-L", files / "share/qemu")
 
 
 class EmulatedMachine(Machine):
@@ -53,7 +60,7 @@ class EmulatedMachine(Machine):
         return self._router.run(*argv, cwd=self._folder, input="", check=check, timeout=self.timeout)
 
     def switch_on(self):
-        self._qemu = self._router.start(*_QEMU, cwd=self._folder)
+        self._qemu = self._router.start(*_provide_qemu(), *_HARDWARE, cwd=self._folder)
         self.wait_for(self._has_started, "the start of the machine")
 
     def cut_power(self):

@@ -8,7 +8,6 @@ from concurrent.futures import ThreadPoolExecutor, wait
 from pathlib import Path
 
 import pytest
-from machine.emulated import PROGRAMS
 from machine.own_server import (
     INSTALLATION,
     POOL,
@@ -55,7 +54,7 @@ def hold_backup_in_its_pause(machine, alice):
 
 
 def test_a_host_without_a_pool_gets_an_app_with_limits_and_a_disk_of_its_own(around, machine, alice):
-    assert all(map(shutil.which, PROGRAMS)), f"an emulated machine needs {' and '.join(PROGRAMS)}"
+    assert shutil.which("ssh"), "an emulated machine needs openssh-client"
     machine.install(*INSTALLATION)
     machine.follow("apt-get install --no-install-recommends crun docker.io docker-cli")
     alice.type("login", set_up(around, "--pool none --image-space 4GiB"), "--no-passphrase")
