@@ -79,6 +79,12 @@ def wait_for_grid(around):
     assert "cache" in around.alice.type("ps", "choir")
 
 
+def wait_for_backup(around):
+    """Ask for a snapshot until one is taken. After a boot, the backup container can be the last to start."""
+    command = ("backup", "now", "choir", "--json")
+    around.machine.wait_for(lambda: "snapshot_id" in around.alice.type(*command, status=None), "a backup")
+
+
 @contextmanager
 def losing_no_row(around):
     """Let a visitor write rows before, during and after a block. Each acknowledged one has to be there in the end."""

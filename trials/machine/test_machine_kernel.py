@@ -19,6 +19,7 @@ from machine.own_server import (
     losing_no_row,
     set_up,
     start_repository,
+    wait_for_backup,
     wait_for_grid,
 )
 from machine.surroundings import SIGNED
@@ -122,7 +123,7 @@ def test_a_power_cut_during_the_pause_of_a_backup_loses_no_row(around, machine, 
         backup.kill()
         machine.switch_on()
         wait_for_grid(around)
-    machine.wait_for(lambda: "snapshot_id" in alice.type("backup", "now", "choir", "--json", status=None), "a backup")
+    wait_for_backup(around)
 
 
 def test_an_app_and_a_container_of_docker_reach_a_site_after_that_boot_and_a_restart_of_docker(around, machine, alice):
