@@ -1,6 +1,7 @@
 """The commands that follow a restore of the store."""
 
 import os
+import time
 
 import pytest
 
@@ -50,6 +51,8 @@ def test_on_the_server_the_operator_recovers_and_confirms_without_an_option_or_a
 @pytest.mark.parametrize("command", ["attention", "node list", "reservation list"])
 def test_on_the_server_no_command_answers_from_an_empty_store_in_place_of_the_grids(cli, command, folder, monkeypatch):
     """Root gets the grid's answer, and another user a refusal."""
+    now = time.time()
+    monkeypatch.setattr("time.time", lambda: now)  # answers say how long ago something was
     assert cli(*command.split()) == cli(*command.split(), "--config", str(folder / "etc/serve.toml"))
     monkeypatch.setattr(os, "access", lambda _path, mode: mode != os.W_OK)
     refused = cli(*command.split())
