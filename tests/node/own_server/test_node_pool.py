@@ -143,8 +143,11 @@ def test_after_a_power_cut_during_the_pause_the_app_has_its_data_in_a_larger_poo
         asked = app.back_up_meanwhile()
         await_pause()
         written = app.count()
+        starts = len(app.starts())
         app.node.reboot().start_agent("--pool", "2GiB")
-    until(lambda: (app.disk(ROWS) / "count").exists() and app.count() > written, "a write of the app")
+    until(lambda: (app.disk(FILES) / "starts").exists() and len(app.starts()) > starts, "the start of the app")
+    assert app.count() >= written
+    app.wait_for_writes()
     assert app.starts()[-1] == "1:new"
     assert asked.exception()
     until(lambda: find(app.node, app.grid).pool.disk > 1800, "the size of the pool")
