@@ -21,6 +21,9 @@ _START_ORDER = ("network", "zdb", "volume", "container", "kubernetes")
 _POLLED_DURATION = 10 * 365 * 86400
 """In seconds. Some nodes keep the first duration that they receive, and delete the workload after it."""
 
+_Hosts = dict[frozenset[str], dict[str, list[str]]]
+"""The results of `_collect_hosts` for one reservation, by networks. Most containers are in the same ones."""
+
 
 def hand_out(case: Case, node_id: str, workload_schema: Schema) -> list[Workload]:
     """Return the workloads of a reservation that a node has to run or delete, sorted by `turn_of`.
@@ -35,7 +38,8 @@ def hand_out(case: Case, node_id: str, workload_schema: Schema) -> list[Workload
     wanted = {placement.workload_id for placement in case.not_yet_deleted() if node_id in ("", placement.node_id)}
     workloads = workloads_of(case.reservation.data_reservation, case.options)
     refs = [ref for ref in workloads if ref.workload.workload_id in wanted]
-    envelopes = [_build_envelope(case, ref, node_id, workload_schema, is_polled=node_id != "") for ref in refs]
+    hosts: _Hosts = {}
+    envelopes = [_build_envelope(case, ref, node_id, workload_schema, hosts, is_polled=node_id != "") for ref in refs]
     return sorted(envelopes, key=turn_of) if len(envelopes) > 1 else envelopes
 
 
@@ -53,32 +57,28 @@ def envelope(case: Case, workload_id: int, workload_schema: Schema, *, node_id: 
     """
     for ref in workloads_of(case.reservation.data_reservation, case.options):
         if ref.workload.workload_id == workload_id:
-            return _build_envelope(case, ref, node_id, workload_schema)
+            return _build_envelope(case, ref, node_id, workload_schema, {})
     raise NotFound(f"there is no workload {format_gwid(case.reservation.id, workload_id)}", next_step="workload list")
 
 
 def _build_envelope(
-    case: Case, ref: WorkloadRef, node_id: str, workload_schema: Schema, *, is_polled: bool = False
+    case: Case, ref: WorkloadRef, node_id: str, workload_schema: Schema, hosts: _Hosts, *, is_polled: bool = False
 ) -> Workload:
     """Wrap a workload in the envelope that nodes get. An empty ``node_id`` stands for all its nodes."""
     reservation = case.reservation
     workload_id = ref.workload.workload_id
-    placements = [
-        placement
-        for placement in case.placements
-        if placement.workload_id == workload_id and node_id in ("", placement.node_id)
-    ]
-    to_delete = all(case.is_ending(*placement.row) for placement in placements)
+    nodes = [node for node in ref.node_ids if node_id in ("", node)]
+    to_delete = all(case.is_ending(node, workload_id) for node in nodes)
     duration = _POLLED_DURATION
     if not is_polled:
-        duration = case.end_of_workload(workload_id, node_id) - reservation.epoch
+        duration = max([case.end_of(case.owner_of(node)) for node in nodes], default=0) - reservation.epoch
     empty = cast("Workload", workload_schema.type())
     return with_fields(
         empty,
         workload_id=format_gwid(reservation.id, workload_id),
         user=str(reservation.customer_tid),
         type=type(empty.type)(ref.kind),
-        content=_build_content(case, ref, node_id),
+        content=_build_content(case, ref, node_id, hosts),
         created=reservation.epoch,
         duration=1 if to_delete else max(1, duration),  # old nodes ignore to_delete, and delete expired workloads
         signature=reservation.customer_signature,
@@ -86,14 +86,14 @@ def _build_envelope(
     )
 
 
-def _build_content(case: Case, ref: WorkloadRef, node_id: str) -> dict[str, Any]:
+def _build_content(case: Case, ref: WorkloadRef, node_id: str, hosts: _Hosts) -> dict[str, Any]:
     """Return the ``content`` of an envelope: the workload as plain data, with its options and its revision."""
     content: dict[str, Any] = to_dict(ref.workload)
     content["reservation_id"] = case.reservation.id
     if ref.kind is WorkloadKind.network:
         _complete_network(content, case, ref, node_id)
     elif ref.kind is WorkloadKind.container:
-        _complete_container(content, case, ref.workload)
+        _complete_container(content, case, ref.workload, hosts)
     stamp = case.stamp_of(content["node_id"], ref.workload.workload_id)
     if ref.options:
         # Nodes without the feature ``change`` refuse the options that only revisions use.
@@ -117,7 +117,7 @@ def _complete_network(content: dict[str, Any], case: Case, ref: WorkloadRef, nod
         content["publish"] = msgspec.to_builtins(published)
 
 
-def _complete_container(content: dict[str, Any], case: Case, container: Container) -> None:
+def _complete_container(content: dict[str, Any], case: Case, container: Container, hosts: _Hosts) -> None:
     """Add hosts to the content of a container, and resolve what nodes cannot: unset amounts, and ids such as ``-3``."""
     capacity = content["capacity"]
     defaults = container_resources(capacity)._asdict()
@@ -132,18 +132,20 @@ def _complete_container(content: dict[str, Any], case: Case, container: Containe
     if row in case.terms.retries and not case.with_terms(retries=()).is_ending(*row):
         content["retried"] = True
     if case.options:
-        content["hosts"] = _collect_hosts(case, container)
+        networks = frozenset(connection.network_id for connection in container.network_connection)
+        if networks not in hosts:
+            hosts[networks] = _collect_hosts(case, networks)
+        content["hosts"] = dict(hosts[networks])
 
 
-def _collect_hosts(case: Case, container: Container) -> dict[str, list[str]]:
-    """Return the names of the containers that share a network with a container, by their addresses there."""
+def _collect_hosts(case: Case, networks: frozenset[str]) -> dict[str, list[str]]:
+    """Return the names of the containers in some networks, by their addresses there."""
     names = {
         options.workload_id: (options.name, *options.aliases) if options.name else options.aliases
         for options in case.options
     }
     for workload_id in case.removed:
         names.pop(workload_id, None)
-    networks = {connection.network_id for connection in container.network_connection}
     hosts: dict[str, list[str]] = {}
     for other in case.reservation.data_reservation.containers:
         if not names.get(other.workload_id):
