@@ -47,7 +47,7 @@ def find_holders(context: Context, reader: Reader, reservation: Reservation, now
     holds = _holds_of(reservation)
     if not holds:
         return []
-    marks = {_digest(hold.node_id): hold.node_id for hold in holds}
+    marks = {make_digest(hold.node_id): hold.node_id for hold in holds}
     stored = reader.get_documents(HELD, [*marks, *[hold.key for hold in holds]])
     for mark in marks.keys() - stored.keys():
         stored |= _first_documents(context, reader, marks[mark])
@@ -92,7 +92,7 @@ def take_held(transaction: Transaction, reservation_id: int, holders: Holders) -
 
 
 @lru_cache(4096)
-def _digest(*what: object) -> str:
+def make_digest(*what: object) -> str:
     """Return a digest for a key, as names and node ids are too long for one."""
     return blake2b(_encode(what), digest_size=8).hexdigest()
 
@@ -104,11 +104,11 @@ def _holds_of(reservation: Reservation) -> list[Hold]:
         path = f"data_reservation.networks[{position}]"
         number = network.workload_id
         name = network.name
-        own = _digest(reservation.customer_tid, name)
+        own = make_digest(reservation.customer_tid, name)
         for index, resource in enumerate(network.network_resources):
             node_id = resource.node_id
             port = resource.wireguard_listen_port
-            node = _digest(node_id)  # last, so that the documents of a network are on few pages of the store
+            node = make_digest(node_id)  # last, so that the documents of a network are on few pages of the store
             holds.append(Hold(own + node, node_id, number, name, f"{path}.name"))
             port_path = f"{path}.network_resources[{index}].wireguard_listen_port"
             holds.append(Hold(f"{port}-{node}", node_id, number, name, port_path, port))
@@ -138,7 +138,7 @@ def _first_documents(context: Context, reader: Reader, node_id: str) -> dict[Key
 
     An empty document under the node's own key marks that this was done.
     """
-    holders = defaultdict[Key, list[int]](list, {_digest(node_id): []})
+    holders = defaultdict[Key, list[int]](list, {make_digest(node_id): []})
     for record in reader.find(Filter(node_id=node_id, states=_HOLDING)):
         case = context.documents.readable(record)
         for hold in _holds_of(case.reservation) if case else ():

@@ -7,6 +7,7 @@ from ...bcdb import Filter, Reader
 from ...errors import Problem
 from ...rules import Case, Lookups, Reservation
 from ..runtime._context import Context
+from ._addresses import find_neighbour_ids
 
 
 def check_used(context: Context, reader: Reader, reservation: Reservation, wanted: Lookups, now: int) -> list[Problem]:
@@ -16,7 +17,7 @@ def check_used(context: Context, reader: Reader, reservation: Reservation, wante
     customer = reservation.customer_tid
     records = list(reader.get_each(sorted(wanted.reservation_ids)))
     for node_id in wanted.network_nodes:
-        records.extend(reader.find(Filter(node_id=node_id, states=rules.LIVE, customer_tid=customer)))
+        records.extend(reader.get_each(find_neighbour_ids(reader, reservation, node_id)))
     live = [
         context.documents.readable(record)
         for record in records

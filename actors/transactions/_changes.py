@@ -23,6 +23,7 @@ from ...rules.lifecycle._crashing import is_repeated_run
 from ...rules.lifecycle._events import CustomerRefused, NodePaused, Resumed
 from ..balances._book import book_draws
 from ..claims._acceptances import find_acceptance, find_waiting_ids, rules_for
+from ..claims._addresses import index_revision
 from ..claims._capacity import update_reserved
 from ..claims._checks import claim
 from ..claims._free_sums import update_free_sums
@@ -281,6 +282,8 @@ def write_step(context: Context, transaction: Transaction, step: Step, cause: Ca
         transaction.dequeue(node_id, reservation_id, workload_id)
     if before is not None and case.terms.changes:
         note_outcomes(transaction, before, case)
+        if case.revision != before.revision:
+            index_revision(transaction, case)
     update_reserved(context, transaction, before, case)
     update_derived(transaction, before, case)
     if case.terms.sites or (before and before.terms.sites):

@@ -10,6 +10,7 @@ from ...errors import InputError, Problem
 from ...released import with_released
 from ...rules import Case, KnownEntries, Price, Purpose, Reservation, Step, Terms, Verification
 from ...rules.validation._known import add_private_terms
+from ..claims._addresses import index_new_reservations
 from ..claims._capacity import add_registered, check_free, needs_sums
 from ..claims._forgotten import refuse_forgotten_name
 from ..claims._names import check_names
@@ -54,6 +55,8 @@ class Registration(msgspec.Struct, kw_only=True):
         case = write_new(self.context, transaction, self._open_case(transaction), self.cause, self.order.metadata)
         if self.verification:
             take_held(transaction, case.reservation.id, holders)
+        for node_id in self.known.needs.network_nodes:
+            index_new_reservations(self.context, transaction, case.reservation.customer_tid, node_id)
         if needs_sums(self.context, self.known):
             add_registered(transaction, case, self.known.needs.workloads)
         self.repeat.store(transaction, case.reservation.id)

@@ -5,13 +5,14 @@ from collections.abc import Iterator, Mapping
 import msgspec
 
 from ... import rules
-from ...bcdb import Reader, Transaction
+from ...bcdb import HOST_PREFIX, Reader, Transaction
 from ...rules import Case, Difference, ResultState
 
 REVISIONS = "reservation_revision"
 """The collection, by reservation id and number."""
 KEPT = 100
 """How many of the last revisions of a reservation are kept, beside the first and the current one."""
+_OWN_WRITES = f"{HOST_PREFIX}revision_writes"  # an empty collection, whose version rises with that of `REVISIONS`
 
 
 class Revision(msgspec.Struct, frozen=True, omit_defaults=True):
@@ -104,6 +105,12 @@ def _note(transaction: Transaction, case: Case, number: int, **fields: object) -
 
 def _put(transaction: Transaction, case: Case, revision: Revision) -> None:
     transaction.put_document(REVISIONS, _key(case, revision.number), _encode(revision))
+    transaction.raise_version(_OWN_WRITES)
+
+
+def count_foreign_writes(reader: Reader) -> int:
+    """Return a number that changes when a version without the index of addresses stores a revision."""
+    return reader.version(REVISIONS) - reader.version(_OWN_WRITES)
 
 
 def _key(case: Case, number: int) -> str:
