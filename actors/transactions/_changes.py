@@ -21,6 +21,7 @@ from ...rules import Case, DeadlinePassed, Event, Gwid, KnownEntries, Purpose, S
 from ...rules.lifecycle import _renewing as renewing
 from ...rules.lifecycle._crashing import is_repeated_run
 from ...rules.lifecycle._events import CustomerRefused, NodePaused, Resumed
+from ...rules.reservation._resources import reserves_the_same
 from ..balances._book import book_draws
 from ..claims._acceptances import find_acceptance, find_waiting_ids, rules_for
 from ..claims._addresses import index_revision
@@ -271,7 +272,6 @@ def write_step(context: Context, transaction: Transaction, step: Step, cause: Ca
         transaction.insert(record)
     else:
         transaction.replace(record)
-        update_free_sums(transaction, before, case)
     if case.is_over and rules.refunds_of(case):
         transaction.put_document(REFUNDS, reservation_id, b"")
     elif case.terms.repaid:
@@ -282,9 +282,7 @@ def write_step(context: Context, transaction: Transaction, step: Step, cause: Ca
         transaction.dequeue(node_id, reservation_id, workload_id)
     if before is not None and case.terms.changes:
         note_outcomes(transaction, before, case)
-        if case.revision != before.revision:
-            index_revision(transaction, case)
-    update_reserved(context, transaction, before, case)
+    _update_claims(context, transaction, before, case)
     update_derived(transaction, before, case)
     if case.terms.sites or (before and before.terms.sites):
         update_names(transaction, before, case, cause.now)
@@ -297,6 +295,17 @@ def write_step(context: Context, transaction: Transaction, step: Step, cause: Ca
     )
     transaction.append_history(reservation_id, entry)
     return _update_balances(context, transaction, before, case, cause) if before else case
+
+
+def _update_claims(context: Context, transaction: Transaction, before: Case | None, after: Case) -> None:
+    """Update the sums of capacity, and the index of addresses."""
+    if before is None:
+        update_reserved(context, transaction, None, after)
+    elif not reserves_the_same(before, after):
+        update_reserved(context, transaction, before, after)
+        update_free_sums(transaction, before, after)
+        if after.revision != before.revision:
+            index_revision(transaction, after)
 
 
 def _update_balances(context: Context, transaction: Transaction, before: Case, after: Case, cause: Cause) -> Case:

@@ -185,9 +185,8 @@ def _is_recorded(case: Case, event: events.Event) -> bool:
 
 def _limit_result(case: Case, event: events.ResultReported, limit: int) -> events.ResultReported:
     """Return a report as it can be stored; refuse it if all results exceed ``limit``. A deletion loses its text."""
-    before = _measure_results(case)
     after = _measure_results(record_result(case, event, 0).case)
-    if after <= max(limit, before):
+    if after <= limit or after <= _measure_results(case):
         return event
     if is_deletion(event.result):
         return with_fields(event, result=with_fields(event.result, message="", data_json="", signature=b""))

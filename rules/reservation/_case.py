@@ -238,7 +238,7 @@ class Case(msgspec.Struct, frozen=True, gc=False):
 
     def check_placed(self, workload_id: int, node_id: str, *, path: str) -> None:
         """Raise `PermissionDenied`, with the given path, if a workload does not run on a node."""
-        if not any(placement.row == (node_id, workload_id) for placement in self.placements):
+        if not any(each.workload_id == workload_id and each.node_id == node_id for each in self.placements):
             gwid = format_gwid(self.reservation.id, workload_id)
             raise PermissionDenied(f"workload {gwid} does not run on node {node_id!r}", path=path)
 

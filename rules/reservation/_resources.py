@@ -166,9 +166,26 @@ def reserving(case: Case) -> list[WorkloadRef]:
     if not case.holds:
         return []
     # The id of the workload is enough: only networks are on several nodes, and they reserve nothing.
-    ended = {result.workload_id for result in reservation.results if result.state == ResultState.deleted}
+    ended = _collect_deleted_ids(case)
     workloads = workloads_of(reservation.data_reservation, case.options)
     return [ref for ref in workloads if format_gwid(reservation.id, ref.workload.workload_id) not in ended]
+
+
+def reserves_the_same(before: Case, after: Case) -> bool:
+    """Return whether an event cannot have changed what a reservation reserves, as with a result ok or error."""
+    if before.terms.changes and after.terms.changes:
+        before = before.changed(stamps=after.terms.changes.stamps)
+    return (
+        before.reservation.data_reservation is after.reservation.data_reservation
+        and (before.state, before.terms) == (after.state, after.terms)
+        and (before.options, before.proposal) == (after.options, after.proposal)
+        and _collect_deleted_ids(before) == _collect_deleted_ids(after)
+    )
+
+
+def _collect_deleted_ids(case: Case) -> set[str]:
+    deleted = int(ResultState.deleted)  # the enumerations of models compare slowly
+    return {result.workload_id for result in case.reservation.results if int(result.state) == deleted}
 
 
 def total_of(hardware: Hardware) -> Resources:

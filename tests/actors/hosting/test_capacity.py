@@ -142,3 +142,17 @@ def test_overbooking_is_allowed_by_default() -> None:
     world.register(disks(world, 100))
     assert reserved_hdd(world) == 200
     world.manager.stop()
+
+
+def test_only_a_result_that_deletes_changes_the_reserved_capacity(world: World) -> None:
+    one = world.bring("deploy", disks(world, 10, 20))
+    with world.manager.store.read() as reader:
+        version = reader.version("node_reserved")
+    world.report(f"{one.id}-1", world.north)
+    world.report(f"{one.id}-2", world.north, "error")
+    with world.manager.store.read() as reader:
+        assert reader.version("node_reserved") == version
+    world.sign(one, "delete", world.bob, world.carol)
+    assert reserved_hdd(world) == 30
+    world.report(f"{one.id}-1", world.north, "deleted")
+    assert reserved_hdd(world) == 20

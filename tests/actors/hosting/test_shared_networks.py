@@ -96,7 +96,10 @@ def test_an_address_that_an_earlier_version_has_added_is_taken(new_world):
 
 @pytest.mark.process
 def test_two_servers_on_a_database_know_the_same_addresses(new_database):
-    with World(path=new_database()) as world, workloadmanager.start(world.path, clock=world.clock) as second:
+    with (
+        World(path=new_database()) as world,
+        workloadmanager.start(world.path, clock=world.clock, packages=None) as second,
+    ):
         app = make_borrowing_app(world)
         sent = {"customer_tid": world.alice.tid, "data_reservation": order_at(world, "10.1.1.20")}
         assert_taken(world, "10.1.1.20", second.reservation_register(reservation=sent))
