@@ -61,6 +61,8 @@ class PostgresStore(Store):
         return bool(self._query(*has_work(node_id, states, from_id, now))[0][0])
 
     def get_documents(self, wanted: Mapping[str, Iterable[Key]]) -> dict[str, dict[Key, bytes]]:
+        if self._shared.reader is not None:
+            return super().get_documents(wanted)
         found: dict[str, dict[Key, bytes]] = {collection: {} for collection in wanted}
         lookup = {keys.document(name, key): (name, key) for name, each in wanted.items() for key in each if fits(key)}
         rows = self._query("SELECT key, value FROM document WHERE key = ANY(%b)", (list(lookup),)) if lookup else []

@@ -177,3 +177,22 @@ def test_a_transaction_of_one_change_is_of_no_use_to_the_next(store, held):
         store.submit(keep)
         late = [store.submit(lambda _: count(kept[0])), store.submit(lambda _: list(kept[1]))]
     assert all("ended" in str(future.exception(10)) for future in late)
+
+
+def test_a_reader_is_reused_until_its_block_ends_or_writes(store):
+    def put(body):
+        store.write(lambda transaction: transaction.put_document("notes", 1, body))
+
+    def get():
+        return store.get_documents({"notes": [1]})["notes"][1]
+
+    put(b"first")
+    with store.read() as reader:
+        assert reader.document("notes", 1) == b"first"
+        put(b"second")
+        with store.reusing(reader):
+            assert get() == b"first"
+        assert get() == b"second"
+        with store.reusing(reader):
+            put(b"third")
+            assert get() == b"third"
