@@ -54,7 +54,7 @@ def _list_warnings(
     nodes = context.availability_of(node_ids) if node_ids else {}
     with context.store.read() as reader:
         others = _related(context, reader, case)
-        ran_before = _ran_before_clock(context, reader, reservation)
+        ran_before = case.state is rules.NextAction.deploy and _ran_before_clock(context, reader, reservation)
     names = context.names_of(offline) if offline else {}
     offline = {wording.node(node_id, names.get(node_id, "")): seen for node_id, seen in offline.items()}
     now = context.deadline_time() if case.terms.backups or case.terms.is_private else 0

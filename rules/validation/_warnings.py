@@ -175,6 +175,8 @@ def _iter_writers(case: Case) -> Iterator[tuple[Gwid, int]]:
 
 def _warn_of_image_volumes(case: Case, wording: Wording) -> Iterator[str]:
     """Yield a warning for each container whose image or program keeps data outside of its volumes."""
+    if not case.reservation.results:
+        return
     noun = wording.noun("container")
     containers = {container.workload_id: container for container in case.reservation.data_reservation.containers}
     for placement, result in case.reports():
@@ -214,7 +216,7 @@ def _warn_of_terminals(case: Case, nodes: Mapping[str, Availability], wording: W
 
 def _warn_of_borrowing(case: Case, others: Sequence[Case], wording: Wording) -> Iterator[str]:
     """Yield who uses a reservation's volumes and networks, and which borrowed ones end before it does."""
-    lent = set(_iter_lendable(case))
+    lent = set(_iter_lendable(case)) if others else set()
     ends: dict[tuple[_Lent, str], int] = {}
     for other in others:
         for kind, number, what, node_id in _iter_borrowed(other):
