@@ -44,11 +44,13 @@ from support import postgres_server
 from support.machines.hosts import Missing
 from tenfold import measure_tenfold
 from waiting import measure_waiting
+from workloads import measure_workloads
 
 BENCHMARKS = {
     "calls": (measure_calls, 21),
     "growth": (measure_growth, 7),
     "tenfold": (measure_tenfold, 7),
+    "workloads": (measure_workloads, 3),
     "start": (measure_start, 21),
     "commands": (measure_commands, 7),
     "server": (measure_server, 7),

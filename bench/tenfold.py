@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import shutil
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from contextlib import contextmanager
 from functools import partial
 from pathlib import Path
@@ -162,22 +162,27 @@ CASES = (
 
 
 def measure_tenfold(folder: Path, rounds: int, _stored: int) -> Iterator[Row]:
+    """Measure the cases of this module."""
+    return compare_sizes(folder, rounds, CASES, {})
+
+
+def compare_sizes(folder: Path, rounds: int, cases: Iterable[Any], settings: dict[str, Any]) -> Iterator[Row]:
     """Compare each case at ten times its size with its small size, each in a store of its own."""
-    for number, (what, things, size, bar, prepare) in enumerate(CASES):
+    for number, (what, things, size, bar, prepare) in enumerate(cases):
         with (
-            _open_world(folder / f"large{number}") as large,
-            _open_world(folder / f"small{number}") as small,
+            _open_world(folder / f"large{number}", settings) as large,
+            _open_world(folder / f"small{number}", settings) as small,
             prepare(large, 10 * size) as measure_large,
             prepare(small, size) as measure_small,
         ):
             found = take_turns(rounds, measure_large, measure_small)
-        yield compared(f"{what}: {10 * size:,} {things}, beside {size}", found, bar, table="growth")
+        yield compared(f"{what}: {10 * size:,} {things}, beside {size:,}", found, bar, table="growth")
 
 
 @contextmanager
-def _open_world(store: Path) -> Iterator[World]:
+def _open_world(store: Path, settings: dict[str, Any]) -> Iterator[World]:
     """Yield a world whose node ``north`` has room for all orders, and makes an offer as real nodes do."""
-    with World(path=str(store)) as world:
+    with World(settings, path=str(store)) as world:
         offer_node(world.manager, world.north.node_id)
         yield world
 
