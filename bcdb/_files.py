@@ -87,6 +87,7 @@ def locked(directory: Path, *, exclusive: bool = False, timeout: float = float("
     Raise `Conflict` if the lock is not free within ``timeout`` seconds.
     """
     descriptor = os.open(directory, os.O_RDONLY | os.O_DIRECTORY | os.O_CLOEXEC)
+    process_id = os.getpid()
     deadline = time.monotonic() + timeout
     try:
         while True:
@@ -99,6 +100,8 @@ def locked(directory: Path, *, exclusive: bool = False, timeout: float = float("
             time.sleep(0.01)
         yield
     finally:
+        if os.getpid() == process_id:  # a forked child would release the lock of its parent
+            fcntl.flock(descriptor, fcntl.LOCK_UN)  # gevent closes a directory only later
         os.close(descriptor)
 
 

@@ -19,6 +19,7 @@ from redis.backoff import EqualJitterBackoff
 from .. import errors, signing
 from ..address import Address, is_loopback
 from ..errors import InputError, Internal, Problem, Unavailable, WorkloadManagerError
+from ..event_loops import make_loop, run_loop
 from ..root_certificates import find_fallback_file
 from ..schema import brief
 
@@ -80,8 +81,8 @@ def client_loop() -> asyncio.AbstractEventLoop:
     """Return the event loop that all clients of a process share. The first call starts its thread."""
     with _lock:
         if not _loops or not _loops[-1][0].is_alive():
-            loop = asyncio.new_event_loop()
-            thread = threading.Thread(target=loop.run_forever, name="workloadmanager-client", daemon=True)
+            loop = make_loop()
+            thread = threading.Thread(target=run_loop, args=(loop,), name="workloadmanager-client", daemon=True)
             thread.start()
             _loops.append((thread, loop))
         return _loops[-1][1]

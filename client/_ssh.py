@@ -17,6 +17,7 @@ import msgspec
 
 from .. import rules, signing
 from ..errors import InputError, Overloaded, PermissionDenied, Unavailable, WorkloadManagerError
+from ..event_loops import make_loop, run_loop
 from ._ssh_protocol import ALGORITHMS, MAX_REQUEST, Hop, Request, error_of, key_data
 
 T = TypeVar("T")
@@ -55,8 +56,8 @@ class SshConnection:
         self.gwid = ways[0][-1].user
         self._opened: list[asyncssh.SSHClientConnection | asyncio.Server] = []
         os.environ.setdefault("LOGNAME", str(os.getuid()))  # asyncssh needs a name, which users of containers can lack
-        self._loop = asyncio.new_event_loop()
-        self._thread = threading.Thread(target=self._loop.run_forever, name="ssh", daemon=True)
+        self._loop = make_loop()
+        self._thread = threading.Thread(target=run_loop, args=(self._loop,), name="ssh", daemon=True)
         self._thread.start()
         try:
             self._connection = self._wait_for(self._connect(ways))

@@ -18,6 +18,7 @@ from ..actors import Phonebook as AnyPhonebook
 from ..bcdb import Timekeeper, open_store, without_password
 from ..directory import DIRECTORY_CALLS, PHONEBOOK_CALLS, Directory, Phonebook
 from ..errors import InputError, Problem, WorkloadManagerError
+from ..greenlets import check_patch
 from ..rules import Settings
 from ..schema import Registry, near_miss, shown
 from ._collections import vacate_collections
@@ -48,6 +49,7 @@ def start_host(
     clock: Callable[[], float] | None = None,
 ) -> WorkloadManager:
     """Start the store, the actors, the other packages and a server, or nothing. See `workloadmanager.start`."""
+    check_patch()
     location = _location(path)
     folders = None if packages is None else folders_of(packages)
     extra_actors = dict(FURTHER_CALLS)

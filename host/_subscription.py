@@ -6,6 +6,7 @@ it, so a subscriber that falls behind costs no memory, and the writer never wait
 
 import inspect
 import logging
+import os
 import threading
 from collections.abc import Callable
 from concurrent import futures
@@ -19,6 +20,7 @@ import pykka
 
 from ..actors import Context, RateLimit
 from ..errors import InputError, Overloaded, Unavailable, WorkloadManagerError
+from ..greenlets import halt_if_forked
 from ..schema import shown
 from ._supervisor import ActorRef
 
@@ -57,6 +59,7 @@ class Subscription:
         self._send = _choose_sender(subscriber, self._actor_ref)
         with context.store.read() as reader:
             self._commit = reader.appended_since(None).commit
+        self._process_id = os.getpid()
         self._is_closed = False
         self._is_finishing = False
         self._is_loop_blocked = False  # whether a coroutine waits for the end
@@ -113,6 +116,7 @@ class Subscription:
                 if is_last_round:
                     return
                 self._woken.wait(_INTERVAL)
+                halt_if_forked(self._process_id)
         finally:
             self._context.feed.forget(self._woken.set)
 

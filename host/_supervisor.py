@@ -1,6 +1,7 @@
 """Starts actors, and restarts them after a crash, with exponential backoff."""
 
 import logging
+import os
 import threading
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from concurrent.futures import Future
@@ -13,6 +14,7 @@ import pykka
 
 from ..actors import LazyActor
 from ..errors import Unavailable, WorkloadManagerError, in_words
+from ..greenlets import halt_if_forked
 
 logger = logging.getLogger(__name__)
 
@@ -251,7 +253,9 @@ class Supervisor:
         return actor_ref
 
     def _run(self) -> None:
+        process_id = os.getpid()
         while not self._stopping.wait(self._interval):
+            halt_if_forked(process_id)
             if self.were_all_stopped:
                 self._all_stopped()
                 return

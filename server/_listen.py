@@ -1,9 +1,11 @@
-"""Opens the listening sockets of a server: TCP and Unix."""
+"""Opens the listening sockets of a server, TCP and Unix, and accepts their clients."""
 
+import asyncio
 import contextlib
 import errno
 import logging
 import os
+import resource
 import socket
 import stat
 from collections.abc import Iterable, Iterator
@@ -18,6 +20,7 @@ logger = logging.getLogger(__name__)
 _BACKLOG = 4096  # connections that wait for accept(); the system may allow fewer
 _MISSING = (errno.EADDRNOTAVAIL, errno.EAFNOSUPPORT)
 """The errors for an address that this machine does not have."""
+_OWN_FILES = 128  # open files besides the connections: the store, the log, listening sockets, rejected connections
 _ONLY_OWNER = 0o600
 _CONNECT_TIMEOUT = 1.0  # seconds; a server that is too busy to accept within them counts as running
 
@@ -118,6 +121,41 @@ def _remove_stale(path: Path) -> None:
         if client.connect_ex(str(path)) == errno.ECONNREFUSED:
             path.unlink(missing_ok=True)
             logger.info("replacing the stale socket %s", path)
+
+
+async def accept_client(server: socket.socket) -> tuple[socket.socket, str]:
+    """Wait for a connection, accept it, and return it with the address of its client.
+
+    The loop's own ``sock_accept`` accepts before its caller wakes up, so a caller that is cancelled loses the socket.
+    """
+    loop = asyncio.get_running_loop()
+    while True:
+        readable = asyncio.Event()
+        loop.add_reader(server, readable.set)
+        try:
+            await readable.wait()
+        finally:
+            loop.remove_reader(server)
+        with contextlib.suppress(BlockingIOError):  # the client has left already
+            client, peer = server.accept()
+            client.settimeout(0)
+            return client, peer[0] if isinstance(peer, tuple) else "unix"
+
+
+def raise_file_limit(connections: int) -> int:
+    """Raise ``RLIMIT_NOFILE`` to what the connections need. Return how many connections fit."""
+    needed = connections + _OWN_FILES
+    soft, hard = resource.getrlimit(resource.RLIMIT_NOFILE)
+    if soft == resource.RLIM_INFINITY or soft >= needed:
+        return connections
+    with contextlib.suppress(OSError, ValueError):  # a sandbox can forbid it
+        allowed = needed if hard == resource.RLIM_INFINITY else min(needed, hard)
+        resource.setrlimit(resource.RLIMIT_NOFILE, (allowed, hard))
+        soft = allowed
+    if soft < needed:
+        message = "this process can open %d files, too few for maximum_connections of %d: %s"
+        logger.warning(message, soft, connections, f"raise the limit (ulimit -n {needed})")
+    return min(connections, max(soft - _OWN_FILES, soft // 2))
 
 
 def _listen_error(address: Address, error: OSError) -> WorkloadManagerError:

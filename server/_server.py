@@ -6,7 +6,6 @@ import asyncio
 import contextlib
 import logging
 import os
-import resource
 import socket
 import threading
 import weakref
@@ -22,12 +21,13 @@ import uvloop
 from ..actors import RateLimit, catch_up, find_approved
 from ..address import ENCRYPTED, HTTP, Address
 from ..errors import Overloaded, Unavailable, in_words
+from ..event_loops import isolate_thread, make_loop
 from ..host import Periodic, Runtime, ServerFigures, WorkloadManager, info_of
 from ._access import LOGIN, WATCH, Login, Watch
 from ._budget import Slot
 from ._certificate import Certificate
 from ._farewell import Refusal
-from ._listen import Listener, listen
+from ._listen import Listener, accept_client, listen, raise_file_limit
 from ._options import Gedis, Http
 from ._state import STOP_TIMEOUT, THREAD, Names, ServerState
 from ._tls import TLS_BYTES, TlsLayer
@@ -38,7 +38,6 @@ if TYPE_CHECKING:
 
 logger = logging.getLogger(__name__)
 
-_OWN_FILES = 128  # open files besides the connections: the store, the log, listening sockets, rejected connections
 _LOG_INTERVAL = 60.0  # seconds between log lines for the same problem
 _SWEEP_INTERVAL = 1.0  # seconds between checks of the timeouts
 _KEY_INTERVAL = 1.0  # seconds between checks of the keys of logged-in users
@@ -81,7 +80,7 @@ class Server:
         self._listeners = listen((*self.state.gedis.addresses, *self.state.http.addresses))
         self.state.bound = tuple(listener.address for listener in self._listeners)
         _running.add(self)
-        self._max_connections = _raise_file_limit(self._max_connections)
+        self._max_connections = raise_file_limit(self._max_connections)
         self.state.strangers.leave_half_of(self._max_connections)
         self._thread.start()
         if failure := self._ready.exception():
@@ -132,7 +131,8 @@ class Server:
     def _run(self) -> None:
         """Run the event loop until the server is stopped. If it crashes, the host goes on without it."""
         try:
-            with asyncio.Runner(loop_factory=uvloop.new_event_loop) as runner:
+            isolate_thread()
+            with asyncio.Runner(loop_factory=partial(make_loop, uvloop.new_event_loop)) as runner:
                 runner.run(self._serve())
         except BaseException as error:
             if self._ready.done():
@@ -173,7 +173,7 @@ class Server:
         listener.socket.settimeout(0)
         while True:
             try:
-                client, host = await _accept_client(listener.socket)
+                client, host = await accept_client(listener.socket)
             except OSError as error:
                 if self._accept_errors.take() is not None:
                     logger.error("cannot accept connections: %s", in_words(error))
@@ -308,41 +308,6 @@ class Server:
         for listener in listeners:
             listener.close()
         _running.discard(self)
-
-
-async def _accept_client(server: socket.socket) -> tuple[socket.socket, str]:
-    """Wait for a connection, accept it, and return it with the address of its client.
-
-    The loop's own ``sock_accept`` accepts before its caller wakes up, so a caller that is cancelled loses the socket.
-    """
-    loop = asyncio.get_running_loop()
-    while True:
-        readable = asyncio.Event()
-        loop.add_reader(server, readable.set)
-        try:
-            await readable.wait()
-        finally:
-            loop.remove_reader(server)
-        with contextlib.suppress(BlockingIOError):  # the client has left already
-            client, peer = server.accept()
-            client.settimeout(0)
-            return client, peer[0] if isinstance(peer, tuple) else "unix"
-
-
-def _raise_file_limit(connections: int) -> int:
-    """Raise ``RLIMIT_NOFILE`` to what the connections need. Return how many connections fit."""
-    needed = connections + _OWN_FILES
-    soft, hard = resource.getrlimit(resource.RLIMIT_NOFILE)
-    if soft == resource.RLIM_INFINITY or soft >= needed:
-        return connections
-    with contextlib.suppress(OSError, ValueError):  # a sandbox can forbid it
-        allowed = needed if hard == resource.RLIM_INFINITY else min(needed, hard)
-        resource.setrlimit(resource.RLIMIT_NOFILE, (allowed, hard))
-        soft = allowed
-    if soft < needed:
-        message = "this process can open %d files, too few for maximum_connections of %d: %s"
-        logger.warning(message, soft, connections, f"raise the limit (ulimit -n {needed})")
-    return min(connections, max(soft - _OWN_FILES, soft // 2))
 
 
 def _log_loop_error(_loop: asyncio.AbstractEventLoop, context: dict[str, Any]) -> None:

@@ -32,6 +32,8 @@ LAYERS = {
     "released": 1,
     "request_limits": 1,
     "text_files": 1,
+    "greenlets": 1,
+    "event_loops": 2,
     "schema": 2,
     "models": 3,
     "rules": 4,

@@ -5,6 +5,7 @@ import inspect
 from collections.abc import Mapping
 from contextlib import suppress
 from dataclasses import replace
+from functools import cached_property, partial
 from math import inf
 from threading import Event
 from time import monotonic
@@ -18,8 +19,20 @@ from pykka.messages import ProxyCall
 from ...bcdb import Store
 from ...errors import InputError, Internal, Problem, WorkloadManagerError
 from ...request_limits import check_arguments
-from ...schema import NOT_SET
-from ._access import HOST, OWN_NAMESPACE, Access, Call, Caller, Request, check_access, read_call, schemas_of
+from ...schema import NOT_SET, Schema
+from ._access import (
+    HOST,
+    OWN_NAMESPACE,
+    Access,
+    Call,
+    Caller,
+    Request,
+    Schemas,
+    add_replies,
+    check_access,
+    read_call,
+    schemas_of,
+)
 from ._actor import Actor, Reference
 from ._admission import admit_request
 from ._context import Context, id_of
@@ -77,6 +90,7 @@ class CallActor(Actor):
 
     _call: ClassVar[Call]
     _aliases: ClassVar[tuple[str, ...]] = ()
+    _is_lazy = False  # see `LazyActor`
     _access: ClassVar[Access] = Access.operator
     _subject: ClassVar[str] = ""  # the main argument: the paths of validation errors start inside it
     _blocks: ClassVar[Mapping[str, str]] = {}
@@ -107,7 +121,24 @@ class CallActor(Actor):
         self._meter = self.actor_inbox.meter = context.meters.of(self._call.name)
         self._caller: Caller = HOST
         self._has_limits = False  # whether the limits of requests apply to the current message
-        self._input, self._output = schemas_of(self._call, context.registry, namespace=context.namespace)
+        self.__read_blocks = partial(schemas_of, self._call, namespace=context.namespace)
+        if self._is_lazy:  # the blocks of all calls would take a fifth of a start
+            context.registry.add_later(add_replies)
+            context.registry.add_later(self.__read_blocks)
+        else:
+            self._input, self._output = self.__schemas
+
+    @cached_property
+    def __schemas(self) -> Schemas:
+        return self.__read_blocks(self._context.registry)
+
+    @cached_property
+    def _input(self) -> Schema:
+        return self.__schemas.input
+
+    @cached_property
+    def _output(self) -> Schema:
+        return self.__schemas.output
 
     def on_receive(self, message: object) -> object:
         """Answer a call. The message is a mapping of the arguments by name, or a `Request`."""

@@ -4,6 +4,7 @@ import threading
 
 import pykka
 
+from ...greenlets import check_patch
 from ._actor import Actor, Envelope, is_stop_message
 
 
@@ -12,6 +13,8 @@ class LazyActor(Actor):
 
     The actor is alive and in Pykka's registry from its start, like any other. It must not depend on `on_start`.
     """
+
+    _is_lazy = True  # so a call reads its blocks when they are first needed
 
     def _start_actor_loop(self) -> None:
         """Wait for the first message. Pykka calls this to start the thread."""
@@ -34,6 +37,7 @@ class LazyActor(Actor):
 
     def _start_thread(self) -> bool:
         """Return whether the thread has started. None starts at a limit of the system, or while Python 3.12 exits."""
+        check_patch()
         try:
             super()._start_actor_loop()
         except RuntimeError:

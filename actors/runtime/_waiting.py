@@ -3,6 +3,7 @@
 import heapq
 import logging
 import math
+import os
 import threading
 from collections.abc import Callable, Collection, Mapping
 from concurrent.futures import Future
@@ -12,6 +13,7 @@ from time import monotonic
 import msgspec
 
 from ...errors import InputError, WorkloadManagerError
+from ...greenlets import check_patch, halt_if_forked
 from ._access import Request
 from ._actor import Postponed
 from ._context import Context
@@ -104,6 +106,7 @@ class WaitingPolls:
         poll = _Poll(node_id, look, empty, Postponed(), tools)
         number = next(self._numbers)
         if self._thread.ident is None:
+            check_patch()
             self._context.feed.wake(self._on_change)
             self._thread.start()
         with self._lock:
@@ -135,8 +138,10 @@ class WaitingPolls:
             self._woken.set()
 
     def _run(self) -> None:
+        process_id = os.getpid()
         while not self._is_stopping:
             self._woken.wait(_INTERVAL if self._polls else None)
+            halt_if_forked(process_id)
             self._woken.clear()
             try:
                 if self._polls:

@@ -1,6 +1,7 @@
 """Connections to a database: a pool for readers, and single ones for changes."""
 
 import logging
+import os
 import time
 from collections.abc import Callable, Generator, Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
@@ -12,6 +13,7 @@ from psycopg.pq import TransactionStatus
 from psycopg_pool import ConnectionPool
 
 from ...errors import InputError, Unavailable
+from ...greenlets import halt_if_forked
 from ..tables._records import T
 
 Row = tuple[Any, ...]
@@ -82,7 +84,9 @@ class Backoff:
         if time.monotonic() - self._since > OUTAGE_TIMEOUT:
             unsure = "it is not known whether this was stored; look before you try again"
             raise LostError(f"the database does not answer: {reason}; {unsure if is_unsure else 'nothing was stored'}")
+        process_id = os.getpid()
         time.sleep(0.1)
+        halt_if_forked(process_id)
 
 
 class Connection(psycopg.Connection[Row]):
@@ -126,10 +130,12 @@ class Connection(psycopg.Connection[Row]):
         """Wrap a generator of psycopg that waits for an answer, and close the connection after the timeout."""
         timeout = self.timeout or QUERY_TIMEOUT
         end = time.monotonic() + timeout
+        process_id = os.getpid()
         try:
             wanted = next(answering)
             while True:
                 ready = yield wanted
+                halt_if_forked(process_id)
                 if not ready and time.monotonic() > end:
                     self.close()
                     raise psycopg.OperationalError(f"no answer for {timeout:.0f} s")
@@ -203,6 +209,11 @@ class Connections:
                     raise translated(error) from error
                 if waits:
                     self._backoff.wait(error)
+            except BaseException:  # such as a timeout of gevent, which must not cost the pool a connection
+                if connection is not None:
+                    connection.close()
+                    self.release(connection)
+                raise
             else:
                 connection.timeout = 0
                 self._backoff.reset()
@@ -210,12 +221,13 @@ class Connections:
 
     def release(self, connection: Connection) -> None:
         """Return a connection to the pool. It is committed, as psycopg drops prepared statements at a rollback."""
-        if connection.info.transaction_status != TransactionStatus.IDLE:
-            try:
+        try:
+            if connection.info.transaction_status != TransactionStatus.IDLE:
                 connection.commit()
-            except psycopg.Error:
-                connection.close()
-        self.pool.putconn(connection)
+        except psycopg.Error:
+            connection.close()
+        finally:
+            self.pool.putconn(connection)
 
     def _configure(self, connection: Connection) -> None:
         """Set up a new connection."""

@@ -17,6 +17,7 @@ from typing import Any, Generic
 from weakref import WeakSet
 
 from ...errors import Overloaded, Unavailable
+from ...greenlets import halt_if_forked
 from ._records import Expected, T, WriterFigures
 from ._transaction import Transaction
 from ._view import CLOSED
@@ -221,6 +222,7 @@ class Writer:
             if not self._queue:
                 self._woken.wait()
             self._sleeps = False
+        halt_if_forked(self.process)
         self._woken.clear()
         first = self._take()
         if first is not None:

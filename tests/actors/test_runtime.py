@@ -9,6 +9,7 @@ from concurrent.futures import Future
 
 import pykka
 import pytest
+from support.waiting import until
 
 from workloadmanager.actors import Actor, ActorStopped, Request, ask_async, ask_into
 from workloadmanager.errors import Conflict, Internal, NotFound, Overloaded, Unavailable
@@ -229,8 +230,7 @@ def test_an_exit_answers_its_caller_and_stops_all_actors(ref, gate):
     """Also one that waits for an answer of the actor that exits."""
     exits, other = ref.ask(failing(SystemExit(3)), block=False), Plain.start()
     other.tell(lambda: ref.ask("behind the exit"))
-    while ref.actor_inbox.waiting() < 2:
-        pass
+    until(lambda: ref.actor_inbox.waiting() >= 2)
     gate.opened.set()
     with pytest.raises(ActorStopped):
         exits.get(timeout=10)

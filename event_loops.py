@@ -1,0 +1,99 @@
+"""Makes the asyncio loops of background threads, so that they also run under gevent.
+
+There, all threads are greenlets of one system thread, for which asyncio knows only one running loop. A second loop
+would not start, and the host's own code would seem to run inside ours, where Django refuses its queries. So a loop
+counts as running only while its own greenlet runs.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import os
+import selectors
+import sys
+from collections.abc import Callable
+from importlib import import_module
+from typing import Any, NamedTuple
+
+from .greenlets import halt_if_forked, is_patched
+
+
+def make_loop(factory: Callable[[], asyncio.AbstractEventLoop] = asyncio.new_event_loop) -> asyncio.AbstractEventLoop:
+    """Return a new loop. Under gevent, ``factory`` is not used: uvloop would never let another greenlet run."""
+    if not is_patched():
+        return factory()
+    process_id = os.getpid()
+
+    class Selector(selectors.DefaultSelector):  # that of gevent, even if it has patched after this import
+        def select(self, timeout: float | None = None) -> list[tuple[selectors.SelectorKey, int]]:
+            ready = super().select(timeout)
+            if os.getpid() != process_id:
+                self.close()  # else the parent's sockets would wake this process again and again
+            halt_if_forked(process_id)
+            return ready
+
+    return asyncio.SelectorEventLoop(Selector())
+
+
+def run_loop(loop: asyncio.AbstractEventLoop) -> None:
+    """Run a loop in a background thread until it is stopped."""
+    isolate_thread()
+    loop.run_forever()
+
+
+def isolate_thread() -> None:
+    """Give a background thread its own running loop, even if it is a greenlet. Call this before it uses asyncio."""
+    if not is_patched():
+        return
+    greenlet = import_module("greenlet")
+    tracer = greenlet.gettrace()
+    if not isinstance(tracer, _Tracer):
+        tracer = _Tracer(tracer)
+        greenlet.settrace(tracer)
+    tracer.isolate(greenlet.getcurrent())
+
+
+class _LoopState(NamedTuple):
+    """What asyncio keeps for each system thread."""
+
+    loop: asyncio.AbstractEventLoop | None = None
+    task: asyncio.Task[Any] | None = None
+    generator_hooks: tuple[Any, Any] = (None, None)
+
+
+def _swap_state(state: _LoopState) -> _LoopState:
+    """Set the state of this system thread, and return the earlier one."""
+    loop = asyncio._get_running_loop()
+    task = None if loop is None else asyncio.current_task(loop)
+    earlier = _LoopState(loop, task, sys.get_asyncgen_hooks())
+    if task is not None:
+        asyncio._leave_task(task.get_loop(), task)
+    asyncio._set_running_loop(state.loop)
+    if state.task is not None:
+        asyncio._enter_task(state.task.get_loop(), state.task)
+    sys.set_asyncgen_hooks(*state.generator_hooks)
+    return earlier
+
+
+class _Tracer:
+    """Is called at each switch of greenlets. Each isolated one has a state of its own, and all others share one."""
+
+    def __init__(self, earlier: Callable[[str, Any], object] | None) -> None:
+        self._earlier = earlier  # the host's own tracer
+        self._shared = _LoopState()
+        self._isolated: dict[object, _LoopState] = {}
+
+    def isolate(self, current: object) -> None:
+        self._isolated[current] = _LoopState()
+        self._shared = _swap_state(_LoopState())
+
+    def __call__(self, event: str, greenlets: tuple[Any, Any]) -> None:
+        origin, target = greenlets
+        if origin in self._isolated:
+            self._isolated[origin] = _swap_state(self._shared)
+            if origin.dead:
+                del self._isolated[origin]
+        if target in self._isolated:
+            self._shared = _swap_state(self._isolated[target])
+        if self._earlier is not None:
+            self._earlier(event, greenlets)
