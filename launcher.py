@@ -97,7 +97,7 @@ class Packages:
     def __init__(self) -> None:
         self._added: list[Path] = []
         self._handle: WorkloadManager | None = None
-        self._fork_arguments: dict[str, Any] = {}  # those of `start` with which a forked process gets the same store
+        self._arguments: dict[str, Any] = {}  # those of the last `start`, with absolute paths
         self._lock = threading.RLock()
 
     def __repr__(self) -> str:
@@ -135,7 +135,7 @@ class Packages:
         """Start the workload manager for a package, or return the one that runs; see `Package.start`."""
         with self._lock:
             running = self._running
-            if running and (path is not None or options):
+            if running and not self._was_started_with(path, options):
                 raise Conflict("the workload manager is already running; stop it before a start with other options")
             handle = running or self._start_new(path, options)
             record = handle.packages.get(name)
@@ -158,14 +158,19 @@ class Packages:
         """Start a workload manager. Without arguments, a forked process uses those of its parent."""
         arguments = {"path": path, **options}
         if path is None and not options and self._handle is not None and runs_in_parent(self._handle):
-            arguments = dict(self._fork_arguments)
+            arguments = {**self._arguments, "gedis": None, "http": None}  # the parent has the ports
             if str(arguments["path"]) == MEMORY:
                 message = "the parent process has its store in memory, which a forked process cannot share"
                 raise Conflict(f'{message}; start the parent on a folder, or call start("{MEMORY}") for an empty store')
         folders = folders_of(arguments.pop("packages", ()))
         self._handle = start(packages=[*self._added, *folders], **arguments)
-        self._fork_arguments = _adapt_to_fork(arguments, folders)
+        self._arguments = _resolve_paths({**arguments, "packages": folders})
         return self._handle
+
+    def _was_started_with(self, path: str | Path | None, options: dict[str, Any]) -> bool:
+        """Return whether the last start had each of these arguments, as when a notebook runs a cell again."""
+        given = _resolve_paths(options if path is None else {**options, "path": path})
+        return all(self._arguments.get(name) == value for name, value in given.items())
 
     def _records(self) -> Records:
         with self._lock:
@@ -180,16 +185,18 @@ class Packages:
         return self._handle if self._handle is not None and self._handle.running else None
 
 
-def _adapt_to_fork(arguments: dict[str, Any], folders: Iterable[str | Path]) -> dict[str, Any]:
-    """Return the arguments of `start` for a forked process. Its working directory can differ, and ports are taken."""
-    path = arguments["path"]
-    if path is not None and is_folder(path):
-        path = folder_at(path)
-    packages = []
-    for folder in folders:
-        with suppress(InputError):  # this package does not run in the parent either
-            packages.append(folder_at(folder))
-    return {**arguments, "path": path, "packages": packages, "gedis": None, "http": None}
+def _resolve_paths(arguments: dict[str, Any]) -> dict[str, Any]:
+    """Return arguments of `start` that mean the same in any working directory."""
+    resolved = dict(arguments)
+    path = arguments.get("path")
+    if isinstance(path, str | Path) and is_folder(path):
+        resolved["path"] = folder_at(path)
+    if "packages" in arguments:
+        resolved["packages"] = []
+        for folder in folders_of(arguments["packages"]):
+            with suppress(InputError):  # this package does not run
+                resolved["packages"].append(folder_at(folder))
+    return resolved
 
 
 class Package:
@@ -218,7 +225,7 @@ class Package:
             options: the other arguments of `workloadmanager.start`.
 
         Raises:
-            Conflict: it runs already and options were given, or this package was added after its start.
+            Conflict: it runs already with other arguments, or this package was added after its start.
             Unavailable: this package does not run; the message says why.
             WorkloadManagerError: whatever `workloadmanager.start` raises.
         """

@@ -91,12 +91,12 @@ class Key:
         return f"Key(public_key={self.public_key!r})"
 
 
-PublicKey: TypeAlias = Key | str | bytes
-"""A public key: a `Key`, hex text of 64 digits, a node id, or 32 bytes."""
+PublicKey: TypeAlias = Key | SigningKey | VerifyKey | str | bytes
+"""A public key: a `Key`, a key of PyNaCl, hex text of 64 digits, a node id, or 32 bytes."""
 
 
 def sign(
-    key: Key,
+    key: Key | SigningKey,
     purpose: Purpose | str,
     *,
     json: str,
@@ -122,7 +122,7 @@ def sign(
     message = rules.signed_bytes(
         form, json=json, purpose=purpose, reservation_id=reservation_id, tid=tid, number=number, until=until
     )
-    return key.sign_bytes(message).hex()
+    return _as_key(key).sign_bytes(message).hex()
 
 
 def verify(
@@ -154,14 +154,14 @@ def verify(
     )
 
 
-def sign_deposit(key: Key, json: str) -> str:
+def sign_deposit(key: Key | SigningKey, json: str) -> str:
     """Sign a deposit as its farmer, as JSON text exactly as it is sent (``docs/reference/balances.md``)."""
     _utf8(json, "json")
-    return key.sign_bytes(deposit_bytes(json)).hex()
+    return _as_key(key).sign_bytes(deposit_bytes(json)).hex()
 
 
 def sign_result(
-    key: Key, *, state: int, message: str = "", data_json: str = "", form: Literal["2020", "2019"] = "2020"
+    key: Key | SigningKey, *, state: int, message: str = "", data_json: str = "", form: Literal["2020", "2019"] = "2020"
 ) -> str:
     """Sign a node's report about a workload. The state is 0 for an error, 1 for ok and 2 for deleted.
 
@@ -175,7 +175,7 @@ def sign_result(
     for text, path in ((message, "message"), (data_json, "data_json")):
         _utf8(text, path)
     covered = state if form == "2020" else None
-    signature = key.sign_bytes(rules.result_bytes(state=covered, message=message, data_json=data_json))
+    signature = _as_key(key).sign_bytes(rules.result_bytes(state=covered, message=message, data_json=data_json))
     return signature.hex() if form == "2020" else base64.b64encode(signature).decode()
 
 
@@ -188,7 +188,7 @@ def verify_result(public_key: PublicKey, signature: str, *, state: int, message:
     )
 
 
-def sign_login(key: Key, *, role: str, challenge: str, origin: str = "") -> str:
+def sign_login(key: Key | SigningKey, *, role: str, challenge: str, origin: str = "") -> str:
     """Sign the challenge that ``auth.challenge`` or ``POST /session/challenge`` returned, to log in without a secret.
 
     The role is ``operator``, ``node:<node id>`` or ``user:<threebot id>``, as for the challenge. ``origin`` is the
@@ -196,11 +196,16 @@ def sign_login(key: Key, *, role: str, challenge: str, origin: str = "") -> str:
     """
     for text, path in ((role, "role"), (challenge, "challenge"), (origin, "origin")):
         _utf8(text, path)
-    return key.sign_bytes(rules.login_bytes(role, challenge, origin)).hex()
+    return _as_key(key).sign_bytes(rules.login_bytes(role, challenge, origin)).hex()
 
 
 def sign_user(
-    key: Key, json: str, *, tid: int = 0, counter: int = 0, purpose: Literal["update", "edit", "remove"] = "update"
+    key: Key | SigningKey,
+    json: str,
+    *,
+    tid: int = 0,
+    counter: int = 0,
+    purpose: Literal["update", "edit", "remove"] = "update",
 ) -> str:
     """Sign a user's own entry in the phonebook, as JSON text exactly as it is sent.
 
@@ -210,7 +215,7 @@ def sign_user(
     if purpose not in ("update", "edit", "remove"):
         raise InputError(f"the purpose must be one of update, edit, remove, not {purpose!r}", path="purpose")
     _utf8(json, "json")
-    return key.sign_bytes(rules.user_bytes(json, tid=tid, counter=counter, purpose=purpose)).hex()
+    return _as_key(key).sign_bytes(rules.user_bytes(json, tid=tid, counter=counter, purpose=purpose)).hex()
 
 
 def seal(recipient: PublicKey, text: str) -> str:
@@ -225,13 +230,23 @@ def seal(recipient: PublicKey, text: str) -> str:
     return box.encrypt(_utf8(text, "text")).hex()
 
 
-def unseal(key: Key, sealed: str) -> str:
+def unseal(key: Key | SigningKey, sealed: str) -> str:
     """Return the secret that `seal` sealed to a key."""
-    opened = key.open_sealed(_from_hex(sealed, "sealed"))
+    opened = _as_key(key).open_sealed(_from_hex(sealed, "sealed"))
     try:
         return opened.decode()
     except UnicodeDecodeError as error:
         raise InputError("the secret is not UTF-8 text", path="sealed") from error
+
+
+def _as_key(key: Key | SigningKey) -> Key:
+    """Convert a key of PyNaCl. Another object can stand in for a key, such as one that signs in a TPM."""
+    if isinstance(key, SigningKey):
+        return Key(bytes(key))
+    if not hasattr(key, "sign_bytes") and not hasattr(key, "open_sealed"):
+        wanted = "a signing.Key, as signing.Key.from_hex(text) returns it, or a SigningKey of PyNaCl"
+        raise InputError(f"give {wanted}, not {type(key).__name__}", path="key")
+    return key
 
 
 def _purpose(purpose: Purpose | str) -> Purpose:
@@ -244,8 +259,10 @@ def _purpose(purpose: Purpose | str) -> Purpose:
 
 def _public_bytes(public_key: PublicKey) -> bytes:
     """Return the 32 bytes of a public key. Hex text is longer than any node id, so they cannot be confused."""
-    if isinstance(public_key, Key):
-        return bytes.fromhex(public_key.public_key)
+    if isinstance(public_key, Key | SigningKey):
+        return bytes.fromhex(_as_key(public_key).public_key)
+    if isinstance(public_key, VerifyKey):
+        return bytes(public_key)
     if isinstance(public_key, str):
         public_key = rules.node_key(public_key) or _from_hex(public_key, "public_key")
     if len(public_key) != _KEY_BYTES:

@@ -4,8 +4,11 @@ from collections.abc import Mapping
 from concurrent.futures import Future
 from typing import Any
 
+import msgspec
+
 from .. import rules
 from ..errors import InputError
+from ..schema import to_dict
 from .runtime._access import Access, Role, own_node
 from .transactions._lost_nodes import mark_node_found
 from .transactions._reporting import ReportingCall
@@ -33,6 +36,7 @@ class SetWorkloadResult(ReportingCall):
     ```
     """
 
+    _positional = ("global_workload_id", "result")
     _access = Access.anybody
 
     def set_workload_result(
@@ -60,6 +64,8 @@ class SetWorkloadResult(ReportingCall):
     def _prepare(self, message: Mapping[str, Any]) -> Mapping[str, Any]:
         """Accept ``data_json`` as a JSON value, and a signature as hex text, as nodes send them."""
         result = message.get("result")
+        if isinstance(result, msgspec.Struct) and hasattr(result, "data_json"):
+            result = to_dict(result)  # the object has read hex text as base64, and this gives that text back
         if not isinstance(result, Mapping):
             return message
         plain = dict(result)

@@ -23,6 +23,8 @@ class SignCustomer(SigningCall):
     ```
     """
 
+    _positional = ("reservation_id", "signature")
+
     def sign_customer(self, *, reservation_id: int, signature: str, tid: int | None = None) -> Future[object]:
         record = self._record(reservation_id)
         cause = self._verify_signature(record, rules.Purpose.customer, record.customer_tid, signature)

@@ -27,6 +27,8 @@ class SignDelete(SigningCall):
     ```
     """
 
+    _positional = ("reservation_id", "tid", "signature")
+
     def sign_delete(self, *, reservation_id: int, tid: int | None = None, signature: str = "") -> Future[object]:
         if tid is None and not signature and self._caller.role is Role.operator:
             answer = self._progress(rules.Purpose.delete, decided=True)

@@ -17,6 +17,8 @@ class SignFarmer(SigningCall):
     signature was used for something else, or it was unpaid for so long that others have taken its capacity or ports.
     """
 
+    _positional = ("reservation_id", "tid", "signature")
+
     def sign_farmer(self, *, reservation_id: int, tid: int, signature: str) -> Future[object]:
         record = self._record(reservation_id)
         cause = self._verify_signature(record, rules.Purpose.farmer, tid, signature)

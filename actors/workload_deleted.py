@@ -30,6 +30,8 @@ class WorkloadDeleted(ReportingCall):
     ```
     """
 
+    _positional = ("workload_id",)
+
     def workload_deleted(
         self, *, workload_id: str, reservation_id: int | None = None, node_id: str = ""
     ) -> Future[object]:

@@ -28,6 +28,7 @@ class WorkloadGet(CallActor):
     ```
     """
 
+    _positional = ("gwid",)
     _access = Access.session
 
     def workload_get(self, *, gwid: str) -> Workload:

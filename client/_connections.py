@@ -9,6 +9,7 @@ import threading
 from collections.abc import AsyncIterator, Mapping
 from concurrent.futures import Future
 from contextlib import asynccontextmanager
+from datetime import date
 from pathlib import Path
 from typing import Any, NamedTuple
 
@@ -17,6 +18,7 @@ import redis.asyncio
 from redis.backoff import EqualJitterBackoff
 
 from .. import errors, signing
+from ..actors import convert_epoch
 from ..address import Address, is_loopback
 from ..errors import InputError, Internal, Problem, Unavailable, WorkloadManagerError
 from ..event_loops import make_loop, run_loop
@@ -277,6 +279,8 @@ def _reason(error: BaseException) -> tuple[str, bool]:
 
 def as_json(call: str, arguments: Mapping[str, Any]) -> dict[str, Any]:
     """Return a copy of the arguments of a call as JSON data: bytes as base64, enumerations as numbers."""
+    if "." not in call:  # one of ours
+        arguments = convert_epoch(arguments)
     try:
         return msgspec.json.decode(msgspec.json.encode(arguments, enc_hook=_unknown), type=dict[str, Any])
     except (TypeError, ValueError, OverflowError, RecursionError) as error:
@@ -311,4 +315,6 @@ def _unknown(value: object) -> object:
     """Convert a value that the JSON encoder does not know."""
     if isinstance(value, Mapping):
         return dict(value)
+    if isinstance(value, date):  # a subclass, as from tomlkit
+        return value.isoformat()
     raise TypeError(f"a {type(value).__name__} cannot be sent")

@@ -62,9 +62,9 @@ class _Actors(Mapping[str, ActorRef]):
 class WorkloadManager(CallMethods):
     """A running workload manager, made by `start`. End it with a ``with`` block, or by `stop`.
 
-    Every documented call is a method that takes its arguments by name (``docs/reference/calls.md``), and so is every
-    call of the other packages that run. They raise errors of `workloadmanager.errors`: `Unavailable` if the actor is
-    restarting, or if no answer came in time and nothing is known of the outcome.
+    Every documented call is a method (``docs/reference/calls.md``), and so is every call of the other packages that
+    run. They raise errors of `workloadmanager.errors`: `Unavailable` if the actor is restarting, or if no answer came
+    in time and nothing is known of the outcome.
     """
 
     def __init__(self, parts: Runtime) -> None:

@@ -27,6 +27,7 @@ from ._supervisor import ActorRef
 logger = logging.getLogger(__name__)
 
 _INTERVAL = 0.25  # seconds between two checks for changes by other processes
+_ANSWER_INTERVAL = 0.02  # seconds between two checks whether a busy actor waits for the end of its subscription
 _MAX_BACKLOG = 10_000  # a subscriber that is more events behind misses them
 _STOP_TIMEOUT = 5.0  # seconds that subscribers have for the remaining events at a stop
 
@@ -63,6 +64,7 @@ class Subscription:
         self._is_closed = False
         self._is_finishing = False
         self._is_loop_blocked = False  # whether a coroutine waits for the end
+        self._is_actor_blocked = False  # whether the subscriber does; its inbox then keeps the remaining events
         self._woken = threading.Event()
         self._read_warnings = RateLimit(60)
         self._thread = threading.Thread(target=self._run, name="subscription", daemon=True)
@@ -94,6 +96,7 @@ class Subscription:
 
     def _finish(self) -> None:
         """Let the thread end after the events that are stored by now."""
+        self._is_actor_blocked = self._actor_ref is not None and _runs_in(self._actor_ref)
         self._is_finishing = True
         self._woken.set()
 
@@ -113,6 +116,7 @@ class Subscription:
                 is_last_round = self._is_finishing
                 for event in self._read_events():
                     self._deliver(event)
+                    halt_if_forked(self._process_id)
                 if is_last_round:
                     return
                 self._woken.wait(_INTERVAL)
@@ -166,9 +170,9 @@ class Subscription:
 
     def _wait_for_actor(self, answer: pykka.Future[Any]) -> None:
         last_timeout = None
-        while self.active:
+        while self.active and not self._is_actor_blocked:
             try:
-                answer.get(timeout=_INTERVAL)
+                answer.get(timeout=_ANSWER_INTERVAL)
             except pykka.Timeout as timeout:
                 if timeout is last_timeout:  # then it is the answer: the actor has raised it
                     raise
@@ -223,6 +227,12 @@ def _find_actor(subscriber: Subscriber) -> ActorRef | None:
     if isinstance(owner, pykka.Actor | pykka.CallableProxy):
         return owner.actor_ref
     return None
+
+
+def _runs_in(actor_ref: ActorRef) -> bool:
+    """Return whether the current thread is that of an actor. Pykka does not tell, but the thread runs its method."""
+    method = getattr(threading.current_thread(), "_target", None)
+    return method is not None and _find_actor(method) is actor_ref
 
 
 def _choose_sender(subscriber: object, actor_ref: ActorRef | None) -> Callable[[Event | EventsMissed], object]:

@@ -1,6 +1,7 @@
 """The arguments and the reply of each call. `make stubs` writes this file from the actors."""
 
 from collections.abc import Mapping, Sequence
+from datetime import date
 from typing import Literal, Protocol, overload
 
 from . import documents, replies
@@ -11,8 +12,8 @@ class CallMethods(Protocol):
     @overload
     def reservation_register(
         self,
-        *,
         reservation: documents.Reservation | Mapping[str, object],
+        *,
         idempotency_key: str | None = ...,
         dry_run: bool | None = ...,
         status: Literal[False] | None = ...,
@@ -20,8 +21,8 @@ class CallMethods(Protocol):
     @overload
     def reservation_register(
         self,
-        *,
         reservation: documents.Reservation | Mapping[str, object],
+        *,
         idempotency_key: str | None = ...,
         dry_run: bool | None = ...,
         status: Literal[True],
@@ -29,8 +30,8 @@ class CallMethods(Protocol):
     @overload
     def reservation_register(
         self,
-        *,
         reservation: documents.Reservation | Mapping[str, object],
+        *,
         idempotency_key: str | None = ...,
         dry_run: bool | None = ...,
         status: bool | None = ...,
@@ -38,55 +39,55 @@ class CallMethods(Protocol):
     @overload
     def reservation_get(
         self,
-        *,
         reservation_id: int,
+        *,
         history: Literal[False] | None = ...,
         status: Literal[False] | None = ...,
-        until: int | str | None = ...,
+        until: float | date | str | None = ...,
         deleted_by: str | None = ...,
         current: bool | None = ...,
     ) -> documents.Reservation: ...
     @overload
     def reservation_get(
         self,
-        *,
         reservation_id: int,
+        *,
         history: Literal[False] | None = ...,
         status: Literal[True],
-        until: int | str | None = ...,
+        until: float | date | str | None = ...,
         deleted_by: str | None = ...,
         current: bool | None = ...,
     ) -> replies.ReservationWithStatus: ...
     @overload
     def reservation_get(
         self,
-        *,
         reservation_id: int,
+        *,
         history: Literal[True],
         status: Literal[False] | None = ...,
-        until: int | str | None = ...,
+        until: float | date | str | None = ...,
         deleted_by: str | None = ...,
         current: bool | None = ...,
     ) -> replies.ReservationWithHistory: ...
     @overload
     def reservation_get(
         self,
-        *,
         reservation_id: int,
+        *,
         history: Literal[True],
         status: Literal[True],
-        until: int | str | None = ...,
+        until: float | date | str | None = ...,
         deleted_by: str | None = ...,
         current: bool | None = ...,
     ) -> replies.ReservationWithHistoryAndStatus: ...
     @overload
     def reservation_get(
         self,
-        *,
         reservation_id: int,
+        *,
         history: bool | None = ...,
         status: bool | None = ...,
-        until: int | str | None = ...,
+        until: float | date | str | None = ...,
         deleted_by: str | None = ...,
         current: bool | None = ...,
     ) -> (
@@ -98,11 +99,11 @@ class CallMethods(Protocol):
     @overload
     def reservation_list(
         self,
-        *,
         node_id: str | None = ...,
-        farm_id: int | None = ...,
         state: str | int | Sequence[str | int] | None = ...,
-        epoch: int | None = ...,
+        epoch: float | date | None = ...,
+        *,
+        farm_id: int | None = ...,
         cursor: int | None = ...,
         limit: int | None = ...,
         customer_tid: int | None = ...,
@@ -115,11 +116,11 @@ class CallMethods(Protocol):
     @overload
     def reservation_list(
         self,
-        *,
         node_id: str | None = ...,
-        farm_id: int | None = ...,
         state: str | int | Sequence[str | int] | None = ...,
-        epoch: int | None = ...,
+        epoch: float | date | None = ...,
+        *,
+        farm_id: int | None = ...,
         cursor: int | None = ...,
         limit: int | None = ...,
         customer_tid: int | None = ...,
@@ -132,11 +133,11 @@ class CallMethods(Protocol):
     @overload
     def reservation_list(
         self,
-        *,
         node_id: str | None = ...,
-        farm_id: int | None = ...,
         state: str | int | Sequence[str | int] | None = ...,
-        epoch: int | None = ...,
+        epoch: float | date | None = ...,
+        *,
+        farm_id: int | None = ...,
         cursor: int | None = ...,
         limit: int | None = ...,
         customer_tid: int | None = ...,
@@ -149,11 +150,11 @@ class CallMethods(Protocol):
     @overload
     def reservations_list(
         self,
-        *,
         node_id: str | None = ...,
-        farm_id: int | None = ...,
         state: str | int | Sequence[str | int] | None = ...,
-        epoch: int | None = ...,
+        epoch: float | date | None = ...,
+        *,
+        farm_id: int | None = ...,
         cursor: int | None = ...,
         limit: int | None = ...,
         customer_tid: int | None = ...,
@@ -166,11 +167,11 @@ class CallMethods(Protocol):
     @overload
     def reservations_list(
         self,
-        *,
         node_id: str | None = ...,
-        farm_id: int | None = ...,
         state: str | int | Sequence[str | int] | None = ...,
-        epoch: int | None = ...,
+        epoch: float | date | None = ...,
+        *,
+        farm_id: int | None = ...,
         cursor: int | None = ...,
         limit: int | None = ...,
         customer_tid: int | None = ...,
@@ -183,11 +184,11 @@ class CallMethods(Protocol):
     @overload
     def reservations_list(
         self,
-        *,
         node_id: str | None = ...,
-        farm_id: int | None = ...,
         state: str | int | Sequence[str | int] | None = ...,
-        epoch: int | None = ...,
+        epoch: float | date | None = ...,
+        *,
+        farm_id: int | None = ...,
         cursor: int | None = ...,
         limit: int | None = ...,
         customer_tid: int | None = ...,
@@ -200,9 +201,9 @@ class CallMethods(Protocol):
     @overload
     def workloads_list(
         self,
-        *,
         node_id: str | None = ...,
-        epoch: int | None = ...,
+        epoch: float | date | None = ...,
+        *,
         cursor: int | None = ...,
         limit: int | None = ...,
         ends: Literal[False] | None = ...,
@@ -212,9 +213,9 @@ class CallMethods(Protocol):
     @overload
     def workloads_list(
         self,
-        *,
         node_id: str | None = ...,
-        epoch: int | None = ...,
+        epoch: float | date | None = ...,
+        *,
         cursor: int | None = ...,
         limit: int | None = ...,
         ends: Literal[True],
@@ -224,29 +225,29 @@ class CallMethods(Protocol):
     @overload
     def workloads_list(
         self,
-        *,
         node_id: str | None = ...,
-        epoch: int | None = ...,
+        epoch: float | date | None = ...,
+        *,
         cursor: int | None = ...,
         limit: int | None = ...,
         ends: bool | None = ...,
         wait: float | None = ...,
         tools: bool | None = ...,
     ) -> replies.WorkloadList | replies.WorkloadListWithEnds: ...
-    def workload_get(self, *, gwid: str) -> documents.Workload: ...
+    def workload_get(self, gwid: str) -> documents.Workload: ...
     def sign_customer(
-        self, *, reservation_id: int, signature: str, tid: int | None = ...
+        self, reservation_id: int, signature: str, *, tid: int | None = ...
     ) -> replies.SigningProgress: ...
-    def sign_provision(self, *, reservation_id: int, tid: int, signature: str) -> replies.SigningProgress: ...
-    def sign_farmer(self, *, reservation_id: int, tid: int, signature: str) -> replies.SigningProgress: ...
+    def sign_provision(self, reservation_id: int, tid: int, signature: str) -> replies.SigningProgress: ...
+    def sign_farmer(self, reservation_id: int, tid: int, signature: str) -> replies.SigningProgress: ...
     def sign_delete(
-        self, *, reservation_id: int, tid: int | None = ..., signature: str | None = ...
+        self, reservation_id: int, tid: int | None = ..., signature: str | None = ...
     ) -> replies.SigningProgress: ...
     def sign_extend(
-        self, *, reservation_id: int, until: int | str, tid: int, signature: str
+        self, *, reservation_id: int, until: float | date | str, tid: int, signature: str
     ) -> replies.SigningProgress: ...
     def sign_extend_paid(
-        self, *, reservation_id: int, until: int | str, tid: int, signature: str
+        self, *, reservation_id: int, until: float | date | str, tid: int, signature: str
     ) -> replies.SigningProgress: ...
     def sign_decline(
         self, *, reservation_id: int, tid: int, signature: str, reason: str | None = ..., revision: int | None = ...
@@ -262,7 +263,7 @@ class CallMethods(Protocol):
         self, *, reservation_id: int, tid: int | None = ..., signature: str | None = ...
     ) -> replies.ReservationState: ...
     def sign_renew(
-        self, *, reservation_id: int, number: int, tid: int, signature: str, until: int | str | None = ...
+        self, *, reservation_id: int, number: int, tid: int, signature: str, until: float | date | str | None = ...
     ) -> replies.SigningProgress: ...
     def reservation_change(
         self, *, reservation_id: int, json: str, signature: str | None = ..., dry_run: bool | None = ...
@@ -276,10 +277,10 @@ class CallMethods(Protocol):
     ) -> replies.RevisionList: ...
     def reservation_keys(self, *, reservation_id: int, first: bool | None = ...) -> replies.ReservationKeys: ...
     def set_workload_result(
-        self, *, global_workload_id: str, result: documents.Result | Mapping[str, object], node_id: str | None = ...
+        self, global_workload_id: str, result: documents.Result | Mapping[str, object], *, node_id: str | None = ...
     ) -> replies.ReservationState: ...
     def workload_deleted(
-        self, *, workload_id: str | int, reservation_id: int | None = ..., node_id: str | None = ...
+        self, workload_id: str | int, *, reservation_id: int | None = ..., node_id: str | None = ...
     ) -> replies.ReservationState: ...
     def workload_progress(self, *, gwid: str, message: str, node_id: str | None = ...) -> replies.ReservationState: ...
     def reservations_attention(self, *, limit: int | None = ..., who: str | None = ...) -> replies.Attention: ...
@@ -365,7 +366,12 @@ class CallMethods(Protocol):
     def nodes_remove(self, *, node_id: str, lost: bool | None = ...) -> documents.NodeEntry: ...
     def nodes_approve(self, *, node_id: str, approved: bool | None = ...) -> documents.NodeEntry: ...
     def nodes_pause(
-        self, *, node_id: str, paused: bool | None = ..., reason: str | None = ..., retires: int | str | None = ...
+        self,
+        *,
+        node_id: str,
+        paused: bool | None = ...,
+        reason: str | None = ...,
+        retires: float | date | str | None = ...,
     ) -> documents.NodeEntry: ...
     def farms_register(self, *, farm: documents.FarmEntry | Mapping[str, object]) -> replies.RegisteredFarm: ...
     def farms_get(self, *, farm_id: int | None = ..., name: str | None = ...) -> documents.FarmEntry: ...
@@ -409,8 +415,8 @@ class CallMethods(Protocol):
         self,
         *,
         farm_id: int,
-        since: int | str | None = ...,
-        until: int | str | None = ...,
+        since: float | date | str | None = ...,
+        until: float | date | str | None = ...,
         cursor: int | None = ...,
         limit: int | None = ...,
     ) -> replies.FarmEarnings: ...

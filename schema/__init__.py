@@ -1,6 +1,7 @@
 """The schema language, which describes typed objects (``docs/reference/schema.md``)."""
 
 from ._conversion import Numeric, brief, check_size, closest, near_miss, read_numeric, shown
+from ._conversion import to_unix_time as to_unix_time  # for the other folders; not public
 from ._draft import TomlText as TomlText  # for the host; not public
 from ._draft import read_tables
 from ._kinds import NOT_SET, NOT_SET_64, Enumeration, Kind

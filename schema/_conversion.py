@@ -6,10 +6,11 @@ The messages of validation errors reach clients of the released calls, which may
 from __future__ import annotations
 
 import difflib
+import math
 import re
 import sys
 from collections.abc import Callable, Iterable, Mapping
-from datetime import UTC, datetime
+from datetime import UTC, date, datetime, time
 from decimal import Decimal
 from functools import cache
 from typing import Any, Literal, NamedTuple, TypeAlias
@@ -57,6 +58,7 @@ class Conversion:
         self.unknown = unknown
         self.depth = depth
         self.quotes = True
+        self.takes_moments = True  # whether a date can be what `to_unix_time` converts
         self.problems: list[Problem] = []
         self._clock = clock and cache(clock)
 
@@ -184,6 +186,7 @@ _SCALES = {"": Decimal(1), "k": Decimal(1000), "m": Decimal(1_000_000)}
 _MAX_DIGITS = 28
 _MAX_DIGITS_SCALED = 20
 _MAX_AMOUNT_LENGTH = 60
+_EARLIEST_FLOAT = 1e9  # in 2001; a lower one is a duration, or comes from `time.monotonic`
 _DAY = 86400
 _SECONDS = {"s": 1, "m": 60, "h": 3600, "d": _DAY, "w": 7 * _DAY, "M": 30 * _DAY, "Y": 365 * _DAY}
 _DIGITS = r"(?!(?:19|20)[0-9]{2}(?:[0-9]{4})?$)[0-9]{1,20}"  # but not a year, or a day such as 20281231
@@ -263,6 +266,19 @@ def _parse_amount(text: str) -> Numeric:
     return Numeric(Decimal(number) * _SCALES[scale.lower()], unit.upper().replace("%", ""), percent=unit == "%")
 
 
+def to_unix_time(value: object) -> Value:
+    """Return a `datetime`, a `date` or the float of `time.time` as whole seconds, and any other value as it is.
+
+    As in a text, a time without a zone is in UTC.
+    """
+    if isinstance(value, date):
+        moment = value if isinstance(value, datetime) else datetime.combine(value, time())
+        return int((moment if moment.tzinfo else moment.replace(tzinfo=UTC)).timestamp())
+    if isinstance(value, float) and (value == 0 or _EARLIEST_FLOAT <= value < math.inf):
+        return math.floor(value)
+    return value
+
+
 def read_date(text: str, conversion: Conversion) -> int:
     """Parse a date string to Unix time (``docs/reference/schema.md``, "Types")."""
     text = checked_text(text).strip()
@@ -274,8 +290,7 @@ def read_date(text: str, conversion: Conversion) -> int:
         return conversion.now(text) + int(f"{sign}{count}") * _SECONDS[unit]
     try:
         if re.fullmatch(_ISO, text):
-            moment = datetime.fromisoformat(text)
-            return int((moment if moment.tzinfo else moment.replace(tzinfo=UTC)).timestamp())
+            return int(to_unix_time(datetime.fromisoformat(text)))
         if slashed := re.fullmatch(_SLASHED, text.lower()):
             return _read_slashed(slashed, text, conversion)
     except (ValueError, OverflowError) as error:

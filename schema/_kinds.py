@@ -26,6 +26,7 @@ from ._conversion import (
     normalized_amount,
     read_date,
     shown,
+    to_unix_time,
 )
 
 NOT_SET = 2**31 - 1
@@ -79,7 +80,11 @@ class Kind:
         Raises:
             Refusal: the value as a whole is not valid; errors in its parts are recorded in the conversion.
         """
-        return self._kept(read_date(value, conversion) if self.dates and value and isinstance(value, str) else value)
+        if self.dates and isinstance(value, str) and value:
+            value = read_date(value, conversion)
+        elif self.dates and conversion.takes_moments:
+            value = to_unix_time(value)
+        return self._kept(value)
 
     def _kept(self, value: object) -> Value:
         if self.blank is not None and isinstance(value, str) and not value:

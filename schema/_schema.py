@@ -103,7 +103,7 @@ class Schema:
             path: the path of the value if it is a part of another one, for the paths of errors.
             unknown: ``refuse`` or ``ignore`` fields that the schema does not have.
             now: the Unix time that relative dates (``+4h``) count from; the registry's clock by default.
-            relative_dates: whether to accept dates that count from now.
+            relative_dates: whether to accept dates that count from now, and floats. No signed text can have them.
             parsed: whether the value was parsed from text. It then has no shared parts, and `check_size` is skipped.
             call: the call whose arguments the value has. Errors name it instead of the url, which callers do not know.
 
@@ -121,6 +121,7 @@ class Schema:
                 pass  # the reader accepts more spellings, and finds every error
         clock = (self.clock if now is None else lambda: now) if relative_dates else None
         conversion = Conversion(unknown=unknown, clock=clock, call=call)
+        conversion.takes_moments = relative_dates
         made = conversion.part(self.read_object, value, path)
         if conversion.problems:
             raise InputError.of(conversion.problems)

@@ -18,7 +18,7 @@ from pathlib import Path
 from types import ModuleType
 from typing import get_origin
 
-from workloadmanager.actors import CALLS
+from workloadmanager.actors import CALLS, call_of
 
 FOLDER = Path(__file__).parent.parent / "docs" / "reference"
 FOR_PROGRAMS = {
@@ -135,7 +135,8 @@ def calls() -> Iterator[str]:
         path = actor.__module__.removeprefix("workloadmanager.").replace(".", "/")
         if path == f"actors/{name}":
             text = text.replace("```in\n", "```toml\n# arguments\n").replace("```out\n", "```toml\n# reply\n")
-            yield f"## `{name}`\n\n{text}\n"
+            usage = f"wm.{name}({', '.join(call_of(actor).positional)})"
+            yield f"## `{name}`\n\n`{usage}`\n\n{text}\n"
         else:
             rows.append(f"| [`{name}`](../../{path}.py) | {first_sentence(text)} |")
     yield "\n".join((FURTHER_HEAD, *rows, ""))

@@ -57,6 +57,8 @@ PARTIAL = "TypedDict, total=False"
 
 WIDER_ARGUMENTS = {
     ("reservation_list", "state"): "str | int | Sequence[str | int]",
+    ("reservation_list", "epoch"): "float | date",
+    ("workloads_list", "epoch"): "float | date",
     ("workload_deleted", "workload_id"): "str | int",
 }
 """The arguments that their actor accepts in more forms than its ``in`` block declares."""
@@ -105,7 +107,10 @@ def render_replies(registry: Registry) -> Iterator[str]:
 def render_calls(registry: Registry) -> Iterator[str]:
     """Yield the parts of ``calls.pyi``."""
     yield '"""The arguments and the reply of each call. `make stubs` writes this file from the actors."""'
-    yield "from collections.abc import Mapping, Sequence\nfrom typing import Literal, Protocol, overload"
+    yield (
+        "from collections.abc import Mapping, Sequence\nfrom datetime import date\n"
+        "from typing import Literal, Protocol, overload"
+    )
     yield "from . import documents, replies"
     yield inspect.getsource(CallMethods)
     for call in CALLS:
@@ -265,17 +270,17 @@ def render_signatures(call: Call, registry: Registry) -> Iterator[str]:
         reply_type = find_reply_type(registry.get(url) if url else schemas.output, registry)
         reply_types.append(reply_type)
         literals = {flag: "Literal[True]" if given[flag] else "Literal[False] | None = ..." for flag in flags}
-        yield render_signature(arguments | literals, reply_type)
+        yield render_signature(call, arguments | literals, reply_type)
     if flags:  # for flags that are known only at run time
-        yield render_signature(arguments, " | ".join(reply_types))
+        yield render_signature(call, arguments, " | ".join(reply_types))
 
 
-def render_signature(arguments: Mapping[str, str], reply_type: str) -> str:
-    """Return the signature of a method that takes its arguments by name."""
-    if not arguments:
-        return f"(self) -> {reply_type}"
-    parameters = ", ".join(f"{name}: {annotation}" for name, annotation in arguments.items())
-    return f"(self, *, {parameters}) -> {reply_type}"
+def render_signature(call: Call, arguments: Mapping[str, str], reply_type: str) -> str:
+    """Return the signature of a call's method, given the annotation of each argument."""
+    parameters = ["self", *(f"{name}: {arguments[name]}" for name in call.positional)]
+    if keywords := [f"{name}: {annotation}" for name, annotation in arguments.items() if name not in call.positional]:
+        parameters += ["*", *keywords]
+    return f"({', '.join(parameters)}) -> {reply_type}"
 
 
 def render_argument(call: Call, field: Property) -> str:
@@ -284,7 +289,7 @@ def render_argument(call: Call, field: Property) -> str:
     if field.reference:
         annotation += " | Mapping[str, object]"
     elif field.kind.name == "T":
-        annotation += " | str"
+        annotation = "float | date | str"
     if field.kind.name.startswith("L"):
         annotation = f"Sequence[{annotation}]"
     annotation = WIDER_ARGUMENTS.get((call.name, field.name), annotation)

@@ -1,7 +1,7 @@
 """The declaration of a call, and who may make it (``docs/reference/access.md``)."""
 
 import inspect
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Mapping, Sequence
 from enum import StrEnum
 from time import perf_counter
 from typing import Any, NamedTuple
@@ -12,7 +12,7 @@ from ...bcdb import next_origin, origin_name
 from ...errors import InputError, PermissionDenied, Problem, SchemaError
 from ...models import FOLDER
 from ...rules import Case, Purpose, signers_of, with_fields, without_logs, without_secrets
-from ...schema import Block, Blocks, Reference, Registry, Schema, read_blocks
+from ...schema import Block, Blocks, Reference, Registry, Schema, read_blocks, to_unix_time
 
 OWN_NAMESPACE = "tfgrid.workloadmanager"
 
@@ -36,6 +36,7 @@ class Call(msgspec.Struct, frozen=True):
     blocks: Blocks  # the blocks of the docstring
     access: Access  # who may make it through a server
     parts: Mapping[str, str] = {}  # further schemas that the blocks refer to, as texts by their urls
+    positional: tuple[str, ...] = ()  # the arguments that can be given without their names, in this order
 
 
 class Schemas(NamedTuple):
@@ -43,6 +44,32 @@ class Schemas(NamedTuple):
 
     input: Schema
     output: Schema
+
+
+def name_arguments(
+    call: str,
+    names: Sequence[str],
+    positional: Sequence[object],
+    named: Mapping[str, object],
+    example: str = "argument",
+) -> Mapping[str, object]:
+    """Return all arguments of a call by name. ``names`` are those of the positional ones."""
+    if len(positional) > len(names):
+        message = f"{call} takes its arguments by name: {call}({example}=…)"
+        if names:
+            message = f"{call} takes {', '.join(names)} in this order, and any further arguments by name"
+        raise InputError(message, call=call)
+    arguments = dict(zip(names, positional, strict=False))
+    for twice in arguments.keys() & named.keys():
+        raise InputError("is given twice, by position and by name", path=twice, call=call)
+    return {**arguments, **named}
+
+
+def convert_epoch(arguments: Mapping[str, Any]) -> Mapping[str, Any]:
+    """Return the arguments of a list with ``epoch`` in whole seconds. Its type is ``(I)``, which takes no dates."""
+    if "epoch" not in arguments:
+        return arguments
+    return {**arguments, "epoch": to_unix_time(arguments["epoch"])}
 
 
 def larger_reply(call: str, arguments: Mapping[str, object]) -> str:

@@ -6,6 +6,7 @@ from collections.abc import Mapping
 from contextlib import suppress
 from dataclasses import replace
 from functools import cached_property, partial
+from itertools import takewhile
 from math import inf
 from threading import Event
 from time import monotonic
@@ -13,7 +14,7 @@ from types import MappingProxyType, ModuleType
 from typing import Any, ClassVar, Literal
 
 import pykka
-from msgspec.structs import asdict
+from msgspec import structs
 from pykka.messages import ProxyCall
 
 from ...bcdb import Store
@@ -30,6 +31,7 @@ from ._access import (
     Schemas,
     add_replies,
     check_access,
+    name_arguments,
     read_call,
     schemas_of,
 )
@@ -90,6 +92,7 @@ class CallActor(Actor):
 
     _call: ClassVar[Call]
     _aliases: ClassVar[tuple[str, ...]] = ()
+    _positional: ClassVar[tuple[str, ...]] = ()  # the arguments that callers can give without their names, in order
     _is_lazy = False  # see `LazyActor`
     _access: ClassVar[Access] = Access.operator
     _subject: ClassVar[str] = ""  # the main argument: the paths of validation errors start inside it
@@ -112,7 +115,9 @@ class CallActor(Actor):
                 f"```{block}\n{fields}\n```" for block, fields in cls._blocks.items() if f"```{block}" not in text
             ]
             cls.__doc__ = "\n\n".join((text, *shared))
-            cls._call = read_call(name, cls.__doc__, method, access=cls._access, aliases=cls._aliases)
+            call = read_call(name, cls.__doc__, method, access=cls._access, aliases=cls._aliases)
+            positional = takewhile(lambda argument: argument in call.required + call.optional, cls._positional)
+            cls._call = structs.replace(call, positional=tuple(positional))
 
     def __init__(self, context: Context) -> None:
         super().__init__()
@@ -181,7 +186,7 @@ class CallActor(Actor):
             converted = self._input.convert(
                 message, unknown=self._unknown, now=self._context.clock(), parsed=self._has_limits, call=call.name
             )
-            values: Mapping[str, Any] = asdict(converted)
+            values: Mapping[str, Any] = structs.asdict(converted)
         except InputError as error:
             problems += error.errors
             values = message
@@ -203,9 +208,7 @@ class CallActor(Actor):
     def _respond_to(self, message: object) -> object:
         # The arguments of a call through a proxy are checked like all others.
         if isinstance(message, ProxyCall) and message.attr_path == (self._call.name,):
-            if message.args:
-                raise InputError(f"the arguments of {self._call.name} are given by name")
-            return self.on_receive(message.kwargs)
+            return self.on_receive(name_arguments(self._call.name, self._call.positional, message.args, message.kwargs))
         return super()._respond_to(message)
 
     def _respond_to_writer(self, message: object, withdrawn: Event) -> object:

@@ -6,7 +6,7 @@ from typing import Any
 
 import pykka
 
-from ...errors import InputError
+from ._access import name_arguments
 from ._call import CallActor, call_of
 
 _ANY_ARGUMENTS = inspect.signature(lambda self, **arguments: None)  # noqa: ARG005 - as a plain actor takes them
@@ -15,26 +15,34 @@ _ANY_ARGUMENTS = inspect.signature(lambda self, **arguments: None)  # noqa: ARG0
 def call_method(name: str, actor_class: type[pykka.ThreadingActor]) -> Callable[..., Any]:
     """Return a method for a call, with the signature and docstring of its actor. It uses ``_call`` of its object."""
     signature = _ANY_ARGUMENTS
+    names: tuple[str, ...] = ()
     if issubclass(actor_class, CallActor):
+        names = call_of(actor_class).positional
         call = getattr(actor_class, call_of(actor_class).name)
         try:
             signature = inspect.signature(call, eval_str=True)
         except (NameError, AttributeError, TypeError, SyntaxError):  # as for a type that only type checkers import
             signature = inspect.signature(call)
+    keywords = (each.name for each in signature.parameters.values() if each.kind is each.KEYWORD_ONLY)
+    example = next(keywords, "argument")
 
-    def method(self: Any, *positional: object, **arguments: object) -> object:  # noqa: ANN401 - a handle or a client
-        if positional:
-            known = [
-                parameter.name
-                for parameter in signature.parameters.values()
-                if parameter.kind is parameter.KEYWORD_ONLY
-            ]
-            example = known[0] if known else "argument"
-            raise InputError(f"{name} takes its arguments by name: {name}({example}=…)", call=name)
+    def method(self: Any, *positional: object, **named: object) -> object:  # noqa: ANN401 - a handle or a client
+        arguments = name_arguments(name, names, positional, named, example) if positional else named
         return self._call(name, arguments)
 
     method.__name__ = method.__qualname__ = name
     method.__doc__ = inspect.getdoc(actor_class)
-    shown = signature.replace(return_annotation=inspect.Signature.empty)
+    shown = _show_signature(signature, names)
     method.__signature__ = shown  # type: ignore[attr-defined]  # allowed, but not in the type of functions
     return method
+
+
+def _show_signature(signature: inspect.Signature, positional: tuple[str, ...]) -> inspect.Signature:
+    """Return the signature of an actor's method as callers see it."""
+    own, *keywords = signature.parameters.values()
+    first = [signature.parameters[name].replace(kind=inspect.Parameter.POSITIONAL_OR_KEYWORD) for name in positional]
+    others = [each for each in keywords if each.name not in positional]
+    try:
+        return inspect.Signature([own, *first, *others])
+    except ValueError:  # a subclass has made an optional argument come before a required one
+        return inspect.Signature([own, *keywords])

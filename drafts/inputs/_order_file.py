@@ -4,7 +4,7 @@ import re
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from contextlib import AbstractContextManager, suppress
 from dataclasses import replace
-from datetime import UTC, date, datetime, time
+from datetime import date
 from functools import cache, partial
 from math import ceil
 from typing import Any
@@ -14,7 +14,7 @@ from ...errors import InputError, NotFound, PermissionDenied, Problem, printable
 from ...models import FOLDER, UNITS
 from ...models.manager import Manager
 from ...rules import WorkloadOptions, check_name, is_open_secret
-from ...schema import SECRET_FIELDS, Property, Registry, Schema, closest
+from ...schema import SECRET_FIELDS, Property, Registry, Schema, closest, to_unix_time
 from ._defaults import DATA, DATA_MODEL, complete
 from ._lookup import node_of, user_of
 from ._options import folded
@@ -266,8 +266,7 @@ class OrderFile:
         In JSON, a value that the model accepts keeps its meaning, as in the API.
         """
         if isinstance(value, date):  # of TOML
-            day = value if isinstance(value, datetime) else datetime.combine(value, time())
-            return int((day if day.tzinfo else day.replace(tzinfo=UTC)).timestamp())
+            return to_unix_time(value)
         if not self._text.is_json and re.fullmatch("[1-9][0-9]{0,2}", str(value)):  # too small for Unix time
             raise InputError(f'{value} has no unit: write "{value} days"')
         if not isinstance(value, str):

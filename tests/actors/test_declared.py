@@ -35,7 +35,7 @@ def test_a_call_through_a_proxy_is_checked_like_a_message(world):
     assert refused.value.call == "reservation_get"
     assert [problem.path for problem in refused.value.errors] == ["reservation_idd", "reservation_id"]
     with pytest.raises(InputError, match="by name"):
-        proxy.reservation_get(1).get()
+        proxy.reservation_get(1, 2).get()
 
 
 def test_a_message_may_be_any_mapping_and_may_be_told(world):

@@ -162,8 +162,8 @@ def test_errors_in_a_program_are_explained(client):
         client.reservation_gett  # noqa: B018 - it raises
     with pytest.raises(NotFound, match="did you mean 'reservation_get'"):
         client.call("reservation_gett")
-    with pytest.raises(InputError, match=r"name: reservation_get\(reservation_id=…\)"):
-        client.reservation_get(1)
+    with pytest.raises(InputError, match=r"name: sign_extend\(reservation_id=…\)"):
+        client.sign_extend(1)
     for value in (object(), {1, object()}, 2**70, "\ud800", {"a": {"b": object()}}):
         assert refusal(client.reservation_list, state=value)[0] is InputError
 

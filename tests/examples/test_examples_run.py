@@ -29,6 +29,7 @@ PRINTED = {
         "charge-1 is known already, the balance is 50.00",
         "dispute-1 is counted, the balance is 30.00",
     ),
+    "gevent_host.py": ("20 visitors ordered at once, ids 1 to 20", "sees 20 orders"),
     "embed_in_host.py": (
         "customer registers reservation 1, next action sign",
         "co-signer-a signs: 1 of 2, next action sign",

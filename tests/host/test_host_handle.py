@@ -10,7 +10,7 @@ import pykka
 import pytest
 
 import workloadmanager
-from workloadmanager.actors import CALLS, Actor, ActorStopped
+from workloadmanager.actors import CALLS, Actor, ActorStopped, call_of
 from workloadmanager.directory import DIRECTORY_CALLS, PHONEBOOK_CALLS
 from workloadmanager.errors import InputError, NotFound, Overloaded, Unavailable
 from workloadmanager.host._runtime import Calls  # what the methods of the handle are made of
@@ -68,7 +68,8 @@ def test_every_documented_call_is_a_method_with_its_signature_and_its_text(world
     manager = world.manager
     for name in (*CALLS, *DIRECTORY_CALLS, *PHONEBOOK_CALLS, "reservations_list"):
         method = getattr(manager, name)
-        assert all(one.kind is one.KEYWORD_ONLY for one in inspect.signature(method).parameters.values())
+        positional = [one.name for one in inspect.signature(method).parameters.values() if one.kind < one.KEYWORD_ONLY]
+        assert tuple(positional) == call_of(manager.actors[name].actor_class).positional
         assert "```in" in (inspect.getdoc(method) or "")
         assert (method.__name__, name in dir(manager)) == (name, True)
 
@@ -83,7 +84,7 @@ def test_a_signature_shows_types_and_what_may_be_left_out():
     assert str(signature.parameters["customer_tid"]) == "customer_tid: int | None = None"
 
 
-@pytest.mark.parametrize(("name", "example"), [("reservation_get", "reservation_id"), ("nodes_get", "node_id")])
+@pytest.mark.parametrize(("name", "example"), [("sign_extend", "reservation_id"), ("nodes_get", "node_id")])
 def test_a_wrong_use_of_a_call_is_refused_with_an_example(world, name, example):
     manager = world.manager
     with pytest.raises(InputError, match=rf"by name: {name}\({example}=…\)"):

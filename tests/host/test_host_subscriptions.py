@@ -358,3 +358,23 @@ def test_a_package_keeps_its_own_call_with_the_name_subscribe(start, write_echo)
 def test_a_client_says_where_to_get_events(nobody):
     with workloadmanager.connect(f"tcp://{nobody}") as client, pytest.raises(AttributeError, match="/api/v2/events"):
         client.subscribe(print)
+
+
+@pytest.mark.parametrize("way", ["block", "stop"])
+def test_an_actor_that_ends_its_own_subscription_gets_the_events_afterwards(new_world, start_actor, caplog, way):
+    events = []
+
+    def handle(message):
+        if message != "order":
+            events.append(message.reservation_id)
+            return
+        with new_world.manager.subscribe(actor_ref):
+            new_world.register()
+            new_world.register()
+            if way == "stop":
+                new_world.manager.stop()
+
+    actor_ref = start_actor(handle)
+    actor_ref.ask("order")
+    actor_ref.stop()
+    assert (events, caplog.messages) == ([1, 2], [])

@@ -32,10 +32,10 @@ def test_the_original_way_to_start_works():
 
 
 def test_one_runs_for_all_packages_until_somebody_stops_it(packages):
-    """A second start returns what runs; with options it can not be what was asked for."""
+    """A second start returns what runs; with other options it can not be what was asked for."""
     manager = packages.workloadmanager.start(":memory:")
     assert packages.workloadmanager.start() is manager
-    for options in ({"path": ":memory:"}, {"timeout": 5}):
+    for options in ({"path": "other"}, {"timeout": 5}):
         with pytest.raises(Conflict, match="is already running; stop it"):
             packages.workloadmanager.start(**options)
     manager.stop()
@@ -110,3 +110,14 @@ def test_starting_a_package_that_fails_says_why_and_leaves_nothing_running(packa
     with pytest.raises(Unavailable, match="ZeroDivisionError"):
         broken.start()
     assert broken.record.status == "failed"
+
+
+def test_the_same_start_again_returns_the_one_that_runs(packages, tmp_path, monkeypatch):
+    """A notebook runs a cell many times."""
+    monkeypatch.chdir(tmp_path)
+    manager = packages.workloadmanager.start("store", timeout=5)
+    assert packages.workloadmanager.start("store", timeout=5) is manager
+    assert packages.workloadmanager.start(tmp_path / "store") is manager
+    monkeypatch.chdir("store")
+    with pytest.raises(Conflict):
+        packages.workloadmanager.start("store")
