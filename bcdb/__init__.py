@@ -1,7 +1,7 @@
 """The document store, in memory, on disk (LMDB) or in a database (PostgreSQL): ``docs/internals/store.md``.
 
 Start with `_store`, the contract of all backends. `_lmdb` and ``postgres`` implement it, both on top of ``tables``. The
-other modules open, back up and maintain stores.
+other modules open, back up and maintain stores, and `_model` stores the objects of a package.
 """
 
 from typing import TYPE_CHECKING
@@ -22,7 +22,6 @@ from ._restored import read_restored_id as read_restored_id
 from ._restored import read_unconfirmed_id as read_unconfirmed_id
 from ._store import Store
 from .tables._archive_layout import bar_earlier_versions as bar_earlier_versions
-from .tables._check import is_index_problem as is_index_problem  # only for the command line
 from .tables._reader import Reader
 from .tables._recent import Appended, Changed
 from .tables._records import (
@@ -69,6 +68,9 @@ if TYPE_CHECKING:
         restore_store,
         upgrade_store,
     )
+    from ._model import Model, ModelTransaction
+    from ._model import reindex_models as reindex_models
+    from .tables._check import is_index_problem as is_index_problem  # only for the command line
 else:
     _LAZY_NAMES = {
         "._backup": ["Backup", "Contents", "Pruned", "newest_backup", "prune_backups"],
@@ -93,6 +95,8 @@ else:
             "restore_store",
             "upgrade_store",
         ],
+        "._model": ["Model", "ModelTransaction", "reindex_models"],
+        ".tables._check": ["is_index_problem"],
     }
     __getattr__, __dir__ = import_on_use(__name__, _LAZY_NAMES)
 
@@ -118,6 +122,8 @@ __all__ = [
     "Histogram",
     "Key",
     "Listener",
+    "Model",
+    "ModelTransaction",
     "OldReader",
     "OldWork",
     "Progress",

@@ -18,7 +18,6 @@ from ..errors import Conflict, InputError, NotFound, Unavailable, WorkloadManage
 from . import _files as files
 from ._lmdb import LmdbTables, LmdbView, refuse_open, translated
 from .tables import _keys as keys
-from .tables._check import rebuild_tables
 from .tables._records import Progress
 from .tables._transaction import TablesTransaction
 from .tables._view import COUNTERS, PENDING
@@ -134,6 +133,8 @@ def upgrade_tables(
         tables.open_tables(view.transaction)
         if layout == "3":
             _upgrade_from_3(tables.environment, view)
+            from .tables._check import rebuild_tables  # here, as most programs never need it
+
             rebuild_tables(view, TablesTransaction(view), progress)
         _write_layout(tables.environment, view.transaction)
         if before_commit is not None:

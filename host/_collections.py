@@ -1,6 +1,7 @@
 """Which collections of the store are the host's, and which are free for packages (``docs/packages.md``)."""
 
 import re
+import sys
 from collections.abc import Callable, Container
 from contextlib import suppress
 from functools import partial
@@ -9,7 +10,7 @@ import msgspec
 
 from ..bcdb import HOST_PREFIX, Key, Reader, Store, Transaction
 from ..directory import preferences_in
-from ..errors import Overloaded, Unavailable
+from ..errors import Overloaded, PermissionDenied, Unavailable
 
 _UNPREFIXED = (
     *("user", "user_change", "user_notification", "notification_sent", "farm", "node", "node_availability"),
@@ -22,6 +23,9 @@ _UNPREFIXED = (
 )
 """The host's collections without `HOST_PREFIX`. Add none: a released package can have any other name."""
 
+_CLAIMABLE = {"public_names": str, "user_keys": int}
+"""The host's collections that a released package can have claimed, too, with the type of the host's keys."""
+
 _DAILY_SUBJECT = re.compile(r"newcomers|deposits of \d+")
 _TIME = re.compile(rb"\d{10}")
 
@@ -29,6 +33,19 @@ _TIME = re.compile(rb"\d{10}")
 def is_host_collection(name: str) -> bool:
     """Return whether no package can claim a collection."""
     return name in _UNPREFIXED or name.startswith(HOST_PREFIX)
+
+
+def guard_collection(name: str, key: Key) -> None:
+    """Refuse a write of a package to a collection of the host. `Transaction` calls this.
+
+    A package can also run our code with its context, as in a subclass of one of our actors. So the module that has
+    called the transaction decides. This prevents accidents; a package can do all that its process can.
+    """
+    if not is_host_collection(name) and not isinstance(key, _CLAIMABLE.get(name, ())):
+        return
+    module = sys._getframe(2).f_globals.get("__name__", "")  # noqa: SLF001 - documented, in spite of its name
+    if not module.startswith("workloadmanager."):
+        raise PermissionDenied(f'the collection "{name}" belongs to the host; use context.model, or another name')
 
 
 def vacate_collections(store: Store, claimed: Container[str] = ()) -> None:

@@ -36,6 +36,7 @@ class Loaded(NamedTuple):
 
     manifest: Manifest
     actors: Mapping[str, ActorClass]  # by the name of their call
+    model_urls: tuple[str, ...] = ()
 
     @property
     def names(self) -> dict[str, str]:
@@ -101,10 +102,10 @@ class Loader:
                 stage = Stage.REQUIREMENTS
                 SchemaError.raise_if_any([*self._missing_packages(manifest), *_missing_distributions(manifest)])
                 stage = Stage.MODELS
-                self._add_models(manifest)
+                model_urls = self._add_models(manifest)
                 stage = Stage.ACTORS
                 _make_importable(manifest)
-                loaded = Loaded(manifest, _actors_of(manifest))
+                loaded = Loaded(manifest, _actors_of(manifest), model_urls)
                 self._check_names(loaded)
                 stage = Stage.START
                 start(loaded)
@@ -120,11 +121,11 @@ class Loader:
         self.packages.append(loaded)
         self.records.runs(loaded.manifest.name, loaded.actors)
 
-    def _add_models(self, manifest: Manifest) -> None:
-        """Register the models of a package. Refuse a url that has another schema already, which running actors use."""
+    def _add_models(self, manifest: Manifest) -> tuple[str, ...]:
+        """Register the models of a package, and return their urls. Refuse a url that has another schema already."""
         folder = manifest.models
         if folder is None:
-            return
+            return ()
         problems = []
         for schema in Registry().add_folder(folder) if self.packages else ():
             known = self.registry.get(schema.url) if schema.url in self.registry else schema
@@ -133,9 +134,10 @@ class Loader:
                 message = f"{schema.url} is already the url of another schema, in {known.source}{owner}; choose another"
                 problems.append(Problem(message, source=schema.source, line=schema.line))
         SchemaError.raise_if_any(problems)
-        models = self.registry.add_folder(folder)
+        models = self.registry.add_folder(folder, all_ids=bool(self.packages))  # other packages can store each
         self.registry.resolve()
         self._owners.update({schema.url: manifest.name for schema in models})
+        return tuple(schema.url for schema in models)
 
     def _check_collections(self, manifest: Manifest) -> None:
         """Refuse a bcdb collection that belongs to the host or to another package."""
@@ -255,6 +257,17 @@ def _is_actor(value: Any) -> TypeGuard[ActorClass]:  # noqa: ANN401 - checked he
     return not issubclass(value, CallActor) or hasattr(value, "_call")
 
 
+def _advise_import(module: str, importer: Path, root: Path) -> str:
+    """Return how a file imports a module of its own package; nothing if the package has no such module."""
+    advice = "; the folder of a package is not on sys.path, so import relatively: from"
+    dots = ""
+    for parent in importer.relative_to(root).parents:
+        dots += "."
+        if (root / parent / f"{module}.py").is_file() or (root / parent / module).is_dir():
+            return f"{advice} {dots} import {module}"
+    return f"{advice} {dots} import …" if module == root.name else ""
+
+
 def _error_of(error: BaseException, root: Path) -> WorkloadManagerError:
     """Return the error for an exception in a package, with the last line of the traceback that is in its folder."""
     source = str(root)
@@ -269,4 +282,6 @@ def _error_of(error: BaseException, root: Path) -> WorkloadManagerError:
         source = error.filename
         line = error.lineno or 0
     reason = re.sub(rf"{_IMPORT_PREFIX}\w+\.", "", in_words(error))  # without the temporary import name
+    if isinstance(error, ModuleNotFoundError) and error.name and line:
+        reason += _advise_import(error.name, Path(source), root)
     return SchemaError.of([Problem(f"the import fails: {reason}", source=source, line=line)])

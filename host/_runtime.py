@@ -6,18 +6,23 @@ import threading
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import ExitStack
 from dataclasses import dataclass, field, fields
-from typing import Any, Self
+from typing import TYPE_CHECKING, Any, Self
 
 import pykka
 
+from .. import bcdb
 from ..actors import Context, Inbox, Meters, Reply, Request, ask_async, ask_into, seconds_to_wait
 from ..bcdb import is_database
 from ..errors import NotFound, Overloaded, Unavailable
 from ..schema import near_miss
+from ._collections import guard_collection
 from ._loader import Loader
 from ._manifest import Manifest, Setting
 from ._subscription import Subscriber, Subscription, Subscriptions
 from ._supervisor import ActorRef, Supervisor
+
+if TYPE_CHECKING:
+    from ..bcdb import Model
 
 
 class Stopper(ExitStack):
@@ -203,17 +208,20 @@ class PackageContext(Context):
     package_settings: Mapping[str, Setting]  # those of its package's manifest
     calls: Calls  # the calls of all packages
     subscriptions: Subscriptions = field(default_factory=Subscriptions, repr=False)  # the host ends them
+    model_urls: tuple[str, ...] = ()  # those of its package's models
 
     @classmethod
-    def of(cls, context: Context, manifest: Manifest, calls: Calls) -> Self:
+    def of(cls, context: Context, manifest: Manifest, calls: Calls, model_urls: tuple[str, ...] = ()) -> Self:
         """Create the context of a package from that of the host."""
         shared = {part.name: getattr(context, part.name) for part in fields(Context) if part.init}
+        shared["store"] = context.store.guarded(guard_collection)
         return cls(
             **shared,
             package=manifest.name,
             package_author=manifest.threebot,
             package_settings=manifest.settings,
             calls=calls,
+            model_urls=model_urls,
         )
 
     @property
@@ -228,6 +236,13 @@ class PackageContext(Context):
         `NotFound` means that no actor has this name, and `Unavailable` that it does not run, or did not answer in time.
         """
         return self.calls.ask(name, arguments)
+
+    def model(self, url: str) -> "Model":
+        """Return the stored objects of one of this package's models. Raises `NotFound` for any other url."""
+        if url.strip().lower() not in self.model_urls:
+            known = ", ".join(self.model_urls) or "none"
+            raise NotFound(f'the package {self.package} has no model "{url}"; it has: {known}')
+        return bcdb.Model(self.store, self.registry, url, package=self.package)
 
     def subscribe(self, subscriber: Subscriber) -> Subscription:
         """Pass each later event to a function or an actor until the package stops; see `WorkloadManager.subscribe`."""

@@ -12,6 +12,7 @@ from typing import Any, NamedTuple, TypeVar
 
 import pykka
 
+from .. import bcdb
 from ..actors import FURTHER_CALLS, Context, RateLimit, clock_warning, expire_due, upgrade_reservations
 from ..actors import Directory as AnyDirectory
 from ..actors import Phonebook as AnyPhonebook
@@ -144,7 +145,8 @@ def _log_states(context: Context, entries: Sequence[tuple[int, bytes]]) -> None:
 def _start_package(runtime: Runtime, loaded: Loaded) -> None:
     """Start the actors of another package, or none of them. It stops before all that started earlier."""
     vacate_collections(runtime.context.store, loaded.manifest.collections)
-    context = PackageContext.of(runtime.context, loaded.manifest, runtime.calls)
+    context = PackageContext.of(runtime.context, loaded.manifest, runtime.calls, loaded.model_urls)
+    bcdb.reindex_models(context.store, context.registry, loaded.model_urls, package=context.package)
     with ExitStack() as stopping:
         stopping.callback(runtime.supervisor.stop_actors, list(loaded.actors))
         stopping.callback(context.subscriptions.stop)

@@ -131,11 +131,14 @@ class Registry:
         Raises:
             SchemaError: with every error and its line; nothing is registered then.
         """
-        return self._add([(text, source)], [], documents=documents)
+        return self._register(self._read_texts([(text, source)], []), documents=documents)
 
-    def add_folder(self, folder: Traversable | Path) -> list[Schema]:
-        """Register all ``*.toml`` files of a folder and its subfolders, except names that begin with ``_``."""
-        return self._add(*read_folder(folder))
+    def add_folder(self, folder: Traversable | Path, *, all_ids: bool = False) -> list[Schema]:
+        """Register all ``*.toml`` files of a folder and its subfolders, except names that begin with ``_``.
+
+        With ``all_ids``, the objects of a schema can have an ``id`` even if another one refers to it.
+        """
+        return self._register(self._read_texts(*read_folder(folder)), documents=True, all_ids=all_ids)
 
     def add_block(self, text: str, *, url: str, source: str, line: int = 0) -> Schema | Reference:
         """Register a docstring block: fields in the text form, or one ``!url``. Its objects have no ``id``.
@@ -242,7 +245,7 @@ class Registry:
             return [Problem(message, f"{outer}.{each.name}", self._by_url[outer].source, each.line)]
         return []
 
-    def _add(self, texts: list[tuple[str, str]], problems: list[Problem], *, documents: bool = True) -> list[Schema]:
+    def _read_texts(self, texts: list[tuple[str, str]], problems: list[Problem]) -> list[Schema]:
         self._catch_up()  # so that the newest text of a url wins
         drafts: list[Draft] = []
         for text, source in texts:
@@ -255,7 +258,7 @@ class Registry:
             new_drafts, errors = read_schemas(clean, source)
             drafts += new_drafts
             problems += errors
-        return self._register(self._read(drafts, problems), documents=documents)
+        return self._read(drafts, problems)
 
     def _read(self, drafts: list[Draft], problems: list[Problem]) -> list[Schema]:
         """Return the schemas of drafts. Raises `SchemaError` for ``problems`` and for errors in the drafts."""
@@ -284,7 +287,7 @@ class Registry:
             clock=self._clock,
         )
 
-    def _register(self, schemas: list[Schema], *, documents: bool) -> list[Schema]:
+    def _register(self, schemas: list[Schema], *, documents: bool, all_ids: bool = False) -> list[Schema]:
         """Register schemas that were loaded together. Those that no other schema refers to are documents."""
         first: dict[str, Schema] = {}
         for schema in schemas:  # the md5 ignores spaces and line ends, so two urls can have the same
@@ -296,7 +299,7 @@ class Registry:
         }
         registered = []
         for schema in schemas:
-            schema.has_id = documents and schema.url not in embedded
+            schema.has_id = all_ids or (documents and schema.url not in embedded)
             known = self._by_md5.setdefault(schema.md5, schema)
             before = self._by_url.get(schema.url, known)
             self._by_url[schema.url] = known

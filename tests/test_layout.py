@@ -57,7 +57,7 @@ LAYERS = {
     "threebot": 14,
     "": 15,
 }
-COPIED_TO_USERS = Path("cli/shop/test_shop.py")  # it imports as their programs do
+COPIED_TO_USERS = Path("cli/shop")  # its files import as their programs do
 SHARED_MODULE = re.compile(r"(rules|drafts)\.[a-z]\w*\._\w+(\.[A-Za-z]\w*)?")
 """A module in a sub-package of `rules` or `drafts`, or a name in it. Other folders may import these directly."""
 MAX_FUNCTION_LINES = 60
@@ -110,7 +110,7 @@ def wrong_imports(module, nodes):
     found = []
     for line, target in imported_names(module, nodes):
         top = target.split(".")[0]
-        if top == importer or module == COPIED_TO_USERS:
+        if top == importer or module.parent == COPIED_TO_USERS:
             continue
         if top not in LAYERS or LAYERS[top] >= LAYERS[importer]:
             found.append(f"{module}:{line} imports {target or 'the root'}")

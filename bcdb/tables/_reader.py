@@ -147,6 +147,10 @@ class Reader:
 
     def documents(self, collection: str, *, after: Key | None = None) -> Iterator[tuple[Key, bytes]]:
         """Yield ``(key, document)`` of a collection after a key, sorted: numbers before strings."""
+        for key, document in self._scan_documents(collection, after):
+            yield key, document.body
+
+    def _scan_documents(self, collection: str, after: Key | None = None) -> Iterator[tuple[Key, Document]]:
         prefix = keys.prefixed(collection, "the collection's name")
         start = prefix if after is None else keys.document(collection, after) + b"\0"
         what = f"a document of {collection!r}"
@@ -154,7 +158,7 @@ class Reader:
             own = keys.read_document_key(key[len(prefix) :])
             document = _readable(Document, stored, what, own)
             if document is not None:
-                yield own, document.body
+                yield own, document
 
     def lookup(self, collection: str, index: str, value: Key, *, after: Key | None = None) -> Iterator[Key]:
         """Yield the keys of documents with this value in an index, after a key, in the same order."""

@@ -1,6 +1,6 @@
 """The write API of a store, implemented on a `WritableView` of its tables."""
 
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 
 from ...errors import Conflict, InputError, Internal, NotFound
 from ...released import with_released
@@ -36,6 +36,8 @@ class Transaction(Reader):
 
     appended: list[tuple[int, bytes]]  # the history entries that it appended: ``(reservation id, entry)``
     positions: list[tuple[int, int]]  # the keys of those entries: ``(reservation id, sequence number)``
+    on_rollback: list[Callable[[], object]]  # each is called if the writes of a submitted change are dropped
+    guard: Callable[[str, Key], None] | None  # can refuse a write to a collection; see `Store.guarded`
     _raised: set[str]  # the collections whose version was increased
     _view: WritableView
 
@@ -141,6 +143,8 @@ class Transaction(Reader):
         If another document has a value of ``unique``, that is a `Conflict` whose path is the name of the index.
         """
         encoded = keys.document(collection, key)
+        if self.guard is not None:
+            self.guard(collection, key)
         document = Document(as_bytes(body), _copy_values(unique, "unique"), _copy_values(indexed, "indexed"))
         rows = keys.document_rows(collection, key, document)
         stored = encode_readable(Document, document, "an index of the document")
@@ -157,6 +161,8 @@ class Transaction(Reader):
             encoded = keys.document(collection, key)
         except InputError:
             return False  # no document can have this key
+        if self.guard is not None:
+            self.guard(collection, key)
         rows = self._find_rows(collection, key)
         if rows is None:
             return False
@@ -258,6 +264,8 @@ class TablesTransaction(TablesReader, Transaction):
         super().__init__(view)
         self.appended = []
         self.positions = []
+        self.on_rollback = []
+        self.guard = None
         self._raised = set()
 
     def index(self, stored: Record | Document | None, rows: dict[bytes, bytes]) -> None:  # noqa: ARG002 - a database needs it

@@ -60,20 +60,26 @@ class Job(Generic[T]):
         self.appended: list[tuple[int, bytes]] = []  # the history entries that it appended
         self.positions: list[tuple[int, int]] = []  # their keys: ``(reservation id, sequence number)``
         self._change = change
+        self._on_rollback: list[Callable[[], object]] = []
 
     def run(self, transaction: Transaction) -> None:
         """Run the change, and keep its result until the commit. It can run again if nothing was stored."""
         self.error = None
-        self.appended = []
-        self.positions = []
+        self._forget_writes()
+        self._on_rollback = transaction.on_rollback
         self._result = self._change(transaction)
         self.appended = transaction.appended
         self.positions = transaction.positions
 
     def fail(self, error: BaseException) -> None:
         self.error = error
+        self._forget_writes()
+
+    def _forget_writes(self) -> None:
         self.appended = []
         self.positions = []
+        while self._on_rollback:
+            self._on_rollback.pop()()
 
     def answer(self) -> None:
         try:
@@ -146,6 +152,7 @@ class Writer:
         self.figures = WriterFigures()
         self.listeners: list[Listener] = []
         self.stopping = False
+        self.is_committing = False  # whether changes run, and not their listeners or callbacks
         self._committer = committer
         self._queue: deque[Job[Any]] = deque()
         self._woken = Event()
@@ -244,6 +251,7 @@ class Writer:
     def _perform(self, batch: Batch) -> None:
         begun = perf_counter()
         jobs = batch.jobs
+        self.is_committing = True
         try:
             self._committer.commit(batch)
         except BaseException as error:  # noqa: BLE001 - some of the changes may still succeed alone
@@ -254,6 +262,7 @@ class Writer:
             jobs[0].fail(error)
         else:
             self._record_metrics(jobs, begun, batch.ran, perf_counter())
+        self.is_committing = False
         if refused := [job.error for job in jobs if isinstance(job.error, Unavailable)]:
             is_first = not self.figures.refused_at or monotonic() - self.figures.refused_at >= _LOG_QUIET_PERIOD
             if is_first and _log.hasHandlers():  # else it goes to stderr, where commands report the error themselves

@@ -5,9 +5,8 @@ from __future__ import annotations
 from concurrent.futures import Future
 
 from workloadmanager.actors import Access, CallActor
-from workloadmanager.bcdb import Transaction
+from workloadmanager.threebot import PackageContext
 
-COLLECTION = "shop_item"
 MODEL = "tfgrid.shop.item.1"
 
 
@@ -25,24 +24,19 @@ class ShopAddItem(CallActor):
     """
 
     _access = Access.session  # clients that are logged in; without this line, only the operator
+    _context: PackageContext
 
     def shop_add_item(self, *, name: str, price: float = 0.0) -> Future[object]:
-        """Submit the item to the store. The reply is sent when it is on the disk."""
-        schema = self._context.registry.get(MODEL)
-        item = schema.new(name=name, price=price)
-
-        def keep(transaction: Transaction) -> object:
-            item.number = transaction.next_number(COLLECTION)
-            transaction.put_document(COLLECTION, item.number, schema.encode(item))
-            return item
-
-        return self._context.store.submit(keep)
+        """Save the item. The reply is sent when it is on the disk."""
+        items = self._context.model(MODEL)
+        return items.save(items.new(name=name, price=price))
 
 
 class ShopItems(CallActor):
     """List the items, in the order in which they were stored.
 
     ```in
+    name = (S)    # only the item with this name
     ```
 
     ```out
@@ -51,9 +45,9 @@ class ShopItems(CallActor):
     """
 
     _access = Access.session
+    _context: PackageContext
 
-    def shop_items(self) -> object:
-        """Read all items."""
-        schema = self._context.registry.get(MODEL)
-        with self._context.store.read() as reader:
-            return self._output.new(items=[schema.decode(body) for _, body in reader.documents(COLLECTION)])
+    def shop_items(self, *, name: str = "") -> object:
+        """Find the items."""
+        items = self._context.model(MODEL)
+        return self._output.new(items=items.find(name=name) if name else items.find())

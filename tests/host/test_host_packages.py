@@ -62,6 +62,8 @@ FAULTS = [
     ({"models/thing.toml": MODEL.format("broken", "a = (O) !no.such.url.1")}, "", "models", "no.such.url"),
     ({"models/thing.toml": MODEL.format("first", "name = (I)")}, "", "models", "thing.toml of the package first"),
     ({"actors/a.py": "import no_such_module\n"}, "", "actors", "No module named"),
+    ({"actors/a.py": "import prices", "prices.py": ""}, "", "actors", "import relatively: from .. import prices"),
+    ({"actors/a.py": "from _tax import RATE", "actors/_tax.py": ""}, "", "actors", "relatively: from . import _tax"),
     ({"actors/a.py": "raise SystemExit(1)\n"}, "", "actors", "SystemExit"),
     ({"actors/a.py": "import asyncio\nraise asyncio.CancelledError"}, "", "actors", "a.py:2: the import fails"),
     ({"actors/a.py": "def f(:\n"}, "", "actors", "SyntaxError"),

@@ -26,7 +26,7 @@ def test_a_name_as_people_type_it_gives_a_package_that_runs(cli, folder, typed, 
     assert f"class {package.title().replace('_', '')}AddItem(" in (folder / package / "actors" / "items.py").read_text()
     with workloadmanager.start(path=":memory:", packages=[folder / package]) as manager:
         assert manager.packages[package].status == "running", manager.packages[package].reason
-        assert getattr(manager, f"{package}_add_item")(name="tea").number == 1
+        assert getattr(manager, f"{package}_add_item")(name="tea").id == 1
 
 
 def test_another_model_can_refer_to_the_first_one(cli, folder):
@@ -36,7 +36,7 @@ def test_another_model_can_refer_to_the_first_one(cli, folder):
     with workloadmanager.start(path=":memory:", packages=[folder / "shop"]) as manager:
         made = [manager.shop_add_item(name=name) for name in ("tea", "milk")]
         assert manager.shop_items().items == made
-        assert [item.number for item in made] == [1, 2]
+        assert [item.id for item in made] == [1, 2]
 
 
 @pytest.mark.parametrize("typed", ["class", "add", "workloadmanager", "3d", "店", "", "a" * 41])

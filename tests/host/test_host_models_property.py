@@ -1,0 +1,190 @@
+"""A model's store behaves as a plain dictionary does, through restarts, kills, backups and changes of the model."""
+
+import io
+import itertools
+import subprocess
+import sys
+
+import pytest
+from hypothesis import example, given, settings
+from hypothesis import strategies as st
+
+import workloadmanager
+from workloadmanager.bcdb import is_folder, open_store, restore_store
+from workloadmanager.errors import Conflict, NotFound
+
+from .shops import ITEM, list_files, write_model
+
+SAVER = f"""
+import itertools, sys
+from workloadmanager.bcdb import Model, open_store
+from workloadmanager.schema import Registry
+
+registry = Registry()
+registry.add_text(sys.argv[2])
+items = Model(open_store(sys.argv[1]), registry, "{ITEM}", package="shop")
+for number in itertools.count(int(sys.argv[3])):
+    print(items.save({{"name": str(number), "code": str(number)}}).result().id, flush=True)
+"""
+VALUES = ("", "a", "b", "c" * 300)
+ITEMS = st.fixed_dictionaries({"name": st.sampled_from(VALUES), "code": st.sampled_from(VALUES)})
+IDS = st.integers(1, 5)
+MARKERS = st.sampled_from(["{}", "{}**", "&{}"])
+WRITES = st.one_of(
+    st.tuples(st.just("add"), st.lists(ITEMS, min_size=1, max_size=3)),
+    st.tuples(st.just("update"), IDS, ITEMS),
+    st.tuples(st.just("delete"), IDS),
+)
+MISHAPS = st.one_of(
+    st.tuples(st.sampled_from(["restart", "kill", "back_up", "rebuild"])),
+    st.tuples(st.just("change_model"), MARKERS, MARKERS, st.booleans()),
+)
+ROUNDS = st.lists(st.tuples(st.lists(WRITES, min_size=2, max_size=6), MISHAPS), min_size=2, max_size=4)
+EACH_MISHAP = [
+    ([("add", [{"name": "a", "code": "a"}, {"name": "b", "code": "a"}])], ("change_model", "{}", "&{}", False)),
+    ([("update", 2, {"name": "a", "code": "b"})], ("kill",)),
+    ([("update", 2, {"name": "", "code": "b"})], ("change_model", "{}**", "&{}", True)),
+    ([("delete", 1)], ("back_up",)),
+    ([("add", [{"name": "a", "code": "a"}, {"name": "a", "code": "b"}])], ("rebuild",)),
+    ([("add", [{"name": "", "code": "a"}])], ("restart",)),
+]
+
+
+class Shop:
+    """The real store, beside a dictionary of what it has to hold."""
+
+    def __init__(self, new_path, write_package):
+        self.new_path = new_path
+        self.write_package = write_package
+        self.path = new_path()
+        self.keys = ["&name", "code"]
+        self.expected = {}
+        self.last_id = 0
+        self.start(self.keys)
+
+    @property
+    def items(self):
+        return self.manager.shop_context().model(ITEM)
+
+    def start(self, keys):
+        self.fields = [f"{key} = (S)" for key in keys]
+        self.manager = workloadmanager.start(self.path, packages=[self.write_package("shop", list_files(self.fields))])
+
+    def attempt(self, write, wanted):
+        """Make a write that leads to the wanted objects, unless those have duplicates."""
+        if has_duplicates(wanted, self.keys):
+            with pytest.raises(Conflict):
+                write()
+        else:
+            write()
+            self.expected = wanted
+            self.last_id = max([self.last_id, *wanted])
+
+    def add(self, new):
+        items = self.items
+
+        def save_all(transaction):
+            for fields in new:
+                items.within(transaction).save(items.new(**fields))
+
+        self.attempt(lambda: self.manager.store.write(save_all), self.expected | dict(enumerate(new, self.last_id + 1)))
+
+    def update(self, number, fields):
+        answer = self.items.save(self.items.new(id=number, **fields))
+        if number in self.expected:
+            self.attempt(answer.result, self.expected | {number: fields})
+        else:
+            assert isinstance(answer.exception(), NotFound)
+
+    def delete(self, number):
+        error = self.items.delete(number).exception()
+        assert error is None if self.expected.pop(number, None) else isinstance(error, NotFound)
+
+    def rebuild(self):
+        self.manager.store.rebuild()
+
+    def restart(self):
+        self.manager.stop()
+        self.start(self.keys)
+
+    def change_model(self, name, code, has_new_field):
+        keys = [name.format("name"), code.format("code"), *(["&colour"] if has_new_field else [])]
+        self.manager.stop()
+        self.start(keys)
+        if has_duplicates(self.expected, keys):
+            assert "must be unique" in self.manager.packages["shop"].reason
+            self.restart()
+        else:
+            self.keys = keys
+
+    def kill(self):
+        """Kill a process that saves. All that it was answered is there, and at most one more object."""
+        self.manager.stop()
+        command = [sys.executable, "-c", SAVER, self.path, write_model(self.fields), str(self.last_id + 1)]
+        with subprocess.Popen(command, stdout=subprocess.PIPE) as saver:
+            first = saver.stdout.readline()
+            saver.kill()
+            answered = [int(line) for line in (first, *saver.stdout)]
+        self.start(self.keys)
+        self.manager.store.write(lambda _: None)  # a database can still be committing the last one
+        stored = [item.id for item in self.items.find(after=self.last_id)]
+        assert stored in (answered, [*answered, answered[-1] + 1])
+        self.expected |= {number: {"name": str(number), "code": str(number)} for number in stored}
+        self.last_id = stored[-1]
+
+    def back_up(self):
+        """Go on with a loaded archive. A store on disk is restored from a backup before that."""
+        if is_folder(self.path):
+            backup = self.new_path()
+            self.manager.store.backup(backup)
+            self.path = self.new_path()
+            restore_store(backup, self.path)
+            self.restart()
+            self.compare()
+        archive = io.BytesIO()
+        self.manager.store.export(archive)
+        archive.seek(0)
+        self.path = self.new_path()
+        with open_store(self.path) as store:
+            store.load(archive)
+        self.restart()
+
+    def compare(self):
+        items = self.items
+        assert {item.id: {"name": item.name, "code": item.code} for item in items.find()} == self.expected
+        marked = [name for name in ("name", "code") if name not in self.keys]
+        for names, value in itertools.product({tuple(marked), *zip(marked)}, VALUES):
+            wanted = dict.fromkeys(names, value)
+            ids = [number for number, fields in self.expected.items() if wanted.items() <= fields.items()]
+            assert items.find(**wanted, limit=2) == [items.get(number) for number in ids[:2]]
+            assert [item.id for item in items.find(**wanted, after=ids[0] if ids else 0)] == ids[1:]
+        assert self.manager.store.check() == []
+
+
+def has_duplicates(objects, keys):
+    values = [(name, value) for fields in objects.values() for name, value in fields.items() if f"&{name}" in keys]
+    return any(values.count((name, value)) > 1 for name, value in values if value)
+
+
+@pytest.fixture(params=["memory", "disk", "postgres"])
+def new_path(request, tmp_path):
+    if request.param == "postgres":
+        return request.getfixturevalue("new_database")
+    numbers = itertools.count()
+    return lambda: ":memory:" if request.param == "memory" else str(tmp_path / f"store{next(numbers)}")
+
+
+@pytest.mark.process
+@settings(max_examples=settings.default.max_examples // 6)
+@given(rounds=ROUNDS)
+@example(rounds=EACH_MISHAP)
+def test_a_model_holds_what_a_dictionary_would(new_path, write_package, rounds):
+    shop = Shop(new_path, write_package)
+    try:
+        for writes, mishap in rounds:
+            survivable = ("rebuild",) if shop.path == ":memory:" else mishap
+            for step, *arguments in (*writes, survivable):
+                getattr(shop, step)(*arguments)
+                shop.compare()
+    finally:
+        shop.manager.stop()
