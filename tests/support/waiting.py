@@ -10,17 +10,20 @@ TIMEOUT = 90.0
 
 _FIRST_INTERVAL = 0.005  # seconds; another thread is done soon
 _MAX_INTERVAL = 0.1  # seconds; a check can cost a process
+_LATE_INTERVAL = 0.3  # seconds; after a long wait, the checks would only take the processor from what is awaited
+_LATE = 3.0  # seconds
 
 
 def until(condition, what="it", timeout=TIMEOUT, *, interval=_FIRST_INTERVAL):
     """Wait until a function returns something true, and return that. ``interval`` is the shortest pause."""
     deadline = time.monotonic() + timeout
-    longest = max(interval, _MAX_INTERVAL)
+    late = time.monotonic() + _LATE
     while time.monotonic() < deadline:
         if found := condition():
             return found
         time.sleep(interval)
-        interval = min(2 * interval, longest)
+        longest = _MAX_INTERVAL if time.monotonic() < late else _LATE_INTERVAL
+        interval = max(interval, min(2 * interval, longest))
     raise AssertionError(f"{what} did not happen in {timeout:g} seconds")
 
 

@@ -11,7 +11,7 @@ from .hosts import NEAR
 from .public import Gateway
 
 SYSTEMCTL = Path(__file__).with_name("files") / "systemctl.py"
-SMALL = ("--root-size", "1GiB", "--image-space", "2GiB", "--every", "0.3")
+SMALL = ("--root-size", "1GiB", "--image-space", "2GiB", "--every", "1")
 
 # Changes of these folders stay on the computer. The mounts that it has in them are carried over.
 _OWN_SYSTEM = """

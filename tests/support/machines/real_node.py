@@ -101,7 +101,7 @@ class RealGrid:
 
     def add_node(self, *options, network=NEAR, sizes=SMALL, kind=RealNode, behind=None):
         """Add a node whose agent does not run yet. It can be ``behind`` another router than the internet's."""
-        usual = ("--farm", self.farm, "--connect", self.address, "--every", "0.3", *sizes)
+        usual = ("--farm", self.farm, "--connect", self.address, "--every", "1", *sizes)
         self.nodes.append(kind(behind or self.internet, next(self._numbers), *usual, *options, network=network))
         return self.nodes[-1]
 

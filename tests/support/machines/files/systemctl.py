@@ -29,6 +29,7 @@ class Unit:
         self.name = name if "." in name else f"{name}.service"
         self.file = UNITS / self.name
         self.loaded = STATE / f"{self.name}.loaded"
+        self.verified = STATE / f"{self.name}.verified"  # the text that was loaded
         self.pid_file = STATE / f"{self.name}.pid"
         self.log = LOGS / f"{self.file.stem.removeprefix('workloadmanager-')}.log"
 
@@ -42,12 +43,16 @@ class Unit:
 
     def load(self):
         """Let systemd read the unit. It must have nothing to say about it."""
+        text = "".join(file.read_text() for file in (self.file, *sorted(UNITS.glob(f"{self.name}.d/*"))))
+        if self.verified.exists() and self.verified.read_text() == text:
+            return
         verify = ["systemd-analyze", "verify", "--man=no", self.file]
         done = subprocess.run(verify, capture_output=True, text=True, check=False)
         if done.returncode or self.name in done.stderr:
             sys.exit(done.stderr)
         verbose = os.environ | {"SYSTEMD_LOG_LEVEL": "debug"}
         self.loaded.write_bytes(subprocess.run(verify, env=verbose, capture_output=True, check=True).stdout)
+        self.verified.write_text(text)
 
     def stop(self):
         """End the service, but not what it has started."""
