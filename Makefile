@@ -13,7 +13,7 @@ PIP    := -m pip --disable-pip-version-check --quiet install --no-compile
 unexport PYTHONDONTWRITEBYTECODE
 
 .DEFAULT_GOAL := help
-.PHONY: help install demo demo-gedis demo-web shell test processes browsers nodes sweeps trials readme ci
+.PHONY: help install demo demo-gedis demo-web shell test processes gevent browsers nodes sweeps trials readme ci
 .PHONY: release last-release long long-tests long-nodes long-others short-fuzz
 .PHONY: explore crash costs data machine kernel failover soak fuzz mutants coverage
 .PHONY: lint types lowest newest format docs stubs released bench clean
@@ -50,6 +50,9 @@ test: install  ## run the quick tests; PART=web runs all tests of one folder ins
 processes: install  ## run the tests that start other programs: servers, PostgreSQL, and every command of the docs
 	$(TEST) -n $(MORE_WORKERS) -m "process and not long" $(ARGUMENTS)
 
+gevent: install  ## run tests of the eleven calls, of embedding and of both protocols again, under gevent
+	$(BIN)/python scripts/pytest_under_gevent.py -m "not long and not sweep" $(GEVENT_TESTS) $(ARGUMENTS)
+
 browsers: install  ## run the tests of the dashboard in Chromium
 	$(TEST) -m "browser and not long" tests/web $(ARGUMENTS)
 
@@ -84,7 +87,7 @@ long-others: install
 
 # A module stays with one worker, so that its tests share one grid.
 long-nodes: install
-	$(TEST) -n $$(($(CORES) * 2)) --dist loadfile -m "long and node" $(LONG_TESTS) $(ARGUMENTS)
+	$(TEST) -n $$(($(CORES) * 2 + 1)) --dist loadfile -m "long and node" $(LONG_TESTS) $(ARGUMENTS)
 
 short-fuzz: install
 	@$(MAKE) --no-print-directory --old-file install fuzz SECONDS=5 ARGUMENTS="--seed 1"
@@ -185,6 +188,11 @@ TESTS := all$(comma)test$(comma)lint
 LIBRARY_TESTS := tests/schema tests/rules tests/actors tests/bcdb/test_bcdb_archive.py tests/bcdb/test_bcdb_contract.py \
 	tests/cli/keys/test_cli_keys.py tests/cli/customer/test_cli_order_files.py tests/cli/operator/test_cli_shell.py \
 	tests/client/test_client_calls.py tests/server/test_notifications.py tests/web/test_web_person.py
+GEVENT_TESTS := $(foreach name,at_once calls_life calls_register lists runtime,tests/actors/test_$(name).py) \
+	$(foreach name,embedding handle models python_values subscriptions,tests/host/test_host_$(name).py) \
+	$(foreach name,limits login server server_tls,tests/server/gedis/test_gedis_$(name).py) \
+	tests/server/test_service_http.py tests/server/test_waiting_polls.py tests/server/http/test_http_events.py \
+	tests/client/test_client_calls.py tests/client/test_client_node_agent.py tests/bcdb/test_bcdb_upgrade.py
 # A requirement from setup.cfg, for a library that few targets need.
 wanted = '$(shell sed -n 's/^    \($(1) .*\)/\1/p' setup.cfg)'
 # Each worker gets tests of the same files, which share their fixtures; an idle worker takes tests from another one.

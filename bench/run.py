@@ -35,6 +35,7 @@ from hosting.real_nodes import measure_node
 from hosting.up import measure_single_host, measure_up
 from hosting.uploads import measure_uploads
 from nomad import measure_nomad
+from package import measure_package
 from page import PAGE, head_of, with_results
 from people import measure_people
 from rows import COLUMNS, Row
@@ -51,6 +52,7 @@ BENCHMARKS = {
     "growth": (measure_growth, 7),
     "tenfold": (measure_tenfold, 7),
     "workloads": (measure_workloads, 3),
+    "package": (measure_package, 7),
     "start": (measure_start, 21),
     "commands": (measure_commands, 7),
     "server": (measure_server, 7),
