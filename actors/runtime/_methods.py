@@ -38,11 +38,11 @@ def call_method(name: str, actor_class: type[pykka.ThreadingActor]) -> Callable[
 
 
 def _show_signature(signature: inspect.Signature, positional: tuple[str, ...]) -> inspect.Signature:
-    """Return the signature of an actor's method as callers see it."""
-    own, *keywords = signature.parameters.values()
+    """Return the signature of an actor's method as callers see it: ``self``, and the positional arguments first."""
+    parameters = list(signature.parameters.values())
     first = [signature.parameters[name].replace(kind=inspect.Parameter.POSITIONAL_OR_KEYWORD) for name in positional]
-    others = [each for each in keywords if each.name not in positional]
+    others = [each for each in parameters if each.name not in positional]
     try:
-        return inspect.Signature([own, *first, *others])
+        return inspect.Signature([*others[:1], *first, *others[1:]])
     except ValueError:  # a subclass has made an optional argument come before a required one
-        return inspect.Signature([own, *keywords])
+        return inspect.Signature(parameters)
