@@ -85,9 +85,9 @@ long-tests:  ## run the tests that take too long for CI; after a failure, it goe
 long-others: install
 	$(TEST) -n $(MORE_WORKERS) -m "long and not node" $(LONG_TESTS) $(ARGUMENTS)
 
-# A module stays with one worker, so that its tests share one grid.
+# A module stays with one worker, so that its tests share one grid. Each grid takes up to 12 GiB of disk.
 long-nodes: install
-	$(TEST) -n $$(($(CORES) * 2 + 1)) --dist loadfile -m "long and node" $(LONG_TESTS) $(ARGUMENTS)
+	$(TEST) -n $$(($(CORES) * 2)) --dist loadfile -m "long and node" $(LONG_TESTS) $(ARGUMENTS)
 
 short-fuzz: install
 	@$(MAKE) --no-print-directory --old-file install fuzz SECONDS=5 ARGUMENTS="--seed 1"

@@ -48,6 +48,7 @@ class Farms:
         alice = grid.world.alice
         manager.farms_edit(farm_id=manager.directory.find_farm(grid.farm).id, farmer_tid=alice.tid)
         manager.directory.add_farm(name="hills", farmer_tid=alice.tid)
+        options = ("--image-space", "1GiB", *options)  # each node takes this from the machine's disk at once
         self.gateway = self.public.add_gateway(*options, network=FAR).start_agent()  # containers reach no LAN
         self.north = grid.add_node(*options).start_agent()
         self.south = grid.add_node("--farm", "hills", *options).start_agent()
