@@ -77,6 +77,7 @@ def test_two_people_with_phones_get_a_container_to_run(grid, open_page):
         visitor.goto(address.get_attribute("href"))
         expect(visitor.get_by_text("Welcome to the choir")).to_be_visible()
         visitor.close()
-        expect(output.get_by_text("response:200")).to_be_visible()  # the line about this visit
+        visit = re.compile(r":100\.64\.\S+ response:200")  # the node's own probe has such a line, too
+        expect(output.get_by_text(visit)).to_be_visible()
     finally:
         grid.laptop.run("wg-quick", "down", file)
