@@ -100,7 +100,9 @@ class _Layout:
     def save(self, transaction: Transaction, given: Object, checked: Object, document: Document) -> Object:
         """Store the checked copy of an object. A new one keeps its id only if the transaction is committed."""
         self.check_version(transaction)
-        key = checked.id or getattr(given, "id", 0)  # an earlier save can have given it one meanwhile
+        key = getattr(given, "id", checked.id)  # an earlier save can have given it one meanwhile, or taken it back
+        if checked.id and key != checked.id:
+            raise Conflict("has changed while this save was waiting; save the object again", path="id")
         if key:
             self.read(transaction, key)
             self.put(transaction, key, document)

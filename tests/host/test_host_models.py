@@ -131,6 +131,25 @@ def test_saves_in_one_transaction_see_each_other_and_fail_together(shop, items):
     assert items.find() == [tea, milk]
 
 
+def test_an_id_that_was_never_committed_does_not_replace_the_object_that_gets_it(shop, items):
+    tea = items.new(name="tea")
+    saved = Future()
+    gate = Future()
+
+    def save_and_fail(transaction):
+        saved.set_result(items.within(transaction).save(tea))
+        gate.result(TIMEOUT)
+
+    shop.store.submit(save_and_fail)
+    saved.result(TIMEOUT)
+    milk = items.save({"name": "milk"})
+    again = items.save(tea)
+    gate.set_exception(Conflict("it fails"))
+    assert isinstance(again.exception(TIMEOUT), Conflict)
+    items.save(tea).result(TIMEOUT)
+    assert items.find() == [milk.result(), tea]
+
+
 def test_a_change_that_forgets_its_transaction_does_not_wait_for_itself(shop, items):
     with pytest.raises(Internal, match=r"within\(transaction\)"):
         shop.store.write(lambda _: save(items, name="tea"))
