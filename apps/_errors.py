@@ -6,6 +6,8 @@ from typing import Any, NamedTuple
 from ..errors import Conflict, Unavailable, WorkloadManagerError, printable
 from ..models.documents import Data
 from ..models.replies import StatusSite
+from ..rules.status._updates import describe_lateness
+from ..rules.status._workloads import LATE
 from ._app import App
 
 
@@ -31,7 +33,7 @@ class SignaturesNeeded(WorkloadManagerError):
 
 
 class Failure(NamedTuple):
-    """A workload that failed, or whose change was reverted."""
+    """A workload that failed or is late, or whose change was reverted."""
 
     label: str  # as ``7/db``
     message: str  # of its node; the lines after the first quote its log
@@ -39,7 +41,14 @@ class Failure(NamedTuple):
     has_logs: bool = False
     is_backup: bool = False
 
+    @property
+    def is_late(self) -> bool:
+        """Whether it runs on, and may still come up."""
+        return self.message.startswith(LATE)
+
     def __str__(self) -> str:
+        if self.is_late:
+            return f"{self.label} is late: {describe_lateness(self.message)}"
         outcome = "went back to its earlier version" if self.is_reverted else "failed"
         return f"{self.label} {outcome}: {self.message or 'no reason given'}"
 
@@ -51,12 +60,14 @@ class WorkloadsFailed(Conflict):
         failures: a `Failure` for each of these workloads.
     """
 
-    def __init__(self, reservation_id: int, failures: Sequence[Failure]) -> None:
+    def __init__(self, reservation_id: int, failures: Sequence[Failure], advice: Sequence[str] = ()) -> None:
         self.failures = list(failures)
         stopped = [failure for failure in failures if not failure.is_reverted]
         self._heading = f"reservation {reservation_id} does not run"
         if not stopped:
             self._heading += " as it was changed"
+        elif all(failure.is_late for failure in stopped):
+            self._heading += " yet"
         next_step = f"reservation get {reservation_id}"
         if with_logs := [failure for failure in stopped if failure.has_logs]:
             next_step = f"logs {with_logs[0].label} -n 100"
@@ -65,10 +76,14 @@ class WorkloadsFailed(Conflict):
         for failure in failures:
             for line in str(failure).splitlines()[1:]:
                 self.add_note(f"  {printable(line)}")
+        self._advice = advice
+        for line in self._advice:
+            self.add_note(printable(line))
 
     def as_dict(self) -> dict[str, Any]:
-        """Return the error as plain data. That has no notes, so its message includes the logs."""
-        return Conflict(f"{self._heading}: {'; '.join(map(str, self.failures))}").as_dict()
+        """Return the error as plain data. That has no notes, so its message includes the logs and the advice."""
+        reasons = "; ".join(map(str, self.failures))
+        return Conflict("\n".join([f"{self._heading}: {reasons}", *self._advice])).as_dict()
 
 
 class NotServed(Conflict):

@@ -7,14 +7,15 @@ from typing import NamedTuple
 
 from .. import rules
 from ..models.replies import ReservationWithStatus, StatusWorkload
-from ..rules.status._workloads import summarize_workload
+from ..rules.status._updates import advise_on_updates
+from ..rules.status._workloads import refine_status, summarize_workload
 from ..words import duration
 from ._app import label_workload
 from ._events import OnEvent, Progress
 
 _BYTES_INTERVAL = 10  # seconds between two events about one pull
 _STATES = {"ok": "running", "error": "failed", "pending": "waiting for its node"}
-_BUSY = ("waiting", "pending")
+_BUSY = ("waiting", "pending", "late")
 
 
 class Line(NamedTuple):
@@ -23,7 +24,7 @@ class Line(NamedTuple):
     label: str
     node_id: str
     status: str  # as `summarize_workload` returns it
-    message: str  # what its node does, while it is pending
+    message: str  # what its node does, while it is pending or late
     seconds: int  # how long the operation has waited for it
 
     @property
@@ -41,13 +42,15 @@ class Tracker:
     Attributes:
         summary: that of the status.
         lines: one for each service, and for each other workload that its node is reporting on.
-        retries: why gateways do not serve names yet.
+        retries: why gateways do not serve names yet, and what the customer can do about late services.
+        is_watched: whether it is shown at a terminal, where somebody can end the wait.
     """
 
     def __init__(self, only: Collection[str] = ()) -> None:
         self.summary = ""
         self.lines: list[Line] = []
         self.retries: list[str] = []
+        self.is_watched = False
         self._only = only
         self._now = 0.0
         self._began: dict[tuple[str, str], float] = {}
@@ -74,13 +77,15 @@ class Tracker:
         self.summary = reply.status.summary
         self.lines = []
         for workload in reply.status.workloads:
-            message = workload.message if workload.status == "pending" else ""
+            message = workload.message if refine_status(workload) in _BUSY else ""
             if message or workload.workload_id in services:
                 seconds = self._count_seconds(workload)
                 status = summarize_workload(workload)
                 self.lines.append(Line(label_workload(workload), workload.node_id, status, message, seconds))
         reasons = dict.fromkeys(site.message for site in reply.status.sites if site.status == "error")
         self.retries = [f"The gateway retries: {reason}" for reason in reasons]
+        late = [workload for workload in reply.status.workloads if refine_status(workload) == "late"]
+        self.retries += advise_on_updates(reply.status.name, late, reply.reservation.results).lines
 
     def take_new_lines(self) -> list[Line]:
         """Return the lines that have changed since they were last returned. More bytes count only now and then.
@@ -107,7 +112,7 @@ class Tracker:
 
     def _count_seconds(self, workload: StatusWorkload) -> int:
         key = (workload.workload_id, workload.node_id)
-        if workload.status in _BUSY:
+        if refine_status(workload) in _BUSY:
             self._ended.pop(key, None)
             return int(self._now - self._began.setdefault(key, self._now))
         ended = self._ended.setdefault(key, self._now)

@@ -13,6 +13,8 @@ from ..models.documents import Data, Reservation
 from ..models.manager import Manager
 from ..models.replies import ReservationWithHistory, ReservationWithStatus, Status, StatusSite, StatusWorkload
 from ..rules.hosting._uploads import AWAITS_UPLOAD
+from ..rules.status._updates import advise_on_updates
+from ..rules.status._workloads import refine_status
 from ..words import as_sentence, is_in
 from ._app import App, describe_absent_nodes, find_absent_nodes, is_live, label_workload, read_app
 from ._errors import Cancelled, Failure, NotServed, WorkloadsFailed
@@ -66,7 +68,10 @@ def await_running(
     polls = _poll(manager, reservation_id)
     tracker = Tracker(only)
     with display(tracker) as refresh:
-        for app in follow(manager, polls, {RUNNING}, timeout=timeout, only=only, cancel=cancel):
+        apps = follow(
+            manager, polls, {RUNNING}, timeout=timeout, only=only, cancel=cancel, is_watched=tracker.is_watched
+        )
+        for app in apps:
             tracker.update(app, monotonic())
             refresh()
     return app
@@ -110,8 +115,12 @@ def follow(
     interval: float | None = None,
     only: Collection[str] = (),
     cancel: Event = NOT_CANCELLED,
+    is_watched: bool = False,
 ) -> Iterator[Reply]:
-    """Yield one reply of ``polls`` in each interval, until the reservation reaches a goal: a state, or `RUNNING`."""
+    """Yield one reply of ``polls`` in each interval, until the reservation reaches a goal: a state, or `RUNNING`.
+
+    A late service may never come. So it ends a wait that has no timeout, unless that ``is_watched`` at a terminal.
+    """
     deadline = monotonic() + (timeout or float("inf"))
     names_deadline = monotonic() + (timeout or NAME_TIMEOUT)
     intervals = _iter_intervals() if interval is None else repeat(interval)
@@ -119,6 +128,8 @@ def follow(
         yield reply
         reservation = reply.reservation
         status = _narrow(reply.status, only) if has_status(reply) else None
+        is_patient = monotonic() < deadline if timeout else is_watched
+        _refuse_failures(reservation, status, goals, is_patient=is_patient)
         if _has_reached(manager, reservation, status, goals):
             return
         unserved = _list_unserved(status, goals)
@@ -136,8 +147,6 @@ def follow(
 def _has_reached(manager: Manager, reservation: Reservation, status: Status | None, goals: Collection[str]) -> bool:
     """Return whether a reservation has reached a goal. Raise if it is deployed, and will not run."""
     state = str(reservation.next_action)
-    if state == "deploy" and (RUNNING in goals or state in goals):
-        _refuse_failures(reservation.id, _find_failures(reservation, status, goals))
     if state in goals:
         return True
     if status is None or state != "deploy" or RUNNING not in goals:
@@ -192,7 +201,7 @@ def _list_unserved(status: Status | None, goals: Collection[str]) -> list[Status
 def _list_awaited_nodes(status: Status | None) -> set[str]:
     if status is None:
         return set()
-    return {workload.node_id for workload in status.workloads if workload.status == "pending"}
+    return {workload.node_id for workload in status.workloads if refine_status(workload) in ("pending", "late")}
 
 
 def _find_failures(reservation: Reservation, status: Status | None, goals: Collection[str]) -> list[Failure]:
@@ -200,7 +209,7 @@ def _find_failures(reservation: Reservation, status: Status | None, goals: Colle
     if status is None:  # the status is better, as a result stays during a retry
         errors = (result for result in reservation.results if str(result.state) == "error")
         return [Failure(result.workload_id, result.message) for result in errors]
-    failed = [workload for workload in status.workloads if workload.status == "error"]
+    failed = [workload for workload in status.workloads if refine_status(workload) in ("error", "late")]
     if RUNNING in goals:
         failed += [workload for workload in status.workloads if workload.reverted]
     unserved = _list_unserved(status, goals)
@@ -224,12 +233,21 @@ def _is_network_at(workload: StatusWorkload, sites: Sequence[StatusSite], data: 
     return is_at_gateway and rules.parse_gwid(workload.workload_id).workload_id in network_ids
 
 
-def _refuse_failures(reservation_id: int, failures: Sequence[Failure]) -> None:
+def _refuse_failures(
+    reservation: Reservation, status: Status | None, goals: Collection[str], *, is_patient: bool
+) -> None:
+    if str(reservation.next_action) != "deploy" or not (RUNNING in goals or "deploy" in goals):
+        return
+    reservation_id = reservation.id
+    failures = _find_failures(reservation, status, goals)
+    if is_patient and all(failure.is_late for failure in failures):
+        return
     if len(failures) == 1 and failures[0].is_backup:  # its services may well run
         message = f"a backup or restore of reservation {reservation_id} has failed: {failures[0].message}"
         raise Conflict(message, next_step=f"ps {reservation_id}")
     if failures:
-        raise WorkloadsFailed(reservation_id, failures)
+        advice = advise_on_updates(status.name, status.workloads, reservation.results).lines if status else []
+        raise WorkloadsFailed(reservation_id, failures, advice)
 
 
 def _refuse_absent_nodes(manager: Manager, reservation_id: int, status: Status) -> None:

@@ -39,7 +39,7 @@ def keep_secrets(
         if number in listed or not only_with_options:
             new = Entry(fields, listed.setdefault(number, {"workload_id": number}))
             keeper = Keeper(key, new, present.versions_of(number) if present else [], container.path, digest_key)
-            may_pull = pull or (present is not None and number in present.unsuccessful())
+            may_pull = pull or (present is not None and number in present.list_retried())
             keeper.keep(list_plaintexts(container, made.logins), container.needs, were_set, may_pull=may_pull)
             kept += keeper.kept
             if copies_reused:
@@ -77,7 +77,7 @@ def carry_over_options(made: Plan, present: RevisionBase, project: Project, *, p
             kept["pull"] = old.options.get("pull", 0) + 1
         options |= {name: value for name, value in kept.items() if value}
         is_forced = recreate and number in current and (not project.named or service.lower() in project.named)
-        has_failed = is_selected and number in present.unsuccessful()
+        has_failed = is_selected and number in present.list_retried()
         if is_forced or (has_failed and Entry(fields, options).orders() == old.orders()):
             options["attempt"] = options.get("attempt", 0) + 1
 

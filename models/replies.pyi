@@ -153,6 +153,7 @@ class StatusBackup(Protocol):
     preloading: bool
     snapshots: list[StatusSnapshot]
     earlier: list[StatusRepository]
+    unrestored: bool
 
 class StatusRepository(Protocol):
     repository: str
@@ -166,6 +167,7 @@ class StatusSnapshot(Protocol):
     pause: float
     stopped: bool
     sizes: dict[str, Any]
+    before: int
 
 class StatusRenewal(Protocol):
     period: int

@@ -225,13 +225,13 @@ class _Move:
             raise
 
     def _stop_failed_copy(self, copy: App, error: Conflict) -> None:
-        """Stop a copy whose start was reverted. The old app starts only if the copy cannot have written."""
+        """Stop a copy whose start has failed. The old app starts only if the copy cannot have written."""
         context = self.context
         new = self._read(copy.id)
         backup = new.reply.status.backup
         restore = new.current.restore
         reverted = {workload.workload_id for workload in new.reply.status.workloads if workload.reverted}
-        if not (new.runs and restore and restore.source and reverted):
+        if not (new.runs and restore and restore.source and new.list_retried()):
             return
         if copy.status.backup.workload_id in reverted and backup.restored < restore.number and not backup.last:
             context.sign_change(self._draft_preload(new, restore.snapshot, {}))

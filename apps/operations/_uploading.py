@@ -5,12 +5,12 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping
 from time import monotonic
 
-from ... import client
+from ... import client, rules
 from ...client import ssh_protocol
 from ...drafts.building._saved import SavedImage
 from ...errors import Unavailable, WorkloadManagerError
 from ...rules.hosting._uploads import CODE_VOLUME
-from .._app import App
+from .._app import App, read_app
 from .._context import Context
 from .._errors import NodeUnreachable, SignaturesNeeded
 from .._events import Progress, Step
@@ -18,6 +18,7 @@ from .._tools import ask_node
 from .._waiting import is_upload_stalled, pause, poll_while_live
 
 CONNECT_TIMEOUT = 60  # seconds; the route through a hub works only once both nodes have set up the network
+_BUSY_TIMEOUT = 1800  # seconds for busy nodes to get that far
 _CONNECT_INTERVAL = 1  # seconds
 _MIB = 2**20
 
@@ -54,13 +55,24 @@ def connect_when_ready(
 ) -> client.SshConnection:
     """Do as `Context.connect` does, for an app whose network may be new."""
     deadline = monotonic() + CONNECT_TIMEOUT
+    last_deadline = monotonic() + (context.timeout or _BUSY_TIMEOUT)
     while True:
         try:
             return context.connect(gwid, meanwhile)
         except NodeUnreachable:
-            if monotonic() > deadline:
+            if _is_network_pending(context, gwid) and monotonic() < last_deadline:
+                deadline = monotonic() + CONNECT_TIMEOUT
+            elif monotonic() > deadline:
                 raise
         pause(_CONNECT_INTERVAL, context.cancel)
+
+
+def _is_network_pending(context: Context, gwid: str) -> bool:
+    """Return whether a node has not even begun to report on the network of a workload's app."""
+    app = read_app(context.manager, rules.parse_gwid(gwid).reservation_id)
+    gwids = {rules.format_gwid(app.id, network.workload_id) for network in app.reservation.data_reservation.networks}
+    networks = [workload for workload in app.status.workloads if workload.workload_id in gwids]
+    return any(network.status == "pending" and not network.message for network in networks)
 
 
 def _upload(context: Context, connection: client.SshConnection, service: str, image: SavedImage, revision: int) -> None:

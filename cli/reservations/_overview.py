@@ -85,15 +85,21 @@ def describe_state(reservation: Reservation, reply: ReservationWithStatus | None
 
 def choose_verb(reservation: Reservation, reply: ReservationWithStatus | None) -> str:
     """Return a verb for how a reservation is doing. Once it is deployed, that depends on its workloads."""
+    from ...rules.status._backups import is_failed_backup  # slow to load
+    from ...rules.status._workloads import refine_status
+
     if not reply or str(reservation.next_action) != "deploy":
         return is_in(reservation.next_action)
     if reply.status.expired:
         return "is suspended" if apps.find_suspension(reply) else "has expired"
-    found = {workload.status for workload in reply.status.workloads}
+    workloads = [workload for workload in reply.status.workloads if not is_failed_backup(workload, reply.status.backup)]
+    found = set(map(refine_status, workloads))
     if "error" in found:
         return "has failed"
     if any(workload.offline for workload in reply.status.workloads):
         return "is offline"
+    if "late" in found:
+        return "is late"
     if "lost" in found:
         return "has lost a node"
     if rules.list_ended_nodes(reply.status.workloads):

@@ -34,6 +34,7 @@ def _redraw(console: Console, progress: apps.Tracker) -> Iterator[Callable[[], N
     """Yield the function that draws ``progress`` after an update. Its last state stays on the terminal."""
     from rich.live import Live
 
+    progress.is_watched = True
     try:
         with Live(console=console, auto_refresh=False, transient=True, redirect_stdout=False) as live:
             yield lambda: live.update(_draw_screen(console, progress), refresh=True)

@@ -40,6 +40,13 @@ def check_movable(old: RevisionBase, agreed: Collection[str]) -> None:
     if old.waiting and not read_resumed(old.waiting.text):
         message = f"revision {old.waiting.number} of reservation {old.id} waits; move once that runs, or take it back"
         raise Conflict(message, next_step=f"reservation get {old.id}")
+    old.refuse_unrestored()
+    if old.current.backup and old.current.backup.id in old.unsuccessful():
+        if old.reply.status.backup.unrestored:
+            message = f"the last restore of reservation {old.id} has failed; take that back first, which keeps its data"
+            raise Conflict(message, next_step=f"rollback {old.id}")
+        message = f"the backups of reservation {old.id} do not run as they are signed; correct their settings first"
+        raise Conflict(message, next_step="up --backup STORE")
     if failed_ids := old.unsuccessful() & old.current.containers.keys():
         labels = [label_of(old, workload_id) for workload_id in sorted(failed_ids)]
         message = f"{', '.join(labels)} does not run as it is signed; roll back, correct or stop that first"

@@ -14,6 +14,7 @@ from ...errors import Conflict, Unavailable, printable
 from ...models.manager import Manager
 from ...models.replies import StatusSnapshot
 from ...rules import GOOD_TAG, MANIFEST_PATH, Manifest
+from ...rules.reservation._backups import BEFORE_TAG
 from ._repository import Repository
 from ._snapshots import Point
 
@@ -31,6 +32,13 @@ class _Listed(msgspec.Struct):
     id: str
     time: datetime
     summary: _Summary = msgspec.field(default_factory=_Summary)
+    tags: tuple[str, ...] = ()
+
+    @property
+    def before(self) -> int:
+        """The update that it was taken for; 0 for none."""
+        marks = (re.fullmatch(f"{BEFORE_TAG}([0-9]{{1,9}})", tag) for tag in self.tags)
+        return next((int(mark[1]) for mark in marks if mark), 0)
 
 
 class _Lock(msgspec.Struct):
@@ -49,7 +57,7 @@ def fetch_points(manager: Manager, repository: Repository, timeout: int = _READ_
     points = []
     for listed in _list_snapshots(repository, "--tag", GOOD_TAG, timeout=timeout):
         size = listed.summary.total_bytes_processed
-        fields = {"snapshot_id": listed.id, "time": int(listed.time.timestamp()), "size": size}
+        fields = {"snapshot_id": listed.id, "time": int(listed.time.timestamp()), "size": size, "before": listed.before}
         snapshot: StatusSnapshot = model.convert(fields)
         points.append(Point(snapshot, repository.url, 0))
     return points

@@ -10,6 +10,7 @@ from ...errors import Conflict, NotFound, PermissionDenied, Unavailable
 from ...models.manager import Manager
 from ...models.replies import ReservationWithStatus
 from ...rules import Manifest, Restore, with_fields
+from ...rules.status._updates import find_way_back
 from ...signing import Key
 from ...words import moment, time_left
 from ._app_names import AppKey, find_app, identify_app
@@ -60,6 +61,10 @@ class RestoreSource:
         except (Unavailable, PermissionDenied) as error:
             silent = repository
             warnings.append(f"The repository may have later snapshots than the server knows: {error.message}.")
+        way_back = find_way_back(app.status.workloads, app.reservation.results)
+        if not at.strip() and any(point.snapshot.snapshot_id == way_back for point in points[:-1]):
+            at = way_back
+            warnings.append("Later snapshots have what its failed update has left; --at latest takes the last of them.")
         try:
             point = choose_point(points, at, now)
         except NotFound as error:

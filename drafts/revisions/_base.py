@@ -26,6 +26,7 @@ from ...rules import (
 )
 from ...rules.hosting._signed_text import read_awaits_data
 from ...rules.reservation._reports import list_pooled_ids
+from ...rules.status._workloads import refine_status
 from ...rules.validation._moving_in import NOT_FILLED
 from ...schema import to_dict
 from ...signing import Key, verify
@@ -231,6 +232,24 @@ class RevisionBase:
         """Return the versions of a container, first that of `latest_services`."""
         lists = [self.waiting.containers if self.waiting else {}, self.running, self.current.containers]
         return [containers[number] for containers in lists if number in containers]
+
+    def list_retried(self) -> set[int]:
+        """Return those of `unsuccessful` that an unchanged file starts anew. A late service may be migrating."""
+        workloads = self.reply.status.workloads
+        failures = [workload for workload in workloads if refine_status(workload) == "error" or workload.reverted]
+        return {parse_gwid(workload.workload_id).workload_id for workload in failures}
+
+    def refuse_unrestored(self) -> None:
+        """Raise `Conflict` if a restore has failed, and the app has not got its earlier data back."""
+        backup = self.current.backup
+        restore = self.current.restore
+        status = self.reply.status
+        if not (backup and restore and restore.number > status.backup.restored and backup.id in self.unsuccessful()):
+            return
+        has_errors = any(workload.status == "error" for workload in status.workloads)
+        if has_errors and (restore.discard_present or not status.backup.last):
+            message = f"the restore of reservation {self.id} has failed, so it lacks its data; restore it again"
+            raise Conflict(message, next_step=f"restore {self.id} --at SNAPSHOT")
 
     def unsuccessful(self) -> set[int]:
         """Return the ids of the workloads that failed or were reverted."""

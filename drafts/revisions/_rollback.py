@@ -134,9 +134,16 @@ def has_changed_since(manager: Manager, present: RevisionBase, number: int) -> b
 
 
 def _find_last_good(manager: Manager, present: RevisionBase) -> int:
-    """Return the last revision that fully ran before the latest change. A stop or a start is no change."""
+    """Return the last revision that fully ran before the latest change. A stop or a start is no change.
+
+    A restore that has not succeeded is one, so that a rollback takes it back.
+    """
     revisions = manager.reservation_revisions(reservation_id=present.id).revisions
     latest = _find_last_change(present, revisions)
+    restore = present.current.restore
+    if restore and restore.number >= latest and restore.number > present.reply.status.backup.restored:
+        present.refuse_unrestored()
+        latest = restore.number
     good = [revision.number for revision in revisions if revision.outcome == "ok" and revision.number < latest]
     if not good:
         message = f"reservation {present.id} has no earlier revision that ran completely; name one with --to"

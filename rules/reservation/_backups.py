@@ -25,6 +25,9 @@ MANIFEST_PATH = "/app/manifest.json"
 GOOD_TAG = "good"
 """The restic tag of a snapshot that is complete, and from one moment. Only these are restored."""
 
+BEFORE_TAG = "before-"
+"""With `Snapshot.before`, it makes the second restic tag of a snapshot from before an update."""
+
 SOURCE_PREFIX = "FROM_"
 """What precedes the variables of the repository to restore from, as in ``FROM_RESTIC_PASSWORD``."""
 
@@ -50,6 +53,7 @@ class Snapshot(msgspec.Struct, frozen=True, omit_defaults=True):
     pause: float = 0  # seconds for which the app could not write
     stopped: bool = False  # whether all other containers were stopped, so that it has the last write
     sizes: dict[str, int] = {}  # the GiB for the volumes that have outgrown their sizes in a pool, by their folders
+    before: int = 0  # the revision with new images that waited for it
 
 
 class BackupReport(msgspec.Struct, frozen=True, omit_defaults=True):

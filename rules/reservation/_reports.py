@@ -235,7 +235,7 @@ def read_backup_report(result: Result) -> BackupReport | None:
 
 
 def _is_possible(snapshot: Snapshot) -> bool:
-    has_amounts = 0 <= snapshot.size < _MAX_SIZE and 0 <= snapshot.pause <= DAY
+    has_amounts = 0 <= snapshot.size < _MAX_SIZE and 0 <= snapshot.pause <= DAY and 0 <= snapshot.before < 2**31
     if not all(0 < size <= _MAX_VOLUME_SIZE for size in snapshot.sizes.values()):
         return False
     return has_amounts and snapshot.time > 0 and snapshot.revision > 0 and bool(SNAPSHOT_ID.fullmatch(snapshot.id))

@@ -2,11 +2,12 @@
 
 import msgspec
 
-from ...models.replies import StatusBackup
+from ...models.replies import StatusBackup, StatusWorkload
 from ...words import time_left
 from ..lifecycle._backing_up import is_backup_overdue
 from ..reservation._backups import BackupRecord, EarlierRepository, Snapshot
 from ..reservation._case import Case, with_fields
+from ._workloads import WorkloadStatus
 
 _JUST_NOW = 120  # seconds
 
@@ -24,6 +25,7 @@ class BackupStatus(msgspec.Struct, frozen=True):
     preloading: bool = False
     snapshots: tuple[Snapshot, ...] = ()
     earlier: tuple[EarlierRepository, ...] = ()
+    unrestored: bool = False
 
 
 def build_backup_status(case: Case, now: int) -> BackupStatus:
@@ -47,7 +49,13 @@ def build_backup_status(case: Case, now: int) -> BackupStatus:
         overdue=is_backup_overdue(case, now),
         failure=record.failure,
         preloading=case.is_preloading,
+        unrestored=options.restore is not None and options.restore.number > record.restored,
     )
+
+
+def is_failed_backup(workload: WorkloadStatus | StatusWorkload, backup: BackupStatus | StatusBackup) -> bool:
+    """Return whether a workload is a failed backup container that no service waits for. Its app has not failed."""
+    return workload.status == "error" and workload.workload_id == backup.workload_id and not backup.unrestored
 
 
 def describe_last_backup(backup: BackupStatus | StatusBackup, now: int) -> str:

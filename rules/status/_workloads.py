@@ -21,6 +21,10 @@ from ..reservation._partial_ends import has_ended_on
 from ..reservation._reports import full_volumes, read_reported_address, report_of
 from ..reservation._suspensions import is_wholly_suspended, list_expired_farmers
 
+# These two mark the message of an error that may pass by itself. As text, they get through servers of any version.
+LATE = "it is late: "
+RESTARTING = "its node is starting it again"
+
 _CHANGING = (Purpose.change, Purpose.change_paid)
 
 
@@ -105,6 +109,13 @@ def list_ended_nodes(workloads: Sequence[StatusWorkload]) -> set[str]:
     return {workload.node_id for workload in workloads if workload.ended or workload.status == "deleted"}
 
 
+def refine_status(workload: WorkloadStatus | StatusWorkload) -> str:
+    """Return the status of a workload, but ``late`` or ``pending`` for an error that may pass by itself."""
+    if workload.status == "error" and workload.message.startswith(LATE):
+        return "late"
+    return "pending" if workload.status == "error" and workload.message.endswith(RESTARTING) else workload.status
+
+
 def summarize_workload(workload: StatusWorkload) -> str:
     """Return the status of a workload in one word, which tells a stopped or offline one from one that runs."""
     if workload.offline:
@@ -113,7 +124,7 @@ def summarize_workload(workload: StatusWorkload) -> str:
         return "expired" if workload.suspended else "stopped"
     if workload.reverted:
         return "reverted"
-    return "done" if workload.done else workload.status
+    return "done" if workload.done else refine_status(workload)
 
 
 def is_stopped(data: Data, workloads: Sequence[WorkloadStatus | StatusWorkload], backup_id: str = "") -> bool:
@@ -183,7 +194,7 @@ def summary_of(
         return f"waits for {who_signs(case, name_of)}, {time_left(next_deadline(case) - now)} left"
     if state is NextAction.invalid:
         return why_invalid(case, name_of) or "was not deployed in time"
-    counted = Counter(workload.status for workload in statuses if not workload.offline)
+    counted = Counter(refine_status(workload) for workload in statuses if not workload.offline)
     goal = "ok" if state is NextAction.deploy else "deleted"
     others = [f"{number} {status}" for status, number in sorted(counted.items()) if status != goal]
     reverted = [workload for workload in statuses if workload.reverted]

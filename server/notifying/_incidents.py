@@ -17,6 +17,8 @@ from ...rules import Case, NextAction, WorkloadKind, WorkloadStatus, statuses_of
 from ...rules.reservation._reports import is_interim
 from ...rules.reservation._runs import Runs, find_last_crash, read_runs
 from ...rules.status._exits import advise_on_exit, explain_exit
+from ...rules.status._updates import advise_on_updates, describe_lateness
+from ...rules.status._workloads import refine_status
 from ...words import DAY, date
 from ._delivery import Incident, News, put_delivery, read_deliveries
 from ._messages import Part
@@ -32,7 +34,7 @@ _LONG_OUTAGE = 1800  # seconds
 _VERBS = {FAILED: "failed", FAILED_AGAIN: "failed again", STAYS_DOWN: "is still down"}
 _OWN_WORDS = re.compile(
     r"it ran out of memory|it ended with code [0-9]{1,3}|its health check (fails|did not pass)"
-    r"|it does not listen on its published port [0-9]{1,5}"
+    r"|it does not listen on (its published port [0-9]{1,5}|any port)|its program has ended"
 )
 """The beginnings of a node's messages that are safe to send. The rest of a message can quote a program's output."""
 
@@ -118,7 +120,7 @@ def _advance_all(case: Case, before: Sequence[Incident], now: int, since: int) -
 def _advance(incident: Incident, service: _Service, now: int, since: int) -> tuple[Incident, str]:
     """Return the incident of a service now, and the kind of news that is due, if any."""
     status = service.status
-    if status.status not in ("ok", "error"):
+    if refine_status(status) not in ("ok", "error", "late"):
         return incident, ""
     is_down = status.status == "error"
     crash = find_last_crash(service.runs)
@@ -159,6 +161,9 @@ def incident_part(case: Case, news: News, now: int) -> Part | None:
     if news.kind == RECOVERED:
         return Part(f"{subject} has recovered", facts, path, waits=False)
     cause, details = _explain(service, now)
+    details += advise_on_updates(case.terms.name, [status], case.reservation.results).lines
+    if refine_status(status) == "late":
+        return Part(f"{subject} is late: {cause}", facts, path, details)
     if news.kind == FAILED_AGAIN:
         details.append("Further crashes get no message until it has run for a day, or you have changed it.")
     return Part(f"{subject} {_VERBS[news.kind]}: {cause}", facts, path, details, waits=is_down)
@@ -179,5 +184,5 @@ def _explain(service: _Service, now: int) -> tuple[str, list[str]]:
         return explain_exit(crash).text, [when, advise_on_exit(crash)]
     if status.status != "error":
         return "it was down for a while", []
-    found = _OWN_WORDS.match(status.message)
+    found = _OWN_WORDS.match(describe_lateness(status.message))
     return found[0] if found else "it cannot run", ["Its page has the whole message of its node."]

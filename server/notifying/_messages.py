@@ -39,6 +39,7 @@ from ...rules.money._due import is_open_ended, is_private
 from ...rules.reservation._runs import read_runs
 from ...rules.reservation._suspensions import is_wholly_suspended, list_expired_farmers
 from ...rules.status._exits import explain_exit
+from ...rules.status._updates import advise_on_updates
 from ...rules.validation._warnings import warn_of_certificates
 from ...schema import brief
 from ...web import FREE_TASK_LABELS, TASK_LABELS, WENT_BACK, task_path
@@ -171,6 +172,8 @@ def _failure_part(case: Case) -> Part | None:
             details += [f"Cause: {explain_exit(each).text}" for each in runs.exits if each.revision == revision]
     if not details:
         return None
+    went_back = [status for status in statuses_of(case) if status.reverted]
+    details += advise_on_updates(case.terms.name, went_back, case.reservation.results).lines
     return Part(f"Order {number}: {WENT_BACK}", ["Its new revision failed. Data is not rolled back."], path, details)
 
 

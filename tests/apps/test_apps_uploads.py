@@ -164,6 +164,26 @@ def test_a_node_that_cannot_be_reached_is_refused_before_the_build(alice, line, 
     assert builder.builds == 0
 
 
+def test_an_upload_waits_for_a_busy_hub_to_set_up_the_network(grid, line, monkeypatch):
+    clock = [0]
+
+    def connect(*arguments):
+        if not grid.gate.is_on:
+            raise apps.NodeUnreachable("no route leads there")
+        return Connection(grid, line, *arguments)
+
+    def pause(*_):
+        clock[0] += 50
+        grid.gate.is_on = clock[0] > 300
+
+    monkeypatch.setattr("workloadmanager.client.SshConnection", connect)
+    monkeypatch.setattr("workloadmanager.apps.operations._uploading.pause", pause)
+    monkeypatch.setattr("workloadmanager.apps.operations._uploading.monotonic", lambda: clock[0])
+    grid.gate.is_on = False
+    grid.ask("up --node north --publish web --yes")
+    assert grid.north.list_running(2) == ["db", "web"]
+
+
 def test_the_volume_grows_ahead_of_a_large_image_and_never_shrinks(alice, builder):
     alice.plan_up().apply()
     builder.base_size = 3 * 2**30

@@ -4,6 +4,7 @@ import json
 
 import pytest
 from support.money import DAY
+from support.revisions import LATE, WAY_BACK, list_advice
 from support.steps.mailed_revisions import grid, mail, notify, running, titles
 
 from workloadmanager.client import InProgress, NodeAgent
@@ -76,6 +77,30 @@ def test_workers_that_are_killed_for_memory_are_one_message(grid, running, notif
         grid.report("1-4", grid.north, data_json=json.dumps({"runs": runs}))
         texts += notify()
     assert titles(texts) == [f"{WEB} failed: one of its processes was killed, out of memory at 64 MiB"]
+
+
+def test_a_late_update_is_one_message_with_the_ways_on_and_without_its_output(running, notify):
+    app = running()
+    app.change(app.edited(4, entrypoint="serve"))
+    app.work("error", f"{LATE}; its health check fails: hunter2", on_trial=True, backup=WAY_BACK)
+    (text,) = notify()
+    assert text.startswith(f"{WEB} is late: it does not listen on its published port 80\n")
+    assert "\n".join(list_advice("app")) in text
+    assert "hunter2" not in text
+
+
+def test_an_update_that_went_back_names_the_restore_of_its_earlier_data(running, notify):
+    app = running()
+    app.change(app.edited(4, entrypoint="serve"))
+    app.work(reverted=True, backup=WAY_BACK)
+    (text,) = notify()
+    assert list_advice("app")[-1] in text
+
+
+def test_a_slow_start_after_a_reboot_is_no_message(grid, running, notify):
+    running()
+    grid.report("1-4", grid.north, "error", message="its node is starting it again")
+    assert notify() == []
 
 
 def test_a_reboot_is_no_message(grid, running, notify):

@@ -143,3 +143,19 @@ def stall_upload(world):
     if app.status().waiting:
         app.answer("change-paid", world.frank)
     app.work(uploaded_code={"is_stalled": True})
+
+
+LATE = "it is late: it does not listen on its published port 80 after 300 seconds"
+WAY_BACK = {"snapshot_id": "5f0c2a9e" * 8, "time": 1_700_000_000}
+"""What a node reports in the field ``backup`` of a service whose update has gone wrong."""
+
+
+def list_advice(app):
+    """What a customer reads everywhere of a late update of ``web``, given the name of her app."""
+    return [
+        "web may be migrating its data, so its node lets it run until it is ready.",
+        f"To see what it does: workloadmanager logs {app}/web",
+        f"To run the earlier version on the data as it is now: workloadmanager rollback {app}",
+        "To get the earlier version back with its data of 2023-11-14 22:13:20 UTC: "
+        f"workloadmanager restore {app} --at 5f0c2a9e",
+    ]

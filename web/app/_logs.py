@@ -13,7 +13,7 @@ from ...rules.money._due import is_private
 from ...words import DAY
 from ..page._parts import Item
 from ..page._site import PageData, PageRequest
-from ..page._state import FAILED, RUNNING
+from ..page._state import FAILED, LATE, RUNNING
 
 _MAX_OTHERS = 50  # reservations that are searched for the network of a container
 
@@ -74,7 +74,13 @@ def _chosen(page: PageRequest, case: Case, logged: Sequence[Item]) -> Item:
 
     def rank(item: Item) -> tuple[bool, ...]:
         has_exited = any(page.now - each.time < DAY and each.code is not None for each in item.uptime.exits)
-        return item.id == asked, item.state.word == FAILED, item.status.reverted, has_exited, item.number in public
+        return (
+            item.id == asked,
+            item.state.word in (FAILED, LATE),
+            item.status.reverted,
+            has_exited,
+            item.number in public,
+        )
 
     return max(logged, key=rank)
 

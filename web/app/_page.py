@@ -14,6 +14,7 @@ from ...rules.reservation._suspensions import (
     list_open_suspensions,
     name_suspender,
 )
+from ...rules.status._updates import advise_on_updates
 from ...words import DAY, as_sentence, count, date
 from ..change._devices import devices_of
 from ..page._history import lines_of, merged_lines, read_history
@@ -23,7 +24,7 @@ from ..page._parts import Item, items_of, part_data
 from ..page._pools import describe_usage
 from ..page._signatures import describe_deletion, signatures_wanted, signings_of
 from ..page._site import REVISING, PageData, PageRequest, sign_path, task_path
-from ..page._state import CHANGING, ENDED, OFFLINE, STARTING, STOPPED, app_state, can_extend, can_retry
+from ..page._state import CHANGING, ENDED, LATE, OFFLINE, STARTING, STOPPED, app_state, can_extend, can_retry
 from ..page._twins import describe_twin, find_namesakes
 from ..page._warnings import warnings_in
 from ._logs import log_data
@@ -66,6 +67,8 @@ def app_page(page: PageRequest) -> PageData:
         "left": _left(page, case),
         "notices": list(_notices(page, case, items)),
         "warnings": [as_sentence(warning) for warning in warnings_in(page, case)],
+        "late": [item for item in items if item.state.word == LATE],
+        "advice": advise_on_updates(case.terms.name, [item.status for item in items], case.reservation.results),
         "quoted": _quoted,
         "can_retry": lambda item: can_retry(page, case, item.number),
         "items": items,

@@ -9,6 +9,7 @@ from ...actors import sees_secrets
 from ...errors import Conflict, InputError, PermissionDenied, WorkloadManagerError
 from ...rules import BackupStatus, Case, NextAction, Snapshot
 from ...rules.reservation._suspensions import is_wholly_suspended
+from ...rules.status._updates import find_way_back
 from ...words import size
 from ..change._page import about, changeable, make_planner, may_change
 from ..change._review import own_review
@@ -50,7 +51,7 @@ def backups_page(page: PageRequest) -> PageData:
         "last_backup": rules.describe_last_backup(backup, page.now),
         "settings": _get_settings(case) if case.state <= NextAction.deploy else None,
         "snapshots": _list_snapshots(backup.snapshots),
-        "chosen": given.get("snapshot", ""),
+        "chosen": given.get("snapshot") or find_way_back(rules.statuses_of(case), case.reservation.results),
         "data_only": bool(given.get("data-only")),
         "discard_present": bool(given.get("discard-present")),
         "earlier": _describe_earlier(page, case, backup) if is_own else None,

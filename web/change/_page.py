@@ -90,7 +90,7 @@ def change_page(page: PageRequest) -> PageData:
         "errors": form.errors,
         "is_sent": is_sent,
         "names": {number: name_of(page.case, number) for number in (*form.services, *form.disks)},
-        "failures": {number: statuses[number] for number in present.unsuccessful()},
+        "failures": {number: statuses[number] for number in present.list_retried()},
         "domains": _domains(page),
         "stopped": present.current.stopped,
         "disk_names": _name_disks(page, present),

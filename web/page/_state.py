@@ -7,6 +7,9 @@ from ...errors import Conflict
 from ...rules import SIGNING, Case, NextAction, Retried, WorkloadStatus
 from ...rules.lifecycle._expiring import compute_data_deadline, ends_gateway_first
 from ...rules.reservation._suspensions import is_wholly_suspended, list_expired_farmers
+from ...rules.status._backups import is_failed_backup
+from ...rules.status._updates import describe_lateness
+from ...rules.status._workloads import refine_status
 from ...words import date, span
 from ._labels import number_of_part, one_line, part_name
 from ._site import PageRequest
@@ -15,6 +18,7 @@ WAITING = "Waiting"
 STARTING = "Starting"
 RUNNING = "Running"
 CHANGING = "Changing"
+LATE = "Late"
 STOPPED = "Stopped"
 EXPIRED = "Expired"
 SUSPENDED = "Suspended"
@@ -34,7 +38,7 @@ _MARKS = {
     STOPPED: "open",
     ENDED: "open",
 }
-_WORST_FIRST = (FAILED, OFFLINE, CHANGING, STARTING)
+_WORST_FIRST = (FAILED, OFFLINE, LATE, CHANGING, STARTING)
 _MAX_REASON_LENGTH = 200
 
 
@@ -62,7 +66,8 @@ def app_state(page: PageRequest, case: Case) -> State:
         word = SUSPENDED if is_wholly_suspended(case) else EXPIRED
         return State(word, f"its data is erased in {page.left(compute_data_deadline(case))}")
     parts = [(each, service_state(page, case, each)) for each in rules.statuses_of(case)]
-    parts = [(status, state) for status, state in parts if not _is_failed_backup(case, status)]
+    backup = rules.build_backup_status(case, page.deadline_time)
+    parts = [(status, state) for status, state in parts if not is_failed_backup(status, backup)]
     for word in _WORST_FIRST:
         for status, state in parts:
             if state.word == word:
@@ -72,15 +77,6 @@ def app_state(page: PageRequest, case: Case) -> State:
         return State(STOPPED)
     went_back = next((status for status, _ in parts if status.reverted), None)
     return State(RUNNING, f"{part_name(case, went_back)} went back to its earlier revision" if went_back else "")
-
-
-def _is_failed_backup(case: Case, status: WorkloadStatus) -> bool:
-    """Return whether a workload is the backup container, and has failed while no service waits for its restore."""
-    if status.status != "error" or status.workload_id != case.backup_id:
-        return False
-    restore = case.backup_options.restore if case.backup_options else None
-    restored = case.terms.backups.restored if case.terms.backups else 0
-    return restore is None or restore.number <= restored
 
 
 def service_state(page: PageRequest, case: Case, status: WorkloadStatus) -> State:
@@ -97,13 +93,16 @@ def service_state(page: PageRequest, case: Case, status: WorkloadStatus) -> Stat
         return State(OFFLINE, f"the node {page.node(node_id)} was marked as lost")
     if case.is_suspended(node_id) and not page.offline_for(node_id):
         return State(SUSPENDED if case.terms.find_suspension(case.owner_of(node_id)) else EXPIRED)
-    if status.status == "error" and not (case.terms.sites and not can_retry(page, case, number)):  # or only a name
+    refined = refine_status(status)
+    if refined == "error" and not (case.terms.sites and not can_retry(page, case, number)):  # or only a name
         return State(FAILED, message or "its node gave no reason")
     if status.status == "deleted":
         return State(FAILED, "its node has removed it")
     if seconds := page.offline_for(node_id):
         return State(OFFLINE, f"the node {page.node(node_id)} has not answered for {span(seconds)}")
-    if status.status == "pending":
+    if refined == "late":
+        return State(LATE, describe_lateness(message))
+    if refined == "pending":
         is_change = case.stamp_of(node_id, number).is_pending and not is_retried
         return State(CHANGING if is_change else STARTING, message)
     return _describe_settled(status)

@@ -16,7 +16,7 @@ from ._labels import line_of, part_label, present
 from ._menu import FARMERS_TASKS
 from ._money import costs_nothing, monthly_price, payments_in, sum_of
 from ._site import PAYMENTS, REVISING, PageRequest, node_path, task_path
-from ._state import app_state, can_extend, describe_grace
+from ._state import LATE, app_state, can_extend, describe_grace
 
 _MAX_TASKS = 20
 """The number of rows. The most urgent tasks come first."""
@@ -136,7 +136,9 @@ def _apps(page: PageRequest, actor: AttentionActor, tid: int) -> Iterator[Task]:
 def _failure(page: PageRequest, case: Case) -> Task:
     path = f"/reservations/{case.reservation.id}"
     name = line_of(case)
-    note = app_state(page, case).reason
+    word, note = app_state(page, case)
+    if word == LATE:
+        return Task("container", f"{name} is late", note, "View…", path)
     if not case.failed():
         return Task("container", f"A change of {name} failed", note, "View…", path)
     if case.backup_options and [failure.workload_id for failure in case.failed()] == [case.backup_options.workload_id]:

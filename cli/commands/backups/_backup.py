@@ -35,6 +35,7 @@ class Row(TypedDict):
     pause: float | None  # a repository does not tell this, nor the reservation
     reservation_id: int | None
     repository: str
+    before: int | None  # the revision with new images that waited for it
 
 
 COLUMNS: Sequence[Column[Row]] = (
@@ -44,6 +45,7 @@ COLUMNS: Sequence[Column[Row]] = (
     Column("pause", lambda row: "" if row["pause"] is None else f"{row['pause']:.1f} s", right=True),
     Column("reservation", lambda row: str(row["reservation_id"] or ""), right=True),
 )
+_MARK: Column[Row] = Column("taken", lambda row: f"before revision {row['before']}" if row["before"] else "")
 
 
 def name_app(owner: Owner, typed: str) -> str | apps.AppName:
@@ -84,10 +86,12 @@ def _say_points(session: Session, points: Sequence[drafts.Point], next_step: str
             pause=snapshot.pause if reservation_id else None,
             reservation_id=reservation_id or None,
             repository=url,
+            before=snapshot.before or None,
         )
         for snapshot, url, reservation_id in points
     ]
-    session.rows({"snapshots": rows}, rows, columns=COLUMNS, empty="There is no snapshot.", next_step=next_step)
+    columns = [*COLUMNS, _MARK] if any(row["before"] for row in rows) else COLUMNS
+    session.rows({"snapshots": rows}, rows, columns=columns, empty="There is no snapshot.", next_step=next_step)
 
 
 @command("backup now", "", "choir")

@@ -15,7 +15,8 @@ from ..customer._up_files import Owner
 from ._backup import AppName, name_app
 from ._copies import NewBackup, NewDuration, NewFarm, NewGateway, NewNode, carry_out
 
-AT = 'A snapshot, or the last one up to a time in UTC, as "2026-12-24 18:00" or "3h ago"; by default the latest.'
+AT = """A snapshot, or the last one up to a time in UTC, as "2026-12-24 18:00" or "3h ago". By default the latest, or
+the one from before an update that has left the app down."""
 FROM = "Take the snapshot from another app, or from the URL of a repository; a URL needs restic on this computer."
 NAME = "Restore into a new app with this name. It has no public names, and is stopped."
 DATA_ONLY = "In place: keep the present images and variables."

@@ -96,6 +96,7 @@ def list_services(
             session.note(f"{row['name']}: {' | '.join(row['message'].splitlines())}", Style.WARNING)
     for service in found:
         _say_exits(session, service.name, _explain_uptime(reply, service), show_all=show_all)
+    _say_advice(session, reply, found)
     session.note(describe_state(reply.reservation, reply))
     say_last_backup(session, reply)
     say_expired(session, reply)
@@ -143,6 +144,14 @@ def _explain_uptime(reply: ReservationWithStatus, service: Service) -> Uptime:
 
     results = {result.workload_id: result for result in reply.reservation.results}
     return explain_uptime(service.status, results.get(service.status.workload_id))
+
+
+def _say_advice(session: Session, reply: ReservationWithStatus, services: Sequence[Service]) -> None:
+    from ....rules.status._updates import advise_on_updates  # slow to load
+
+    statuses = [service.status for service in services]
+    for line in advise_on_updates(reply.status.name, statuses, reply.reservation.results).lines:
+        session.note(line, "")
 
 
 def _say_exits(session: Session, name: str, uptime: Uptime, *, show_all: bool) -> None:

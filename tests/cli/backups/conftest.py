@@ -161,6 +161,8 @@ class Node:
         if str(workload.type) != "container":
             return None
         options = options_in(content)
+        if options.backup and options.name in self.crashing:
+            return None
         data = {"image_digest": DIGEST, "stopped": is_stopped(content), "suspended": "suspended" in content}
         if is_uploaded(content["flist"]):
             data["image_digest"] = read_image_digest(content["flist"])

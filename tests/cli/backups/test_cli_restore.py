@@ -171,6 +171,25 @@ def test_a_second_restore_retries_the_version_that_failed_with_the_first(choir):
     assert choir.north.apps[2]["web"]["flist"].endswith(f"nginx@{DIGEST}")
 
 
+def test_after_a_failed_restore_the_rollback_that_move_advises_changes_no_service_and_lets_it_move(choir):
+    choir.sign("up --image web=nginx:1.28")
+    choir.await_snapshot(2)
+    choir.north.failure = "the repository cannot be reached"
+    choir.sign("restore", status=1)
+    choir.north.failure = ""
+    choir.follow(choir.sign("move --node south", status=1))
+    assert choir.north.apps[2]["web"]["flist"].endswith("nginx:1.28")
+    choir.sign("move --node south")
+    assert choir.has_all_rows(3)
+
+
+def test_an_app_runs_although_its_backup_container_has_failed(grid):
+    grid.sign("up --node north")
+    grid.north.crashing.add("backup")
+    assert "has failed" in grid.sign("up --backup vault", status=1)
+    assert "(choir) runs" in grid.ask("ps")
+
+
 def test_a_new_app_gets_the_data_of_an_earlier_one(choir):
     choir.sign("down")
     choir.sign("up --node south --backup vault")

@@ -4,6 +4,7 @@ import json
 import time
 
 import pytest
+from support.revisions import LATE, WAY_BACK, list_advice
 
 from workloadmanager.signing import sign_result
 
@@ -17,9 +18,13 @@ OUT_OF_MEMORY = {"time": NIGHT + 60, "code": 137, "out_of_memory": True, "memory
 
 
 def report(shop, **runs):
+    send_result(shop, "", runs=runs)
+
+
+def send_result(shop, failure, **data):
     shop.switch_off()
-    data = json.dumps({"runs": runs})
-    result = {"state": "ok", "data_json": data, "signature": sign_result(NODE, state=1, data_json=data)}
+    result = {"state": 0 if failure else 1, "message": failure, "data_json": json.dumps(data)}
+    result["signature"] = sign_result(NODE, **result)
     shop.manager.set_workload_result(global_workload_id=find_gwid(shop, "web"), result=result)
 
 
@@ -54,3 +59,25 @@ def test_after_an_automatic_rollback_ps_shows_the_image_that_runs(shop):
     shop.edit("nginx:1.27", "broken:2")
     shop.up(status=1)
     assert shop.run("ps web").out.splitlines()[1].split()[1:3] == ["reverted", "docker.io/library/nginx:1.27"]
+
+
+def test_up_and_ps_say_the_same_of_a_late_service_and_up_does_not_restart_it(shop):
+    send_result(shop, LATE, on_trial=True, backup=WAY_BACK)
+    status = shop.manager.reservation_get(reservation_id=1, status=True).status
+    listed = shop.run("ps web").out
+    assert listed.splitlines()[1].split()[:2] == ["web", "late"]
+    deployed = shop.up("--timeout 0", status=1)
+    assert "Nothing differs" in deployed.out
+    assert "1/web is late: it does not listen" in deployed.err
+    for line in list_advice(status.name):
+        assert (line in listed, line in deployed.err) == (True, True)
+
+
+def test_a_service_that_is_not_back_yet_after_a_reboot_is_starting(shop):
+    send_result(shop, "its node is starting it again")
+    assert " is starting: " in shop.run("ps").out
+
+
+def test_a_node_cannot_put_its_own_words_into_the_advised_command(shop):
+    send_result(shop, LATE, backup={**WAY_BACK, "snapshot_id": ";reboot;"})
+    assert "restore" not in shop.run("ps").out

@@ -4,6 +4,7 @@ import re
 import sys
 
 import pytest
+from support.revisions import LATE
 
 from workloadmanager.errors import printable
 from workloadmanager.rules import options_in
@@ -141,3 +142,24 @@ def test_a_service_that_fails_is_marked_above_the_error(shop, report, use_termin
     web, _, error, *_ = split_frames(shop.up(status=1).err)[-1]
     assert web.startswith("✗ 1/web failed")
     assert error.endswith("1/web failed: no such image")
+
+
+@pytest.mark.parametrize(
+    ("has_terminal", "timeout", "status"), [(True, 0, 0), (False, 60, 0), (False, 0, 1), (True, 5, 1)]
+)
+def test_up_waits_for_a_late_service_only_at_a_terminal_or_within_its_timeout(
+    shop, monkeypatch, use_terminal, has_terminal, timeout, status
+):
+    clock = [0]
+
+    def pause(*_):
+        clock[0] += 1
+        for workload in shop.manager.reservation_get(reservation_id=1, status=True).status.workloads:
+            send_result(shop, workload.workload_id, LATE if workload.name == "web" and clock[0] < 10 else "")
+
+    monkeypatch.setattr("workloadmanager.apps._waiting.pause", pause)
+    monkeypatch.setattr("workloadmanager.apps._waiting.monotonic", lambda: clock[0])
+    if has_terminal:
+        use_terminal()
+    finished = shop.up(f"--timeout {timeout}", status=status)
+    assert "web may be migrating" in finished.out + finished.err

@@ -2,7 +2,7 @@
 
 import json
 
-from support.revisions import App
+from support.revisions import LATE, WAY_BACK, App, list_advice
 from support.world import user
 
 from .steps import read
@@ -34,3 +34,24 @@ def test_only_the_parties_see_that_a_worker_was_killed_for_memory(new_world, rea
     new_world.report("1-4", new_world.north, data_json=json.dumps({"runs": {"started": 1, "kills": kills}}))
     assert "one of its processes was killed, out of memory at 64 MiB Give it more memory" in read()
     assert "killed" not in read("mallory")
+
+
+def test_a_late_update_has_not_failed_and_only_the_parties_see_its_ways_on(new_world, read):
+    app = App(new_world)
+    app.change(app.edited(4, entrypoint="serve"))
+    app.work("error", LATE, on_trial=True, backup=WAY_BACK)
+    page = read()
+    assert "web is late it does not listen on its published port 80" in page
+    assert [line for line in list_advice("app") if line not in page] == []
+    assert "Failed" not in page
+    assert "5f0c2a9e" not in read("mallory")
+
+
+def test_strangers_do_not_see_the_snapshot_of_an_update_that_went_back(new_world, read):
+    app = App(new_world)
+    app.change(app.edited(4, entrypoint="serve"))
+    app.work(reverted=True, backup=WAY_BACK)
+    assert list_advice("app")[-1] in read()
+    assert "5f0c2a9e" not in str(
+        new_world.call("reservation_get", caller=user(new_world.mallory), reservation_id=1).results
+    )
