@@ -23,7 +23,11 @@ if TYPE_CHECKING:
     from ._ssh import SshConnection as SshConnection  # as above
     from .agent._agent import NodeAgent
     from .agent._journal import Entry as Entry  # for the node alone
+    from .agent._types import Changes as Changes  # for the node alone
     from .agent._types import InProgress, Round, Workload
+    from .agent._types import Late as Late  # for the node alone
+    from .agent._types import NotRunning as NotRunning  # for the node alone
+    from .agent._types import StartFailed as StartFailed  # for the node alone
 else:
     _LAZY_NAMES = {
         "._client": ["Client"],
@@ -31,7 +35,7 @@ else:
         "._ssh": ["SshConnection"],
         ".agent._agent": ["NodeAgent"],
         ".agent._journal": ["Entry"],
-        ".agent._types": ["InProgress", "Round", "Workload"],
+        ".agent._types": ["Changes", "InProgress", "Late", "NotRunning", "Round", "StartFailed", "Workload"],
     }
     __getattr__, __dir__ = import_on_use(__name__, _LAZY_NAMES)
 

@@ -16,7 +16,7 @@ from ._journal import Journal
 from ._long_poll import LongPoll
 from ._reconciler import Reconciler, reservation_of
 from ._reports import Reports, logger
-from ._types import Callbacks, Round, Workload, revision_of
+from ._types import Callbacks, Changes, Round, Workload, revision_of
 
 _MAX_BACKOFF = 60.0  # seconds
 _BUSY_INTERVAL = 0.5  # seconds between two rounds while something is in progress
@@ -67,7 +67,9 @@ class NodeAgent:
         self._interval = interval
         self._clock = clock
         self._node_id = node_id or (key.node_id if key is not None else "")
-        self._callbacks = Callbacks(deploy, delete, check, replace, describe, change, refresh, verify, prepare)
+        self._callbacks = Callbacks(
+            deploy, delete, check, replace, describe, change, refresh, verify, prepare, self._before_changes
+        )
         self._journal = Journal(journal, self._node_id)
         self._reports = Reports(client, key, self._node_id, self._journal, clock)
         self._reconciler = Reconciler(self._callbacks, self._reports)
@@ -175,6 +177,9 @@ class NodeAgent:
         self._full_poll = self._clock()
         self._reports.settled.clear()
         return workloads, True
+
+    def _before_changes(self, changes: Changes) -> None:
+        """Let the prepared versions of a revision begin. A subclass raises `InProgress` to hold them all."""
 
     def _list_workloads(self, cursor: int) -> list[Workload]:
         """Poll without waiting."""

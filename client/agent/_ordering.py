@@ -7,8 +7,8 @@ from graphlib import CycleError, TopologicalSorter
 from ...rules import parse_gwid
 from ._content import is_backup, is_stopped, name_of, needs_of, volumes_of
 from ._journal import Entry
-from ._types import InProgress, Workload, revision_of
-from ._workload import Phase, TrackedWorkload
+from ._types import InProgress, Phase, Workload, revision_of
+from ._workload import TrackedWorkload
 
 
 def in_processing_order(workloads: Sequence[Workload]) -> list[Workload]:

@@ -1,15 +1,17 @@
 """Keeps an app as it runs until all its new versions are prepared (``docs/internals/node.md``, "Revisions")."""
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 
 from ...rules.hosting._uploads import is_uploaded
 from ._content import asks_for_restore, is_backup, is_stopped, name_of, only_stops_or_starts
 from ._journal import Cancellation
-from ._types import InProgress, error_message, one_line, revision_of
-from ._workload import Phase, TrackedWorkload
+from ._types import Changes, InProgress, Phase, error_message, one_line, revision_of
+from ._workload import TrackedWorkload
 
 
-def prepare_together(staying: Sequence[TrackedWorkload], *, has_removals: bool) -> None:
+def prepare_together(
+    staying: Sequence[TrackedWorkload], before_changes: Callable[[Changes], None], *, has_removals: bool
+) -> None:
     """Prepare the new versions in one reservation. Hold all back while one is not ready, and cancel all if one fails.
 
     A revision that only adds containers puts nothing at risk, so these start one by one, as in a new reservation.
@@ -31,6 +33,9 @@ def prepare_together(staying: Sequence[TrackedWorkload], *, has_removals: bool) 
             _follow(tracked, failed, awaited)
         elif asks_for_restore(tracked.latest["content"]):
             _follow(tracked, failed, pulled)
+    ready = [tracked for tracked in services if tracked.entry.step != "changes"]
+    if ready and not (failed or awaited):
+        _ask_to_begin(ready, before_changes)
 
 
 def has_not_begun(revision: int, staying: Sequence[TrackedWorkload]) -> bool:
@@ -65,6 +70,17 @@ def _prepare(tracked: TrackedWorkload) -> None:
         tracked.hold_back(progress)
     except Exception as error:  # noqa: BLE001 - errors of a callback concern only this reservation
         _cancel(tracked, error_message(error))
+
+
+def _ask_to_begin(ready: Sequence[TrackedWorkload], before_changes: Callable[[Changes], None]) -> None:
+    try:
+        before_changes([tracked.versions for tracked in ready])
+    except InProgress as progress:
+        for tracked in ready:
+            tracked.hold_back(progress)
+    except Exception as error:  # noqa: BLE001 - as above
+        for tracked in ready:
+            _cancel(tracked, error_message(error))
 
 
 def _follow(

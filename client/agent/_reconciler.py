@@ -11,7 +11,7 @@ from ._journal import Entry
 from ._ordering import hold_back, in_processing_order
 from ._preparing import has_not_begun, prepare_together
 from ._reports import Reports, logger
-from ._types import Callbacks, InProgress, Workload, error_message, revision_of
+from ._types import Callbacks, InProgress, Workload, error_message, revision_of, workload_from
 from ._workload import TrackedWorkload
 
 _OLDER_VERSION = "the node has had a later version than the server has now, and takes no older one; sign a new revision"
@@ -77,11 +77,27 @@ class Reconciler:
         for tracked in self._tracked.values():
             tracked.hold = None
         for reservation_id, workloads in staying.items():
-            prepare_together(workloads, has_removals=reservation_id in shrinking)
+            prepare_together(workloads, self._callbacks.before_changes, has_removals=reservation_id in shrinking)
         for gwid, workload in list(self._new_hosts.items()):
             if not has_not_begun(revision_of(workload.content, "current"), staying[reservation_of(gwid)]):
-                self._tracked[gwid].update_hosts(workload.content.get("hosts"))
+                self._update_hosts(self._tracked[gwid], workload.content.get("hosts"))
                 del self._new_hosts[gwid]
+
+    def _update_hosts(self, tracked: TrackedWorkload, hosts: object) -> None:
+        """Give a container the current host names in its networks. The caller saves the journal."""
+        entry = tracked.entry
+        if hosts is None or tracked.latest["content"].get("hosts") == hosts == entry.workload["content"].get("hosts"):
+            return
+        workload, wanted = (
+            each and {**each, "content": {**each["content"], "hosts": hosts}} for each in (entry.workload, entry.wanted)
+        )
+        try:
+            self._callbacks.refresh(workload_from(workload or {}))
+        except Exception as error:  # noqa: BLE001 - errors of a callback concern only this workload
+            logger.warning("workload %s could not get the new names: %s", tracked.gwid, in_words(error))
+        else:
+            entry.workload = workload or {}
+            entry.wanted = wanted
 
     def _group_staying(self) -> defaultdict[int, list[TrackedWorkload]]:
         """Return the workloads that are not leaving, by reservation id."""

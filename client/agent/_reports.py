@@ -4,6 +4,7 @@ import json
 import logging
 from collections.abc import Callable, Mapping
 from contextlib import suppress
+from copy import deepcopy
 from dataclasses import dataclass, field
 from typing import Any, Literal, cast
 
@@ -15,6 +16,7 @@ from ...models.calls import CallMethods
 from ...rules import ResultState, WorkloadKind, embedded_text
 from ...rules.reservation._reports import INTERIM_FIELD
 from ...rules.reservation._runs import parse_runs
+from ...rules.status._updates import ON_TRIAL
 from ._journal import Entry, Journal
 from ._types import MAX_MESSAGE_LENGTH, Round, one_line
 
@@ -36,6 +38,7 @@ class Reports:
     error: WorkloadManagerError | None = None  # of a call in this round
     settled: set[str] = field(default_factory=set)  # the workloads whose result is not worth sending again
     _last_progress: dict[str, str] = field(default_factory=dict)  # the last progress of each workload
+    _compared: dict[str, object] = field(default_factory=dict)  # what `has_data` last found in each result
 
     def record(
         self, entry: Entry, state: Literal["runs", "failed", "deleted"], data: object = None, failure: str = ""
@@ -46,14 +49,38 @@ class Reports:
         entry.data_json = "" if state == "deleted" else data_json_of(entry, data)
         entry.state = state
         entry.failure = failure
+        entry.lateness = ""
         if not entry.wanted or before != (state, parse_runs(entry.data_json)):
             entry.pending = True
         entry.note_run()
         entry.step = "waits" if entry.wanted else ""
         entry.result = None if state == "deleted" else self._result(entry)
         self._last_progress.pop(gwid, None)
+        self._compared.pop(gwid, None)
         self.journal.workloads[gwid] = entry
         self.journal.save()
+
+    def record_lateness(self, entry: Entry, reason: str, data: object) -> None:
+        """Save a result which says that a new version is late. Its change goes on, and gets another result."""
+        self.send_progress(entry.workload["workload_id"], "")
+        if entry.lateness == reason:
+            return
+        data_json = data_json_of(entry, {**(data if isinstance(data, Mapping) else {}), ON_TRIAL: True})
+        entry.result = self._result(replace(entry, data_json=data_json, failure=reason))
+        entry.lateness = reason
+        entry.pending = True
+        self.journal.save()
+
+    def has_data(self, entry: Entry, data: object) -> bool:
+        """Return whether the last result of a workload has some data. An idle node asks this in each round."""
+        gwid = entry.workload["workload_id"]
+        parts = data, entry.asked, entry.reverted
+        if parts == self._compared.get(gwid):
+            return True
+        if data_json_of(entry, data) != entry.data_json:
+            return False
+        self._compared[gwid] = deepcopy(parts)
+        return True
 
     def repeat(self, entry: Entry) -> None:
         """Save the last result again, as an answer to what the server asks now."""
@@ -81,7 +108,7 @@ class Reports:
             return
         if entry.step == "waits" and entry.wanted:
             self._send_interim(gwid, entry)
-        elif not entry.step:
+        elif not entry.step or entry.lateness:
             self._send_result(gwid, entry)
 
     def _send_interim(self, gwid: str, entry: Entry) -> None:

@@ -1,9 +1,11 @@
 """The types that a node agent shares with its callbacks, and helpers for them."""
 
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field
+from enum import Enum, auto
 from typing import Any, Protocol, cast
 
+from ...rules import embedded_text
 from ...schema import Enumeration, brief
 
 MAX_MESSAGE_LENGTH = 1000  # characters in the message of a result
@@ -21,8 +23,36 @@ class Workload(Protocol):
     to_delete: bool
 
 
+Changes = Sequence[tuple[Workload | None, Workload]]
+"""The new versions of a reservation's services, each after the version that has run, if any."""
+
+
 class InProgress(Exception):
     """Raised by `deploy`, `change` or `delete` to be called again in the next round. The customer sees the text."""
+
+
+class Late(InProgress):
+    """Raised by `change` for a new version that has missed its time, but must not be rolled back for that."""
+
+
+class NotRunning(InProgress):
+    """Raised by `deploy` while it brings back a workload that is known to be down."""
+
+
+class StartFailed(RuntimeError):
+    """Raised by `change` for a failed version that has nothing to go back to. It is retried, as a new workload is."""
+
+
+class Phase(Enum):
+    """The in-memory state of a workload. The steps of a revision are in its `Entry`, to survive the agent."""
+
+    NEW = auto()  # the first attempt of its version has no outcome yet
+    RESTORING = auto()  # it ran before an agent restart, a revision or one of many exits; it has not failed yet
+    SWITCHING = auto()  # it is being suspended, or started again after that
+    RUNNING = auto()
+    DOWN = auto()  # it failed, and waits for the next attempt
+    STARTING = auto()  # it failed, and an attempt is in progress
+    RECOVERING = auto()  # it exited and runs again, but not yet for a whole backoff
 
 
 @dataclass(slots=True)
@@ -52,6 +82,7 @@ class Callbacks:
     refresh: Callable[[Workload], object]
     verify: Callable[[Workload], Workload]
     prepare: Callable[[Workload | None, Workload], object] | None
+    before_changes: Callable[[Changes], None]
 
 
 def revision_of(content: Mapping[str, Any], name: str = "since") -> int:
@@ -79,3 +110,9 @@ def error_message(error: Exception) -> str:
     except Exception:  # noqa: BLE001 - the __str__ of a foreign error can fail
         text = ""
     return text or type(error).__name__
+
+
+def check_data(data: object) -> object:
+    """Return the data of a result; raise if JSON cannot hold it."""
+    embedded_text(data)
+    return data

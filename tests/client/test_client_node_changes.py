@@ -7,7 +7,7 @@ import pytest
 from support.revisions import App, container
 from support.waiting import until
 
-from workloadmanager.client import InProgress, NodeAgent
+from workloadmanager.client import InProgress, Late, NodeAgent, NotRunning, StartFailed
 from workloadmanager.errors import PermissionDenied, Unavailable
 
 SOON = 10  # seconds; far below the agent's interval of a minute
@@ -170,6 +170,68 @@ def test_a_revision_overtakes_one_that_is_in_progress(app, host):
             app.change(app.edited(4, **image(name)))
             agent.run_once()
     assert (result(app, 4), host.did) == (("ok", "web:3 is broken", True), ["web:1"])
+
+
+def raising(error):
+    def callback(*_):
+        raise error
+
+    return callback
+
+
+def test_a_late_version_is_reported_once_and_its_change_goes_on(app, host):
+    app.change(app.edited(4, **image("web:2")))
+    assert [run_round(host, change=raising(Late("it is late"))).reported for _ in range(2)] == [1, 0]
+    assert (result(app, 4), host.did) == (("error", "it is late", False), [])
+    run_round(host)
+    assert (result(app, 4), outcome(app)) == (("ok", "", False), "ok")
+
+
+def test_a_late_version_that_fails_goes_back(app, host):
+    app.change(app.edited(4, **image("web:2")))
+    run_round(host, change=raising(Late("it is late")))
+    host.broken = {"web:2"}
+    run_round(host)
+    assert (result(app, 4), host.did) == (("ok", "web:2 is broken", True), ["web:1"])
+
+
+def test_a_version_that_overtakes_a_late_one_and_fails_goes_back_to_that(app, host):
+    app.change(app.edited(4, **image("web:2")))
+    run_round(host, change=raising(Late("it is late")))
+    host.broken = {"web:3"}
+    app.change(app.edited(4, **image("web:3")))
+    run_round(host)
+    assert host.did == ["web:2"]
+
+
+def test_a_late_version_is_the_one_that_a_suspension_stops_and_resumes(world, app, host):
+    app.change(app.edited(4, **image("web:2")))
+    run_round(host, change=raising(Late("it is late")))
+    host.forged = world.manager.workloads_list(node_id=world.north.node_id)
+    host.forged.workloads[-1].content["suspended"] = True
+    deployed = []
+    run_round(host, deploy=deployed.append)
+    host.forged = None
+    run_round(host, deploy=deployed.append)
+    assert (list(map(version_of, deployed)), outcome(app)) == (["web:2", "web:2"], "ok")
+
+
+def test_a_version_with_nothing_to_go_back_to_is_retried(world, app, host):
+    app.change(app.edited(4, **image("web:2")))
+    with host.agent(change=raising(StartFailed("it ended"))) as agent:
+        agent.run_once()
+        assert result(app, 4) == ("error", "it ended", False)
+        world.clock.now += 10
+        agent.run_once()
+    assert (host.did, outcome(app)) == (["web:2"], "ok")
+
+
+def test_what_is_known_to_be_down_after_a_reboot_is_not_ok_until_it_is_back(app, host):
+    del host.runs[f"{app.id}-4"]
+    run_round(host, deploy=raising(NotRunning()))
+    assert status(app, 4) == ("error", "its node is starting it again")
+    run_round(host)
+    assert status(app, 4) == ("ok", "")
 
 
 def test_what_never_ran_fails_until_a_revision_repairs_it(world, app, host):
