@@ -13,6 +13,8 @@ The rest, by topic::
 
     containers/              also images, probes, revisions and 0-db
     _volume_lifecycle        mounting and growing volumes
+    _network_lifecycle       a network with its peers and public names
+    _trials, _liveness       when a new version has passed, and which programs have ended
     _pool_meter              what each app uses of a pool
     backups/                 snapshots and restores, with restic
     uploads/                 the images that customers upload in place of a registry

@@ -15,7 +15,7 @@ from functools import partial
 import msgspec
 
 from .. import signing
-from ..client import NodeAgent, Round, Workload, ssh_protocol
+from ..client import Changes, NodeAgent, Round, Workload, ssh_protocol
 from ..errors import NotFound, PermissionDenied
 from ..models.manager import Manager
 from ..models.node_lookup import look_up_node
@@ -207,6 +207,9 @@ class Node(NodeAgent):
         listed = {workload.workload_id for workload in workloads}
         discarded = self._inventory.list_discarded(self._journal.workloads.values())
         return workloads + [workload for workload in discarded if workload.workload_id not in listed], is_full
+
+    def _before_changes(self, changes: Changes) -> None:
+        self._machine.await_snapshot(changes)
 
     def _list_workloads(self, cursor: int) -> list[Workload]:
         workloads = super()._list_workloads(cursor)

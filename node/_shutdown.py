@@ -4,14 +4,12 @@ systemd unmounts podman's storage meanwhile, so this runs no podman command: it 
 """
 
 import logging
-import signal
 from collections.abc import Iterable
 from concurrent.futures import Future, ThreadPoolExecutor, wait
-from contextlib import suppress
 from graphlib import CycleError, TopologicalSorter
 
 from ..rules import DEFAULT_GRACE_PERIOD
-from .containers._commands import pidfd_of, wait_for_exit
+from .containers._commands import end_process, pidfd_of
 from .ssh._inside import runs
 from .system._tasks import Task
 
@@ -55,19 +53,8 @@ def _wait_for_all(stops: list[Future[None]]) -> None:
 
 
 def _stop(task: Task, earlier: list[Future[None]]) -> None:
-    with pidfd_of(task.pid) as pidfd, suppress(ProcessLookupError):
+    grace_period = task.workload.options.stop_grace_period or DEFAULT_GRACE_PERIOD
+    with pidfd_of(task.pid) as pidfd:
         _wait_for_all(earlier)
-        if pidfd is None:
-            return
-        signal.pidfd_send_signal(pidfd, _signal_number(task.stop_signal))
-        if not wait_for_exit(pidfd, task.workload.options.stop_grace_period or DEFAULT_GRACE_PERIOD):
+        if pidfd is not None and not end_process(pidfd, task.stop_signal, grace_period):
             logger.warning("workload %s did not end in its grace period, and is killed", task.workload.gwid)
-            signal.pidfd_send_signal(pidfd, signal.SIGKILL)
-
-
-def _signal_number(text: str) -> int:
-    """Return the number of a signal as podman names it: ``15``, ``SIGTERM`` or ``SIGRTMIN+3``."""
-    if text.isdecimal():
-        return int(text)
-    name, _, offset = text.partition("+")
-    return getattr(signal, name, signal.SIGTERM) + int(offset or 0)

@@ -10,6 +10,7 @@ from concurrent.futures import Future
 from contextlib import suppress
 from dataclasses import dataclass, field
 from pathlib import Path
+from typing import NamedTuple
 
 import msgspec
 from msgspec.structs import replace
@@ -53,6 +54,13 @@ class Revision:
     arrived: float = field(default_factory=time.monotonic)
 
 
+class Update(NamedTuple):
+    """A revision with new images, which waits for a snapshot."""
+
+    revision: int
+    gwids: frozenset[str]  # the services whose way back that becomes
+
+
 def read_revision(text: Text, case: Case) -> Revision:
     """Return what a verified text, which orders ``case``, says of its containers."""
     options = {entry.workload_id: entry for entry in case.options}
@@ -89,6 +97,7 @@ class App:
         self.versions: Mapping[str, GoodVersion] = {}  # of its containers and volumes that have run
         self.awaited_uploads: dict[Task, str] = {}  # the digest of the image that each task waits for
         self.requests: list[Future[Snapshot]] = []  # from SSH
+        self.update: Update | None = None  # the latest
         self.restorer: Task | None = None  # the task that waits for the other containers to stop
         self.paused: set[Task] | None = None  # the tasks that stop them, once the agent has started those
         self.notify = notify
@@ -134,6 +143,12 @@ class App:
         return restore if restore and restore.number > max(state.restored, state.refused) else None
 
     @property
+    def waiting_update(self) -> Update | None:
+        """The update that still waits for its snapshot."""
+        update = self.update
+        return update if update and update.revision > self.state.saved_for else None
+
+    @property
     def obstacle(self) -> str:
         """Why nothing may use its volumes; empty if they are free."""
         if self.pending:
@@ -164,6 +179,11 @@ class App:
             if task.workload.gwid == self.revision.code_id and origin_of(task.workload) == self.origin:
                 return task.code
         return None
+
+    def has_backup_task(self) -> bool:
+        """Return whether its backup container runs, or is starting."""
+        own = (task for task in self._tasks if origin_of(task.workload) == self.origin and not task.deletes)
+        return any(task.workload.gwid == self.revision.backup_id and task.state != "failed" for task in own)
 
     def is_used_by(self, workload: LocalWorkload) -> bool:
         """Return whether a workload is one of its services, or another container that mounts one of its volumes."""
@@ -198,8 +218,11 @@ class App:
                 return False
         return services.keys() <= {task.workload.gwid for task in users}
 
-    def build_manifest(self) -> Manifest:
-        """Describe it as it runs. A new version counts once it has passed its trial."""
+    def build_manifest(self, before: int = 0) -> Manifest:
+        """Describe it as it runs. A new version counts once it has passed its trial.
+
+        With ``before``, the number of an update that waits, a restore in place goes back to an earlier revision.
+        """
         versions = self.versions
         images = {}
         for task in self._tasks:
@@ -214,13 +237,17 @@ class App:
         revision = self.revision
         text = revision.text
         manifest = Manifest(self.origin.reservation_id, self.origin.tid, text.number, text.json, text.signature, images)
-        return add_versions(manifest, revision.services, versions)
+        manifest = add_versions(manifest, revision.services, versions)
+        if 0 < before <= manifest.listed_revision:  # its volumes or its backup container have changed already
+            earlier = [version.revision for version in versions.values() if version.revision < before]
+            return replace(manifest, running_revision=max(earlier, default=0))
+        return manifest
 
     def build_report(self, url: str) -> BackupReport:
         """Return the report about a repository. Only the agent's thread calls this, in each round."""
         history = self.get_history(url)
         if self._listed[0] is not history:
-            self._listed = history, thin_out(history.list_restorable())
+            self._listed = history, thin_out(history.list_restorable(), self.state.ways_back.values())
         failure = self.state.undo_failure or history.failure or history.damage
         return BackupReport(self.origin.reservation_id, url, self._listed[1], failure, self.state.restored)
 

@@ -15,6 +15,7 @@ from ..system._tasks import State, Task, Tasks
 from ..system._workload import LocalWorkload
 from ..trust._store import Origin, Text
 from ._app import App, origin_of, read_revision
+from ._updates import drop_old_ways_back, report_way_back
 
 
 class Apps:
@@ -51,6 +52,7 @@ class Apps:
         elif revision.restore != app.revision.restore and not app.obstacle:
             app.record(before=app.build_manifest())
         app.revision = revision
+        app.update = None  # if that still waits, it asks again
         self._apps[origin] = app
         self._tasks.notify()
         return app
@@ -65,6 +67,7 @@ class Apps:
                 app.settled = revision.text.number
             if before != (app.settled, app.changing):
                 self._tasks.notify()
+            drop_old_ways_back(app)
 
     def forget(self, workload: LocalWorkload) -> None:
         """Forget the app of a deleted workload, if that was its last one."""
@@ -83,6 +86,8 @@ class Apps:
             awaited = () if app.obstacle else app.revision.uploads
             report = task.code.build_report(awaited, app.revision.arrived, time.monotonic())
             return {**(task.result_data or {}), CODE_REPORT: msgspec.to_builtins(report)}
+        if app and (way_back := report_way_back(app, task)):
+            return {**(task.result_data or {}), **way_back}
         if not (backup and app):
             return task.result_data
         return {**(task.result_data or {}), "backup": msgspec.to_builtins(app.build_report(backup.to))}
@@ -97,13 +102,6 @@ class Apps:
         """Return whether all services of a workload's reservation are stopped, on whichever node."""
         app = self.find(workload)
         return app is not None and {each.stopped for each in app.revision.services.values()} == {True}
-
-    def is_awaited(self, workload: LocalWorkload) -> bool:
-        """Return whether a version came with a restore, and other containers stay down until it has settled."""
-        app = self.find(workload)
-        if app is None or app.state.restored != workload.revision:
-            return False
-        return any(workload.options.name in each.depends_on for each in app.revision.services.values())
 
     def hold_change(self, workload: LocalWorkload) -> None:
         """Raise `InProgress` while a new version waits for a restore, and `RuntimeError` if they fail together."""

@@ -80,7 +80,7 @@ class BackupContainer:
         podman = self.lifecycle.containers.podman
         self.lifecycle.images.hold_storage(workload)
         state = podman.state(workload.name)
-        end_program(podman, workload.name, state)
+        end_program(state)
         remove_container(podman, workload.name, state, is_replaced=True)
         self.scratch.release()
         self.task.result_data = report_of(workload, workload.load_record() or Record())

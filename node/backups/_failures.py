@@ -11,12 +11,16 @@ from ...schema import brief
 from ._scratch import SPARE_CACHE
 
 # Exit statuses of restic.
+CRASHED = 2
 INCOMPLETE = 3
 NO_REPOSITORY = 10
 LOCKED = 11
 
+UNREACHABLE = "the repository cannot be reached"
+
+_LEFT_UNDONE = {"backup": "some files cannot be read", "forget": "some old snapshots cannot be removed"}
+"""What `INCOMPLETE` means, by command."""
 _MEANINGS = {
-    INCOMPLETE: "some files cannot be read",
     NO_REPOSITORY: "there is no repository at this URL",
     LOCKED: "another restic has locked the repository; if that has died, its lock ends within half an hour",
     12: "the password does not open the repository",
@@ -24,11 +28,13 @@ _MEANINGS = {
     137: "restic was killed, probably because it ran out of memory; up --backup-memory gives it more",
 }
 _CAUSES = {
+    r"storage cap exceeded": "the repository is full",
+    r"cap exceeded": "the bucket has reached its daily cap; raise that at its provider",
     r"\(40[13]\)|Access Denied|Access Key|signature we calculated": "the repository's server refuses the login",
     r"token has expired|ExpiredToken": "the session token has expired; give up --backup a new login",
     r"x509:|tls:": "the certificate of the repository's server is not accepted",
     r"\((507|413)\)|Insufficient Storage|[Qq]uota|minimum free": "the repository is full",
-    r"dial tcp|connection reset|i/o timeout|\(50[234]\)": "the repository cannot be reached",
+    r"dial tcp|connection reset|i/o timeout|\(50[234]\)": UNREACHABLE,
     f" {SPARE_CACHE}/.*no space left": "the pool and restic's cache are full; up --backup-memory enlarges the cache",
     r"no space left on device": "there is not enough space",
     r"verification failed|invalid data|contains errors|not found in|<data/.*not exist": DAMAGED,
@@ -47,15 +53,21 @@ class PauseTooLong(RuntimeError):
     """The volumes have thawed before the final pass had ended."""
 
 
+class Stalled(RuntimeError):
+    """restic has waited too long for an answer of the repository."""
+
+
 class ResticError(RuntimeError):
     """restic has failed. ``status`` is None if the node has given up on it."""
 
-    def __init__(self, status: int | None, output: bytes, errors: bytes, variables: Mapping[str, str]) -> None:
+    def __init__(
+        self, status: int | None, output: bytes, errors: bytes, variables: Mapping[str, str], command: str = "backup"
+    ) -> None:
         text = "\n".join(map(_unwrap, errors.decode(errors="replace").splitlines()))
         for name, value in variables.items():
             if value and _SECRET.search(name):
                 text = text.replace(value, "***")
-        super().__init__(_explain(status, text))
+        super().__init__(_explain(command, status, text))
         self.status = status
         self.output = output
         self.errors = text
@@ -73,8 +85,10 @@ def _unwrap(line: str) -> str:
     return line
 
 
-def _explain(status: int | None, errors: str) -> str:
+def _explain(command: str, status: int | None, errors: str) -> str:
     lines = [line for line in errors.splitlines() if line.strip()]
+    if status == INCOMPLETE and command in _LEFT_UNDONE:
+        return _quote(_LEFT_UNDONE[command], lines[:1])
     if status in _MEANINGS:
         return _quote(_MEANINGS[status], lines[:1])
     for pattern, cause in _CAUSES.items():

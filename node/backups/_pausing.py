@@ -6,7 +6,7 @@ from ..containers._lifecycle import ContainerLifecycle
 from ..system._tasks import Task, Tasks
 from ._app import App, is_quiet
 
-_START_TIMEOUT = 60.0  # seconds for which a restore counts as pending while its containers start again
+_START_TIMEOUT = 600.0  # seconds for which a restore counts as pending while its containers start again
 
 
 def stop_users(app: App, restorer: Task, lifecycle: ContainerLifecycle) -> None:
@@ -36,10 +36,14 @@ def stop_users(app: App, restorer: Task, lifecycle: ContainerLifecycle) -> None:
 
 
 def await_users(app: App, restorer: Task) -> None:
-    """Wait for the containers that `stop_users` has stopped. Their own status has not told of that."""
-    paused = app.paused or ()
+    """Wait for the containers that were stopped for a restore, or for its larger volumes. They still read ``ok``."""
+
+    def is_starting(task: Task) -> bool:
+        is_returning = task.paused_for is not None and task.workload.gwid not in app.changing
+        return is_returning and task.state == "pending" and not task.is_blocked
+
     restorer.set("pending", "starting the app")
-    restorer.wait_until(lambda: all(task.is_finished or task.state != "pending" for task in paused), _START_TIMEOUT)
+    restorer.wait_until(lambda: not any(map(is_starting, app.list_users())), _START_TIMEOUT)
 
 
 def pause_users(app: App, tasks: Tasks, lifecycle: ContainerLifecycle) -> None:

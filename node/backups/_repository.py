@@ -7,6 +7,7 @@ from typing import Annotated
 import msgspec
 
 from ...rules import GOOD_TAG
+from ...rules.reservation._backups import BEFORE_TAG, DAMAGED
 from ._app import App
 from ._failures import NO_REPOSITORY, ResticError
 from ._restic import Restic, Watch, read_message
@@ -16,8 +17,6 @@ Id = Annotated[str, msgspec.Meta(pattern=r"\A[0-9a-f]{64}\Z")]
 DRAFT_TAG = "draft"
 """The tag of warm passes, and of final ones that are not yet known to be good."""
 
-_OPEN_TIMEOUT = 20.0  # seconds
-_INIT_TIMEOUT = 60.0
 _DAYS_PER_WEEK = 7
 _CHECKED_PARTS = 20
 
@@ -31,13 +30,13 @@ def open_repository(app: App, restic: Restic) -> None:
     url = restic.access.url
     known = app.get_history(url).config_id
     try:
-        output = restic.run_within(_OPEN_TIMEOUT, "cat", "config", "--no-lock", "--quiet")
+        output = restic.ask("cat", "config", "--no-lock", "--quiet")
     except ResticError as error:
         if error.status != NO_REPOSITORY:
             raise
         if known:
             raise RuntimeError("the repository is gone; bring it back, or name another one") from error
-        output = restic.run_within(_INIT_TIMEOUT, "init", "--json")
+        output = restic.ask("init", "--json")
     found = read_message(output.replace(b"\n", b""), _Identified).id
     if found != known:
         app.record_history(url, damage="", repair="", broken={})
@@ -64,7 +63,9 @@ def maintain(app: App, restic: Restic, keep_days: int, watch: Watch) -> None:
     url = restic.access.url
     if not app.get_history(url).is_append_only:
         restic.run("forget", "--quiet", "--tag", DRAFT_TAG, "--unsafe-allow-remove-all", watch=watch)
-        restic.run("forget", "--quiet", "--tag", GOOD_TAG, "--group-by", "host", *_build_policy(keep_days), watch=watch)
+        ways_back = {f"--keep-tag={BEFORE_TAG}{snapshot.before}" for snapshot in app.state.ways_back.values()}
+        policy = (*_build_policy(keep_days), *ways_back)
+        restic.run("forget", "--quiet", "--tag", GOOD_TAG, "--group-by", "host", *policy, watch=watch)
         update_list(app, restic, watch)
         restic.run("prune", "--quiet", watch=watch)
     check_part(app, restic, watch)
@@ -74,7 +75,13 @@ def maintain(app: App, restic: Restic, keep_days: int, watch: Watch) -> None:
 def check_part(app: App, restic: Restic, watch: Watch) -> None:
     """Check that no file is missing, and read a part of the data: the same one, until it passes or is repaired."""
     part = app.get_history(restic.access.url).checks % _CHECKED_PARTS + 1
-    restic.run("check", "--json", f"--read-data-subset={part}/{_CHECKED_PARTS}", watch=watch)
+    argv = ("check", "--json", f"--read-data-subset={part}/{_CHECKED_PARTS}")
+    try:
+        restic.run(*argv, watch=watch)
+    except ResticError as error:
+        if DAMAGED not in str(error) or "operation successful after" not in error.errors:
+            raise
+        restic.run(*argv, watch=watch)  # restic 0.18.0 takes a download that it had to repeat for damage
 
 
 def _build_policy(keep_days: int) -> tuple[object, ...]:

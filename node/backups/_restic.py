@@ -14,10 +14,10 @@ import msgspec
 
 from ...rules import container_resources
 from ..containers._arguments import count_usable_cores
-from ..system._exec_processes import ExecTimer, kill_marked
+from ..system._exec_processes import IdleTimer, kill_marked
 from ..system._process import spawn
 from ._container import BackupContainer
-from ._failures import LOCKED, ResticError
+from ._failures import LOCKED, UNREACHABLE, ResticError, Stalled
 from ._scratch import SPARE_CACHE
 from ._state import Access
 
@@ -26,6 +26,7 @@ Watch = Callable[[], None]
 """Is called all the time while restic runs. If it raises, restic is ended."""
 
 _MARKER = "WORKLOADMANAGER_BACKUP=1"
+_ANSWER_TIMEOUT = 20.0  # seconds
 _WATCH_INTERVAL = 0.05  # seconds
 _EXIT_TIME = 1.0  # seconds for restic to remove its lock
 _UNLOCK_ATTEMPTS = 2  # in a new container, the first ``unlock`` can have the very process id that a stale lock names
@@ -59,15 +60,19 @@ class Restic:
             self._run(("unlock",), watch, patience)
         return self._run(argv, watch, patience)
 
-    def run_within(self, seconds: float, *argv: object) -> bytes:
-        """Run a command that somebody waits for, and give the repository some seconds to answer."""
-        timer = ExecTimer(self.container.task.pid, _MARKER, seconds)
+    def ask(self, *argv: object) -> bytes:
+        """Run a command that somebody waits for. It can take any time, unless the repository does not answer."""
+        return self.run(*argv, watch=self.watch_answers(_ANSWER_TIMEOUT), patience=2)
+
+    def watch_answers(self, seconds: float) -> Watch:
+        """Return a watch that raises `Stalled` once restic has done nothing but wait for some seconds."""
+        timer = IdleTimer(self.container.task.pid, _MARKER, seconds)
 
         def watch() -> None:
             if timer.has_expired():
-                raise RuntimeError(f"the repository cannot be reached (no answer in {seconds:g} seconds)")
+                raise Stalled(f"{UNREACHABLE} (no answer in {seconds:.0f} seconds)")
 
-        return self.run(*argv, watch=watch, patience=2)
+        return watch
 
     def _run(self, argv: tuple[object, ...], watch: Watch, patience: int) -> bytes:
         """Run a command, and repeat it with an empty spare cache if the pool or that cache fills up meanwhile."""
@@ -95,7 +100,7 @@ class Restic:
             finally:
                 self._end(process)
         if status != 0:
-            raise ResticError(status, output, errors, variables)
+            raise ResticError(status, output, errors, variables, command=str(argv[0]))
         return output
 
     def _read(self, process: subprocess.Popen[bytes], watch: Watch, patience: int) -> tuple[bytes, bytes]:

@@ -20,7 +20,6 @@ from ._snapshots import Snapshots
 from ._state import Overwrite, read_access
 from ._writing import empty_volumes, write_volumes
 
-_LIST_TIMEOUT = 120.0  # seconds; restic loads the whole index
 _BLOCK = 4096  # bytes that a file can take beyond its size
 
 
@@ -73,6 +72,7 @@ class Restoring:
         write_volumes(source, restore.snapshot, folders)
         self._write_back(earlier, [name for name, gwid in earlier.volumes.items() if gwid not in written.values()])
         is_new = app.state.is_new and restore.preload
+        app.record(ways_back={})
         app.record(restored=restore.number, is_new=is_new, overwrite=None, undo_failure="", before=None, rest=None)
 
     @property
@@ -162,7 +162,7 @@ def _check_room(restic: Restic, snapshot: str, folders: Collection[str]) -> None
 def _list_entries(restic: Restic, snapshot: str, folder: str) -> list[_Listed]:
     argv = ("ls", "--json", "--no-lock", snapshot, folder)
     try:
-        return read_messages(restic.run_within(_LIST_TIMEOUT, *argv), _Listed)
+        return read_messages(restic.ask(*argv), _Listed)
     except ResticError as error:
         if re.search("failed to load snapshot.*not exist", error.errors):
             raise RuntimeError(f"the repository has no snapshot {snapshot[:8]}") from error

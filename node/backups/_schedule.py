@@ -9,7 +9,7 @@ from ...words import DAY
 from ..system._tasks import Task
 from ..system._workload import LocalWorkload
 from ._app import App
-from ._failures import PauseTooLong
+from ._failures import PauseTooLong, Stalled
 
 MAX_UNPAID = 3600.0
 """The seconds for which a backup container can run during one suspension. Retries leave half of them to requests."""
@@ -74,7 +74,7 @@ class Schedule:
             return False
         if self._workload.is_suspended and not all(task.is_finished for task in app.list_users()):
             return bool(app.requests)
-        if app.requests or self.is_urgent():
+        if app.requests or app.waiting_update or self.is_urgent():
             return True
         if not self._backoff.is_over:
             return False
@@ -97,7 +97,7 @@ class Schedule:
     def note_failure(self, rest: tuple[int, bool] | None, error: Exception) -> None:
         self._failed_rest = rest
         calm = min(_CALM_PER_PAUSE * self._backup.max_pause, self._backup.every)
-        self._backoff.extend(calm if isinstance(error, PauseTooLong) else 0)
+        self._backoff.extend(calm if isinstance(error, PauseTooLong | Stalled) else 0)
 
     def _is_routine_due(self) -> bool:
         app = self._app

@@ -3,6 +3,7 @@
 import time
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager, suppress
+from functools import partial
 from pathlib import Path
 
 from ...errors import InputError
@@ -11,7 +12,7 @@ from ...rules.reservation._backups import DAMAGED
 from ..containers._lifecycle import ContainerLifecycle
 from ..system._podman import PodmanHangs
 from ..system._tasks import Task
-from ._app import App
+from ._app import App, Update
 from ._apps import Apps
 from ._container import BackupContainer
 from ._failures import Interrupted, describe_error
@@ -23,8 +24,10 @@ from ._restoring import Restoring
 from ._schedule import MAX_UNPAID, Backoff, Schedule
 from ._snapshots import Snapshots, check_unchanged
 from ._state import History, read_access
+from ._updates import finish_update
 
 _CLOCK_INTERVAL = 2.0  # seconds between two looks at the clock
+_UPDATE_PATIENCE = 60.0  # seconds for which a repository that falls silent can hold up an update
 _MAX_ACCEPTED = 8  # versions
 _FAILURES = (RuntimeError, OSError, InputError)
 
@@ -142,6 +145,10 @@ class _Service:
     def _find_work(self) -> Callable[[], None] | None:
         if self._app.requests and self._schedule.obstacle:
             return self._refuse_request
+        if update := self._app.waiting_update:
+            if self._schedule.obstacle or self._workload.is_suspended:
+                return partial(finish_update, self._app, update, None)
+            return partial(self._back_up_before, update) if self._schedule.is_snapshot_due() else None
         if self._restoring.needs_undo and self._undo_backoff.is_over:
             return self._undo
         if self._history.repair == "reindex" and self._schedule.is_maintenance_due():
@@ -191,6 +198,41 @@ class _Service:
                 else:
                     request.set_result(snapshot)
         del app.requests[: len(requests)]
+
+    def _back_up_before(self, update: Update) -> None:
+        """Take the snapshot that an update waits for. If that fails, the update goes on, and its customer is warned."""
+        app = self._app
+        snapshot = None
+        try:
+            open_repository(app, self._restic)  # unlike a backup, this fails within seconds
+            snapshot = self._take_before(update)
+        except PodmanHangs:
+            raise
+        except _FAILURES as error:
+            self._task.raise_if_cancelled()
+            self._schedule.note_failure(None, error)
+            failure = f"{describe_error(error)}; revision {update.revision} has gone on without a snapshot"
+            app.record_history(self._backup.to, failure=failure)
+        finish_update(app, update, snapshot)
+
+    def _take_before(self, update: Update) -> Snapshot:
+        app = self._app
+        tasks = app.list_tasks()
+        users = app.list_users()
+        is_stopped = bool(users) and all(task.is_finished and task.state == "ok" for task in users)
+        watch_answers = self._restic.watch_answers(_UPDATE_PATIENCE)
+
+        def watch() -> None:
+            if app.obstacle or app.waiting_update != update or any(task.is_ending for task in app.list_users()):
+                raise Interrupted
+            if is_stopped:
+                check_unchanged(app, tasks)
+            watch_answers()
+
+        snapshots = Snapshots(app, self._restic, update.revision)
+        if is_stopped:
+            return snapshots.take_stopped(app.build_manifest(update.revision), watch)
+        return snapshots.take_running(self._backup.max_pause, watch)
 
     def _take_at_rest(self, tasks: list[Task]) -> Snapshot:
         def watch() -> None:
@@ -255,7 +297,7 @@ class _Service:
 
     def _watch(self) -> None:
         self._task.raise_if_cancelled()
-        if self._app.obstacle:
+        if self._app.obstacle or self._app.waiting_update:
             raise Interrupted
         if self._unpaid_since is not None and time.monotonic() - self._unpaid_since > MAX_UNPAID:
             advice = "export its files, or extend it if it has expired"

@@ -15,6 +15,7 @@ import msgspec
 from msgspec.structs import replace
 
 from ...rules import GOOD_TAG, MANIFEST_PATH, VOLUMES_FOLDER, Manifest, Snapshot
+from ...rules.reservation._backups import BEFORE_TAG
 from ..containers._volume_homes import is_half_moved
 from ..containers._volume_populate import COPY_TIMEOUT, STAGING, is_half_populated
 from ..system._disks import is_pooled, measure_disk
@@ -22,13 +23,15 @@ from ..system._process import run
 from ..system._tasks import Task
 from ._app import App
 from ._container import LATCH
-from ._failures import INCOMPLETE, Interrupted, ResticError
+from ._failures import CRASHED, INCOMPLETE, Interrupted, ResticError
 from ._freeze import Freeze, sync_disks
 from ._repository import DRAFT_TAG, Id, update_list
 from ._restic import Restic, Watch, read_message, read_messages
 
 _CLOCK_MARGIN = 0.1  # seconds by which the times of files can lag
 _MAX_RECORDED = 4096  # more than the snapshots of two days
+_STALL_SHARE = 0.25  # of max_pause: a repository that is silent for longer ends the pause
+_MIN_STALL = 3.0  # seconds
 _MAX_WALKS = 5
 _SEARCHED = 100  # snapshots; a new one is not the latest if the clock was set back
 
@@ -57,6 +60,7 @@ class Snapshots:
 
     _app: App
     _restic: Restic
+    _before: int = 0  # the number of the update that waits for it
 
     def take_stopped(self, manifest: Manifest, watch: Watch) -> Snapshot:
         """Take one in a single pass. ``watch`` has to raise if anything can have written."""
@@ -79,9 +83,10 @@ class Snapshots:
         parent = self._warm_up(began, watch)
         sizes = self._measure_outgrown()
         tasks = app.list_tasks()
-        manifest = replace(app.build_manifest(), sizes=sizes)
+        manifest = replace(app.build_manifest(self._before), sizes=sizes)
         container.write_manifest(manifest)
         freeze = Freeze(app, container, tasks, max_pause)
+        watch_answers = self._restic.watch_answers(max(_STALL_SHARE * max_pause, _MIN_STALL))
         moment = 0
 
         def watch_final() -> None:
@@ -89,6 +94,8 @@ class Snapshots:
             try:
                 watch()
                 check_unchanged(app, tasks)
+                if moment:
+                    watch_answers()
                 freeze.check()
                 if (latch := container.open_latch()) is not None:
                     with os.fdopen(latch, "wb"):
@@ -131,6 +138,8 @@ class Snapshots:
         try:
             summary = self._save(self._find_parent(), watch)
         except ResticError as error:
+            if error.status == CRASHED:  # as 0.18.0 does if a folder vanishes, which none can in the final pass
+                return self._find_parent()
             if error.status != INCOMPLETE:  # files come and go
                 raise
             summary = read_message(error.output, _Summary)
@@ -157,7 +166,7 @@ class Snapshots:
 
     def _approve(self, summary: _Summary, facts: Snapshot, watch: Watch) -> Snapshot:
         snapshot_id = self._tag_as_good(summary.snapshot_id, watch)
-        snapshot = replace(facts, id=snapshot_id, size=summary.total_bytes_processed)
+        snapshot = replace(facts, id=snapshot_id, size=summary.total_bytes_processed, before=self._before)
         url = self._restic.access.url
         snapshots = (*self._app.get_history(url).snapshots, snapshot)
         self._app.record_history(url, snapshots=snapshots[-_MAX_RECORDED:], last=snapshot.time, failure="")
@@ -169,7 +178,8 @@ class Snapshots:
         restic saves a copy, and deletes the draft. If an append-only server refuses that, restic names no copy.
         """
         restic = self._restic
-        output = restic.run("tag", "--json", "--set", GOOD_TAG, draft_id, watch=watch)
+        tags = f"{GOOD_TAG},{BEFORE_TAG}{self._before}" if self._before else GOOD_TAG
+        output = restic.run("tag", "--json", "--set", tags, draft_id, watch=watch)
         if tagged := read_messages(output, _Tagged):
             self._app.record_history(restic.access.url, is_append_only=False)
             return tagged[-1].new_snapshot_id

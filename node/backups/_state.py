@@ -1,6 +1,7 @@
 """What a node records of the backups and restores of an app. It is stored as JSON: do not rename its fields."""
 
-from collections.abc import Mapping, Sequence
+import math
+from collections.abc import Collection, Mapping, Sequence
 from typing import Literal
 
 import msgspec
@@ -61,6 +62,8 @@ class State(msgspec.Struct, frozen=True, omit_defaults=True):
     before: Manifest | None = None  # the app as it ran when a restore arrived
     overwrite: Overwrite | None = None
     undo_failure: str = ""  # why the volumes have not got back what they had
+    saved_for: int = 0  # the latest update that has got its snapshot, or has gone on without one
+    ways_back: Mapping[str, Snapshot] = {}  # from before the update of each service that has not run for long since
 
 
 def read_access(workload: LocalWorkload, url: str, prefix: str = "") -> Access:
@@ -73,11 +76,13 @@ def read_access(workload: LocalWorkload, url: str, prefix: str = "") -> Access:
     return Access(url, select(workload.spec["environment"]), select(workload.spec["secret_environment"]))
 
 
-def thin_out(snapshots: Sequence[Snapshot]) -> tuple[Snapshot, ...]:
+def thin_out(snapshots: Sequence[Snapshot], needed: Collection[Snapshot] = ()) -> tuple[Snapshot, ...]:
     """Return as many snapshots as a report can list. Those go that leave the smallest gap for their age."""
     kept = list(snapshots)
 
     def measure_gap(index: int) -> float:
+        if kept[index] in needed:
+            return math.inf
         return (kept[index + 1].time - kept[index - 1].time) / max(kept[-1].time - kept[index].time, 1)
 
     while len(kept) > MAX_LISTED_SNAPSHOTS:

@@ -5,10 +5,12 @@ disk: it holds the upper layer of the overlay, and so also limits the size of th
 """
 
 import os
+import re
 import select
 import shutil
+import signal
 from collections.abc import Callable, Iterator, Mapping, Sequence
-from contextlib import AbstractContextManager, contextmanager, suppress
+from contextlib import AbstractContextManager, contextmanager
 from dataclasses import dataclass
 from functools import partial
 from pathlib import Path
@@ -40,6 +42,8 @@ _KILL_TIMEOUT = 10.0  # seconds for a program to end after SIGKILL
 _CLEANUP_TIMEOUT = 10.0  # seconds for conmon to clean up after the container
 _IDLE_SUFFIX = "-idle"  # for a container that is created only for its root file system
 _MAX_ENV_LINE = 60_000  # bytes in a line of an env file
+_SIGNAL = re.compile(r"(?:SIG)?(?P<name>[A-Z0-9]+)(?P<offset>[+-][0-9]+)?")
+_NO_PROGRAM = re.compile(r'exec: "(?P<runc>.*?)": |executable file `(?P<crun>.*?)`')
 _NO_HOST_DEFAULTS = (
     *("--pull", "never", "--http-proxy=false", "--no-hosts", "--unsetenv-all", "--sdnotify", "ignore"),
     *("--systemd", "false", "--image-volume", "ignore", "--no-healthcheck"),
@@ -119,8 +123,7 @@ class Containers:
             elif value:  # an env file cannot hold this value
                 which = (name, workload.since) if workload.since else (name,)
                 secret = f"{workload.name}.{short_hash(*which)}"  # podman limits the length of names
-                with suppress(RuntimeError):  # it exists from an earlier start
-                    self.podman("secret", "create", secret, "-", stdin=value)
+                self._create_secret(secret, value)
                 secrets += ["--secret", f"{secret},type=env,target={name}"]
         logs = ("--log-driver", "k8s-file", "--log-opt", f"path={log_file}", "--log-opt", "max-size=5mb")
         variables = ("--env-file", "/dev/stdin", *secrets)
@@ -163,6 +166,14 @@ class Containers:
         if "\0" in value:
             raise RuntimeError(f"its secret {name} has a zero byte, which no variable can have")
         return value
+
+    def _create_secret(self, name: str, value: str) -> None:
+        try:
+            self.podman("secret", "create", name, "-", stdin=value)
+        except PodmanHangs:
+            raise
+        except RuntimeError:  # it exists from an earlier start
+            return
 
     def _secrets(self, workload: LocalWorkload) -> dict[str, str]:
         return {name: self.unseal_secret(name, box) for name, box in workload.spec["secret_environment"].items()}
@@ -243,7 +254,7 @@ def _runs_as_root(options: WorkloadOptions, image: Image) -> bool:
     return (options.user or image.user).partition(":")[0] in ("", "0", "root")
 
 
-def end_program(podman: Podman, name: str, state: ContainerState, grace_period: float = 0) -> None:
+def end_program(state: ContainerState, grace_period: float = 0) -> None:
     """Send a container its stop signal, and wait until its program has ended. Kill it after its grace period.
 
     That is the one with which it was created, unless ``grace_period`` is longer.
@@ -251,17 +262,34 @@ def end_program(podman: Podman, name: str, state: ContainerState, grace_period: 
     if not state.is_running:
         return
     with pidfd_of(state.pid) as pidfd:
-        if pidfd is None:
-            return
-        for signal, seconds in ((state.stop_signal, max(state.grace_period, grace_period)), ("KILL", _KILL_TIMEOUT)):
-            try:
-                podman("kill", "--signal", signal, name)
-            except PodmanHangs:
-                raise
-            except RuntimeError:  # it has ended meanwhile
-                return
-            if wait_for_exit(pidfd, seconds):
-                return
+        if pidfd is not None and not state.has_stale_pids():
+            end_process(pidfd, state.stop_signal, max(state.grace_period, grace_period))
+
+
+def end_process(pidfd: int, stop_signal: str, grace_period: float) -> bool:
+    """End a program, and return whether it did so within its grace period.
+
+    This does not use ``podman kill``: podman may hang, and AppArmor lets its runtime send only some signals.
+    """
+    try:
+        signal.pidfd_send_signal(pidfd, _parse_signal(stop_signal))
+        if wait_for_exit(pidfd, grace_period):
+            return True
+        signal.pidfd_send_signal(pidfd, signal.SIGKILL)
+    except ProcessLookupError:
+        return True
+    wait_for_exit(pidfd, _KILL_TIMEOUT)
+    return False
+
+
+def _parse_signal(text: str) -> int:
+    """Return the number of a signal as podman names it: ``15``, ``SIGTERM``, ``SIGRTMIN+3`` or ``SIGRTMAX-1``."""
+    if text.isdecimal():
+        return int(text)
+    found = _SIGNAL.fullmatch(text)
+    if found is None:
+        return signal.SIGTERM
+    return getattr(signal, f"SIG{found['name']}", signal.SIGTERM) + int(found["offset"] or 0)
 
 
 @contextmanager
@@ -302,3 +330,18 @@ def remove_secrets(podman: Podman, name: str) -> None:
     secrets = [each for each in podman("secret", "ls", "--format", "{{.Name}}").split() if each.startswith(f"{name}.")]
     if secrets:
         podman("secret", "rm", *secrets)
+
+
+@contextmanager
+def rewording_program_errors() -> Iterator[None]:
+    """Reword the errors of runc and crun about a program that cannot start."""
+    try:
+        yield
+    except PodmanHangs:
+        raise
+    except RuntimeError as error:
+        if not (found := _NO_PROGRAM.search(str(error))):
+            raise
+        reason = "Permission denied" if "permission" in str(error).lower() else "No such file or directory"
+        advice = "check its entrypoint and command"
+        raise RuntimeError(f"its program {found['runc'] or found['crun']} cannot start: {reason}; {advice}") from error

@@ -1,23 +1,34 @@
-"""What a container waits for before it starts: its networks, its volumes, and the containers of ``depends_on``."""
+"""What a container waits for before it starts: its networks, its volumes, and the other services of its app."""
 
-from collections.abc import Callable, Iterable
+import time
+from collections.abc import Callable, Iterable, Iterator
 from dataclasses import dataclass
 from functools import partial
 from pathlib import Path
 from typing import TypeVar
 
+from ...rules import split_log_lines
 from ..network._namespace import Namespace
 from ..network._networks import NetworkManager
 from ..system._tasks import Task, Tasks
+from ..system._workload import Image, LocalWorkload, Record
+from ._probes import DATABASE_PORTS, is_listening
 
 T = TypeVar("T")
 
 _ARRIVAL_TIMEOUT = 10.0  # seconds for the agent to pass on all workloads of a poll, or of its journal
+_SAME_START = 60.0  # seconds within which two services count as starting together
+_EARLY_DELAYS = (1.0, 2.0, 5.0)  # seconds before each restart, once the other services seem ready
+_EARLY_TIME = 600.0  # seconds after which nobody waits for them any more
 _WAITING = {
     "service_started": "waiting for {} to start",
     "service_healthy": "waiting for {} to become healthy",
     "service_completed_successfully": "waiting for {} to complete",
 }
+
+
+class EarlyExit(RuntimeError):
+    """A program has ended before it counted as running, and its policy is to restart it."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -83,6 +94,48 @@ class Dependencies:
         dependents = [each for each in leaving if name in each.workload.options.depends_on]
         task.wait_until(lambda: all(each.is_finished for each in dependents))
 
+    def wait_for_deletions(self, task: Task) -> None:
+        """Wait for the customer's pending deletions of containers, which can still use a network or a volume."""
+        own = [each for each in self._tasks if each.workload.customer == task.workload.customer and each.deletes]
+        leaving = [each for each in own if each.workload.kind in ("container", "zdb")]
+        task.wait_until(lambda: all(each.is_finished for each in leaving))
+
+    def repeat_early_exits(self, task: Task, run: Callable[[Task], None]) -> None:
+        """Run a program, and restart it at once if it exits while other services of its app are starting.
+
+        Many apps exit until their database answers, and rely on Docker's quick restarts. That is no failure yet.
+        """
+        delays = iter(_EARLY_DELAYS)
+        while True:
+            try:
+                return run(task)
+            except EarlyExit as error:
+                delay = self._choose_delay(task, delays)
+                if not delay:
+                    raise
+                reason, _ = split_log_lines(str(error))
+            task.pid = 0
+            task.set("pending", f"restarting, as {reason}")
+            task.sleep(delay)
+
+    def reaches_data(self, task: Task) -> bool:
+        """Return whether a container keeps data, or shares a network with one that does, such as its database."""
+        workload = task.workload
+        own = [each.workload for each in self._tasks if each.workload.customer == workload.customer]
+        services = [other for other in own if other.kind == "container" and not other.options.backup]
+        neighbours = [other for other in services if _list_networks(other) & _list_networks(workload)]
+        return any(other.spec["volumes"] or _read_image(other).volumes for other in (workload, *neighbours))
+
+    def _choose_delay(self, task: Task, delays: Iterator[float]) -> float:
+        """Return the seconds until the next start after an early exit; 0 if the exit counts as a failure."""
+        siblings = [each for each in self._siblings(task) if each is not task and _is_active_service(each)]
+        starting = [each for each in siblings if each.started > task.started - _SAME_START or each.state == "pending"]
+        if not starting or time.monotonic() - task.started > _EARLY_TIME:
+            return 0
+        if any(map(_is_unready, starting)):
+            return _EARLY_DELAYS[-1]
+        return next(delays, 0)
+
     def _wait_for(self, task: Task, find: Callable[[], T | None], otherwise: str) -> T:
         if not task.wait_until(find, _ARRIVAL_TIMEOUT):
             task.wait_until(lambda: find() or not self._is_preparing(task.workload.customer))
@@ -133,3 +186,28 @@ class Dependencies:
 
 def missing_volume(gwid: str) -> str:
     return f"its volume {gwid} is not on this node"
+
+
+def _is_active_service(task: Task) -> bool:
+    """Return whether a task runs a service, or is about to, and waits for no other one."""
+    workload = task.workload
+    if workload.kind != "container" or task.deletes or task.is_finished or task.waits_for():
+        return False
+    return not (workload.options.backup or workload.options.stopped)
+
+
+def _is_unready(task: Task) -> bool:
+    """Return whether a service has not been started yet, or is a database that does not listen yet."""
+    if not task.has_started:
+        return True
+    exposed = _read_image(task.workload).ports
+    is_database = any(f"{port}/tcp" in exposed for port in DATABASE_PORTS)
+    return is_database and task.pid > 0 and not is_listening(task.pid)
+
+
+def _list_networks(workload: LocalWorkload) -> set[str]:
+    return {connection["network_id"] for connection in workload.spec["network_connection"]}
+
+
+def _read_image(workload: LocalWorkload) -> Image:
+    return (workload.load_record() or Record()).image or Image("")

@@ -4,9 +4,7 @@ The methods run in the thread of a `Task`. They are idempotent, and can resume f
 crashed agent, or a rebooted machine.
 """
 
-import re
-from collections.abc import Callable, Iterator
-from contextlib import contextmanager
+from collections.abc import Callable
 from dataclasses import dataclass, field
 from functools import partial
 from pathlib import Path
@@ -18,13 +16,21 @@ from ..system._disks import mount_disk, remove_workload_folder
 from ..system._exits import is_shutting_down, record_exit, record_start, record_stop
 from ..system._logs import Logs
 from ..system._loop_disks import unmount_below
-from ..system._podman import ContainerState, Podman, PodmanHangs
+from ..system._podman import ContainerState, Podman
 from ..system._process import BOOT_ID
 from ..system._tasks import KeyedSemaphore, Task
 from ..system._workload import Image, LocalWorkload, Record
 from ._arguments import write_hosts
-from ._commands import Containers, end_program, pidfd_of, remove_container, remove_secrets, wait_for_exit
-from ._dependencies import Dependencies
+from ._commands import (
+    Containers,
+    end_program,
+    pidfd_of,
+    remove_container,
+    remove_secrets,
+    rewording_program_errors,
+    wait_for_exit,
+)
+from ._dependencies import Dependencies, EarlyExit
 from ._images import Images, image_name
 from ._legacy import LegacyContainers
 from ._probes import healthcheck_of
@@ -39,7 +45,6 @@ _STOPS_PER_CUSTOMER = 8
 _CHECKS_PER_CUSTOMER = 4
 _EXIT_TIME = 1.0  # seconds that a process can take to end after it has lost its network
 IDLE_MARKER = "idle"  # the file that says that podman's container is one of `_idle`
-_NO_PROGRAM = re.compile(r'exec: "(?P<runc>.*?)": |executable file `(?P<crun>.*?)`')
 
 
 class Gate(Protocol):
@@ -74,9 +79,13 @@ class ContainerLifecycle:
 
         Any other version of the container is replaced. So this also applies a revision, and rolls one back.
         """
+        if task.workload.options.backup:
+            self.run_backups(self, task)
+        else:
+            self.dependencies.repeat_early_exits(task, self._run_program)
+
+    def _run_program(self, task: Task) -> None:
         workload = task.workload
-        if workload.options.backup:
-            return self.run_backups(self, task)
         record, found = self._look_up(task)
         task.is_outside = not found.is_running
         if not found.is_running:  # it can have ended while no agent watched it
@@ -85,7 +94,7 @@ class ContainerLifecycle:
         task.result_data = report_of(workload, record)
         if not state.is_running and self._is_finished_job(workload, record, state):
             if found is not state:
-                self._end(task, record, found)
+                self._end(task, found)
                 self._remove(workload, record, found)
             return self._finish_job(task, record)
         options = unseal_options(workload.options, self.unseal, workload.spec)
@@ -104,13 +113,14 @@ class ContainerLifecycle:
                 addresses = self._attach_running(task, state.pid, pidfd)
                 has_ended = pidfd is None or wait_for_exit(pidfd, 0)
                 if has_ended and not self._state_after_end(workload, record).is_running:
-                    return self.run_container(task)  # as if it had ended before this agent found it
+                    return self._run_program(task)  # as if it had ended before this agent found it
             task.has_started = True
             task.pid = state.pid
             task.stop_signal = state.stop_signal
             self.logs.watch(workload.gwid)
             ports = partial(self.published_ports, workload)
             watcher = Watcher(task, record, self.podman_of(record), state.pid, addresses, self._checks, ports)
+            watcher.reaches_data = partial(self.dependencies.reaches_data, task)
             try:
                 watcher.watch(pidfd, check, next(iter(self.dependencies.networks(task)), None))
             except Unhealthy as error:
@@ -120,12 +130,14 @@ class ContainerLifecycle:
     def _handle_exit(self, task: Task, record: Record, *, on_trial: bool) -> None:
         """Record how a watched program has ended, and raise why, unless it is a job that succeeded."""
         workload = task.workload
-        state = self._state_after_end(workload, record)
+        is_early = task.state == "pending" and not on_trial
+        state = task.repeat_while_podman_hangs(partial(self._state_after_end, workload, record))
         record_exit(workload, state, on_trial=on_trial)
         update_report(task)
         if self._is_finished_job(workload, record, state):
             return self._finish_job(task, record)
-        raise RuntimeError(self._why_it_ended(workload, record, state))
+        reason = self._why_it_ended(workload, record, state)
+        raise EarlyExit(reason) if is_early else RuntimeError(reason)
 
     def run_zdb(self, task: Task, image_name: str) -> None:
         """Start a 0-db unless it runs, wait until it exits, and raise why."""
@@ -136,7 +148,7 @@ class ContainerLifecycle:
         if not (is_there and is_configured(workload)):
             self.images.hold_storage(workload)
             image = self.images.provide(task, workload, record, image_name)
-            self._end(task, record, state)
+            self._end(task, state)
             self._remove(workload, record, state)
             log_file = self.logs.create(netns.name, workload.gwid)
             record.log_offset = log_file.stat().st_size
@@ -163,7 +175,7 @@ class ContainerLifecycle:
             if not record.is_inherited:
                 self.images.hold_storage(workload)
             state = self.podman_of(record).state(workload.name)
-            self._end(task, record, state)
+            self._end(task, state)
             with self._stops.take(workload.customer, task):
                 self._remove(workload, record, state)
                 remove_secrets(self.podman_of(record), workload.name)
@@ -236,7 +248,7 @@ class ContainerLifecycle:
         log_file = self._replace(task, record, old, options, image, had_image=had_image)
         namespaces = self.dependencies.networks(task)
         with self._starts.take(workload.customer, task):
-            with _program_errors():
+            with rewording_program_errors():
                 state = self.containers.initialize(workload, options, workload.folder / "disk")
             addresses = self.networks.attach(workload, namespaces, state.pid)
             task.is_created = True
@@ -249,7 +261,7 @@ class ContainerLifecycle:
         record.is_prepared = True
         record.boot_id = BOOT_ID.read_text(encoding="ascii")
         workload.save_record(record)
-        with _program_errors(), task.intervening():
+        with rewording_program_errors(), task.intervening():
             self.containers.start(workload)
         return state, addresses
 
@@ -258,11 +270,11 @@ class ContainerLifecycle:
         if task.workload.is_suspended and old.is_running:
             record.boot_id = ""  # as at a shutdown: if the agent ends now, the exit is not taken for that of a job
             task.workload.save_record(record)
-            self._end(task, record, old)  # first, as the steps below can fail
+            self._end(task, old)  # first, as the steps below can fail
             old = self._state_after_end(task.workload, record)
         had_image = record.image is not None
         image = self._provide_image(task, record, options)
-        self._end(task, record, old)
+        self._end(task, old)
         update_report(task)
         if old.is_running:
             old = old._replace(status="exited")
@@ -299,7 +311,7 @@ class ContainerLifecycle:
         task.set("pending")
         namespaces = self.dependencies.networks(task)
         volumes = self.dependencies.volumes(task, list_volumes_with_data(workload))
-        self._end(task, record, old)
+        self._end(task, old)
         with self._starts.take(workload.customer, task):
             self._remove(workload, record, old, is_replaced=True)
             disk = mount_disk(workload.folder, self.root_size, workload.uid_base)
@@ -309,17 +321,17 @@ class ContainerLifecycle:
                 self.versions.prepare_disk(task, record, disk)
             record.keeps_folders = record.keeps_folders or not record.is_prepared
             log_file = self.logs.create(namespaces[0].name if namespaces else "", workload.gwid)
-            with _program_errors(), task.copying():
+            with rewording_program_errors(), task.copying():
                 self.containers.prepare(workload, options, record, image, disk=disk, volumes=volumes, log_file=log_file)
         return log_file
 
-    def _end(self, task: Task, record: Record, state: ContainerState) -> None:
+    def _end(self, task: Task, state: ContainerState) -> None:
         """End the program of any version of a container. A later version can give it a longer grace period."""
         workload = task.workload
         record_stop(workload)
         task.is_ending = state.is_running
         try:
-            end_program(self.podman_of(record), workload.name, state, workload.options.stop_grace_period)
+            end_program(state, workload.options.stop_grace_period)
         finally:
             task.is_ending = False
 
@@ -368,18 +380,3 @@ class ContainerLifecycle:
 
     def podman_of(self, record: Record) -> Podman:
         return self.farmers_podman if record.is_inherited else self.containers.podman
-
-
-@contextmanager
-def _program_errors() -> Iterator[None]:
-    """Reword the errors of runc and crun about a program that cannot start."""
-    try:
-        yield
-    except PodmanHangs:
-        raise
-    except RuntimeError as error:
-        if not (found := _NO_PROGRAM.search(str(error))):
-            raise
-        reason = "Permission denied" if "permission" in str(error).lower() else "No such file or directory"
-        advice = "check its entrypoint and command"
-        raise RuntimeError(f"its program {found['runc'] or found['crun']} cannot start: {reason}; {advice}") from error

@@ -29,7 +29,8 @@ _MAX_OUTPUT = 2**24  # bytes
 _CANCEL_INTERVAL = 0.2  # seconds
 _HTTP_TIMEOUT = 2.0  # seconds
 _MAX_PORTS = 8
-NOT_HTTP = frozenset((21, 22, 25, 53, 465, 587, 993, 1883, 3306, 5432, 5672, 6379, 11211, 27017))
+DATABASE_PORTS = frozenset((1883, 3306, 5432, 5672, 6379, 11211, 27017))  # and those of message queues
+NOT_HTTP = DATABASE_PORTS | {21, 22, 25, 53, 465, 587, 993}
 """Ports of other protocols, whose servers would log an error for a request."""
 _USUALLY_TLS = (443, 8443)
 _TLS_RECORDS = (b"\x15\x03", b"\x16\x03")  # an alert, and a handshake
@@ -91,6 +92,11 @@ def listening_ports(pid: int) -> list[int]:
 def find_closed_ports(pid: int, ports: set[int]) -> set[int]:
     """Return those of some TCP ports on which a container does not listen, or only on loopback."""
     return ports - set(_listening(pid))
+
+
+def is_listening(pid: int) -> bool:
+    """Return whether a container listens on any TCP port, except on loopback."""
+    return any(_listening(pid))
 
 
 def _listening(pid: int) -> Iterator[int]:

@@ -100,7 +100,7 @@ class Versions:
                 continue
             if record.is_inherited:
                 state = self._farmers_podman.state(earlier.name)
-                end_program(self._farmers_podman, earlier.name, state)
+                end_program(state)
                 remove_container(self._farmers_podman, earlier.name, state)
             if not record.keeps_folders and record.image:
                 self._extract_anonymous_volumes(task, earlier, record, disk)

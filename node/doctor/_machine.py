@@ -20,6 +20,7 @@ from ..gateway._caddy import PORTS, read_setup
 from ..ssh import check_port
 from ..system._loop_disks import GIB
 from ..system._podman_storage import MACHINE_SHARE, machine_settings
+from ..system._process import CommandTimeout
 from ..system._workload import FIRST_UID
 from ..traffic._mail import is_mail_open_by_default
 from ._container import run_test_container
@@ -41,6 +42,7 @@ HELPERS = "usr/libexec/podman"
 """Where podman looks for programs that are not on the PATH."""
 MIN_PODMAN_VERSION = "4.3"
 CHECK_TIMEOUT = 20.0  # seconds for each program that a check runs
+_IF_SLOW = "see whether the disk or the processor is overloaded; the node waits for podman"
 UNSYNCHRONISED = 5  # TIME_ERROR, from adjtimex
 
 TIME_SERVICES = {
@@ -128,7 +130,7 @@ def _run(*argv: str) -> str:
     try:
         done = subprocess.run(argv, capture_output=True, text=True, errors="replace", timeout=CHECK_TIMEOUT)  # noqa: S603
     except subprocess.TimeoutExpired:
-        raise RuntimeError(f"{argv[0]} does not answer") from None
+        raise CommandTimeout(f"{argv[0]} does not answer") from None
     except OSError as error:
         raise RuntimeError(f"{argv[0]} cannot run: {error.strerror}") from error
     if done.returncode:
@@ -180,6 +182,8 @@ def _podman() -> Check:
     try:
         version = _run("podman", "--version").split()[-1]
         state = OK if Version(version) >= Version(MIN_PODMAN_VERSION) else WRONG
+    except CommandTimeout as error:
+        return Check("podman", WARNING, str(error), _IF_SLOW)
     except (RuntimeError, ValueError, IndexError) as error:
         return Check("podman", WRONG, f"podman does not tell its version: {error}", advice)
     return Check("podman", state, f"podman has version {version}", "" if state == OK else advice)
@@ -238,6 +242,8 @@ def _folder(folder: Path) -> Iterator[Check]:
 def _container(folder: Path) -> Check:
     try:
         run_test_container(folder)
+    except CommandTimeout as error:
+        return Check("container", WARNING, f"no container was tested: {error}", _IF_SLOW)
     except (RuntimeError, OSError) as error:
         advice = "check /etc/containers/containers.conf; of the runtimes crun and runc, the other one may work"
         if re.search(r'[",]|[^ -~]', str(folder)):
@@ -252,7 +258,10 @@ def check_containers_once(folder: Path) -> list[Check]:
     A success is cached in the file ``tested`` until podman, the kernel or ``containers.conf`` changes.
     """
     stamp = folder / "tested"
-    setup = f"{_podman().sentence}\n{os.uname().release}\n"
+    podman = _podman()
+    if podman.state == WARNING:  # the node has to start all the same, to report on its containers
+        return []
+    setup = f"{podman.sentence}\n{os.uname().release}\n"
     with suppress(RuntimeError):  # the test container reports invalid settings
         setup += f"{machine_settings()}\n"
     if stamp.exists() and stamp.read_text(encoding="utf-8") == setup:
@@ -260,7 +269,8 @@ def check_containers_once(folder: Path) -> list[Check]:
     found = list(_folder(folder)) or [_container(folder.resolve() / "test")]
     if found[0].state == WRONG:
         return found
-    stamp.write_text(setup, encoding="utf-8")
+    if found[0].state == OK:
+        stamp.write_text(setup, encoding="utf-8")
     return []
 
 

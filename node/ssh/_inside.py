@@ -203,8 +203,8 @@ def runs(task: Task) -> bool:
 
 
 def is_up(task: Task) -> bool:
-    """Return whether the program of a container runs, and is past its start."""
-    return task.state == "ok" and runs(task)
+    """Return whether the program of a container runs, and is past its start. No tool may stop one that is late."""
+    return (task.state == "ok" or task.is_late) and runs(task)
 
 
 def require_running(task: Task) -> None:

@@ -12,6 +12,7 @@ import msgspec
 from ...client import ssh_protocol as protocol
 from ...errors import Conflict, InputError, NotFound, PermissionDenied, Unavailable
 from ...rules import Snapshot, node_address
+from ...rules.validation._moving_in import NOT_FILLED
 from ..containers._arguments import normal_path
 from ..files._written import list_written
 from ..system._logs import FOLLOW_INTERVAL, follow
@@ -106,7 +107,7 @@ class Tools:
         work.report(Answer())
 
     def _protect_backups(self, task: Task, request: protocol.Request) -> None:
-        """Refuse the tools that could write behind the back of a snapshot, or use half-restored data."""
+        """Refuse the tools that could write behind the back of a snapshot, or use half of the data."""
         if isinstance(request, protocol.Logs | protocol.Usage | protocol.Top | protocol.Written | protocol.Backup):
             return
         if task.workload.options.backup and not isinstance(request, protocol.Restart):
@@ -114,6 +115,8 @@ class Tools:
         for app in self._inside.apps.list_used_by(task.workload):
             if obstacle := app.obstacle:
                 raise Conflict(f"{self.gwid} cannot be used now: {obstacle}")
+            if app.revision.awaits_data and not isinstance(request, protocol.Fill):
+                raise Conflict(f"{self.gwid} cannot be used now: {NOT_FILLED}")
 
     def _back_up(self, work: Work, task: Task) -> Snapshot:
         app = self._inside.apps.find(task.workload)
@@ -231,6 +234,8 @@ class Tools:
             raise Conflict(f"{self.gwid} is stopped; start it with `workloadmanager start`")
         if task.state == "pending":
             raise Conflict(f"{self.gwid} is starting already: {task.status[1] or 'try again in a moment'}")
+        if task.is_late and not task.is_reported:
+            raise Conflict(f"{self.gwid} is in the middle of an update; up --force-recreate starts that anew")
         restart = self._inside.ask_for_restart(task)
         # The agent can replace a task that has failed at any moment. That starts the container anew, too.
         while (latest := restart.new or self._task()) is task or (latest.state == "pending" and not latest.is_finished):

@@ -15,7 +15,8 @@ from ..uploads._volume import CodeVolume
 from ._inside import POLL_INTERVAL
 from ._work import Work
 
-_TIMEOUT = 60.0  # seconds for a revision to reach the node, and for the next bytes of an upload
+_REVISION_TIMEOUT = 1800.0  # seconds for a busy node to take a revision, and to mount or grow its volume
+_TIMEOUT = 60.0  # seconds for the next bytes of an upload
 _PROGRESS_INTERVAL = 3.0  # seconds
 
 
@@ -50,7 +51,7 @@ def serve_upload(work: Work, app: App, request: protocol.Offer | protocol.Upload
 
 def _await_volume(work: Work, app: App, request: protocol.Offer | protocol.Upload) -> CodeVolume:
     """Return the code volume once the node has the revision with an image. The customer can be quicker than a poll."""
-    deadline = time.monotonic() + _TIMEOUT
+    deadline = time.monotonic() + _REVISION_TIMEOUT
     while time.monotonic() < deadline:
         revision = app.revision
         has_text = request.manifest.digest in revision.uploads or revision.text.number >= request.revision

@@ -40,10 +40,21 @@ class ContainerState(NamedTuple):
     grace_period: int = 0  # the seconds that it has to end after that signal
     started: int = 0  # when its program started, in Unix time; 0 if it has not
     finished: int = 0  # when that exited
+    id: str = ""
 
     @property
     def is_running(self) -> bool:
         return self.status in ("running", "paused")
+
+    def has_stale_pids(self) -> bool:
+        """Return whether its program and its conmon are both gone. Other processes can have their PIDs now."""
+        if not self.pid:
+            return False
+        for file in (f"/proc/{self.pid}/cgroup", f"/proc/{self.conmon_pid}/cmdline"):
+            with suppress(OSError):
+                if self.id.encode() in Path(file).read_bytes():
+                    return False
+        return True
 
 
 class Podman:
@@ -82,15 +93,19 @@ class Podman:
 
     def state(self, name: str) -> ContainerState:
         """Return the state of a container. If podman has missed its end, the status is ``lost``, without PIDs."""
+        state = self._read_state(name)
+        if state.has_stale_pids():  # it can also have ended just now, with an exit code
+            state = self._read_state(name)
+            if state.has_stale_pids():
+                return state._replace(status="lost", pid=0, conmon_pid=0, exit_code=None, finished=0)
+        return state
+
+    def _read_state(self, name: str) -> ContainerState:
         found = self.inspect("container", name)
-        if found and _has_stale_pids(found):  # it can also have ended just now, with an exit code
-            found = self.inspect("container", name)
         if found is None:
             return ContainerState()
         state = found["State"]
         config = found.get("Config") or {}
-        if _has_stale_pids(found):
-            state = {**state, "Status": "lost", "Pid": 0, "ConmonPid": 0}
         has_ended = state["Status"] in ("exited", "stopped") and not state["FinishedAt"].startswith("0001-")
         return ContainerState(
             status=state["Status"],
@@ -104,19 +119,8 @@ class Podman:
             grace_period=config.get("StopTimeout") or 0,
             started=_parse_time(state.get("StartedAt", "")),
             finished=_parse_time(state["FinishedAt"]) if has_ended else 0,
+            id=found["Id"],
         )
-
-
-def _has_stale_pids(container: Mapping[str, Any]) -> bool:
-    """Return whether a container's program and its conmon are both gone. Other processes can have their PIDs now."""
-    state = container["State"]
-    if not state["Pid"]:
-        return False
-    for file in (f"/proc/{state['Pid']}/cgroup", f"/proc/{state.get('ConmonPid', 0)}/cmdline"):
-        with suppress(OSError):
-            if container["Id"].encode() in Path(file).read_bytes():
-                return False
-    return True
 
 
 def _parse_time(text: str) -> int:

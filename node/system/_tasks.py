@@ -9,16 +9,21 @@ import time
 from collections import defaultdict
 from collections.abc import Callable, Hashable, Iterator, Mapping
 from contextlib import contextmanager
-from typing import Literal, NamedTuple
+from typing import Literal, NamedTuple, TypeVar
 
 from ...errors import InputError, in_words
+from ...rules.hosting._uploads import AWAITS_UPLOAD
+from ...rules.status._workloads import LATE
 from ..uploads._volume import CodeVolume
 from ._podman import PodmanHangs
 from ._workload import LocalWorkload
 
 logger = logging.getLogger(__name__)
 
+T = TypeVar("T")
 State = Literal["pending", "ok", "failed"]
+
+PODMAN_HANGS = "podman does not answer on this node"
 
 _HANG_BACKOFF = 5.0  # seconds until the retry after podman timed out
 _CANCEL_INTERVAL = 0.2  # seconds between checks for cancellation while a task waits for a semaphore
@@ -33,10 +38,11 @@ class Trial(NamedTuple):
 
     seconds: float  # how long it has to run
     has_to_end: bool  # whether it has to exit with code 0, as the previous version of the job did
+    can_go_back: bool = True  # otherwise it is a first start, and is restarted if it fails
 
 
 class Task:
-    """Deploys and watches a workload, or deletes it. The agent's thread only reads its attributes.
+    """Deploys and watches a workload, or deletes it. The agent's thread reads its attributes.
 
     A task starts as ``pending``. It becomes ``ok`` when its work returns, and ``failed`` when its work raises. While
     the work runs, it can also `set` either state, and switch between them.
@@ -53,6 +59,7 @@ class Task:
         self.has_started = False  # whether the program of its container was started
         self.pid = 0  # of that program
         self.stop_signal = ""  # of that program
+        self.found_dead = math.inf  # when the agent first missed that program, by `time.monotonic`
         self.waits_for: Callable[[], Task | None] = lambda: None  # returns the container that it depends on
         self.is_finished = False  # whether its thread has ended
         self.is_reported = False  # whether the agent knows that it is no longer pending
@@ -83,12 +90,31 @@ class Task:
         """Whether a backup has frozen its volumes, or paused its container."""
         return self.thawed == math.inf
 
+    @property
+    def is_late(self) -> bool:
+        """Whether its program runs, but should have begun to listen by now."""
+        return self.status[1].startswith(LATE)
+
+    @property
+    def is_blocked(self) -> bool:
+        """Whether its container waits for an upload or depends on a failed one, directly or indirectly."""
+        if self.status[1] == AWAITS_UPLOAD:
+            return True
+        other = self.waits_for()
+        return other is not None and (other.state == "failed" or other.is_blocked)
+
     def set(self, state: State, message: str = "") -> None:
         with self._changed:
             if self.status != (state, message):
                 self.status = state, message
                 self._news.set()
             self._changed.notify_all()
+
+    def fail_if_ok(self, message: str) -> None:
+        """Set its status from another thread, unless its own has got further."""
+        with self._changed:
+            if self.state == "ok" and not self.is_finished:
+                self.set("failed", message)
 
     @contextmanager
     def intervening(self) -> Iterator[None]:
@@ -143,7 +169,7 @@ class Task:
         try:
             with self._changed:
                 self._changed.wait_for(lambda: previous is None or previous.is_finished)
-            self._repeat_while_podman_hangs(work)
+            self.repeat_while_podman_hangs(lambda: work(self))
             outcome = "ok", ""
         except Cancelled:
             pass
@@ -158,15 +184,16 @@ class Task:
                 os.close(self._wakeup)
                 self._changed.notify_all()
 
-    def _repeat_while_podman_hangs(self, work: "Callable[[Task], None]") -> None:
+    def repeat_while_podman_hangs(self, step: Callable[[], T]) -> T:
+        """Return the result of a step, once podman has answered in time."""
         while True:
             self.raise_if_cancelled()
             try:
-                return work(self)
+                return step()
             except PodmanHangs as error:
                 logger.warning("%s; workload %s waits for it", error, self.workload.gwid)
                 if self.state == "pending":
-                    self.set("pending", "podman does not answer on this node")
+                    self.set("pending", PODMAN_HANGS)
                 self.sleep(_HANG_BACKOFF)
 
 

@@ -236,3 +236,9 @@ def test_a_time_service_that_reaches_no_server_is_not_installed_again(machine, m
     assert machine.find("clock")[2] == "apt-get install systemd-timesyncd"
     machine.write("lib/systemd/systemd-timesyncd", "")
     assert machine.find("clock")[2].endswith("timedatectl timesync-status")
+
+
+def test_a_podman_that_hangs_does_not_keep_the_node_from_starting(machine, monkeypatch):
+    monkeypatch.setattr("workloadmanager.node.doctor._machine.CHECK_TIMEOUT", 0.2)
+    machine.install("podman", "exec /bin/sleep 60")
+    assert (machine.problems(), check_containers_once(machine.root)) == ([], [])

@@ -144,6 +144,31 @@ def test_a_pass_that_takes_longer_than_max_pause_thaws_and_does_not_count(app):
     assert app.list_good() == good
 
 
+def test_a_repository_that_stalls_ends_the_pause_early_and_is_named_as_the_cause(app):
+    with app.grid.store.stalling(after=1_000_000):
+        with app.holding("backup") as wait:
+            asked = app.back_up_meanwhile()
+            wait()
+            app.inside("head -c 3000000 /dev/urandom > /rows/large")
+        assert "the repository cannot be reached (no answer in 8 seconds)" in str(asked.exception())
+    app.wait_for_writes()
+
+
+def test_the_known_faults_of_restic_and_of_buckets_are_not_taken_for_damage(app):
+    app.fail_once("backup", 2, "panic: runtime error: invalid memory address or nil pointer dereference")
+    assert app.back_up()["id"] in app.list_good()
+
+    damage = "Fatal: repository contains errors"
+    app.fail_once("forget", 3, "failed to remove one or more snapshots")
+    app.fail_once("check", 1, f"download bandwidth or transaction (Class B) cap exceeded\n{damage}")
+    with app.editing_record() as record:
+        record["histories"][app.url]["maintained"] -= 86_400
+    app.wait_for_failure("some old snapshots cannot be removed")
+    app.wait_for_failure("the bucket has reached its daily cap")
+    app.fail_once("check", 1, f"Load(<data/5f0c2a9e>, 0, 0) operation successful after 1 retries\n{damage}")
+    until(lambda: "failure" not in app.report(), "a check that passes")
+
+
 @pytest.mark.parametrize("step", ["backup", "final"])
 def test_a_stop_cuts_a_pass_short(app, step):
     set_backup(app, max_pause=600)

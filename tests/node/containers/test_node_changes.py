@@ -124,7 +124,7 @@ def test_a_version_keeps_its_image_and_its_neighbours_are_not_touched(grid):
     assert (app.run({2: {"flist": f"{image}-typo"}}), processes(node)) == ("reverted", before)
     assert "no such image or tag" in app.message(2)
     ill = {"healthcheck": {"test": ["CMD", "false"]}}
-    assert app.run({2: {"flist": image, "entrypoint": shell("echo ill; sleep 999")}}, {2: ill}) == "reverted"
+    assert app.run({2: {"flist": image, "entrypoint": shell("echo ill; exec httpd -f")}}, {2: ill}) == "reverted"
     assert (app.message(2).startswith("its health check"), app.message(2).endswith("output: ill")) == (True, True)
     assert page() == "two"
 

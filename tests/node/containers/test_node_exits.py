@@ -14,6 +14,7 @@ from workloadmanager.node.containers._watcher import Watcher  # private: a real 
 from workloadmanager.node.system._exits import load_runs, record_exit, record_kills, record_start  # private: as above
 from workloadmanager.node.system._log_quote import quote_log  # private: these languages have no images here
 from workloadmanager.node.system._podman import ContainerState, Podman  # private: as above
+from workloadmanager.node.system._process import Timeouts  # private: as above
 from workloadmanager.node.system._tasks import KeyedSemaphore, Tasks, Trial  # private: as above
 from workloadmanager.node.system._workload import LocalWorkload, Record  # private: as above
 from workloadmanager.rules import append_log_lines, split_log_lines
@@ -81,7 +82,7 @@ def test_processes_that_are_killed_for_memory_are_recorded_once_a_minute_and_are
 
 
 @contextmanager
-def watching(workload, record, age, trial=None):
+def watching(workload, record, age, trial=None, *, has_data=False):
     """Yield the task that watches this process as a container of some age. It listens only on loopback."""
     with socket.create_server(("127.0.0.1", 0)) as server:
         pidfd = server.fileno()  # like that of a running process, it is never readable; some Pythons open no pidfds
@@ -90,6 +91,7 @@ def watching(workload, record, age, trial=None):
         def work(task):
             started = time.monotonic() - age
             watcher = Watcher(task, record, Podman(), os.getpid(), {}, KeyedSemaphore(1), ports.copy, started)
+            watcher.reaches_data = lambda: has_data
             watcher.watch(pidfd, None, None)
 
         task = Tasks(threading.Condition(), threading.Event()).start(workload, work, trial=trial)
@@ -109,6 +111,19 @@ def test_a_revision_that_never_opens_its_published_port_fails_its_trial(workload
     with watching(workload, Record(awaits_ports=True), 301, Trial(10, has_to_end=False)) as task:
         until(lambda: task.is_finished, "the end of the trial")
         assert "it does not listen on its published port" in task.status[1]
+
+
+def test_such_a_revision_is_only_late_if_it_has_data(workload):
+    with watching(workload, Record(awaits_ports=True), 301, Trial(10, has_to_end=False), has_data=True) as task:
+        assert (task.status[1].startswith("it is late: "), task.is_finished) == (True, False)
+
+
+def test_each_retry_of_a_command_gets_a_longer_timeout_until_an_hour_has_passed_without_one():
+    timeouts = Timeouts()
+    for now, seconds in enumerate((20, 60, 180)):
+        assert timeouts.choose("podman", 20, now) == seconds
+        timeouts.note_miss("podman", 20, seconds, now)
+    assert (timeouts.choose("mount", 20, now=3), timeouts.choose("podman", 20, now=3603)) == (20, 20)
 
 
 def test_a_container_that_an_earlier_node_started_runs_on_with_a_closed_port(workload):

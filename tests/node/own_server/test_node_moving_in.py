@@ -124,7 +124,7 @@ def test_an_app_of_docker_gets_all_rows_after_its_command_was_killed_and_cannot_
     until(lambda: list(pool.glob("*/film")) or first.poll(), "the beginning of the copy", timeout=600)
     first.kill()
     assert "has its" not in (printed := first.communicate()[0].decode()), printed
-    for command in ("up --yes", "start choir --yes"):
+    for command in ("up --yes", "start choir --yes", "run web -- true"):
         assert "repeat up --from-docker" in alice(command, 1)
 
     assert "web:/srv has its 100 MiB" in alice(MOVE_IN)

@@ -2,6 +2,7 @@
 
 import itertools
 import json
+import shlex
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager
 
@@ -23,8 +24,9 @@ exec 3<> /dev/ptmx
 until read -t 0.02 <&3; do echo >> /rows/count; echo >> /files/count; done"""
 """Nobody types at that terminal. Unlike ``sleep``, ``read`` starts no process."""
 _RESTIC = """#!/bin/sh
-/usr/bin/restic "$@" || exit
 case "$*" in *--exclude-file*) step=final;; *) step=$1;; esac
+if mv /cache/fail-$step /cache/failure 2> /dev/null; then . /cache/failure; fi
+/usr/bin/restic "$@" || exit
 while [ -e /cache/hold-$step ]; do touch /cache/held-$step; sleep 0.05; done
 """
 """Runs restic, and does not end while a test holds its step."""
@@ -175,6 +177,10 @@ class Writer(Revisions):
         finally:
             until((self.disk(BACKUP) / "cache").exists, "the mount of its disk")
             (self.disk(BACKUP) / f"cache/hold-{step}").unlink()
+
+    def fail_once(self, step, status, errors):
+        """Let the next such command of restic fail."""
+        (self.disk(BACKUP) / f"cache/fail-{step}").write_text(f"echo {shlex.quote(errors)} >&2; exit {status}")
 
     def wait_for_failure(self, words):
         """Wait until its report has a failure with some words."""

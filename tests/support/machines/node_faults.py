@@ -22,7 +22,7 @@ class Programs:
 
     def __init__(self, node: RealNode) -> None:
         self._folder = folder = node.home / "programs"
-        (folder / "bin").mkdir(parents=True)
+        (folder / "bin").mkdir(parents=True, exist_ok=True)
         self.repair()
         for name in PROGRAMS:
             if real := shutil.which(name, path=node.environment["PATH"]):

@@ -65,6 +65,16 @@ class RestServer:
             self.stop()
             self.start()
 
+    @contextmanager
+    def stalling(self, after):
+        """Drop all that the server is sent beyond some bytes, for a while."""
+        rule = f"tcp dport {PORT} quota over {after} bytes drop"
+        self.host.run("nft", f"table inet stall {{ chain input {{ type filter hook input priority 0; {rule}; }}; }}")
+        try:
+            yield
+        finally:
+            self.host.run("nft", "delete table inet stall")
+
     def url(self, name):
         """The URL of a repository."""
         return f"rest:http://{self.host.address}:{PORT}/{name}"

@@ -1,0 +1,62 @@
+"""Finds the containers whose programs do not run. It does not ask podman, which may be slow, or hang."""
+
+import math
+import os
+import time
+from contextlib import suppress
+from pathlib import Path
+
+from .system._tasks import Task
+from .system._workload import Record
+
+ENDED = "its program has ended, and podman has not said why yet"
+
+# Seconds for podman to say why a program has ended. A job gets longer, as it may have succeeded.
+_SERVICE_DELAY = 5.0
+_JOB_DELAY = 30.0
+
+_START_TIME = 15.0  # seconds for a container to come back after a boot, before it is reported as down
+
+
+class Liveness:
+    """Use it only from the agent's thread."""
+
+    def __init__(self) -> None:
+        self._monitors = _find_monitors()  # of the containers that have outlived the last agent
+
+    def is_down(self, task: Task) -> bool:
+        """Return whether a task is taking long to start a program that should be running already."""
+        workload = task.workload
+        if workload.kind not in ("container", "zdb") or task.state != "pending" or task.pid or workload.options.stopped:
+            return False
+        if time.monotonic() - task.started < _START_TIME or is_alive(self._monitors.get(workload.name, 0)):
+            return False
+        return not (workload.load_record() or Record()).is_done
+
+
+def fail_if_dead(task: Task) -> None:
+    """Fail a task whose program has ended, if its thread still waits for podman."""
+    if task.state != "ok" or task.is_finished or not task.pid or task.workload.is_suspended or is_alive(task.pid):
+        task.found_dead = math.inf
+        return
+    now = time.monotonic()
+    task.found_dead = min(task.found_dead, now)
+    delay = _SERVICE_DELAY if task.workload.options.restart == "always" else _JOB_DELAY
+    if now - task.found_dead >= delay:
+        task.fail_if_ok(ENDED)
+
+
+def is_alive(pid: int) -> bool:
+    """Return whether a process exists, and is no zombie."""
+    return os.access(f"/proc/{pid}/ns/net", os.F_OK)
+
+
+def _find_monitors() -> dict[str, int]:
+    """Return the process id of each running container's conmon, by the name of the container."""
+    monitors = {}
+    for process in Path("/proc").glob("[0-9]*"):
+        with suppress(OSError, ValueError):
+            argv = (process / "cmdline").read_text("utf-8").split("\0")
+            if argv[0].endswith("conmon") and "--exec-process-spec" not in argv and process.stat().st_uid == 0:
+                monitors[argv[argv.index("-n") + 1]] = int(process.name)
+    return monitors
