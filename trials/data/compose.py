@@ -39,6 +39,8 @@ class Project:
         if self.image == BUILT:
             del service["image"]
             service["build"] = "code"
+        if self.mode == "slow-migration":  # a node waits for six times its trial time
+            service["healthcheck"] = {"test": "test -e /tmp/ready", "interval": "2s", "retries": 1}
         if self.has_worker:
             file["services"]["worker"] = {"build": "code", "command": "httpd -f", "mem_limit": "64m"}
         if self.copied:

@@ -12,6 +12,7 @@ from pathlib import Path
 from data.server import Neighbour, Operator
 from data.tree import Tree
 from support.machines.images import busybox
+from support.machines.node_faults import Programs
 from support.machines.repositories import LOGIN, RestServer, install_restic, push_restic_images
 from support.waiting import until
 
@@ -33,6 +34,8 @@ from workloadmanager.cli import main
 sys.exit(main())
 """
 """The command line, on a computer whose clock has gone on with that of the server."""
+_SLOW_PODMAN = '[ "${{0##*/}}" = podman ] && [ -e {cold} ] && sleep 21 >&- 2>&- && rm -f {cold}'
+"""The first command after a boot takes long. If it is killed, the next one begins anew."""
 
 
 class Witness:
@@ -171,6 +174,21 @@ class Customer:
         self._cut_off.update(self.witness.heard("began"))
         node.start_agent()
 
+    def step_reboot_with_a_slow_podman(self):
+        node = self.node
+        usual = dict(node.agent_environment)
+        cold = node.home / "cold"
+        cold.touch()
+        Programs(node).plant(_SLOW_PODMAN.format(cold=cold))
+        self.step_reboot()
+        node.agent_environment = usual
+
+    def step_exit_once_after_a_stop(self):
+        self.run_beside_records("touch exit-once")
+        self.sign("stop", self.app)
+        self.run(("start", self.app, *SIGNED))
+        assert not self.get_writer().stopped, "one exit has left it stopped"
+
     def step_turn_backups_on_or_off(self):
         self.set_backups("" if self.get_status().backup.workload_id else self._destination)
 
@@ -195,6 +213,17 @@ class Customer:
                 self.check()
                 self.sign(*restore, "--discard-present")
             self.type("backup", "now", self.app, *KEY)
+
+    def step_back_up_beside_a_greedy_neighbour(self):
+        if not self.back_up_all():
+            return
+        neighbour = Neighbour(self.grid, self.node)
+        self.sign("stop", self.app)  # in a full pool, it could not write either
+        neighbour.fill_disk()
+        snapshot = self.take_snapshot()
+        neighbour.leave()
+        self.sign("restore", self.app, "--at", snapshot)
+        self.sign("start", self.app)
 
     def step_move(self):
         if self.back_up_all():
@@ -293,6 +322,10 @@ class Customer:
         self.wait_for_records()
         later = self.witness.heard("wrote")[-1]
         yield snapshot
+        self.expect_restored(saved_records, saved_tree, later)
+
+    def expect_restored(self, saved_records, saved_tree, later):
+        """Excuse the loss of what a snapshot cannot have. The record ``later`` has to be gone."""
         self.wait_for_writer()
         self.tree.expected = saved_tree
         for file in FILES:

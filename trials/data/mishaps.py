@@ -1,6 +1,7 @@
 """Things that go wrong for a customer. Each function leaves her app as the mishap has left it."""
 
 import json
+import re
 from contextlib import contextmanager
 from dataclasses import replace
 
@@ -28,7 +29,7 @@ def list_mishaps(customer):
     if isinstance(customer, ComposeCustomer | OrderFileCustomer):
         mishaps += [deploy_a_typo, fail_to_pull]
     if isinstance(customer, ComposeCustomer):
-        mishaps += [cut_an_upload, make_a_volume_of_a_copied_folder]
+        mishaps += [cut_an_upload, make_a_volume_of_a_copied_folder, migrate_slowly, fail_to_migrate]
     return mishaps
 
 
@@ -49,6 +50,35 @@ def live_through(alice, mishap, *, loses_grid):
 def deploy_a_typo(alice):
     with _keeping_its_version(alice):
         assert "went back" in alice.fail_to_deploy("typo")
+
+
+def migrate_slowly(alice):
+    """The new version takes longer than its health check allows, and meanwhile has the records in another file."""
+    status, printed = alice.run(_prepare_update(alice, "slow-migration"))
+    alice.check()
+    assert (status, "it is late" in printed) == (0, True), printed
+
+
+def fail_to_migrate(alice):
+    """The new version destroys half of the records, and exits. She types the command that its failure names."""
+    if not alice.back_up_all():
+        return
+    alice.wait_for_records()
+    saved_records = set(alice.witness.heard("wrote"))
+    with _keeping_its_version(alice):
+        printed = alice.fail(*_prepare_update(alice, "failing-migration"))
+        advice = re.search("workloadmanager (restore .*)", printed)
+        assert advice, f"it names no way back: {printed}"
+        alice.wait_for_records()
+        later = alice.witness.heard("wrote")[-1]
+        alice.sign(*advice[1].split())
+        alice.expect_restored(saved_records, alice.tree.expected, later)
+
+
+def _prepare_update(alice, mode):
+    """Return the command that deploys another image."""
+    image = "2" if alice.read_version()[0] == "1" else "1"
+    return alice.prepare_up(replace(alice.project, image=image, mode=mode))
 
 
 def fail_to_pull(alice):

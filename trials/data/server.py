@@ -77,14 +77,19 @@ class Neighbour:
         )
         self.reservation = grid.order(world.bob, farmer=world.alice, networks=[network], containers=[container])
         grid.wait(self.reservation)
-        running = node.podman("ps", "--quiet", "--filter", f"name=^wm-{self.reservation.id}-")
-        node.podman("exec", running, "touch", f"/letters/{self._letter}")
+        self._container = node.podman("ps", "--quiet", "--filter", f"name=^wm-{self.reservation.id}-")
+        node.podman("exec", self._container, "touch", f"/letters/{self._letter}")
         self.check()
 
     def check(self):
         folders = self._node.folder.glob(f"workloads/{self.reservation.id}-*")
         found = self._node.run("find", *folders, "-name", self._letter)
         assert found, f"the letter of reservation {self.reservation.id} is erased"
+
+    def fill_disk(self):
+        """Take all the space that his container can get. In a pool, that is the space of all."""
+        script = "for size in 128M 4M 128K 4K; do while fallocate -l $size /letters/$((count += 1)); do :; done; done"
+        self._node.podman("exec", self._container, "sh", "-c", script)
 
     def leave(self):
         self._grid.delete(self.reservation)

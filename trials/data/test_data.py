@@ -176,3 +176,23 @@ def test_the_trial_finds_the_lasting_harm_of_mishaps_in_release_0_18(grid, tmp_p
     alice.begin()
     with pytest.raises(AssertionError, match=finding):
         mishaps.live_through(alice, mishap, loses_grid=loses_grid)
+
+
+@pytest.mark.long
+@pytest.mark.node
+@pytest.mark.parametrize(
+    ("step", "finding"),
+    [
+        (mishaps.migrate_slowly, "acknowledged records are out of sight"),
+        (ComposeCustomer.step_exit_once_after_a_stop, "one exit has left it stopped"),
+    ],
+)
+def test_the_trial_finds_what_the_rollbacks_of_release_0_19_break(grid, tmp_path, step, finding):
+    here = grid(0)
+    node = here.add_node(*NODE)
+    node.program = command_of_release("96b84eb8", tmp_path)
+    node.start_agent()
+    alice = ComposeCustomer(here, chance("release"))
+    alice.begin()
+    with pytest.raises(AssertionError, match=finding):
+        step(alice)

@@ -7,7 +7,21 @@ fi
 life=$(cat /proc/sys/kernel/random/uuid)
 mkdir -p /data/rows/part
 cd /data/rows || exit 1
-touch records part/copies
+if rm exit-once 2>/dev/null; then
+    exit 1
+fi
+if [ "$MODE" = slow-migration ]; then
+    mv records migrating
+    trap 'exit 1' TERM
+    sleep 22 &
+    wait
+    mv migrating records
+elif [ "$MODE" = failing-migration ]; then
+    sed -i 'n;d' records
+    rm -r tree/many
+    exit 3
+fi
+touch /tmp/ready records part/copies
 last=$(tail -n 1 records)
 number=${last%%.*}
 left=-1
