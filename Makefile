@@ -79,11 +79,12 @@ last-release: install  ## run the quick tests of the last release against this c
 
 long: long-tests explore crash costs data soak failover fuzz mutants  ## run all trials for hours, to find rare faults
 
-long-tests:  ## run the tests that take too long for CI; after a failure, it goes on there
-	@$(PARTS) long-others long-nodes short-fuzz
+long-tests: install  ## run the tests that take too long for CI; after a failure, it goes on there
+	@$(PARTS) long-nodes short-fuzz --beside long-others --made install
 
+# These use the processor while the tests with real nodes wait.
 long-others: install
-	$(TEST) -n $(MORE_WORKERS) -m "long and not node" $(LONG_TESTS) $(ARGUMENTS)
+	$(TEST) -n $$((($(CORES) + 1) / 2)) -m "long and not node" $(LONG_TESTS) $(ARGUMENTS)
 
 # A module stays with one worker, so that its tests share one grid. Each grid takes up to 12 GiB of disk.
 long-nodes: install

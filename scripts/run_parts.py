@@ -9,13 +9,17 @@ import argparse
 import json
 import os
 import shutil
+import signal
 import subprocess
 import sys
 import time
+from collections.abc import Sequence
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
-from typing import NamedTuple
+from typing import NamedTuple, TextIO
 
 REPORTS = Path(".ci/reports")
+ALL_PARTS = "in all"
 MAXIMUM_AGE = 24 * 3600  # seconds; what passed earlier says little about the code of today
 
 
@@ -48,26 +52,49 @@ def describe_commit() -> str:
     return subprocess.run(argv, capture_output=True, text=True, check=False).stdout.strip()  # noqa: S603
 
 
-def run_part(folder: Path, part: str) -> None:
-    """Run a target, and record its outcome, also if it is interrupted."""
-    print(f"== {part}", flush=True)
+def save_outcome(folder: Path, part: str, outcome: Outcome) -> None:
+    """Record how a part has ended."""
+    (folder / f"{part}.json").write_text(json.dumps(outcome._asdict()), "utf-8")
+
+
+def run_part(folder: Path, part: str, make: Sequence[str], output: TextIO = sys.stdout) -> None:
+    """Run a target unless it has passed, and record its outcome, also if it is interrupted."""
+    earlier = load_outcome(folder, part)
+    if earlier.state == "passed":
+        return
+    print(f"== {part}", file=output, flush=True)
     commit = describe_commit()
-    began = time.monotonic() - load_outcome(folder, part).seconds
-    argv = ["make", "--no-print-directory", part]
+    began = time.monotonic() - earlier.seconds
+    variables = os.environ | {"PROGRESS": str(folder)}
     state = "interrupted"
     try:
-        status = subprocess.call(argv, env=os.environ | {"PROGRESS": str(folder)})  # noqa: S603
-        state = "FAILED" if status else "passed"
+        status = subprocess.call([*make, part], env=variables, stdout=output, stderr=output)  # noqa: S603
+        if status != -signal.SIGINT:
+            state = "FAILED" if status else "passed"
     finally:
-        outcome = Outcome(state, round(time.monotonic() - began), commit)
-        (folder / f"{part}.json").write_text(json.dumps(outcome._asdict()), "utf-8")
+        save_outcome(folder, part, Outcome(state, round(time.monotonic() - began), commit))
+
+
+def run_parts(folder: Path, parts: Sequence[str], beside: str | None, make: Sequence[str]) -> None:
+    """Run parts one after another. The output of a part that runs ``beside`` them follows theirs."""
+    log_file = folder / "beside.log"
+    began = time.monotonic() - load_outcome(folder, ALL_PARTS).seconds
+    try:
+        with log_file.open("w", encoding="utf-8") as log, ThreadPoolExecutor(1) as pool:
+            side_job = pool.submit(run_part, folder, beside, make, log) if beside else None
+            for part in parts:
+                run_part(folder, part, make)
+            if side_job:
+                side_job.result()
+    finally:
+        save_outcome(folder, ALL_PARTS, Outcome("", round(time.monotonic() - began)))
+        print(log_file.read_text("utf-8", errors="replace"), end="")
 
 
 def print_table(outcomes: dict[str, Outcome]) -> None:
-    """Print a line for each part, and the sum of their times."""
-    total = Outcome("", sum(outcome.seconds for outcome in outcomes.values()))
+    """Print a line for each outcome."""
     print()
-    for part, outcome in (outcomes | {"in all": total}).items():
+    for part, outcome in outcomes.items():
         minutes, seconds = divmod(outcome.seconds, 60)
         print(f"{part:<14}{outcome.state:<12}{minutes:>3} min {seconds:>2} s  {outcome.commit}".rstrip())
 
@@ -76,19 +103,22 @@ def main() -> int:
     """Run the parts that have not passed, and return 0 if all have passed then."""
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--anew", action="store_true", help="run all parts, whatever has passed before")
+    parser.add_argument("--beside", metavar="PART", help="a further part, which runs at the same time as the others")
+    parser.add_argument("--made", metavar="TARGET", help="a prerequisite that the parts must not make again")
     parser.add_argument("name", help="the target that runs this check")
     parser.add_argument("parts", nargs="+")
     check = parser.parse_args()
     folder = REPORTS / check.name
     prepare_folder(folder, anew=check.anew)
+    make = ["make", "--no-print-directory"]
+    if check.made:
+        make += ["--old-file", check.made]
     try:
-        for part in check.parts:
-            if load_outcome(folder, part).state != "passed":
-                run_part(folder, part)
+        run_parts(folder, check.parts, check.beside, make)
     except KeyboardInterrupt:
         print("Interrupted.")
-    outcomes = {part: load_outcome(folder, part) for part in check.parts}
-    print_table(outcomes)
+    outcomes = {part: load_outcome(folder, part) for part in (*check.parts, check.beside) if part}
+    print_table(outcomes | {ALL_PARTS: load_outcome(folder, ALL_PARTS)})
     if any(outcome.state != "passed" for outcome in outcomes.values()):
         print(f"`make {check.name}` goes on with what has not passed. With ANEW=1, it runs everything again.")
         return 1

@@ -58,6 +58,17 @@ def test_what_has_passed_long_ago_counts_no_more(mended):
     assert run_parts(mended)[1] == ["first", "second", "third"]
 
 
+def test_a_part_runs_beside_the_others_and_its_failure_counts(tmp_path):
+    os.mkfifo(tmp_path / "pipe")
+    beside = "beside: made\n\ttimeout 60 cp /dev/null pipe\n\ttest ! -e broken\n"
+    (tmp_path / "Makefile").write_text(f"first:\n\ttimeout 60 cat pipe\nsecond third:\nmade:\n\tfalse\n{beside}")
+    (tmp_path / "broken").touch()
+    options = ("--beside", "beside", "--made", "made")
+    assert run_parts(tmp_path, *options) == (1, ["first", "second", "third", "beside"], ["first", "second", "third"])
+    (tmp_path / "Makefile").write_text("beside:\n")
+    assert run_parts(tmp_path, *options) == (0, ["beside"], ["first", "second", "third", "beside"])
+
+
 @pytest.mark.parametrize("workers", ["0", pytest.param("2", marks=pytest.mark.long)])
 def test_a_module_runs_again_until_all_its_tests_pass_in_one_run(tmp_path, workers):
     def run_tests(first, second):
