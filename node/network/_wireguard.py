@@ -8,7 +8,7 @@ from ipaddress import IPv4Address, IPv4Network, IPv6Address, IPv6Network, ip_net
 from pathlib import Path
 from typing import Any, NamedTuple
 
-from ..system._process import enter_netns, ip, ip_batch, run
+from ..system._process import enter_netns, ip, ip_batch, limit_time, run
 from ._lan import Lan, has_ipv6, resolve
 
 _WIREGUARD_GO_TIMEOUT = 10.0  # seconds
@@ -26,7 +26,8 @@ def create_tunnel(interface: str, netns_name: str) -> None:
     except RuntimeError:  # the kernel has no WireGuard module
         null = subprocess.DEVNULL  # it daemonizes, and would keep a pipe open
         command = ["wireguard-go", interface]
-        subprocess.run(command, check=True, timeout=_WIREGUARD_GO_TIMEOUT, stdin=null, stdout=null, stderr=null)  # noqa: S603
+        with limit_time("wireguard-go", _WIREGUARD_GO_TIMEOUT) as seconds:
+            subprocess.run(command, check=True, timeout=seconds, stdin=null, stdout=null, stderr=null)  # noqa: S603
         run("wg", "show", interface)  # wait until it is ready: it exits if the interface moves before that
     ip(f"link set {interface} netns {netns_name}")
 

@@ -1,4 +1,4 @@
-"""A node whose podman is slow or hangs, or whose runtime sends no signals. The tests share one node."""
+"""A node whose programs are slow or hang, or whose runtime sends no signals. The tests share one node."""
 
 import shutil
 import time
@@ -80,6 +80,17 @@ def test_a_program_gets_a_stop_signal_that_the_runtime_may_not_send(here):
 def test_all_come_up_after_a_boot_with_a_podman_that_is_ten_times_slower(here):
     here.nodes[0].reboot()
     here.programs.plant(TEN_TIMES_SLOWER)
+    here.nodes[0].start_agent()
+    await_all(here)
+
+
+def test_all_come_up_after_a_boot_if_their_tunnel_always_takes_longer_than_its_usual_timeout(here):
+    here.nodes[0].reboot()
+    here.programs.plant("""
+case "${0##*/} $*" in
+    "ip link add"*wireguard) exit 2;;
+    wireguard-go*) sleep 11;;
+esac""")
     here.nodes[0].start_agent()
     await_all(here)
 
