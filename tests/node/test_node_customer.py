@@ -1,7 +1,6 @@
 """A customer at her own computer: she orders, connects, looks at the page and reads the output, with commands alone."""
 
 import re
-import signal
 import subprocess
 import sys
 
@@ -50,7 +49,7 @@ def test_a_reservation_from_the_command_line_answers_to_its_customer(here):
         assert r"\x1b[2Jopen" in here.laptop.run(*ON_A_TERMINAL, *COMMAND, "workload", "logs", "1-1")
         with here.laptop.start(*COMMAND, "workload", "logs", "1-1", "--follow", stdout=subprocess.PIPE) as follower:
             assert follower.stdout.readline() == b"\x1b[2Jopen\n"
-            follower.send_signal(signal.SIGINT)
+            follower.interrupt()
         assert follower.returncode == 130
         assert "wg-quick" not in typed("reservation get 1")
     finally:

@@ -84,17 +84,6 @@ def test_all_come_up_after_a_boot_with_a_podman_that_is_ten_times_slower(here):
     await_all(here)
 
 
-def test_all_come_up_after_a_boot_if_their_tunnel_always_takes_longer_than_its_usual_timeout(here):
-    here.nodes[0].reboot()
-    here.programs.plant("""
-case "${0##*/} $*" in
-    "ip link add"*wireguard) exit 2;;
-    wireguard-go*) sleep 11;;
-esac""")
-    here.nodes[0].start_agent()
-    await_all(here)
-
-
 def test_all_come_up_after_a_boot_with_a_podman_that_hangs_for_two_minutes(here):
     here.nodes[0].reboot()
     marker = hang_podman(here)
@@ -114,3 +103,14 @@ def test_a_program_that_ends_while_podman_hangs_fails_and_the_others_stay_ok(her
     marker.unlink()
     await_all(here)
     assert "could not be deployed" not in here.nodes[0].log.read_text()  # each failed attempt would delay the next
+
+
+def test_all_come_up_after_a_boot_if_their_tunnel_always_takes_longer_than_its_usual_timeout(here):
+    here.nodes[0].reboot()
+    here.programs.plant("""
+case "${0##*/} $*" in
+    "ip link add"*wireguard) exit 2;;
+    wireguard-go*) sleep 11;;
+esac""")
+    here.nodes[0].start_agent()
+    await_all(here)

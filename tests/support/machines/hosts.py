@@ -10,13 +10,14 @@ import ctypes
 import os
 import re
 import secrets
+import signal
 import subprocess
 import sys
 import time
 from contextlib import ExitStack, contextmanager, suppress
 from pathlib import Path
 
-from ..waiting import TIMEOUT
+from ..waiting import TIMEOUT, until
 
 NEAR, FAR = "198.51.100", "203.0.113"
 """Two networks that a router connects: nodes and customers are in the first one, servers in the second."""
@@ -28,6 +29,7 @@ NAMESERVER = f"{FAR}.53"
 """What all computers ask for names. It answers only after `Host.answer_names`, or as a `public.NameServer`."""
 ROUTER_MAC = "02:00:00:00:00:fe"
 """Without one of its own, a bridge changes its MAC when a computer is added, and others lose their way for seconds."""
+_EXIT_TIMEOUT = 2 * TIMEOUT
 _NOT_INHERITED = re.compile("(?i).*_proxy$|CONTAINERS_|DOCKER_|REGISTRY_|WORKLOADMANAGER_|XDG_")
 
 # The first process of a computer. It reaps orphans, and ends when its input does: also if pytest is killed.
@@ -86,6 +88,23 @@ class Process(subprocess.Popen):
         if program := self.program:
             with suppress(ProcessLookupError):
                 os.kill(program, sig)
+
+    def interrupt(self):
+        """Press Ctrl-C once the program waits. Python overlooks a signal that comes just as it begins a system call."""
+        status = Path(f"/proc/{self.program}/status")
+        until(lambda: "State:\tS" in status.read_text(), "the program's wait")
+        self.send_signal(signal.SIGINT)
+
+    def __exit__(self, *_error):
+        """Wait as ``Popen`` does, but kill a program that does not end. It would hold up all tests for good."""
+        for pipe in filter(None, (self.stdout, self.stderr, self.stdin)):
+            with suppress(BrokenPipeError):
+                pipe.close()
+        try:
+            self.wait(_EXIT_TIMEOUT)
+        except subprocess.TimeoutExpired:
+            self.kill()
+            raise
 
 
 class Computer:
