@@ -99,7 +99,7 @@ def find_deployed(manager: Manager, tid: int, name: str, listing: Listing | None
 
 def read_deployed(version: Version) -> Deployed:
     """Return what one revision has."""
-    volumes = frozenset(volume.options.get("name", "") for volume in version.of("volumes").values())
+    volumes = {f"-{volume.id}": volume.name for volume in version.volumes.values()}
     services = {container.options.get("name", ""): container for container in version.services.values()}
     files = {
         name: [label.removeprefix("files.") for label in container.digests if label.startswith("files.")]
@@ -109,7 +109,18 @@ def read_deployed(version: Version) -> Deployed:
     records = {name: BuildRecord.read(container.digests) for name, container in services.items()}
     code_folders = {name: record.code_folders for name, record in records.items()}
     fixed_code = {name: record.fixed_code for name, record in records.items()}
-    return Deployed(volumes=volumes, files=files, memory=memory, code_folders=code_folders, fixed_code=fixed_code)
+    mounts = {
+        name: {mount["mountpoint"]: volumes.get(mount["volume_id"], "") for mount in container.fields["volumes"]}
+        for name, container in services.items()
+    }
+    return Deployed(
+        volumes=frozenset(volumes.values()),
+        files=files,
+        memory=memory,
+        code_folders=code_folders,
+        fixed_code=fixed_code,
+        mounts=mounts,
+    )
 
 
 class _Service(NamedTuple):

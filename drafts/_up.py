@@ -164,9 +164,11 @@ class App:
         """Raise `Conflict` if services, images or volumes say that a reservation is another project."""
         named = [container for container in self._spec.select("containers") if container.names]
         model = self._hide_built_images().with_defaults(self._manager.registry, self._now)
+        volumes = self._project.volumes.values() if self._project else ()
+        own_names = {volume.name: volume.own_name for volume in volumes}  # a kept volume is no sign of the same project
         own = make_outline(
             [(container.names[0], to_dict(model.containers[container.index])) for container in named],
-            [name for volume in self._spec.select("volumes") for name in volume.names],
+            [own_names.get(name) or name for volume in self._spec.select("volumes") for name in volume.names],
         )
         reserved = outline_reservation(reservation, status)
         can_compare = self._project or (own.services and reserved.services)

@@ -41,6 +41,10 @@ class Folder(ABC):
         name = posixpath.normpath(written)
         return None if written.startswith(("/", "~")) or name.partition("/")[0] == ".." else name
 
+    def locate(self, written: str) -> str:
+        """Return one spelling for all paths that mean the same place. Nothing is read for that."""
+        return posixpath.normpath(written)
+
     @abstractmethod
     def kind(self, name: str) -> Kind:
         """Return whether a name is a file, a folder or missing."""
@@ -114,6 +118,9 @@ class _OnDisk(Folder):
         path = Path(posixpath.normpath(written))
         roots = (each for each in (self._root, self._as_typed) if path.is_relative_to(each) and each != each.parent)
         return next((path.relative_to(each).as_posix() for each in roots), super().inside(written))
+
+    def locate(self, written: str) -> str:
+        return joined(self._root.as_posix(), written)
 
     @contextmanager
     def _opening(self, name: str) -> Iterator[Path]:

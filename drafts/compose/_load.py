@@ -20,7 +20,6 @@ from ._environment import list_unset_passwords, read_environment
 from ._folder import COMPOSE_FILES, OVERRIDE_FILES, Folder, folder_of
 from ._image_keys import read_builds, read_image
 from ._links import read_links
-from ._mounts import Mounts
 from ._pitfalls import note_access_rules, note_pitfalls
 from ._project import Choices, Deployed, Project, Service, Volume
 from ._publish_key import read_names
@@ -28,6 +27,7 @@ from ._reader import MAX_PROBLEMS, PROJECT_NAME, LimitExceeded, Reader
 from ._selection import EnvFiles, read_dotenv
 from ._service_keys import override_cpu, override_memory, read_settings
 from ._tree import Part, merged, read_tree
+from .mounts import Mounts
 
 _EXTENSION = "x-workloadmanager"
 _MAX_WORKLOADS = Settings().maximum_workloads - 1  # beside the network

@@ -52,6 +52,7 @@ class Deployed:
     memory: Mapping[str, int] = field(default_factory=dict)  # MiB, by service
     code_folders: Mapping[str, Collection[str]] = field(default_factory=dict)  # as in `Service`, by service
     fixed_code: Mapping[str, Collection[str]] = field(default_factory=dict)  # likewise
+    mounts: Mapping[str, Mapping[str, str]] = field(default_factory=dict)  # as `Service.volumes`, by service
 
 
 @dataclass(frozen=True)
@@ -171,6 +172,7 @@ class Volume:
     other_name: str = ""  # the name that an earlier version of the file may have given it
     size: int = VOLUME_SIZE  # GiB
     is_stated: bool = False  # whether the customer set the size
+    own_name: str = ""  # that of its path, if its mount point has kept the volume of quite another one
 
 
 @with_released

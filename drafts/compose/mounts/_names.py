@@ -8,9 +8,9 @@ import posixpath
 import re
 from collections.abc import Iterable
 
-from ...errors import InputError
-from ...rules import MAX_NAME, File, name_problem
-from ._folder import Folder
+from ....errors import InputError
+from ....rules import MAX_NAME, File, name_problem
+from .._folder import Folder
 
 SYSTEM_PATH = re.compile(
     r"/(?:etc|home|root|var|var/lib|tmp)?|~|.*\.sock|/etc/(?:passwd|group|shadow|hosts|machine-id|os-release)"
@@ -19,6 +19,7 @@ SYSTEM_PATH = re.compile(
 CLOCK_PATH = re.compile(r"/etc/(?:localtime|timezone)|/usr/share/zoneinfo/.*")
 _FILE_NAME = re.compile(r"(?i:.*[^.]\.(?!d$)[a-z][a-z0-9]{0,9})|[A-Z][a-z]+file|\.(?:env|ht[a-z]+|[a-z]+rc)")
 """The name of a file, as nginx.conf or Caddyfile. For a missing source, only its name tells a file from a folder."""
+_NO_LETTERS = re.compile("[^A-Za-z0-9]+")  # nor digits
 _SETTINGS = re.compile(r".*\.(?:conf|cfg|cnf|ini|env|json|toml|xml|ya?ml|properties|sh|sql|pem|crt|key)")
 
 
@@ -40,8 +41,27 @@ def _valid(stem: str, kind: str, written: str) -> str:
     """Return ``stem.kind``. If that is not a valid name, shorten it and add a hash."""
     if not name_problem(name := f"{stem}.{kind}", MAX_NAME):
         return name
-    short = re.sub("[^A-Za-z0-9]+", "-", stem)[-40:].strip("-")
+    short = _NO_LETTERS.sub("-", stem)[-40:].strip("-")
     return f"{short}-{hashlib.sha256(written.encode()).hexdigest()[:8]}.{kind}".removeprefix("-")
+
+
+def is_of_folder(volume: str) -> bool:
+    """Return whether a volume is named after a folder."""
+    return volume.endswith((".folder", ".host"))
+
+
+def is_respelled(volume: str, other: str, project: str) -> bool:
+    """Return whether the folders of two volumes differ only in where the project or the user's home is."""
+    if volume.endswith(".folder") and other.endswith(".folder"):
+        return volume == other
+    return _shorten(volume, project) == _shorten(other, project)
+
+
+def _shorten(volume: str, project: str) -> str:
+    """Return the words of a volume's name that follow the folder of the project, or that of a user's home."""
+    stem = re.sub(r"(?:-[0-9a-f]{8})?\.(?:folder|host)$", "", volume)
+    words, folder = (_NO_LETTERS.sub("-", text).lower() for text in (stem, project))
+    return re.sub(rf"^(?:.*-)?{folder}-|^(?:(?:home|users)-[^-]+|root)-", "", words)
 
 
 def is_file_name(source: str, target: str) -> bool:

@@ -1,0 +1,11 @@
+"""``volumes``, ``tmpfs``, ``configs`` and ``secrets`` of a Compose file. Begin with `_mounts`.
+
+_mounts   reads each mount, and decides whether it is a volume or a copy
+_copies   the files of copies, configs and secrets
+_volumes  which volume a mount gets: the one that it has already, that of the same folder, or a new one
+_names    what follows from the name of a path
+"""
+
+from ._mounts import Mounts
+
+__all__ = ["Mounts"]
