@@ -15,7 +15,7 @@ DEFAULT_CAPABILITIES |= {"SETPCAP", "SETUID", "SYS_CHROOT"}
 OPTIONAL_CAPABILITIES = {"SYS_NICE", "IPC_LOCK", "SYS_RESOURCE"}
 """The capabilities that programs only use to run faster, so they can be ignored."""
 
-_FLATTEN = "is not read; order what this prints: docker compose config --no-interpolate --no-path-resolution"
+_FLATTEN = "is not read; order what this prints, which has your passwords: docker compose config --no-path-resolution"
 _PLAIN_VOLUME = "is storage outside this project; use a volume without this key, which up --from-docker can fill"
 
 

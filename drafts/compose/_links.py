@@ -1,8 +1,11 @@
 """The keys that relate services: ``depends_on``, ``links``, ``networks``, ``container_name`` and ``hostname``."""
 
 from collections.abc import Collection, Iterator
+from contextlib import suppress
 from graphlib import CycleError, TopologicalSorter
 
+from ...amounts import truth_in
+from ...errors import InputError
 from ...rules import MAX_ALIAS, MAX_NAME, name_problem
 from ...schema import brief, near_miss
 from ..inputs._options import CONDITIONS
@@ -19,8 +22,7 @@ def read_links(reader: Reader, left_out: Collection[str]) -> None:
     """Give the services their aliases and dependencies. ``left_out`` are those of other profiles."""
     links = _Links(reader, left_out)
     services = reader.project.services
-    if reader.top.get("networks").content:
-        reader.note(reader.top.get("networks"), _ONE_NETWORK)
+    _note_networks(reader)
     for service in services.values():
         for read in (links.names, links.networks, links.links, links.depends_on):
             with reader.at(service.part):
@@ -30,6 +32,17 @@ def read_links(reader: Reader, left_out: Collection[str]) -> None:
     except CycleError as error:
         cycle = error.args[1][::-1]
         reader.refuse(services[cycle[0]].part.get("depends_on"), f"none would start: {' waits for '.join(cycle)}")
+
+
+def _note_networks(reader: Reader) -> None:
+    networks = reader.top.get("networks")
+    if networks.content:
+        reader.note(networks, _ONE_NETWORK)
+    with suppress(InputError):  # the key is ignored, whatever it holds
+        for network in networks.fields().values():
+            internal = network.get("internal")
+            if truth_in(internal.typed()) is not False and internal.content:
+                reader.note(internal, "is ignored: the services of this network can reach the internet")
 
 
 class _Links:

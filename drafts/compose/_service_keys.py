@@ -25,6 +25,7 @@ _PORT = re.compile(r"([0-9]{1,5})(?:-([0-9]{1,5}))?(?:/(tcp|udp|sctp))?")
 _CORES = re.compile(r"[0-9]{1,6}(?:\.[0-9]{0,20})?|\.[0-9]{1,20}")
 _RESTARTS = {"always": "", "unless-stopped": "", "any": "", "no": "no", "false": "no", "none": "no"}
 _RESTARTS |= {"on-failure": "on-failure"}
+_DATABASE_PORTS = frozenset({1433, 1521, 3306, 5432, 5672, 6379, 9042, 11211, 27017})  # also of caches and queues
 _MIN_MILLICORES = 10
 _MAX_CORES = 1024
 _MIN_MEMORY = 6  # MiB, as in Docker
@@ -180,7 +181,7 @@ class _Settings:
         self._service.ports = self.listed(part)
         if self._service.ports:
             note = part.problem("nothing becomes public: they answer in your network, at the container's own port")
-            may_be_website = set(tcp_ports_in(self._service.ports)) - NOT_HTTP
+            may_be_website = set(tcp_ports_in(self._service.ports)) - NOT_HTTP - _DATABASE_PORTS
             way = f"up --publish {self._service.name}" if may_be_website else ""
             self._reader.project.notes.append(replace(note, next_step=way))
 
