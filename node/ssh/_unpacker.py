@@ -95,9 +95,13 @@ def _merge(mounts: set[Path]) -> None:
     _add(mounts)
     others = list(islice(_iter_older_files(began, mounts), _MAX_NAMED + 1))
     if others:
-        names = ", ".join(others[:_MAX_NAMED])
-        more = " and more" if len(others) > _MAX_NAMED else ""
-        _remark(f"These files stay, and are not in the archive: {names}{more}. With --replace, they would be deleted.")
+        names = _list_some(others)
+        _remark(f"These files stay, and are not in the archive: {names}. With --replace, they would be deleted.")
+
+
+def _list_some(names: list[str]) -> str:
+    more = " and more" if len(names) > _MAX_NAMED else ""
+    return ", ".join(names[:_MAX_NAMED]) + more
 
 
 def _merge_members(mounts: set[Path], waiting: dict[str, Path], members: Members) -> Members:
@@ -191,14 +195,21 @@ def _stage(mounts: set[Path]) -> None:
 
 def _fill() -> None:
     """Unpack all of the input into the working folder, which is empty."""
-    if not _unpack(_stage_members):
+    devices = set[str]()
+    if not _unpack(lambda members: _stage_members(members, devices)):
         raise tarfile.ReadError("the archive is cut off")
+    if devices:
+        _remark(f"These device files are left out, as containers cannot have their own: {_list_some(sorted(devices))}.")
 
 
-def _stage_members(members: Members) -> Members:
+def _stage_members(members: Members, devices: set[str]) -> Members:
+    """Yield the members to extract. ``devices`` gets the names of those that no container can make."""
     for member in members:
-        _make_way(member)  # an archive can have a name twice
-        yield member
+        if member.ischr() or member.isblk() or (member.islnk() and member.linkname in devices):
+            devices.add(member.name)
+        else:
+            _make_way(member)  # an archive can have a name twice
+            yield member
 
 
 def _swap(mounts: set[Path]) -> None:

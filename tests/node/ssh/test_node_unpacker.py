@@ -117,3 +117,9 @@ def test_a_comparison_changes_nothing(unpack):
 def test_an_import_replaces_a_file_with_a_folder(unpack):
     unpack(pack({"db": ""}, tarfile.DIRTYPE), "merge")
     assert Path("db").is_dir()
+
+
+def test_a_volume_is_filled_without_its_device_files_which_are_named(unpack, capsys):
+    devices = pack({"urandom": ""}, tarfile.CHRTYPE)[: tarfile.BLOCKSIZE]
+    assert unpack(devices + pack({"mail": "hello"}), "fill") == OLD | {"mail": "hello"}
+    assert "urandom" in capsys.readouterr().out
