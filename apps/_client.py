@@ -125,16 +125,11 @@ class Client:
         no_access: bool = False,
         renew: bool = False,
         from_docker: bool = False,
+        no_start: bool = False,
     ) -> Plan[App]:
         """Plan to order a file, or to change its app to match it. This builds its images; `Plan.apply` uploads them."""
-        choices = drafts.Choices(
-            name=name,
-            services=read_names(services, "services"),
-            profiles=read_names(profile, "profile"),
-            publish=read_published(publish),
-            registry=registry,
-            from_docker=from_docker,
-        )
+        choices = _read_choices(services, profile, publish)
+        choices = replace(choices, name=name, registry=registry, from_docker=from_docker)
         schedule = {"every": backup_every, "max_pause": max_pause, "keep": backup_keep}
         options = _up.UpOptions(
             choices=_add_overrides(choices, image, cpu, memory, volume_size),
@@ -147,6 +142,7 @@ class Client:
             build=build,
             pull=pull,
             force_recreate=force_recreate,
+            no_start=no_start,
             renew=renew,
         )
         return _up.plan_up(self._begin(), open_files(file, self._context.variables, env_file), options)
@@ -311,6 +307,14 @@ def _find_holder(manager: Manager, key: Key) -> int:
 
 def _read_consent(hide_data: Names, delete_data: Names) -> Consent:
     return Consent(read_names(hide_data, "hide_data"), read_names(delete_data, "delete_data"))
+
+
+def _read_choices(services: Names, profile: Names, publish: Names | Mapping[str, Names]) -> drafts.Choices:
+    return drafts.Choices(
+        services=read_names(services, "services"),
+        profiles=read_names(profile, "profile"),
+        publish=read_published(publish),
+    )
 
 
 def _add_overrides(choices: drafts.Choices, image: object, cpu: object, memory: object, size: object) -> drafts.Choices:

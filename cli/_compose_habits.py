@@ -46,7 +46,6 @@ _OPTION_WAYS = (  # the commands, or none for all; their options; the way
     ("up", "--no-deps", "leave it out; what a service depends on is recreated only if the plan says so"),
     ("up", "--no-build", "name an image with --image SERVICE=IMAGE"),
     ("up", "--no-recreate", "start runs the services without applying the file"),
-    ("up", "--no-start", COMMAND_WAYS["create"]),
     ("up", "--always-recreate-deps", "name those services too, with --force-recreate"),
     ("up", "--wait-timeout", "use --timeout SECONDS"),
     ("up", "--renew-anon-volumes -V", "take the volume out of the file, and give --delete-data NAME"),

@@ -2,11 +2,13 @@
 
 import os
 import posixpath
+import re
 import shutil
 import socket
 import subprocess
 from collections.abc import Iterator
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
+from functools import cached_property
 from pathlib import Path
 from tempfile import TemporaryFile
 from typing import Any, TypeVar
@@ -21,8 +23,10 @@ Answer = TypeVar("Answer")
 _PROGRAMS = ("docker", "podman")
 _TIMEOUT = 120  # seconds for a command that moves no data
 _CHUNK = 2**20  # bytes
+_ANONYMOUS = re.compile("[0-9a-f]{64}")  # the name of a volume that has none in the file
 _LABEL = "com.docker.compose."
-_AT_REST = ("created", "configured", "exited", "stopped", "dead")
+_NEW = ("created", "configured")
+_AT_REST = (*_NEW, "exited", "stopped", "dead")
 
 
 class Mount(msgspec.Struct, rename="pascal"):
@@ -33,6 +37,11 @@ class Mount(msgspec.Struct, rename="pascal"):
     source: str = ""  # its path on the host
     name: str = ""  # of a volume
     is_writable: bool = msgspec.field(default=True, name="RW")
+
+    @property
+    def is_anonymous(self) -> bool:
+        """Whether it is a volume without a name."""
+        return bool(_ANONYMOUS.fullmatch(self.name))
 
     @property
     def label(self) -> str:
@@ -76,6 +85,16 @@ class Container(msgspec.Struct, rename="pascal"):
         """Whether it runs, is paused, or is about to restart."""
         return self.state.status not in _AT_REST
 
+    @property
+    def is_new(self) -> bool:
+        """Whether it has never run."""
+        return self.state.status in _NEW
+
+    @property
+    def starts_at_boot(self) -> bool:
+        """Whether the next boot starts it, even if she has stopped it."""
+        return bool((self.host_config.get("RestartPolicy") or {}).get("Name") == "always")
+
 
 class _Image(msgspec.Struct, rename="pascal"):
     repo_digests: list[str] | None = None
@@ -100,8 +119,39 @@ class Engine:
 
     def list_image_names(self, container: Container) -> list[str]:
         """Return the image of a container as ``NAME@DIGEST``, for each registry that it came from."""
-        (image,) = self._read(list[_Image], "image", "inspect", container.image)
-        return image.repo_digests or []
+        with suppress(Unavailable):  # containerd's image store can drop an image when its tag moves
+            (image,) = self._read(list[_Image], "image", "inspect", container.image)
+            return image.repo_digests or []
+        return []
+
+    def describe_disabling(self, names: str) -> str:
+        """Return how to keep some containers from starting at the next boot."""
+        if self._is_podman:
+            return f"Once the app runs, remove them: {self.program} rm {names}"
+        return f"To prevent that, run: {self.program} update --restart no {names}"
+
+    def find_local_folder(self, mount: Mount) -> Path | None:
+        """Return where this computer has the files of a mount, with the owners that would arrive. None if nowhere."""
+        with suppress(Conflict):
+            if self._is_local and not self._is_rootless:
+                return Path(self._find_folder(mount))
+        return None
+
+    @cached_property
+    def _is_local(self) -> bool:
+        if self._is_podman:
+            return self._tell("Host.ServiceIsRemote") != "true"
+        return self._tell("Name") == socket.gethostname()
+
+    @cached_property
+    def _is_rootless(self) -> bool:
+        if self._is_podman:
+            return self._tell("Host.Security.Rootless") == "true"
+        return "rootless" in self._tell("SecurityOptions")
+
+    def _tell(self, field: str) -> str:
+        """Return a field of ``info``."""
+        return self._ask("info", "--format", f"{{{{.{field}}}}}").decode(errors="replace").strip()
 
     def build_reader(self, container: Container, mount: Mount) -> list[str]:
         """Return the command that prints a mounted folder as tar, with the owners that its container sees."""
@@ -109,26 +159,22 @@ class Engine:
             self._require_folder(mount)
             return [self.program, "cp", f"{container.id}:{mount.destination}/.", "-"]
         # podman cp would give all files to one user.
-        settings = self._ask("info", "--format", "{{.Host.ServiceIsRemote}} {{.Host.Security.Rootless}}")
-        is_remote, is_rootless = (word == b"true" for word in settings.split())
-        if is_remote:
+        if not self._is_local:
             raise Conflict("a podman on another machine does not tell the owners of files; run this command there")
         if container.host_config.get("IDMappings"):
             advice = "deploy without --from-docker, and bring its data with cp"
             raise Conflict(f"{container.name} has user ids of its own, so its files would get wrong owners; {advice}")
         folder = self._find_folder(mount)
         tar = ["tar", "--create", "--numeric-owner", "--sparse", "--file=-", f"--directory={folder}", "."]
-        return [self.program, "unshare", *tar] if is_rootless else tar
+        return [self.program, "unshare", *tar] if self._is_rootless else tar
 
     def _require_folder(self, mount: Mount) -> None:
         """Refuse a mounted folder of this computer that is gone. Docker would create an empty one, and copy that."""
-        if mount.name or not _is_gone(Path(mount.source)):
-            return
-        if self._ask("info", "--format", "{{.Name}}").decode().strip() == socket.gethostname():
+        if not mount.name and _is_gone(Path(mount.source)) and self._is_local:
             raise Conflict(f"{mount.label} is gone, so it would arrive empty; put it back, or create it")
 
     def _find_folder(self, mount: Mount) -> str:
-        """Return where podman has the files of a mount. It mounts a volume's device only while a container runs."""
+        """Return where the files of a mount are. A volume's device is mounted only while a container runs."""
         if not mount.name:
             return mount.source
         (volume,) = self._read(list[_Volume], "volume", "inspect", mount.name)

@@ -1,16 +1,15 @@
 """Finds a Compose project under Docker or podman, and decides what becomes of each of its mounts."""
 
-import re
 from collections.abc import Iterator, Sequence
 from pathlib import Path, PurePosixPath
 from typing import NamedTuple
 
-from ... import drafts
+from ... import drafts, rules
 from ...drafts.finishing._images import ask_about
 from ...errors import Conflict, NotFound, Unavailable, printable
+from ...rules.hosting._data_layout import is_within
 from ._docker import Container, Engine, Mount, list_programs
-
-_ANONYMOUS = re.compile("[0-9a-f]{64}")  # the name of a volume that has none in the file
+from ._survey import MAX_OWNER, Survey, survey_mount
 
 
 class Source(NamedTuple):
@@ -27,21 +26,31 @@ class Source(NamedTuple):
         """Its place in the app, as ``db:/data``."""
         return printable(f"{self.service}:{self.mount.destination}")
 
+    @property
+    def key(self) -> str:
+        """The same for all mounts of one volume."""
+        return self.volume or self.label
+
 
 class OldProject:
     """The containers of a Compose file, as they were when it was made.
 
     Attributes:
         sources: each before those that are mounted inside of it.
+        surveys: what has been seen of their files, by `Source.key`.
         lines: what a plan says of all mounts.
     """
 
-    def __init__(self, project: drafts.Project, name: str, folder: Path) -> None:
+    def __init__(self, project: drafts.Project, name: str, folder: Path, seconds: float) -> None:
+        """Find the containers, and look at the files of each source for some ``seconds`` at most."""
         self._project = project
+        self._seconds = seconds
         self._engine, self._containers = _find_containers(name, folder)
+        self._name = self._containers[0].get_label("project")
         self._compose = f"{self._engine.program} compose"
         self.sources: list[Source] = []
-        self.lines = [f"Its data comes from the project {printable(self._containers[0].get_label('project'))}:"]
+        self.surveys: dict[str, Survey] = {}
+        self.lines = [f"Its data comes from the project {printable(self._name)}:"]
         services = [container for container in self._containers if container.get_label("oneoff") != "True"]
         self._require_mounts(services)
         for container in services:
@@ -49,6 +58,12 @@ class OldProject:
                 self._add_mount(container, mount)
         self.sources.sort(key=lambda source: (not source.volume, source.mount.destination))
         self.lines.append("What its containers have written outside of mounts stays behind. Nothing changes there.")
+        for container in services:
+            if container.is_new:
+                self.lines += self._describe_namesakes(container.get_label("service"), container.mounts)
+        if names := " ".join(sorted(container.name for container in services if container.starts_at_boot)):
+            warning = f"Warning: the next boot starts these again, beside the new app: {names}"
+            self.lines.append(f"{warning}. {self._engine.describe_disabling(names)}")
 
     def _require_mounts(self, containers: Sequence[Container]) -> None:
         """Refuse a file with a volume that would stay empty."""
@@ -59,11 +74,29 @@ class OldProject:
         for service in self._project.services.values():
             own = [container for container in containers if container.get_label("service") == service.name]
             if service.volumes and not own:
-                raise _refuse_missing(f"{self._engine.program} has no container of {service.name}", self._compose)
+                message = f"{self._engine.program} has no container of {service.name}"
+                raise _refuse_missing(message, self._compose, list(self._describe_namesakes(service.name, [])))
             for container in own:
                 if paths := service.volumes.keys() - {mount.destination for mount in container.mounts}:
                     advice = "move in with the file that it ran with, and change that afterwards"
                     raise Conflict(f"{container.name} mounts nothing at {min(paths)}, unlike the file; {advice}")
+
+    def _describe_namesakes(self, name: str, own_mounts: Sequence[Mount]) -> Iterator[str]:
+        """Yield the mounts in which another project may have the data of a service, as after two files were merged."""
+        service = self._project.services.get(name)
+        if service is None:
+            return
+        taken = {mount.source for mount in own_mounts}
+        for other in self._engine.list_containers():
+            if other.get_label("service") != name or other.get_label("project") == self._name:
+                continue
+            for mount in other.mounts:
+                if mount.destination in service.volumes and mount.source not in taken:
+                    way = _advise_on_taking(self._project.volumes[service.volumes[mount.destination]], mount)
+                    yield (
+                        f"Warning: {name} has never run in this project, and {other.name} has {mount.label} at "
+                        f"{printable(mount.destination)}. If that is its data, {way}, and run {self._compose} create."
+                    )
 
     def _add_mount(self, container: Container, mount: Mount) -> None:
         service = self._project.services.get(container.get_label("service"))
@@ -74,7 +107,7 @@ class OldProject:
         place = printable(f"{service.name}:{path}")
         if path in service.copies:
             self.lines.append(f"  {place} is copied from {printable(service.copies[path])} on this computer")
-        elif path in service.volumes or (_ANONYMOUS.fullmatch(mount.name) and path not in service.left_out):
+        elif path in service.volumes or (mount.is_anonymous and path not in service.left_out):
             self._add_source(service, container, mount)
         else:
             self.lines.append(f"  {mount.label} stays behind, as the app mounts nothing at {place}")
@@ -90,25 +123,37 @@ class OldProject:
             inner_mounts=[other.relative_to(path) for other in others if path in other.parents],
         )
         for index, earlier in enumerate(self.sources):
-            if (earlier.volume or earlier.label) == (source.volume or source.label):
+            if earlier.key == source.key:
                 self.sources[index] = _choose_view(earlier, source)
                 return
         self.sources.append(source)
-        origin = "a volume without a name" if _ANONYMOUS.fullmatch(mount.name) else mount.label
-        self.lines.append(f"  {source.label} is filled from {origin}")
+        folder = self._engine.find_local_folder(mount)
+        survey = survey_mount(folder, source.command, source.inner_mounts, self._seconds)
+        self.surveys[source.key] = survey
+        origin = "a volume without a name" if mount.is_anonymous else mount.label
+        self.lines.append(f"  {source.label} is filled from {origin}, {survey.describe()}")
+
+    def check_owners(self) -> None:
+        """Refuse a file whose owner no container can have."""
+        for source in self.sources:
+            if stray := self.surveys[source.key].stray:
+                place = printable(f"{source.service}:{source.mount.destination / stray.path}")
+                error = Conflict(f"{place} belongs to the id {stray.owner}, and ids end at {MAX_OWNER} on a node")
+                error.add_note("Give such files another owner, with chown.")
+                error.add_note("If Docker has userns-remap, deploy without --from-docker, and bring the data with cp.")
+                raise error
 
     def check_at_rest(self) -> None:
         """Refuse if anything can write to its data, or may have done so since it was found."""
         containers = self._engine.list_containers()
-        name = self._containers[0].get_label("project")
-        own = [container for container in containers if container.get_label("project") == name]
+        own = [container for container in containers if container.get_label("project") == self._name]
         if running := [container.name for container in own if container.runs]:
             error = Conflict(f"these containers still run, and can change its data: {', '.join(sorted(running))}")
             error.add_note(f"Next: {self._compose} stop")
             raise error
-        paths = {source.mount.source for source in self.sources}
+        moving = [source.mount for source in self.sources]
         for container in containers:
-            shared = [mount for mount in container.mounts if mount.is_writable and mount.source in paths]
+            shared = [mount for mount in container.mounts if mount.is_writable and _overlaps(mount, moving)]
             if container.runs and shared:
                 error = Conflict(f"{container.name} runs, and can write to {shared[0].label}")
                 error.add_note(f"Next: {self._engine.program} stop {container.name}")
@@ -124,14 +169,46 @@ class OldProject:
             if container is None or service.build:
                 continue
             names = self._engine.list_image_names(container)
-            if not names or any(service.image.endswith(name.partition("@")[2]) for name in names):
-                continue
-            latest = ask_about(service.image, logins)
-            ran = (ask_about(drafts.image_address(name), logins) for name in names)
-            if latest and latest.parts and not any(answer and answer.parts == latest.parts for answer in ran):
+            if name := _find_moved_image(service.image, names, container.image, logins):
                 image = service.image.removeprefix("docker://")
-                advice = f"To keep that, give --image {service.name}={printable(names[0])}"
+                advice = f"To keep that, give --image {service.name}={printable(name)}"
                 yield f"Warning: {image} is now another image than the one that ran, and may convert its data. {advice}"
+
+
+def _find_moved_image(address: str, names: Sequence[str], image_id: str, logins: drafts.Logins) -> str:
+    """Return the image that ran as ``NAME@DIGEST``, if its address means another one by now.
+
+    In containerd's image store, an image loses its ``names`` when its tag moves, and its id is its digest.
+    """
+    written = rules.IMAGE_NAME.fullmatch(address.removeprefix("docker://"))
+    candidates = list(names)
+    if not names and written and image_id.startswith("sha256:"):
+        candidates.append(f"{written['host'] or ''}{written['path']}@{image_id}")
+    if not candidates or any(address.endswith(name.partition("@")[2]) for name in candidates):
+        return ""
+    latest = ask_about(address, logins)
+    if not (latest and latest.parts):
+        return ""
+    answers = [ask_about(drafts.image_address(name), logins) for name in candidates]
+    ran = [answer.parts for answer in answers if answer and answer.parts]
+    has_moved = latest.parts not in ran and bool(names or ran)  # an id that no registry knows is no digest
+    return candidates[0] if has_moved else ""
+
+
+def _overlaps(mount: Mount, others: Sequence[Mount]) -> bool:
+    """Return whether a mount is one of some others, or is above or below one."""
+    if mount.name and any(mount.name == other.name for other in others):
+        return True
+    paths = [other.source for other in others if other.source and mount.source]
+    return any(is_within(mount.source, path) or is_within(path, mount.source) for path in paths)
+
+
+def _advise_on_taking(volume: drafts.Volume, mount: Mount) -> str:
+    """Return how the file can give a service the mount of another project's container."""
+    if not mount.name:
+        return "mount that folder in the file"
+    key = volume.written if volume.other_name else "NAME"  # only a named volume has another name
+    return f"mount a volume that the file declares as {key}: {{external: true, name: {printable(mount.name)}}}"
 
 
 def _choose_view(first: Source, second: Source) -> Source:
@@ -181,8 +258,10 @@ def _select_project(containers: Sequence[Container], name: str, folder: Path) ->
     return sorted(own, key=lambda container: (len(container.mounts), container.name))
 
 
-def _refuse_missing(message: str, compose: str) -> NotFound:
+def _refuse_missing(message: str, compose: str, warnings: Sequence[str] = ()) -> NotFound:
     error = NotFound(message)
+    for warning in warnings:
+        error.add_note(warning)
     error.add_note("If the project has another name there, give that with --name. If its containers were removed,")
     error.add_note("create them again. They get their folders and named volumes back, but no volume without a name.")
     error.add_note(f"Next: {compose} create")

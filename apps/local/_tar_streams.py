@@ -83,13 +83,27 @@ def leave_out(chunks: Iterator[bytes], paths: Collection[PurePosixPath]) -> Iter
     yield bytes(pending) + TAR_END
 
 
+def iter_members(chunks: Iterator[bytes]) -> Iterator[tarfile.TarInfo]:
+    """Yield the members of an archive, without their content."""
+    try:
+        with tarfile.open(fileobj=_Stream(chunks), mode="r|") as archive:
+            yield from _read_members(archive)
+    except tarfile.TarError as error:
+        raise Unavailable(f"the archive cannot be read: {error}") from error
+
+
+def _read_members(archive: tarfile.TarFile) -> Iterator[tarfile.TarInfo]:
+    while member := archive.next():
+        archive.members.clear()  # type: ignore[attr-defined]  # or they all stay in memory
+        yield member
+
+
 def _copy_other_members(chunks: Iterator[bytes], paths: Collection[PurePosixPath]) -> Iterator[bytes]:
     def is_left_out(name: str) -> bool:
         return any(PurePosixPath(name.lstrip("/")).is_relative_to(path) for path in paths)
 
     with tarfile.open(fileobj=_Stream(chunks), mode="r|") as archive:
-        while member := archive.next():
-            archive.members.clear()  # type: ignore[attr-defined]  # or they all stay in memory
+        for member in _read_members(archive):
             if is_left_out(member.name):
                 continue
             if member.islnk() and is_left_out(member.linkname):

@@ -2,6 +2,7 @@
 
 _up        orders a file, or changes an app to match it; `_builds` provides its images
 _moving_in gives a new app the data of its old containers
+_edits     names the local edits that do not reach its volumes
 _ordering  what all new reservations share: their place, their plan, and their login at a backup store
 _services  stop, start, restart and rollback
 _lifetime  down and extend

@@ -15,10 +15,12 @@ from time import monotonic
 from ... import drafts, rules
 from ...client import ssh_protocol
 from ...drafts.revisions._stopping import start_with_data
-from ...errors import Conflict, WorkloadManagerError
+from ...errors import Conflict, WorkloadManagerError, printable
+from ...models.documents import Reservation
+from ...models.manager import Manager
+from ...models.node_lookup import look_up_node
 from ...rules.hosting._signed_text import read_awaits_data
-from ...words import size
-from .._app import App, has_cosigners, list_own_gwids
+from .._app import App, has_cosigners, list_hosts, list_own_gwids
 from .._context import Context, refuse_stale_plan
 from .._errors import SignaturesNeeded
 from .._events import Progress, Step
@@ -26,27 +28,51 @@ from .._plans import Plan, attach_steps
 from .._tools import run_tool
 from ..local._docker import open_archive
 from ..local._old_project import OldProject, Source
+from ..local._survey import format_bytes
 from ..local._tar_streams import leave_out
 from ._uploading import connect_when_ready
 
 _PROGRESS_INTERVAL = 3.0  # seconds
+_LONG_SURVEY = 30.0  # seconds for a look at each source, while the old app still runs
+_SHORT_SURVEY = 2.0  # the same while it is down
 _MIB = 2**20
+_GIB = 2**30
 
 
 def find_old_project(
-    context: Context, project: drafts.Project, name: str, folder: Path, sources: drafts.Sources
+    context: Context, project: drafts.Project, name: str, folder: Path, sources: drafts.Sources, *, no_start: bool
 ) -> OldProject:
-    """Return the old containers of a project, with all lines for the plan. Only a dry run goes on while they run."""
-    old = OldProject(project, name, folder)
-    try:
-        old.check_at_rest()
-    except Conflict as error:
-        if not context.dry_run:
-            raise
-        old.lines.append(f"Warning: {error.message}. Stop them before you move in.")
+    """Return the old containers of a project, with all lines for the plan. A dry run only warns of obstacles."""
+    old = OldProject(project, name, folder, _LONG_SURVEY if context.dry_run or no_start else _SHORT_SURVEY)
+    checks = {old.check_owners: "The move would be refused."}
+    if not no_start:
+        checks[old.check_at_rest] = "Stop them before you move in."
+    for check, advice in checks.items():
+        try:
+            check()
+        except Conflict as error:
+            if not context.dry_run:
+                raise
+            old.lines.append(f"Warning: {error.message}. {advice}")
     if sources.asks_registries:
         old.lines += old.compare_images(sources.logins)
     return old
+
+
+def warn_of_space(manager: Manager, order: Reservation, project: drafts.Project, old: OldProject) -> Iterator[str]:
+    """Yield a warning for data that will not fit into its new volume, or into the pool of its node."""
+    node = look_up_node(manager, list_hosts(order.data_reservation)[0])
+    if node and node.pool.disk:
+        total = sum(survey.size for survey in old.surveys.values())
+        free = (node.pool.disk - node.pool.used_disk) * _MIB
+        if total > free:
+            yield f"Warning: its data takes {format_bytes(total)}, and the pool has only {format_bytes(free)} free."
+        return
+    for name, volume in project.volumes.items():
+        survey = old.surveys.get(name)
+        if survey and survey.size > volume.size * _GIB:
+            advice = f"Give it more, with --volume-size {name}=SIZE"
+            yield f"Warning: the volume {name} has {volume.size} GiB for {format_bytes(survey.size)} of data. {advice}"
 
 
 def plan_wait_for_start(context: Context, base: drafts.RevisionBase) -> Plan[App]:
@@ -68,13 +94,18 @@ def can_take_over(base: drafts.RevisionBase) -> bool:
     return base.runs and not base.waiting and not has_cosigners(base.reply)
 
 
-def move_in(context: Context, app: App, old: OldProject) -> App:
-    """Fill the volumes of a signed app, and start it."""
+def await_images(context: Context, app: App) -> App:
+    """Return a signed app once its node has its images, and has created its stopped containers."""
     try:
-        context.wait(app, only=list_own_gwids(app))
+        return context.wait(app, only=list_own_gwids(app))
     except SignaturesNeeded:
         context.warn(["Its data is copied once all have signed. Run the same command again then."])
         raise
+
+
+def move_in(context: Context, app: App, old: OldProject) -> App:
+    """Fill the volumes of a signed app, and start it."""
+    await_images(context, app)
     base = context.read_base(app.id)
     if base.newest.number != app.status.revision:
         raise refuse_stale_plan(app.id)
@@ -106,14 +137,11 @@ def _fill(context: Context, base: drafts.RevisionBase, source: Source) -> None:
         nonlocal reported
         if monotonic() - reported >= _PROGRESS_INTERVAL:
             reported = monotonic()
-            context.on_event(Progress(f"{source.label}: copied {_format_bytes(sent)}"))
+            context.on_event(Progress(f"{source.label}: copied {format_bytes(sent)}"))
 
     request = ssh_protocol.Fill(os.fsencode(source.mount.destination), base.current.number)
     gwid = rules.format_gwid(base.id, workload_id)
     with connect_when_ready(context, gwid, report) as connection, open_archive(source.command) as chunks:
-        run_tool(connection, request, count(leave_out(chunks, source.inner_mounts)))
-    context.on_event(Step(f"{source.label} has its {_format_bytes(sent)}, after {monotonic() - began:.0f} s."))
-
-
-def _format_bytes(amount: int) -> str:
-    return size(amount / _MIB, "MiB") if amount >= _MIB else f"{amount // 1024} KiB"
+        remarks = run_tool(connection, request, count(leave_out(chunks, source.inner_mounts)))
+    context.warn(f"{source.label}: {printable(line)}" for line in remarks.decode(errors="replace").splitlines())
+    context.on_event(Step(f"{source.label} has its {format_bytes(sent)}, after {monotonic() - began:.0f} s."))

@@ -23,7 +23,8 @@ from ..local._files import File, describe_note, draft_file, read_project
 from ..local._old_project import OldProject
 from ..local._sources import Logins, make_sources, read_backup_choice
 from ._builds import Builds, BuiltImages
-from ._moving_in import can_take_over, find_old_project, move_in, plan_wait_for_start
+from ._edits import warn_of_edits
+from ._moving_in import await_images, can_take_over, find_old_project, move_in, plan_wait_for_start, warn_of_space
 from ._ordering import Placement, admit, check_placement, make_order_plan, review_backups
 from ._renewing import include_renewal, sign_included_renewal
 from ._uploading import upload_images
@@ -45,6 +46,7 @@ class UpOptions:
     build: bool
     pull: bool
     force_recreate: bool
+    no_start: bool
     renew: bool
 
 
@@ -56,7 +58,7 @@ def plan_up(context: Context, file: File, options: UpOptions) -> Plan[App]:
     find_deployed = partial(drafts.find_deployed, manager, tid, listing=listing)
     project = read_project(file, options.choices, context.variables, find_deployed)
     placement = options.placement.with_defaults(project.defaults if project else {})
-    requirements = _add_features(placement.read_requirements(manager), options.choices)
+    requirements = _add_features(placement.read_requirements(manager), options)
     sources = make_sources(file.folder, context.variables, requirements, options.logins)
     sources = replace(sources, key_detector=KeyDetector(manager))
     if project:
@@ -68,7 +70,7 @@ def plan_up(context: Context, file: File, options: UpOptions) -> Plan[App]:
     if project and project.list_built():
         builds = Builds(project, file.folder, sources, options.build, options.pull)
     backups = read_backup_choice(options.backups, context.variables, project.backup if project else None)
-    up = _Up(draft, replace(options, take_over=_read_names(options.take_over)), backups, builds, project)
+    up = _Up(draft, replace(options, take_over=_read_names(options.take_over)), backups, builds, project, file)
     seconds = placement.read_seconds()
 
     existing = draft.find(tid, listing)
@@ -81,7 +83,8 @@ def plan_up(context: Context, file: File, options: UpOptions) -> Plan[App]:
             return plan_wait_for_start(context, base)
         if base and can_take_over(base):
             up = replace(up, options=replace(up.options, force_recreate=True))
-        up = replace(up, old=find_old_project(context, project, draft.name, file.folder, sources))
+        old = find_old_project(context, project, draft.name, file.folder, sources, no_start=options.no_start)
+        up = replace(up, old=old)
     if existing and is_live:
         check_placement(context, existing, requirements, has_duration=bool(options.placement.duration))
         suspended_ids = [reservation.id for reservation, status in listing.entries if is_suspended(status)]
@@ -92,8 +95,11 @@ def plan_up(context: Context, file: File, options: UpOptions) -> Plan[App]:
     return up.plan_order(context, seconds, existing)
 
 
-def _add_features(requirements: drafts.Requirements, choices: drafts.Choices) -> drafts.Requirements:
+def _add_features(requirements: drafts.Requirements, options: UpOptions) -> drafts.Requirements:
     """Return the requirements with what a node needs to take the data of an app from Docker."""
+    choices = options.choices
+    if options.no_start and not choices.from_docker:
+        raise InputError("is only for --from-docker; up --dry-run shows the plan of any app", path="--no-start")
     if not choices.from_docker:
         return requirements
     if choices.services:
@@ -124,6 +130,7 @@ class _Up:
     backups: drafts.BackupChoice
     builds: Builds | None
     project: drafts.Project | None
+    file: File
     old: OldProject | None = None  # from which it gets its data
 
     def plan_order(self, context: Context, seconds: int, ending: Reservation | None) -> Plan[App]:
@@ -142,7 +149,9 @@ class _Up:
         if self.old:
             order.dry_run.reservation.json = append_field(order.dry_run.reservation.json, AWAITS_DATA, value=True)
         plan = make_order_plan(context, draft.name, order)
-        plan.warnings += self.old.lines if self.old else []
+        if self.old and self.project:
+            plan.warnings += self.old.lines
+            plan.warnings += warn_of_space(context.manager, order.dry_run.reservation, self.project, self.old)
         plan.warnings += review_backups(context.manager, order)
         plan.built = built.names
         if built.uploads or self.old:
@@ -154,9 +163,12 @@ class _Up:
             admit(context, admission)
             app = sign_included_renewal(context, plan, context.sign_order(order))
             upload_images(context, app, built.uploads)
-            return move_in(context, app, self.old) if self.old else context.wait(app)
+            return self._move_in(context, app, self.old) if self.old else context.wait(app)
 
         return attach_steps(plan, context, carry_out)
+
+    def _move_in(self, context: Context, app: App, old: OldProject) -> App:
+        return await_images(context, app) if self.options.no_start else move_in(context, app, old)
 
     def _place(self, context: Context, place: Callable[[], Placed], ending: Reservation | None) -> Placed:
         """Place a new reservation. An earlier one of that name may hold its capacity or ports until it is deleted."""
@@ -201,6 +213,8 @@ class _Up:
             plan.warnings += self.old.lines
             plan.needs_confirmation = True
             plan.summary = f"Reservation {reservation_id} still awaits its data"
+        elif self.project and self.file.path:
+            plan.warnings += warn_of_edits(context, change.present, self.project, self.file.folder)
         if options.renew:
             include_renewal(plan, change.present.reply.status)
 
@@ -210,7 +224,7 @@ class _Up:
             app = sign_included_renewal(context, plan, context.sign_planned(plan.change))
             upload_images(context, app, built.uploads)
             if self.old:
-                return move_in(context, app, self.old)
+                return self._move_in(context, app, self.old)
             if change.postponed:
                 return self._delete_volumes(context, app)
             return context.wait(app)

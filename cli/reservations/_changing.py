@@ -118,7 +118,7 @@ class Run:
             confirm(self.session, question or _choose_question(plan), yes=self.yes)
         return True
 
-    def carry_out(self, plan: apps.Plan[apps.App], question: str = "") -> apps.App | None:
+    def carry_out(self, plan: apps.Plan[apps.App], question: str = "", *, awaits_data: bool = False) -> apps.App | None:
         """Review and apply a plan, and say how to reach its app. Return that app; None for a dry run."""
         if not self.review(plan, question):
             return None
@@ -127,8 +127,11 @@ class Run:
             outcome = "stopped" if is_stopped(app) else "running"
             self.printer.document["sites"] = app.status.sites
             self.session.result(self.make_document(outcome, app.id) | {"status": app.status})
+            return app
+        say_how_to_pay(self.session, app)
+        if awaits_data and is_stopped(app):
+            self.session.note("Its images are ready. Stop the old containers, and run this again without --no-start.")
         else:
-            say_how_to_pay(self.session, app)
             say_that_it_runs(self.session, app)
         return app
 

@@ -2,16 +2,22 @@
 
 import io
 import json
+import os
 import socket
 import tarfile
+import threading
 from contextlib import AbstractContextManager
+from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 
 import pytest
 
+from workloadmanager import apps
 from workloadmanager.drafts import read_present
 from workloadmanager.errors import Conflict, InputError, NotFound, Unavailable
+from workloadmanager.models.node_lookup import look_up_node
 
 from ..cli.backups.conftest import FEATURES
+from ..cli.conftest import ALICE
 
 pytestmark = pytest.mark.process
 
@@ -20,6 +26,8 @@ case $1 in
     ps) echo ids;;
     container) /bin/cat containers.json;;
     cp) /bin/cat archive.tar;;
+    info) /bin/cat host-name;;
+    image) echo '[{}]';;
 esac
 """
 
@@ -39,21 +47,31 @@ class OldHost(AbstractContextManager):
         self.containers = {}
         (folder / "docker").write_text(DOCKER)
         (folder / "docker").chmod(0o755)
-        with tarfile.open(folder / "archive.tar", "w") as archive:
-            for name in ("./letter", "./media/film"):
-                archive.addfile(tarfile.TarInfo(name))
+        (folder / "host-name").write_text("another computer")
+        self.pack("./letter", "./media/film")
         self.create("web", "/files", "/files/media", "/etc/web.conf")
         self.create("db", "/rows")
 
-    def create(self, service, *paths, project="choir", status="exited", started="1"):
+    def pack(self, *names, owner=0):
+        """Give each mount some files of 2 KiB."""
+        with tarfile.open(self.folder / "archive.tar", "w") as archive:
+            for name in names:
+                member = tarfile.TarInfo(name)
+                member.size = 2048
+                member.uid = owner
+                archive.addfile(member, io.BytesIO(bytes(member.size)))
+
+    def create(self, service, *paths, project="choir", status="exited", started="1", key="", **fields):
+        """Create a container, or replace the one of that service or key."""
         labels = {"com.docker.compose.project": project, "com.docker.compose.service": service}
-        self.containers[service] = {
-            "Id": service,
+        self.containers[key or service] = {
+            "Id": key or service,
             "Name": f"/{project}-{service}-1",
             "Image": "",
             "State": {"Status": status, "StartedAt": started},
             "Config": {"Labels": labels},
             "Mounts": [{"Type": "bind", "Source": f"/srv{path}", "Destination": path} for path in paths],
+            **fields,
         }
         (self.folder / "containers.json").write_text(json.dumps(list(self.containers.values())))
 
@@ -80,9 +98,9 @@ def old(grid, monkeypatch):
 def test_the_plan_names_each_mount_and_one_that_stays_behind_is_not_sent(grid, alice, old):
     plan = alice.plan_up(from_docker=True)
     assert [line.strip() for line in plan.warnings if line.startswith(" ")] == [
-        "db:/rows is filled from /srv/rows",
+        "db:/rows is filled from /srv/rows, which has 4 KiB",
         "web:/etc/web.conf is copied from ./web.conf on this computer",
-        "web:/files is filled from /srv/files",
+        "web:/files is filled from /srv/files, which has 2 KiB",
         "/srv/files/media stays behind, as the app mounts nothing at web:/files/media",
     ]
     running = []
@@ -99,6 +117,8 @@ def test_the_plan_names_each_mount_and_one_that_stays_behind_is_not_sent(grid, a
     [
         (("db", "/rows"), {"status": "paused"}, Conflict, "still run, and can change its data: choir-db-1"),
         (("sync", "/rows"), {"project": "other", "status": "running"}, Conflict, "can write to /srv/rows"),
+        (("sync", "/"), {"project": "other", "status": "running"}, Conflict, "can write to /srv/"),
+        (("sync", "/rows/15"), {"project": "other", "status": "running"}, Conflict, "can write to /srv/rows/15"),
         (("db", "/rows"), {"project": "other"}, NotFound, "has no container of db"),
         (("db", "/elsewhere"), {}, Conflict, "mounts nothing at /rows"),
     ],
@@ -157,3 +177,96 @@ def test_a_run_cannot_start_the_app_once_a_later_one_has_begun_to_fill_it(grid, 
     with pytest.raises(Conflict):
         alice.plan_up(from_docker=True).apply()
     assert grid.north.list_running(2) == []
+
+
+def show_dry_run(grid, **options):
+    plan = apps.Client(grid.manager, ALICE, dry_run=True).plan_up(from_docker=True, **options)
+    return "\n".join(plan.warnings)
+
+
+def test_an_app_is_ordered_while_its_old_containers_run_and_gets_its_data_once_they_have_stopped(grid, old):
+    old.create("db", "/rows", status="running")
+    assert "Stop the old containers" in grid.sign("up --from-docker --no-start")
+    assert (sorted(grid.north.apps[2]), grid.north.list_running(2), old.filled) == (["db", "web"], [], {})
+    assert "Next: docker compose stop" in grid.sign("up --from-docker", 1)
+    old.create("db", "/rows")
+    grid.sign("up --from-docker")
+    assert (len(old.filled), grid.north.list_running(2)) == (2, ["db", "web"])
+    assert "is only for --from-docker" in grid.sign("up --no-start", 1)
+
+
+def test_a_dry_run_flags_a_source_that_is_empty_or_cannot_be_read(grid, old):
+    old.pack()
+    assert "db:/rows is filled from /srv/rows, which is empty" in show_dry_run(grid)
+    (grid.folder / "archive.tar").unlink()
+    assert '/srv/rows, which cannot be read: docker says "/bin/cat: archive.tar' in show_dry_run(grid)
+
+
+def test_a_folder_of_this_computer_is_measured_in_place_and_compared_with_its_volume(grid, old):
+    rows = grid.folder.parent / "rows"
+    rows.mkdir()
+    (rows / "table").touch()
+    os.truncate(rows / "table", 6 * 2**30)
+    os.link(rows / "table", rows / "same table")
+    (grid.folder / "host-name").write_text(socket.gethostname())
+    (grid.folder / "compose.yaml").write_text("services: {db: {image: db, volumes: ['rows:/rows']}}\nvolumes: {rows: }")
+    old.create("db", Mounts=[{"Type": "bind", "Source": str(rows), "Destination": "/rows"}])
+    assert "the volume rows has 5 GiB for 6 GiB of data" in show_dry_run(grid)
+    printed = show_dry_run(grid, volume_size={"rows": "7GiB"})
+    assert f"{rows}, which has 6 GiB" in printed
+    assert "GiB of data" not in printed
+
+
+def test_an_owner_that_no_container_can_have_is_refused_before_the_order(grid, alice, old):
+    old.pack("./letter", owner=100_999)
+    assert "Warning: web:/files/letter belongs to the id 100999" in show_dry_run(grid)
+    with pytest.raises(Conflict, match="belongs to the id 100999"):
+        alice.plan_up(from_docker=True)
+
+
+def test_a_service_of_a_merged_project_is_told_the_volume_of_its_earlier_one(grid, alice, old):
+    def mount(name):
+        return [{"Type": "volume", "Name": name, "Source": f"/volumes/{name}", "Destination": "/rows"}]
+
+    advice = "rows: {external: true, name: wiki_rows}"
+    old.create("db", project="wiki", Mounts=mount("wiki_rows"))
+    with pytest.raises(NotFound) as refusal:
+        alice.plan_up(from_docker=True)
+    assert advice in refusal.value.__notes__[0]
+    old.create("db", key="merged", status="created", Mounts=mount("choir_rows"))
+    assert advice in show_dry_run(grid)
+    old.create("db", key="merged", status="created", Mounts=mount("wiki_rows"))
+    assert "has never run" not in show_dry_run(grid)
+
+
+def test_old_containers_that_a_boot_would_start_are_named_with_the_command_against_that(grid, old):
+    old.create("db", "/rows", HostConfig={"RestartPolicy": {"Name": "always"}})
+    assert show_dry_run(grid).count("docker update --restart no choir-db-1") == 1
+
+
+@pytest.mark.parametrize(("ran", "has_moved"), [("1", True), ("2", False), ("3", False)])
+def test_a_moved_tag_is_noticed_by_the_id_of_an_image_that_has_lost_its_names(grid, old, monkeypatch, ran, has_moved):
+    class Registry(BaseHTTPRequestHandler):
+        """It has the images 1 and 2, and the tag means the second."""
+
+        def do_GET(self):
+            number = "2" if self.path.endswith("latest") else self.path[-1]
+            self.send_response(404 if number == "3" else 200)
+            self.end_headers()
+            self.wfile.write(json.dumps({"manifests": [{"digest": number}]}).encode())
+
+        def log_message(self, *_):
+            pass
+
+    monkeypatch.setenv("WORKLOADMANAGER_CHECK_IMAGES", "yes")
+    port = look_up_node(grid.manager, grid.north.key.node_id).ssh_port
+    grid.north.offer([*FEATURES, "fill", "ssh"], ssh_port=port, registries=["127.0.0.1"])
+    old.create("db", "/rows", Image=f"sha256:{ran * 64}")
+    with ThreadingHTTPServer(("127.0.0.1", 0), Registry) as server:
+        threading.Thread(target=server.serve_forever, args=(0.01,)).start()
+        image = f"127.0.0.1:{server.server_port}/db"
+        try:
+            printed = show_dry_run(grid, image={"db": image, "web": image})
+        finally:
+            server.shutdown()
+    assert (f"--image db={image}@sha256:{ran * 64}" in printed) == has_moved

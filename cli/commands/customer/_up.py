@@ -40,6 +40,7 @@ BUILD = "Build each service that has build, even if its code is unchanged or its
 REGISTRY = """Where to push the images that it builds, as ghcr.io/alice; by default where image says. Without one, or
 with none, they are uploaded to the node."""
 FROM_DOCKER = "Give a new app the data of its stopped containers under Docker or podman."
+NO_START = "With --from-docker, only order it and get its images ready, while the old containers still run."
 PUBLISH = "Serve a service over HTTPS, by default under the name of the reservation; can be repeated."
 UNPUBLISH = "Remove a name; can be repeated."
 TAKE_OVER = "Take a name, with its visitors, from another of your reservations; can be repeated."
@@ -54,6 +55,7 @@ class UpFlags:
     duration: Duration = ""
     renew: Renew = False
     from_docker: Annotated[bool, Option("--from-docker", help=FROM_DOCKER)] = False
+    no_start: Annotated[bool, Option("--no-start", help=NO_START)] = False
     farm: Farm = ""
     node: Annotated[str, Option(metavar="NODE", help="Its node; by default a gateway, or any with capacity.")] = ""
     publish: Annotated[Several, Option(metavar="SERVICE[:PORT][=NAME]", help=PUBLISH)] = None
@@ -129,7 +131,7 @@ def up(
     if not typed.no_access:
         run.access = typed.access
     with run.open_client(variables=variables) as client, naming_option("unpublish", "--unpublish"):
-        run.carry_out(_make_plan(client, opened, typed, choices))
+        run.carry_out(_make_plan(client, opened, typed, choices), awaits_data=typed.no_start)
 
 
 def _read_choices(typed: UpFlags, services: list[str]) -> drafts.Choices:
@@ -158,6 +160,7 @@ def _make_plan(client: apps.Client, file: apps.File, typed: UpFlags, choices: dr
         duration=typed.duration,
         renew=typed.renew,
         from_docker=typed.from_docker,
+        no_start=typed.no_start,
         publish=choices.publish,
         unpublish=typed.unpublish or (),
         take_over=typed.take_over or (),

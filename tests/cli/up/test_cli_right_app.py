@@ -1,5 +1,6 @@
 """`up` and `down` act on the app that was meant, and a mount stays what it has become."""
 
+import os
 import shutil
 
 import pytest
@@ -89,3 +90,65 @@ def test_a_copied_folder_that_a_computer_lacks_does_not_become_a_volume(shop):
     assert "lacks ./conf" in shop.up("--image app=notes:2").out
     assert shop.runs["app"]["volumes"] == []
     assert shop.options("app").files["/etc/notes/notes.ini"].content == b"port = 80"
+
+
+def deploy_from(shop, monkeypatch, computer, text, options="", status=0):
+    """Run `up` in the folder `notes` in the home of a computer, and return what it prints."""
+    home = shop.folder.parent / computer
+    (home / "notes").mkdir(parents=True, exist_ok=True)
+    (home / "notes/compose.yaml").write_text(text)
+    monkeypatch.setenv("HOME", f"/home/{computer}")
+    monkeypatch.chdir(home / "notes")
+    finished = shop.up(options, status)
+    return finished.out + finished.err
+
+
+@pytest.mark.parametrize("computers", [("server", "laptop"), ("laptop", "server")])
+@pytest.mark.parametrize("source", ["{project}/data", "${{HOME}}/pictures"])
+def test_an_unchanged_file_keeps_its_volumes_from_another_computer(shop, monkeypatch, source, computers):
+    source = source.format(project=shop.folder.parent / "server/notes")
+    text = compose(f"app: {{image: notes, volumes: ['{source}:/data']}}")
+    deploy_from(shop, monkeypatch, computers[0], text)
+    printed = deploy_from(shop, monkeypatch, computers[1], text)
+    assert "/data keeps its volume" in printed
+    assert "Nothing differs" in printed
+
+
+def test_a_copied_folder_with_an_absolute_path_keeps_its_files_from_another_computer(shop, monkeypatch):
+    conf = shop.folder.parent / "server/notes/conf"
+    conf.mkdir(parents=True)
+    (conf / "notes.ini").write_text("port = 80")
+    text = compose(f"app: {{image: notes, volumes: ['{conf}:/etc/notes:ro']}}")
+    deploy_from(shop, monkeypatch, "server", text)
+    assert "Nothing differs" in deploy_from(shop, monkeypatch, "laptop", text)
+
+
+def test_a_kept_volume_does_not_make_another_project_look_like_this_one(shop):
+    shop.write(compose("app: {image: wordpress, volumes: ['/srv/choir/html:/html']}"))
+    shop.up()
+    shop.edit("choir", "bakery")
+    assert "seems to be another project" in shop.up(status=1).err
+    assert "Nothing differs" in shop.up("--name shop").out
+
+
+def test_a_named_volume_takes_the_place_of_a_kept_one_as_the_note_advises(shop):
+    shop.write("name: shop\n" + compose("app: {image: notes, volumes: ['/srv/old:/data']}"))
+    shop.up()
+    shop.edit("/srv/old", "/srv/new")
+    assert "for an empty one, mount a named volume there" in shop.up().out
+    shop.edit("/srv/new", "rows")
+    assert "the volume rows takes its place" in shop.up().out
+
+
+def test_an_edit_in_a_folder_that_is_a_volume_is_named_with_the_command_that_brings_it(shop):
+    shop.write(compose("app: {image: notes, volumes: ['./conf.d:/etc/site', './html:/html:ro']}"))
+    shop.up()
+    for name, text in (("conf.d/my site.conf", "deny"), ("conf.d/db", "\0"), ("conf.d/old", ""), ("html/a.html", "")):
+        (shop.folder / name).parent.mkdir(exist_ok=True)
+        shop.write(text, name)
+    os.utime(shop.folder / "conf.d/old", (0, 0))
+    warnings = sorted(remark for remark in shop.up("--json").document["remarks"] if "has changed" in remark)
+    assert [warning.partition("your edit, ")[2] for warning in warnings] == [
+        "bring it there with: workloadmanager cp './conf.d/my site.conf' 'shop/app:/etc/site/my site.conf'",
+        "take :ro off its mount, run up, and then run: workloadmanager cp ./html/a.html shop/app:/html/a.html",
+    ]

@@ -1,6 +1,7 @@
 """``up --from-docker`` and ``cp`` with a real node, and with real containers of Docker and podman."""
 
 import os
+import re
 import shlex
 import shutil
 import stat
@@ -45,6 +46,15 @@ services:
     init: true
     volumes: ["./site:/srv", "./uploads:/uploads", "state:/var/run/app", "bound:/bound", "named-later:/cache"]
 volumes: {state: , bound: , named-later: }
+"""
+WITH_SETTINGS = """\
+name: choir
+services:
+  web:
+    image: example/site:1
+    command: sleep 9999
+    init: true
+    volumes: ["{home}/site:/srv", "./html:/html:ro", "./conf.d:/etc/site"]
 """
 MAKE_ODD_FILES = """cd /srv; chown 33:33 /uploads; echo a > /var/run/app/a; echo b > /bound/b; echo c > /cache/c
 touch "$(printf 'caf\\351')" "$(printf 'two\\nlines')" $(printf %0250d 0); ln -s /etc/passwd out; ln -s loop loop"""
@@ -255,3 +265,35 @@ def test_a_volume_of_podman_on_a_disk_of_its_own_arrives_once_she_has_mounted_it
     laptop.run(*here.type_as_alice(MOVE_IN, 1).partition("Next: ")[2].split())
     here.type_as_alice(MOVE_IN)
     assert inside(here, "web", "cat /seed/a") == "a"
+
+
+@pytest.mark.long
+def test_an_app_is_prepared_while_it_runs_gets_her_edits_by_cp_and_keeps_its_data_from_another_folder(grid):
+    here = prepare(grid, "", sizes=pool_of("1GiB"))
+    alice = here.type_as_alice
+    home = here.laptop.home
+    (home / "compose.yaml").write_text(WITH_SETTINGS.format(home=home))
+    for name, text in {"html/page": "x" * 300_000, "conf.d/access.conf": "allow all"}.items():
+        (home / name).parent.mkdir()
+        (home / name).write_text(text)
+    os.mknod(home / "site/null", stat.S_IFCHR | 0o666, os.makedev(1, 3))
+    old = OldHost(here, "docker")
+    mounts = [f"-v{home}/{mount}" for mount in ("site:/srv", "html:/html:ro", "conf.d:/etc/site")]
+    old.start("web", "example/site:1", *mounts, command=("sleep", "9999"))
+    assert f"{home}/html, which has 293 KiB" in alice(f"{MOVE_IN} --no-start")
+    old.inside("web", "echo la > /srv/song")
+    old.kill()
+    here.registry.push("example/site:1", busybox({"/later": entry()}, Volumes={"/cache": {}}))
+    assert "web:/srv: These device files are left out" in alice(MOVE_IN)
+    assert inside(here, "web", "test ! -e /later; cat /srv/song; wc -c < /html/page").split() == ["la", "300000"]
+    assert "has changed" not in alice("up --yes")
+
+    (home / "conf.d/access.conf").write_text("deny strangers")
+    (command,) = re.findall("workloadmanager (cp .*)", alice("up --yes"))
+    alice(command)
+    assert inside(here, "web", "cat /etc/site/access.conf") == "deny strangers"
+    assert "has changed" not in alice("up --yes")
+
+    (home / "laptop").mkdir()
+    shutil.copy(home / "compose.yaml", home / "laptop")
+    assert "Nothing differs" in alice("up laptop/compose.yaml --yes")
