@@ -126,6 +126,7 @@ def test_after_each_mishap_the_next_up_works_and_the_app_comes_back_from_its_buc
                 choir.up()
                 assert read_words(choir) == [next_word] * 3
         url = read_status(old).backup.repository
+    shutil.rmtree(old.nodes[0].folder)  # the new server needs that disk space
 
     new = start_server(shared_grid)
     shutil.copytree(old.store.folder, new.store.folder, dirs_exist_ok=True)

@@ -105,6 +105,7 @@ def test_her_code_goes_live_on_one_server_and_comes_back_on_a_new_grid(grid, sha
         choir.type(f"restore --at {first[:8]} --data-only {SIGN}")
         choir.type("backup now")
         url = read_status(old).backup.repository
+    shutil.rmtree(old.nodes[0].folder)  # the new server needs that disk space
 
     new = set_up_server(shared_grid(0))
     shutil.copytree(old.store.folder, new.store.folder, dirs_exist_ok=True)
