@@ -94,6 +94,8 @@ def test_a_new_service_shares_the_volume_that_a_later_one_keeps():
         ("media.folder", "${MEDIA:-./other}", "media.folder"),
         ("srv.notes.data.host", "./data", "srv.notes.data.host"),
         ("etc.nginx.conf.d.host", "./conf.d", "conf.d.folder"),
+        ("conf.host", "./conf", "conf.folder"),
+        ("home.alice.conf.host", "./conf", "conf.folder"),
         ("pg15.folder", "./pg16", "pg16.folder"),
         ("rows", "/srv/rows", "srv.rows.host"),
     ],

@@ -58,10 +58,14 @@ def is_respelled(volume: str, other: str, project: str) -> bool:
 
 
 def _shorten(volume: str, project: str) -> str:
-    """Return the words of a volume's name that follow the folder of the project, or that of a user's home."""
+    """Return the words of a volume's name after the folder of the project, with ``./``, or after a user's home."""
     stem = re.sub(r"(?:-[0-9a-f]{8})?\.(?:folder|host)$", "", volume)
     words, folder = (_NO_LETTERS.sub("-", text).lower() for text in (stem, project))
-    return re.sub(rf"^(?:.*-)?{folder}-|^(?:(?:home|users)-[^-]+|root)-", "", words)
+    if volume.endswith(".folder"):
+        return f"./{words}"
+    if inside := re.fullmatch(rf"(?:.*-)?{folder}-(.*)", words):
+        return f"./{inside[1]}"
+    return re.sub("^(?:(?:home|users)-[^-]+|root)-", "", words)
 
 
 def is_file_name(source: str, target: str) -> bool:
