@@ -1,6 +1,7 @@
 """A client of the OCI distribution API, for the checks before an order, and for nodes.
 
 As a program, it reads the arguments of `Repository` and a tag as JSON, and prints the digest of that tag.
+A node runs it before it starts a container, so it imports little.
 """
 
 import base64
@@ -12,15 +13,13 @@ from collections.abc import Mapping
 from contextlib import suppress
 from http import HTTPStatus
 from ipaddress import ip_address
-from typing import Any, NamedTuple
+from types import SimpleNamespace
+from typing import Any, NamedTuple, Protocol
 from urllib.error import HTTPError
 from urllib.parse import urlencode, urlsplit
 from urllib.request import HTTPRedirectHandler, HTTPSHandler, ProxyHandler, Request, build_opener
 
-import msgspec
-
 from .root_certificates import find_fallback_file
-from .rules import RegistryLogin, may_pull_from
 
 __all__: list[str] = []  # nothing here is for other programs
 
@@ -30,6 +29,16 @@ _MANIFESTS = (
     "application/vnd.oci.image.index.v1+json, application/vnd.docker.distribution.manifest.list.v2+json, "
     "application/vnd.oci.image.manifest.v1+json, application/vnd.docker.distribution.manifest.v2+json"
 )
+
+
+class Login(Protocol):
+    """A login at a registry."""
+
+    @property
+    def username(self) -> str: ...
+
+    @property
+    def password(self) -> str: ...
 
 
 class _Response(NamedTuple):
@@ -50,10 +59,16 @@ def _is_loopback(url: str) -> bool:
     return host == "localhost"
 
 
+def _is_public(host: str) -> bool:
+    from .rules import may_pull_from  # slow to load, and few requests lead to another host
+
+    return may_pull_from(host)
+
+
 class Repository(HTTPRedirectHandler):
     """A repository at a registry. It authenticates when it is challenged."""
 
-    def __init__(self, origin: str, name: str, login: RegistryLogin | None) -> None:
+    def __init__(self, origin: str, name: str, login: Login | None) -> None:
         self._origin = origin
         self._name = name
         self._authorization = ""
@@ -115,13 +130,13 @@ class Repository(HTTPRedirectHandler):
         parts = urlsplit(url)
         own = urlsplit(self._origin)
         is_own = (parts.scheme, parts.hostname) == (own.scheme, own.hostname)
-        if not is_own and (parts.scheme != "https" or _is_loopback(url) or not may_pull_from(parts.netloc)):
+        if not is_own and (parts.scheme != "https" or _is_loopback(url) or not _is_public(parts.netloc)):
             raise ValueError(f"the registry refers to {url}")
         return url
 
 
 def _print_digest() -> None:
-    origin, name, login, tag = msgspec.json.decode(sys.stdin.read(), type=tuple[str, str, RegistryLogin | None, str])
+    origin, name, login, tag = json.load(sys.stdin, object_hook=lambda fields: SimpleNamespace(**fields))
     sys.stdout.write(Repository(origin, name, login).resolve(tag))
 
 

@@ -63,8 +63,10 @@ class BackupContainer:
         log_file = lifecycle.logs.create(namespaces[0].name if namespaces else "", workload.gwid)
         containers = lifecycle.containers
         no_data = Record(keeps_folders=False)  # so it neither populates volumes, nor moves data
-        containers.prepare(idle, options, no_data, image, disk=disk, volumes=volumes | folders, log_file=log_file)
-        state = containers.initialize(idle, options, disk)
+        created = containers.prepare(
+            idle, options, no_data, image, disk=disk, volumes=volumes | folders, log_file=log_file
+        )
+        state = containers.initialize(idle, options, disk, created)
         addresses = lifecycle.networks.attach(workload, namespaces, state.pid)
         record.is_prepared = True
         record.keeps_folders = True

@@ -68,8 +68,8 @@ class Containers:
         disk: Path,
         volumes: Mapping[str, Path],
         log_file: Path,
-    ) -> None:
-        """Run ``podman create``, and bring the container's data into place.
+    ) -> ContainerState:
+        """Run ``podman create``, and bring the container's data into place. Return its state, for `initialize`.
 
         ``volumes`` are keyed by id. They include those in which an earlier version has left data.
         """
@@ -83,23 +83,28 @@ class Containers:
         mounted = {normal_path(each["mountpoint"]): volumes[each["volume_id"]] for each in workload.spec["volumes"]}
         arguments += mount_arguments({**files, **folders, **mounted}, read_only_mounts(options, mounted))
         self.create(workload, [*arguments, "--", image.id], environment_of(workload, image, secrets), log_file)
-        layer = self._move_upper_layer(workload, workload.name)
+        created = self.podman.state(workload.name)
+        _move_upper_layer(workload, created.layer)
         if record.keeps_folders:
             homes = Homes(workload, list(folders), volumes)
             homes.recover()
             self._prepare_folders(workload, options, image, homes, {} if record.is_prepared else mounted, folders)
-            handover = Handover(workload, homes, describe_copies(workload, options, layer), has_run=record.is_prepared)
+            copies = describe_copies(workload, options, created.layer)
+            handover = Handover(workload, homes, copies, has_run=record.is_prepared)
             if handover.is_needed:
                 with self._mounted(workload.name) as root:
                     mount_root = partial(self._mounted_version, image=image)
                     handover.move_data(root, mount_root, runs_as_root=_runs_as_root(options, image))
             handover.finish()
             homes.switch()
+        return created
 
-    def initialize(self, workload: LocalWorkload, options: WorkloadOptions, disk: Path) -> ContainerState:
+    def initialize(
+        self, workload: LocalWorkload, options: WorkloadOptions, disk: Path, created: ContainerState
+    ) -> ContainerState:
         """Run ``podman init``, which gives a prepared container its namespaces. The program waits for `start`."""
         self.podman("--default-mounts-file", os.devnull, "init", workload.name)
-        state = self.podman.state(workload.name)
+        state = created._replace(status="initialized", pid=int(Path(created.pid_file).read_text(encoding="ascii")))
         root = Path(f"/proc/{state.pid}/root")
         if os.statvfs(root).f_blocks != os.statvfs(disk).f_blocks:
             raise RuntimeError("the podman of this node cannot limit the size of its root file system")
@@ -199,7 +204,7 @@ class Containers:
         name = f"{workload.name}{_IDLE_SUFFIX}"
         self._create_idle(name, workload, image)
         try:
-            self._move_upper_layer(workload, name)
+            _move_upper_layer(workload, self.podman.state(name).layer)
             with self._mounted(name) as root:
                 yield root
         finally:
@@ -209,21 +214,6 @@ class Containers:
         """Mount an earlier version over its own image, or over ``image`` if it has none any more."""
         record = workload.load_record() or Record()
         return self._mounted_root(workload, record.image or image)
-
-    def _move_upper_layer(self, workload: LocalWorkload, name: str) -> Mapping[str, str]:
-        """Replace the overlay's upper and work folders with symlinks to the disk, which ``podman rm`` leaves alone.
-
-        Return all folders of the overlay.
-        """
-        layer = self.podman.state(name).layer
-        for kind, folder in workload.root_folders.items():
-            if not folder.exists():
-                folder.mkdir()
-                folder.chmod(0o755)
-            os.chown(folder, workload.uid_base, workload.uid_base)
-            shutil.rmtree(layer[kind])
-            Path(layer[kind]).symlink_to(folder)
-        return layer
 
     def _prepare_folders(
         self,
@@ -248,6 +238,17 @@ class Containers:
                 homes.note_filled(mountpoint)
             if options.working_dir:
                 make_folder(root, options.working_dir, workload.uid_base)
+
+
+def _move_upper_layer(workload: LocalWorkload, layer: Mapping[str, str]) -> None:
+    """Replace the overlay's upper and work folders with symlinks to the disk, which ``podman rm`` leaves alone."""
+    for kind, folder in workload.root_folders.items():
+        if not folder.exists():
+            folder.mkdir()
+            folder.chmod(0o755)
+        os.chown(folder, workload.uid_base, workload.uid_base)
+        shutil.rmtree(layer[kind])
+        Path(layer[kind]).symlink_to(folder)
 
 
 def _runs_as_root(options: WorkloadOptions, image: Image) -> bool:

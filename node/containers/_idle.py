@@ -36,8 +36,10 @@ def start_idle(lifecycle: ContainerLifecycle, task: Task) -> int:
     (workload.folder / IDLE_MARKER).touch()
     containers = lifecycle.containers
     with task.intervening():
-        containers.prepare(workload, options, record, record.image, disk=disk, volumes=volumes, log_file=log_file)
-        pid = containers.initialize(workload, options, disk).pid
+        created = containers.prepare(
+            workload, options, record, record.image, disk=disk, volumes=volumes, log_file=log_file
+        )
+        pid = containers.initialize(workload, options, disk, created).pid
         lifecycle.networks.attach(workload, namespaces, pid)
         containers.start(workload)
     return pid

@@ -245,11 +245,11 @@ class ContainerLifecycle:
         self.admit(task, runs=True)
         if old.since <= workload.since:  # a rollback does not wait for dependencies
             self.dependencies.wait_for_containers(task, has_run=record.is_prepared, to_exist=is_new)
-        log_file = self._replace(task, record, old, options, image, had_image=had_image)
+        created, log_file = self._replace(task, record, old, options, image, had_image=had_image)
         namespaces = self.dependencies.networks(task)
         with self._starts.take(workload.customer, task):
             with rewording_program_errors():
-                state = self.containers.initialize(workload, options, workload.folder / "disk")
+                state = self.containers.initialize(workload, options, workload.folder / "disk", created)
             addresses = self.networks.attach(workload, namespaces, state.pid)
             task.is_created = True
         if is_new:
@@ -305,8 +305,8 @@ class ContainerLifecycle:
         image: Image,
         *,
         had_image: bool,
-    ) -> Path:
-        """End and remove the container that podman has, and create this version. Return its log file."""
+    ) -> tuple[ContainerState, Path]:
+        """End and remove the container that podman has, and create this version. Return its state and log file."""
         workload = task.workload
         task.set("pending")
         namespaces = self.dependencies.networks(task)
@@ -322,8 +322,10 @@ class ContainerLifecycle:
             record.keeps_folders = record.keeps_folders or not record.is_prepared
             log_file = self.logs.create(namespaces[0].name if namespaces else "", workload.gwid)
             with rewording_program_errors(), task.copying():
-                self.containers.prepare(workload, options, record, image, disk=disk, volumes=volumes, log_file=log_file)
-        return log_file
+                created = self.containers.prepare(
+                    workload, options, record, image, disk=disk, volumes=volumes, log_file=log_file
+                )
+        return created, log_file
 
     def _end(self, task: Task, state: ContainerState) -> None:
         """End the program of any version of a container. A later version can give it a longer grace period."""

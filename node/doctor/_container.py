@@ -40,8 +40,10 @@ def run_test_container(folder: Path) -> None:
         options = WorkloadOptions(init=True, entrypoint=("/run/podman-init", "-P"))
         disk = mount_disk(workload.folder, _ROOT_SIZE, workload.uid_base)
         try:
-            containers.prepare(workload, options, Record(), image, disk=disk, volumes={}, log_file=folder / "log")
-            containers.initialize(workload, options, disk)
+            created = containers.prepare(
+                workload, options, Record(), image, disk=disk, volumes={}, log_file=folder / "log"
+            )
+            containers.initialize(workload, options, disk, created)
             containers.start(workload)
         finally:
             remove_container(podman, workload.name, podman.state(workload.name))

@@ -12,8 +12,21 @@ Begin with `_server`, the agent's side. `_listener`, `_keeper` and `_unpacker` a
 imports asyncssh.
 """
 
-from ._inside import Inside
-from ._ports import Ports, check_port
-from ._server import SshServer
+from typing import TYPE_CHECKING
+
+from ...lazy_names import import_on_use
+
+if TYPE_CHECKING:
+    from ._inside import Inside
+    from ._ports import Ports, check_port
+    from ._server import SshServer
+else:
+    _LAZY_NAMES = {
+        "._inside": ["Inside"],
+        "._ports": ["Ports", "check_port"],
+        "._server": ["SshServer"],
+    }
+    __getattr__, __dir__ = import_on_use(__name__, _LAZY_NAMES)
+
 
 __all__ = ["Inside", "Ports", "SshServer", "check_port"]

@@ -41,6 +41,7 @@ class ContainerState(NamedTuple):
     started: int = 0  # when its program started, in Unix time; 0 if it has not
     finished: int = 0  # when that exited
     id: str = ""
+    pid_file: str = ""  # gets its `pid` at ``podman init``
 
     @property
     def is_running(self) -> bool:
@@ -120,6 +121,7 @@ class Podman:
             started=_parse_time(state.get("StartedAt", "")),
             finished=_parse_time(state["FinishedAt"]) if has_ended else 0,
             id=found["Id"],
+            pid_file=found.get("PidFile") or "",
         )
 
 

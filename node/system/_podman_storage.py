@@ -196,6 +196,7 @@ def _environment(home: Path) -> dict[str, str]:
         "HOME": f"{home}",
         "TMPDIR": f"{home}/images/tmp",
         "PODMAN_IGNORE_CGROUPSV1_WARNING": "1",
+        "GOGC": "400",  # most commands then end before Go's first collection of garbage
     }
 
 

@@ -21,6 +21,8 @@ UNUSED = {
         "asyncio lmdb nacl prompt_toolkit pykka tomlkit "
         "workloadmanager.actors workloadmanager.bcdb workloadmanager.rules workloadmanager.threebot"
     ),
+    "import workloadmanager.image_registry": "msgspec workloadmanager.rules",
+    "import workloadmanager.node.ssh._listener": "pykka workloadmanager.drafts workloadmanager.node.containers",
 }
 """Programs, each with modules that it does not need."""
 
