@@ -1,12 +1,12 @@
 """Five services from one Compose file on a real node, and the changes that `up` makes to them."""
 
 import shutil
-import subprocess
 import tarfile
 from pathlib import Path
 
 import pytest
 from support.machines.node_grids import application
+from support.machines.terminals import type_command
 from support.waiting import until
 
 pytestmark = pytest.mark.node
@@ -37,11 +37,8 @@ def here(grid):
 
 def typed(here, command, status=0):
     """What a command prints that alice types."""
-    with here.laptop.start(
-        "workloadmanager", *command.split(), stdout=subprocess.PIPE, stderr=subprocess.STDOUT
-    ) as run:
-        printed = run.communicate(timeout=START + 10)[0].decode()
-    assert run.returncode == status, printed
+    found, printed = type_command(here.laptop, command.split(), START + 10)
+    assert found == status, printed
     return printed
 
 

@@ -69,7 +69,7 @@ class Neighbours:
 
     def await_backup(self):
         def back_up():
-            return b"snapshot_id" in self.grid.start_as_alice("backup now notes --json").communicate()[0]
+            return "snapshot_id" in self.grid.try_as_alice("backup now notes --json")[1]
 
         until(back_up, "a backup")
 

@@ -37,7 +37,7 @@ def test_an_upgraded_gateway_keeps_its_app_running_and_changes_only_addresses_th
 
     def look():
         script = "cut -d\\  -f22 /proc/1/stat; timeout 5 wget -qO- shop.example"
-        return here.start_as_alice(f"exec web -- sh -c '{script}'").communicate()[0].decode().split()
+        return here.try_as_alice(f"exec web -- sh -c '{script}'")[1].split()
 
     here = grid(0)
     public = public_around(here)

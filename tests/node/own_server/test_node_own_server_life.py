@@ -33,9 +33,8 @@ def test_it_keeps_its_files_through_a_rollback_a_restore_a_full_pool_a_lost_pool
         return inside(f"{LIST_FILES}; cat /edition; wget -qO- {site.address}")
 
     def answers():
-        command = here.start_as_alice("exec choir/web -- true")
-        command.communicate()
-        return command.returncode == 0
+        status, _ = here.try_as_alice("exec choir/web -- true")
+        return status == 0
 
     here = grid(0)
     first, second = (here.add_node("--trial-time", "1", "--open-firewall", sizes=pool_of("1GiB")) for _ in range(2))
@@ -95,7 +94,7 @@ def test_it_keeps_its_files_through_a_rollback_a_restore_a_full_pool_a_lost_pool
 def test_a_live_node_of_0_18_beside_docker_takes_an_app_that_moves_in_once_it_is_upgraded(grid, tmp_path):
     def look(app):
         script = f"cat /site/song; cut -d ' ' -f 22 /proc/1/stat; timeout 2 wget -qO- {site.address}"
-        return here.start_as_alice(f"exec {app}/web -- sh -c {shlex.quote(script)}").communicate()[0].decode().split()
+        return here.try_as_alice(f"exec {app}/web -- sh -c {shlex.quote(script)}")[1].split()
 
     here = grid(0)
     node = here.add_node("--trial-time", "1")

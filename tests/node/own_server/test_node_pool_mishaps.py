@@ -43,9 +43,9 @@ class Owner:
 
     def await_letter(self):
         def read():
-            return self.grid.start_as_alice("exec choir/web -- cat /files/letter").communicate()[0]
+            return self.grid.try_as_alice("exec choir/web -- cat /files/letter")
 
-        until(lambda: read() == b"hello\n", "her letter")
+        until(lambda: read() == (0, "hello\n"), "her letter")
 
     def find_node(self):
         return self.grid.world.manager.nodes_find(node_id=self.node.node_id).nodes[0]
@@ -98,7 +98,7 @@ def test_many_deploys_of_her_code_fill_neither_the_pool_nor_the_space_for_images
     alice.write("code/Dockerfile", "FROM docker.io/library/busybox:1\nCOPY program /\n")
     alice.write("compose.yaml", COMPOSE.replace('image: "busybox:1"', "build: code"))
     for _ in range(8):
-        (code / "program").write_bytes(os.urandom(120 * 2**20))
+        (code / "program").write_bytes(os.urandom(120) * 2**20)  # it is quick to send, and a node stores it in full
         alice.type("up --yes --build")
     alice.inside("fallocate -l 300M /files/film")
     alice.type("rollback --yes")

@@ -1,9 +1,9 @@
 """A customer's project with its own code, on a computer beside real nodes."""
 
 import shlex
-import subprocess
 
 from .ledger import PATIENCE
+from .terminals import type_command
 
 
 class Clone:
@@ -26,10 +26,8 @@ class Clone:
             (self.folder / name).write_text(text)
 
     def type(self, line, status=0):
-        streams = {"stdin": subprocess.DEVNULL, "stdout": subprocess.PIPE, "stderr": subprocess.STDOUT}
-        process = self.computer.start("workloadmanager", *shlex.split(line), cwd=self.folder, **streams)
-        printed = process.communicate(timeout=2 * PATIENCE)[0].decode()
-        assert process.returncode == status, printed
+        found, printed = type_command(self.computer, shlex.split(line), 2 * PATIENCE, self.folder)
+        assert found == status, printed
         return printed
 
     def up(self, options="", status=0):

@@ -16,6 +16,7 @@ from support.machines.hosts import FAR, NEAR, Host, Internet, run
 from support.machines.images import busybox
 from support.machines.nodes import PodmanHost, RealNode, containers_conf, missing, new_keys
 from support.machines.registries import Registry
+from support.machines.terminals import type_command
 from support.revisions import App
 from support.waiting import TIMEOUT, until
 from support.world import World
@@ -55,6 +56,11 @@ def shell(script):
 def sealed(node, **options):
     """Options of a container that only its node can read."""
     return {"sealed": seal(node.node_id, json.dumps(options))}
+
+
+def _with_her_key(line):
+    own, dashes, inside = line.partition(" -- ")
+    return shlex.split(f"{own} --key ./alice.seed{dashes}{inside}")
 
 
 class RealGrid:
@@ -257,15 +263,17 @@ class RealGrid:
 
     def start_as_alice(self, line):
         """Start a command on her computer, after `give_laptop_to_alice`."""
-        own, dashes, inside = line.partition(" -- ")
-        words = shlex.split(f"{own} --key ./alice.seed{dashes}{inside}")
-        return self.laptop.start("workloadmanager", *words, stdout=subprocess.PIPE, stderr=subprocess.STDOUT)
+        pipes = {"stdout": subprocess.PIPE, "stderr": subprocess.STDOUT}
+        return self.laptop.start("workloadmanager", *_with_her_key(line), **pipes)
+
+    def try_as_alice(self, line, timeout=1200):
+        """The exit status of such a command, and what it prints."""
+        return type_command(self.laptop, _with_her_key(line), timeout)
 
     def type_as_alice(self, line, status=0, timeout=1200):
-        """What such a command prints."""
-        process = self.start_as_alice(line)
-        printed = process.communicate(timeout=timeout)[0].decode()
-        assert process.returncode == status, f"{line}\n{printed}"
+        """What such a command prints. It has to end with a ``status``."""
+        found, printed = self.try_as_alice(line, timeout)
+        assert found == status, f"{line}\n{printed}"
         return printed
 
     def connect_laptop(self):
