@@ -11,6 +11,7 @@ import signal
 import socket
 import sys
 import time
+from contextlib import suppress
 from importlib import import_module
 
 MAX_REQUEST = 2**18  # bytes
@@ -63,6 +64,8 @@ time.time = lambda: read_real_clock() + request["ahead"]  # before modules impor
 gc.disable()
 for name in PRELOADED:
     import_module(name)
+with suppress(ImportError):  # newer versions of typer check numbers with it
+    import_module("pydantic").TypeAdapter(int)
 gc.freeze()  # a collection would copy all pages of the parent
 gc.enable()
 
