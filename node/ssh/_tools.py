@@ -2,6 +2,7 @@
 
 import os
 import socket
+import time
 from collections.abc import Iterator
 from concurrent.futures import Future
 from contextlib import ExitStack, closing, contextmanager, suppress
@@ -33,6 +34,7 @@ from ._work import Work
 
 _SHELL = ("sh", "-c", "command -v bash >/dev/null && exec bash; exec sh")
 _CONNECT_TIMEOUT = 10.0  # seconds
+_STATE_TIMEOUT = 20.0  # seconds
 _LOOPBACK = ("127.0.0.1", "::1")
 
 
@@ -60,8 +62,19 @@ class Tools:
         kinds = ("container", "zdb") if isinstance(request, protocol.Logs) else ("container",)
         if task.workload.kind not in kinds:
             raise InputError(f"{self.gwid} is a {task.workload.kind}, not a container")
+        if not isinstance(request, protocol.Logs):
+            task = self._await_state(work)
         self._protect_backups(task, request)
         work.report(Answer(self._serve(work, task, request)))
+
+    def _await_state(self, work: Work) -> Task:
+        """Return the task once it knows whether its program runs. A new agent first has to ask podman."""
+        deadline = time.monotonic() + _STATE_TIMEOUT
+        task = self._task()
+        while task.status == ("pending", "") and not task.pid and time.monotonic() < deadline:
+            work.wait(POLL_INTERVAL)
+            task = self._task()
+        return task
 
     def _serve(self, work: Work, task: Task, request: protocol.Request) -> int:
         """Run the tool that a request names, and return its exit status."""

@@ -17,6 +17,7 @@ import termios
 from contextlib import ExitStack
 
 import pytest
+from support.machines.node_faults import Programs
 from support.machines.nodes import COMMAND, new_keys
 from support.waiting import TIMEOUT, until
 from support.world import key_of
@@ -184,6 +185,19 @@ def test_a_command_ends_with_its_connection_and_a_freeze_also_with_the_agent(her
     node.start_agent()
     until(lambda: lets_in(here), "the start of the node")
     assert inside(here, "rm /data/large; echo thawed") == "thawed"
+
+
+@pytest.mark.long
+def test_a_command_waits_until_a_new_agent_has_found_the_running_container(here):
+    (node,) = here.nodes
+    programs = Programs(node)
+    programs.plant('[ "$2" = inspect ] && sleep 8')
+    node.restart_agent()
+    try:
+        until(lambda: lets_in(here), "the start of the node")
+        assert inside(here, "echo found") == "found"
+    finally:
+        programs.repair()
 
 
 @pytest.mark.long
