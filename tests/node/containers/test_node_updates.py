@@ -41,6 +41,8 @@ fi
 exec busybox httpd -f
 """
 """The same with PostgreSQL. It has no volume, and exits if its database does not answer."""
+AWAIT_CLIENT = "until grep -Eq '^Tcp:( [0-9-]+){9} [1-9]' /proc/net/snmp; do sleep 0.2; done"
+"""Waits for the first TCP segment. On a busy machine, a database that only sleeps can be up before its client."""
 BUSYBOX = Path("/bin/busybox")
 LISTENS = {"test": "busybox nc 127.0.0.1 80 < /dev/null", "interval": "2s", "retries": 1}
 """With it, the node's patience is six times its trial time."""
@@ -191,7 +193,7 @@ def test_an_app_with_postgresql_survives_its_early_exits_a_long_migration_and_a_
         here.registry.push(f"example/shop:{version}", image)
     db = {
         "image": "postgres:15",
-        "command": "sh -c 'sleep 6; exec docker-entrypoint.sh postgres'",
+        "command": ["sh", "-c", f"{AWAIT_CLIENT}; sleep 6; exec docker-entrypoint.sh postgres"],
         "environment": {"POSTGRES_PASSWORD": "word"},
         "volumes": ["data:/var/lib/postgresql/data"],
     }
