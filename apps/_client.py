@@ -126,9 +126,10 @@ class Client:
         renew: bool = False,
         from_docker: bool = False,
         no_start: bool = False,
+        share: Names = (),
     ) -> Plan[App]:
         """Plan to order a file, or to change its app to match it. This builds its images; `Plan.apply` uploads them."""
-        choices = _read_choices(services, profile, publish)
+        choices = _read_choices(services, profile, publish, share)
         choices = replace(choices, name=name, registry=registry, from_docker=from_docker)
         schedule = {"every": backup_every, "max_pause": max_pause, "keep": backup_keep}
         options = _up.UpOptions(
@@ -309,11 +310,14 @@ def _read_consent(hide_data: Names, delete_data: Names) -> Consent:
     return Consent(read_names(hide_data, "hide_data"), read_names(delete_data, "delete_data"))
 
 
-def _read_choices(services: Names, profile: Names, publish: Names | Mapping[str, Names]) -> drafts.Choices:
+def _read_choices(
+    services: Names, profile: Names, publish: Names | Mapping[str, Names], share: Names
+) -> drafts.Choices:
     return drafts.Choices(
         services=read_names(services, "services"),
         profiles=read_names(profile, "profile"),
         publish=read_published(publish),
+        share=read_names(share, "share"),
     )
 
 

@@ -316,6 +316,7 @@ class OptionFields(TypedDict, total=False):
     hostname: str
     backup: BackupFields
     restore: RestoreFields
+    folders: dict[str, str]
 
 
 class ListedOptions(OptionFields):

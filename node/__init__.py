@@ -52,6 +52,7 @@ if TYPE_CHECKING:
     from .doctor._single_host import check_size as check_size
     from .doctor._single_host import check_ssh_port as check_ssh_port
     from .doctor._single_host import find_public_address as find_public_address
+    from .files._shares import check_share as check_share
     from .firewalls._openings import SERVER_NEEDS as SERVER_NEEDS
     from .firewalls._openings import SERVER_UNIT as SERVER_UNIT
     from .firewalls._openings import Needs as Needs
@@ -89,6 +90,7 @@ else:
             "check_ssh_port",
             "find_public_address",
         ],
+        ".files._shares": ["check_share"],
         ".firewalls._openings": [
             "Needs",
             "Openings",

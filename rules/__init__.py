@@ -46,7 +46,6 @@ from .hosting._data_plan import list_folders_without_volume as list_folders_with
 from .hosting._data_plan import list_images_to_inspect as list_images_to_inspect
 from .hosting._data_plan import list_known_folders as list_known_folders
 from .hosting._data_plan import plan_data as plan_data
-from .hosting._data_plan import warn_of_passwords as warn_of_passwords
 from .hosting._grace import DEFAULT_GRACE, GRACE_FEATURE, MAX_GRACE
 from .hosting._grace import decide_grace as decide_grace
 from .hosting._networks import client_peers, node_address, node_address_beside
@@ -258,6 +257,7 @@ from .validation._known import (
 from .validation._known import borrows as borrows
 from .validation._known import build_initial_terms as build_initial_terms  # for the actors alone
 from .validation._known import iter_foreign_mounts as iter_foreign_mounts
+from .validation._password_warnings import warn_of_passwords as warn_of_passwords
 from .validation._registration import (
     check_document_size,
     check_json,

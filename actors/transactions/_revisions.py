@@ -1,12 +1,12 @@
 """The texts and outcomes of revisions. They are stored separately, as each result rewrites its reservation."""
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping
 
 import msgspec
 
 from ... import rules
-from ...bcdb import HOST_PREFIX, Reader, Transaction
-from ...rules import Case, Difference, ResultState
+from ...bcdb import FOLDERS_LAYOUT, HOST_PREFIX, Reader, Transaction, bar_earlier_versions
+from ...rules import Case, Difference, ResultState, WorkloadOptions
 
 REVISIONS = "reservation_revision"
 """The collection, by reservation id and number."""
@@ -35,9 +35,16 @@ _decode = msgspec.msgpack.Decoder(Revision).decode
 
 def store_revision(transaction: Transaction, case: Case, revision: Revision) -> None:
     """Store the text of a new revision, and forget an old one."""
+    note_folders(transaction, rules.options_of(revision.json))
     _put(transaction, case, revision)
     if (old := revision.number - KEPT) > 1 and old != case.revision:
         _forget(transaction, case, old, revision.epoch)
+
+
+def note_folders(transaction: Transaction, options: Iterable[WorkloadOptions]) -> None:
+    """Keep the archives of a store with shared folders from the versions that would call such reservations damaged."""
+    if any(entry.folders for entry in options):
+        bar_earlier_versions(transaction, FOLDERS_LAYOUT)
 
 
 def _forget(transaction: Transaction, case: Case, number: int, now: int) -> None:

@@ -138,6 +138,8 @@ def _refuse_choices(file: File, choices: drafts.Choices) -> None:
         options = "--env-file is"
     elif choices.from_docker:
         options = "--from-docker is"
+    elif choices.share:
+        options = "--share is"
     elif choices.registry:
         options = "--registry is"
     elif choices.images or choices.cpus or choices.memory or choices.volume_sizes:

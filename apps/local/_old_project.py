@@ -2,6 +2,7 @@
 
 from collections.abc import Iterator, Sequence
 from pathlib import Path, PurePosixPath
+from shlex import quote
 from typing import NamedTuple
 
 from ... import drafts, rules
@@ -107,6 +108,8 @@ class OldProject:
         place = printable(f"{service.name}:{path}")
         if path in service.copies:
             self.lines.append(f"  {place} is copied from {printable(service.copies[path])} on this computer")
+        elif path in service.folders:
+            self.lines.append(f"  {place} is not copied, as it mounts {printable(service.folders[path])} of the server")
         elif path in service.volumes or (mount.is_anonymous and path not in service.left_out):
             self._add_source(service, container, mount)
         else:
@@ -132,6 +135,8 @@ class OldProject:
         self.surveys[source.key] = survey
         origin = "a volume without a name" if mount.is_anonymous else mount.label
         self.lines.append(f"  {source.label} is filled from {origin}, {survey.describe()}")
+        if source.volume and not mount.name and self._project.volumes[source.volume].written.startswith(("/", "~")):
+            self.lines.append(f"    On the same server, --share {quote(mount.label)} leaves that in place.")
 
     def check_owners(self) -> None:
         """Refuse a file whose owner no container can have."""

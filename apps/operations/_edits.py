@@ -57,7 +57,7 @@ def _find_edits(base: drafts.RevisionBase, project: drafts.Project, folder: Path
             name = files.inside(written) if written.startswith(".") else None
             for file in files.sample_files(name) if name else ():
                 target = posixpath.join(mountpoint, posixpath.relpath(file, name))
-                if rules.find_mountpoint([*service.volumes, *service.copies], target) != mountpoint:
+                if rules.find_mountpoint([*service.volumes, *service.copies, *service.folders], target) != mountpoint:
                     continue
                 with suppress(OSError):
                     status = (folder / file).stat()

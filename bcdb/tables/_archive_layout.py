@@ -5,14 +5,16 @@ from ._transaction import Transaction
 
 FIRST_LAYOUT = 3
 """The layout of most archives. Later stores have the same entries, so an archive is the way back to any version."""
-LATEST_LAYOUT = 13
+BALANCES_LAYOUT = 13
+FOLDERS_LAYOUT = 14
+LATEST_LAYOUT = FOLDERS_LAYOUT
 
 _COUNTER = "archive_layout"
 
 
-def bar_earlier_versions(transaction: Transaction) -> None:
-    """Note that a store has something which earlier versions would misread, so that they refuse its archives."""
-    transaction.raise_number(_COUNTER, LATEST_LAYOUT)
+def bar_earlier_versions(transaction: Transaction, layout: int) -> None:
+    """Note that a store has something which versions before a layout would misread, so they refuse its archives."""
+    transaction.raise_number(_COUNTER, layout)
 
 
 def read_archive_layout(reader: Reader) -> int:

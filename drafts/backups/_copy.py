@@ -54,6 +54,11 @@ class Copy:
             remarks.append(f"Its jobs run again there: {', '.join(jobs)}.")
         if self.sizes:
             remarks.append(f"These volumes get the size that their data needs: {printable(', '.join(self.sizes))}.")
+        if folders := list_shared_folders(version):
+            remarks.append(
+                f"Warning: it does not get {printable(', '.join(folders))} from its old server, so it stays stopped. "
+                "Give it its folders with up --share, and then start it."
+            )
         if version.devices:
             remarks.append("Its network is new, so your devices need new files.")
         terms: WrittenData = {"description": version.data["description"]}
@@ -137,8 +142,9 @@ class Copy:
         options.pop("attempt", None)
         options.pop("pull", None)
         options.pop("stopped", None)
+        options.pop("folders", None)
         options["secrets"] = move_digests(service)
-        if service.id in self.stopped:
+        if service.id in self.stopped or list_shared_folders(self.original.version):
             options["stopped"] = True
         return options
 
@@ -151,6 +157,12 @@ class Copy:
         if login := options.get("registry_login"):
             return dict(options, registry_login=RegistryLogin(**login))
         return options
+
+
+def list_shared_folders(version: Version) -> list[str]:
+    """Return the folders of its node that an app mounts. A copy lacks them, and could take that for a loss."""
+    services = version.services.values()
+    return sorted({folder for service in services for folder in service.options.get("folders", {}).values()})
 
 
 def renumber(version: Version) -> dict[int, int]:

@@ -19,7 +19,7 @@ from ..revisions._matching import FIXED_KINDS
 from ..revisions._propose import Change, label_of, propose
 from ._checks import list_code_folders, list_loose_folders
 from ._container import add_to_revision, carry_over
-from ._copy import Copy, renumber
+from ._copy import Copy, list_shared_folders, renumber
 from ._repository import Repository
 from ._revisions import retry_services, write_restore
 from ._sizes import Sizes, grow_volumes
@@ -161,6 +161,8 @@ def cut_over(
     idle_labels = {old.current.services[old_id].name or new_ids[old_id] for old_id in idle_ids}
     services = new.current.services.values()
     starting = [service.id for service in services if (service.name or service.id) not in idle_labels]
+    if list_shared_folders(old.current):
+        starting = []
     restore = Restore(snapshot, new.next, source.url)
     data = write_restore(manager, new, customer, _run_only(new, starting), restore, source)
     grow_volumes(data, new.current, sizes or {})

@@ -55,7 +55,8 @@ def _check_volumes(job: Job, built: Built, has_files: Callable[[str], bool]) -> 
     """Yield a note for each folder that keeps the files of the first build. Refuse a ``VOLUME`` with the code."""
     service = job.service
     tmpfs = [entry.partition(":")[0] for entry in service.settings.get("tmpfs", ())]
-    unmounted = [folder for folder in built.volumes if not find_mountpoint([*service.volumes, *tmpfs], folder)]
+    mountpoints = [*service.volumes, *service.folders, *tmpfs]
+    unmounted = [folder for folder in built.volumes if not find_mountpoint(mountpoints, folder)]
     for folder in filter(has_files, [*unmounted, *service.volumes]):
         path = brief(folder, 200)
         if folder in unmounted and _has_code(job, built, folder):

@@ -193,7 +193,7 @@ def _read_project(reader: Reader, choices: Choices) -> None:
         read_environment(reader, service)
     read_links(reader, left_out)
     read_builds(reader)
-    mounts = Mounts(reader, top.get(_EXTENSION).get("skip_mounts"))
+    mounts = Mounts(reader, top.get(_EXTENSION), choices.share)
     for service in project.services.values():
         mounts.read(service)
         if len(project.services) + len(project.volumes) > _MAX_WORKLOADS:

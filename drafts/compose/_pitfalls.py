@@ -88,7 +88,7 @@ def _needs_public_port(port: str) -> bool:
 def _note_postgres_folder(reader: Reader, service: Service) -> None:
     """Say if the volumes of a PostgreSQL are not where it keeps its rows."""
     folder = service.environment.get("PGDATA")
-    if folder and service.volumes and not find_mountpoint(service.volumes, folder):
+    if folder and service.volumes and not find_mountpoint([*service.volumes, *service.folders], folder):
         reader.note(service.part.get("environment"), "PGDATA is on none of the volumes, so its rows can be lost")
     elif not folder and _ROWS_UNTIL_17 in service.volumes and list_known_folders(service.image) == [_ROWS_FROM_18]:
         advice = f"mount the volume at {_ROWS_FROM_18}, or name an earlier version, as postgres:17"

@@ -21,7 +21,7 @@ VOLUME_SIZE = 5  # GiB by default
 SEAL_OVERHEAD = 48  # the bytes that a sealed box adds
 
 _WORKLOAD = re.compile(r"data_reservation\.(containers|volumes)\[([0-9]+)\](?:\.(\w+)(.*))?")
-_KEYS = {"flist": "image", "secret_environment": "environment", "files": "volumes"}
+_KEYS = {"flist": "image", "secret_environment": "environment", "files": "volumes", "folders": "volumes"}
 """The keys of a service, by the fields of a container that have other names."""
 
 Sealed = Literal["environment", "env_file", "command", "entrypoint", "healthcheck", "files", "image"]
@@ -41,6 +41,7 @@ class Choices:
     registry: str = ""  # to which built images are pushed
     services: Sequence[str] = ()  # the only ones to deploy, with what they depend on
     from_docker: bool = False  # whether its volumes get the data of its old containers
+    share: Sequence[str] = ()  # all folders of her server that it mounts, or only "none"
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -53,6 +54,7 @@ class Deployed:
     code_folders: Mapping[str, Collection[str]] = field(default_factory=dict)  # as in `Service`, by service
     fixed_code: Mapping[str, Collection[str]] = field(default_factory=dict)  # likewise
     mounts: Mapping[str, Mapping[str, str]] = field(default_factory=dict)  # as `Service.volumes`, by service
+    folders: Mapping[str, Mapping[str, str]] = field(default_factory=dict)  # likewise, those of its node
 
 
 @dataclass(frozen=True)
@@ -121,6 +123,12 @@ class Service:
     access_rule: Part | None = field(default=None, repr=False)  # the setting by which a proxy would keep visitors out
     has_cpu_limit: bool = True
     left_out: set[str] = field(default_factory=set)  # the paths of all mounts that it does not get
+
+    @property
+    def folders(self) -> Mapping[str, str]:
+        """The files and folders of its node, by where it mounts them."""
+        folders: Mapping[str, str] = self.settings.get("folders", {})
+        return folders
 
     def container(self) -> dict[str, Any]:
         """Return its fields in the model, with plaintext secrets. Empty values stay public: podman refuses them."""

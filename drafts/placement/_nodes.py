@@ -37,6 +37,7 @@ OFFERS = {
     "mounts": "read-only mounts",
     "hostname": "host names",
     "backup": "backups",
+    "folders": "folders of its machine, which its owner shares with setup --share",
     "upload": "images without a registry",
     "fill": "moving in from Docker, which needs version 0.19 and its SSH port",
 }

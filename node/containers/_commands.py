@@ -18,6 +18,7 @@ from pathlib import Path
 from ...rules import WorkloadOptions
 from ..files._copies import describe_copies
 from ..files._handover import Handover
+from ..files._shares import Shares
 from ..system._cgroup import prepare_parent_cgroup
 from ..system._podman import SINCE_LABEL, ContainerState, Podman, PodmanHangs
 from ..system._process import short_hash
@@ -57,6 +58,7 @@ class Containers:
 
     podman: Podman
     _unseal: Callable[[str], str]  # decrypts a secret that was sealed to the node's key
+    shares: Shares
 
     def prepare(
         self,
@@ -81,8 +83,10 @@ class Containers:
         arguments = [*limit_arguments(workload), *program_arguments(workload, options, image), *stop_arguments(options)]
         files = write_files(workload, options, disk, has_run=record.is_prepared)
         mounted = {normal_path(each["mountpoint"]): volumes[each["volume_id"]] for each in workload.spec["volumes"]}
-        arguments += mount_arguments({**files, **folders, **mounted}, read_only_mounts(options, mounted))
-        self.create(workload, [*arguments, "--", image.id], environment_of(workload, image, secrets), log_file)
+        with self.shares.mount(workload, options) as shared:  # podman takes flags such as noexec from the sources
+            sources = {**files, **folders, **mounted, **shared}
+            arguments += mount_arguments(sources, read_only_mounts(options, [*mounted, *shared]))
+            self.create(workload, [*arguments, "--", image.id], environment_of(workload, image, secrets), log_file)
         created = self.podman.state(workload.name)
         _move_upper_layer(workload, created.layer)
         if record.keeps_folders:
@@ -103,7 +107,8 @@ class Containers:
         self, workload: LocalWorkload, options: WorkloadOptions, disk: Path, created: ContainerState
     ) -> ContainerState:
         """Run ``podman init``, which gives a prepared container its namespaces. The program waits for `start`."""
-        self.podman("--default-mounts-file", os.devnull, "init", workload.name)
+        with self.shares.mount(workload, options):
+            self.podman("--default-mounts-file", os.devnull, "init", workload.name)
         state = created._replace(status="initialized", pid=int(Path(created.pid_file).read_text(encoding="ascii")))
         root = Path(f"/proc/{state.pid}/root")
         if os.statvfs(root).f_blocks != os.statvfs(disk).f_blocks:
@@ -145,6 +150,8 @@ class Containers:
         """Validate a new version while the old one runs, and let podman map a new image to the customer's UIDs."""
         self._secrets(workload)
         list(program_arguments(workload, options, image))
+        if not options.stopped:
+            self.shares.check(workload, options)
         if is_new:
             self._create_idle(f"{workload.name}{_IDLE_SUFFIX}", workload, image)
             self.end_preflight(workload)

@@ -10,6 +10,8 @@ from functools import partial
 from pathlib import Path
 from typing import Protocol
 
+import msgspec
+
 from ...rules import WorkloadOptions, append_log_lines, unseal_options
 from ..network._networks import NetworkManager
 from ..system._disks import mount_disk, remove_workload_folder
@@ -100,6 +102,9 @@ class ContainerLifecycle:
         options = unseal_options(workload.options, self.unseal, workload.spec)
         if options.stopped:
             return self._keep_stopped(task, record, found, options)
+        if state.is_running and (refusal := self.containers.shares.explain_refusal(workload)):  # she has withdrawn one
+            self._end(task, state)
+            raise RuntimeError(refusal)
         addresses = None
         if not state.is_running:
             state, addresses = self._start_container(task, record, found, options)
@@ -281,8 +286,8 @@ class ContainerLifecycle:
         task.is_outside = True
         if not self.admit(task, runs=False):
             return
-        try:
-            self._replace(task, record, old, options, image, had_image=had_image)
+        try:  # it never starts, so a missing share must not fail it
+            self._replace(task, record, old, msgspec.structs.replace(options, folders={}), image, had_image=had_image)
         finally:
             task.is_outside = True
         record.is_prepared = True

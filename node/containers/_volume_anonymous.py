@@ -19,9 +19,10 @@ _KERNEL_PATHS = ("/proc/", "/sys/", "/dev/")
 
 
 def unmounted_volumes(workload: LocalWorkload, image: Image) -> list[str]:
-    """Return the ``VOLUME`` folders of an image for which a container has neither a volume nor a tmpfs."""
+    """Return the ``VOLUME`` folders of an image at which a container mounts nothing."""
     mounted = {normal_path(each["mountpoint"]) for each in workload.spec["volumes"]}
     mounted |= {normal_path(each.partition(":")[0]) for each in workload.options.tmpfs}
+    mounted |= set(map(normal_path, workload.options.folders))
     paths = (PurePosixPath(normal_path(each)) for each in image.volumes)
     return [str(path) for path in paths if mounted.isdisjoint(map(str, (path, *path.parents)))]
 

@@ -4,7 +4,6 @@ The node does this as root while the customer controls both sides: the image can
 another container can have the volume mounted. So each folder is opened once, and then used only by file descriptor.
 """
 
-import ctypes
 import fcntl
 import os
 import stat
@@ -13,11 +12,9 @@ from contextlib import ExitStack, contextmanager, suppress
 from pathlib import Path, PurePosixPath
 
 from ...private_files import sync
-from ..system._process import LIBC, run
+from ..system._mounts import RESOLVE_IN_ROOT, RESOLVE_NO_MAGICLINKS, open_path
+from ..system._process import run
 
-_OPENAT2 = 437  # the number of this system call, on all architectures
-_RESOLVE_IN_ROOT = 0x10
-_RESOLVE_NO_MAGICLINKS = 0x02
 STAGING = ".workloadmanager-copy"  # belongs to host root, so no container can enter it
 COPY_TIMEOUT = 3600.0  # seconds
 
@@ -25,13 +22,11 @@ COPY_TIMEOUT = 3600.0  # seconds
 @contextmanager
 def open_folder(root: Path, path: str) -> Iterator[int]:
     """Open a folder as if ``root`` were ``/``, so that no symlink leads out of it. Yield its file descriptor."""
-    how = (ctypes.c_uint64 * 3)(os.O_DIRECTORY | os.O_CLOEXEC, 0, _RESOLVE_IN_ROOT | _RESOLVE_NO_MAGICLINKS)
     start = os.open(root, os.O_PATH | os.O_CLOEXEC)
-    folder: int = LIBC.syscall(_OPENAT2, start, os.fsencode(path), how, ctypes.c_size_t(ctypes.sizeof(how)))
-    errno = ctypes.get_errno()
-    os.close(start)
-    if folder < 0:
-        raise OSError(errno, os.strerror(errno), path)
+    try:
+        folder = open_path(start, path, os.O_DIRECTORY, RESOLVE_IN_ROOT | RESOLVE_NO_MAGICLINKS)
+    finally:
+        os.close(start)
     try:
         yield folder
     finally:

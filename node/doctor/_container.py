@@ -5,6 +5,7 @@ from pathlib import Path
 
 from ...rules import WorkloadOptions
 from ..containers._commands import Containers, remove_container
+from ..files._shares import Shares
 from ..system._disks import mount_disk
 from ..system._loop_disks import make_traversable, remove_folder
 from ..system._podman_storage import Storage
@@ -26,7 +27,7 @@ def run_test_container(folder: Path) -> None:
     home = make_traversable(make_traversable(folder) / "workloads") / "container"
     workload = LocalWorkload("0-0", "container", _CUSTOMER, spec, f"wm-test-{short_hash(folder)}", home)
     storage = Storage(folder, _IMAGE_SPACE)
-    containers = Containers(storage.podman, str)
+    containers = Containers(storage.podman, str, Shares(folder))
     podman = storage.podman
     try:
         storage.open()

@@ -1,6 +1,7 @@
-"""The files that are copied into containers, and what programs write outside of their volumes.
+"""The files that containers get beside their volumes, and what programs write outside of those.
 
-Begin with `_copies`. `_handover` takes them along when their folder becomes a volume.
+Begin with `_copies`. `_handover` takes them along when their folder becomes a volume. `_shares` mounts the
+real files and folders of the machine for its owner.
 """
 
 __all__: list[str] = []

@@ -9,6 +9,7 @@ from dataclasses import dataclass
 from pathlib import Path, PurePosixPath
 
 from ...errors import Conflict, InputError, NotFound, Unavailable, WorkloadManagerError
+from ...rules.hosting._data_layout import is_within
 from ..containers._arguments import normal_path
 from ..containers._volume_copy import empty_folder
 from ..containers._volume_populate import COPY_TIMEOUT, keep_owner, open_folder, path_to
@@ -46,7 +47,21 @@ class Archives:
         path = PurePosixPath(self._path)
         if any(path in PurePosixPath(mountpoint).parents for mountpoint in folders):
             return None
+        if self._find_shared(workload):
+            return None
         return _locate(folders, path)
+
+    def _find_shared(self, workload: LocalWorkload) -> str:
+        """Return a folder of the node that is mounted at, above or below the folder; empty if there is none."""
+        for target, source in workload.options.folders.items():
+            if is_within(self._path, normal_path(target)) or is_within(normal_path(target), self._path):
+                return source
+        return ""
+
+    def check_replaceable(self, workload: LocalWorkload) -> None:
+        """Refuse an import that would delete files of the node itself."""
+        if source := self._find_shared(workload):
+            raise Conflict(f"--replace would delete files in {source} on the server; leave it out, or use cp")
 
     def list_copies(self, workload: LocalWorkload) -> list[Copy]:
         """Return the copied files in the folder. A volume has only their empty mount points."""

@@ -288,6 +288,8 @@ class Tools:
         stops = request.stop
         archives = Archives(self._inside, work, self._task, _folder_in(request.path))
         was_up = is_up(task)
+        if request.replace:
+            archives.check_replaceable(task.workload)
         if stops:
             archives.check_quiet(task.workload)
         with self._inside.importing(task.workload, work.wait), self._entered(work, stops=stops) as entered:

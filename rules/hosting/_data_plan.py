@@ -23,17 +23,8 @@ from ._plan import is_replaced
 from ._registries import program_of
 
 _POSTGRES = re.compile(r"docker://docker\.io/library/postgres:(?:([0-9]+)|latest|alpine).*")
+_SHARED_INSTEAD = "a folder of the server takes its place"
 _POSTGRES_MOVED_IN = 18  # the version whose image has its ``VOLUME`` one folder higher
-_LOGINS = (
-    (re.compile("postgres|postgis|pgvector|timescale"), "ALTER ROLE in psql", ("POSTGRES_PASSWORD",)),
-    (
-        re.compile("mysql|mariadb|percona"),
-        "ALTER USER in its client",
-        ("MYSQL_PASSWORD", "MYSQL_ROOT_PASSWORD", "MARIADB_PASSWORD", "MARIADB_ROOT_PASSWORD"),
-    ),
-    (re.compile("mongo"), "db.changeUserPassword() in mongosh", ("MONGO_INITDB_ROOT_PASSWORD",)),
-)
-"""The databases that read passwords only at their first start: the program, how to change one, and the variables."""
 
 Fate = Literal["moved", "at risk", "unmounted", "abandoned", "deleted", "discarded"]
 Inspected = Mapping[int, Collection[str]]
@@ -188,6 +179,7 @@ def plan_data(revising: Revising, inspected: Inspected | None = None) -> list[Da
         changes += [change for change in own_disk if all(change.path != other.path for other in copied)]
         changes += copied
         changes += _plan_volumes(revising, container, container.new, declared)
+        changes += _plan_shared_folders(container, container.new)
     return changes
 
 
@@ -288,6 +280,9 @@ def _plan_own_disk(
         if find_mountpoint(_list_tmpfs(new), path):
             yield container.describe(path, "unmounted", "goes out of sight: a tmpfs takes its place")
             continue
+        if find_mountpoint(_get_options(new).folders, path):
+            yield container.describe(path, "unmounted", f"goes out of sight: {_SHARED_INSTEAD}")
+            continue
         for inner in sorted(mountpoint for mountpoint in added if is_within(mountpoint, path)):
             yield container.describe(inner, "moved", f"moves to the volume {revising.name_volume(mounts[inner])}")
         if declared is None:
@@ -303,7 +298,7 @@ def _plan_volumes(
 ) -> Iterator[DataChange]:
     """Yield what becomes of the folders that are on volumes."""
     mounts = revising.list_mounts(new)
-    covered = [*mounts, *_list_tmpfs(new)]
+    covered = [*mounts, *_list_tmpfs(new), *_get_options(new).folders]
     folders = container.declared if declared is None else declared
     old = {path: path for path in container.report.image_volumes} | container.mounts
     wanted = {path: path for path in folders if not find_mountpoint(covered, path)} | mounts
@@ -327,6 +322,14 @@ def _plan_volumes(
             )
         elif declared and _keeps_data_elsewhere(revising, container, new, path, declared):
             yield container.describe(path, "abandoned", f"{hidden}: {_describe_image(declared)}")
+
+
+def _plan_shared_folders(container: _Container, new: WorkloadRef) -> Iterator[DataChange]:
+    """Yield the folders of its node that a container no longer has at their paths."""
+    for path, folder in _get_options(container.old).folders.items():
+        if _get_options(new).folders.get(path) != folder and not container.report.reverted:
+            reason = f"stays in {brief(folder, 200)} on the server, but goes out of sight"
+            yield container.describe(path, "unmounted", reason)
 
 
 def _list_tmpfs(ref: WorkloadRef) -> list[str]:
@@ -359,29 +362,13 @@ def _describe_mount(revising: Revising, new: WorkloadRef, path: str, gwid: str) 
         return "the top of that volume is mounted there"
     if path in mounts:
         return f"the volume {revising.name_volume(mounts[path])} takes its place"
+    if find_mountpoint(_get_options(new).folders, path):
+        return _SHARED_INSTEAD
     if any(is_within(file, path) for file in list_copies(_get_options(new))):
         return "the folder becomes a copy of files"
     if elsewhere := [mountpoint for mountpoint, volume in mounts.items() if volume == gwid]:
         return f"that is mounted at {brief(elsewhere[0], 200)} instead"
     return "that is no longer mounted"
-
-
-def warn_of_passwords(revising: Revising) -> Iterator[str]:
-    """Yield a warning for each database that has data, and gets a password which it reads only at its first start."""
-    for container in revising.list_containers():
-        old = container.old.container
-        if container.new is None or not (old.volumes or container.report.image_volumes):
-            continue
-        before = {**old.environment, **old.secret_environment}
-        after = {**container.new.container.environment, **container.new.container.secret_environment}
-        for program, way, variables in _LOGINS:
-            changed = [name for name in variables if before.get(name) and after.get(name, "") not in ("", before[name])]
-            if changed and program.search(program_of(old.flist)):
-                yield (
-                    f"Warning: {container.name} reads {' and '.join(changed)} only while its database is empty, so a "
-                    f"new password locks its clients out. Change it in the database, too: with {way}, through "
-                    f"workloadmanager exec {format_gwid(revising.reservation.id, old.workload_id)}."
-                )
 
 
 def _get_options(ref: WorkloadRef) -> WorkloadOptions:

@@ -138,9 +138,12 @@ def check_option_support(workloads: Sequence[WorkloadRef], nodes: Mapping[str, A
         features = nodes.get(node_id, AVAILABLE).features
         advice = f"its farmer has to upgrade it, or {_OTHERS}"
         if "options" in features:
-            lacking = ", ".join(_list_unsupported_options(ref, features))
-            if lacking:
-                yield Problem(f"node {node_id!r} does not support {lacking}; {advice}", ref.node_path(0))
+            lacking = _list_unsupported_options(ref, features)
+            if "folders" in lacking:
+                message = f"node {node_id!r} shares no folders; there, give them to setup or node join, with --share"
+                yield Problem(message, ref.node_path(0))
+            elif lacking:
+                yield Problem(f"node {node_id!r} does not support {', '.join(lacking)}; {advice}", ref.node_path(0))
         elif ref.options:
             yield Problem(f"node {node_id!r} does not support names and other options; {advice}", ref.node_path(0))
         elif _is_connected(ref, networks):

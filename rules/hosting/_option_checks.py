@@ -28,7 +28,15 @@ from ..reservation._resources import container_resources
 MAX_FILES_BYTES = 128 * 1024
 """The size of all files of one container together."""
 
-_MAX_ENTRIES = {"aliases": 16, "tmpfs": 32, "files": 128, "depends_on": 64, "secrets": 512, "read_only": 128}
+_MAX_ENTRIES = {
+    "aliases": 16,
+    "tmpfs": 32,
+    "files": 128,
+    "depends_on": 64,
+    "secrets": 512,
+    "read_only": 128,
+    "folders": 64,
+}
 _MAX_NAMES_BYTES = 16 * 1024  # of all names and aliases, as each container gets them all
 _MAX_COMMAND_BYTES = 64 * 1024
 _MAX_LOGIN_BYTES = 16 * 1024
@@ -146,6 +154,7 @@ def check_fields(options: WorkloadOptions, path: str, entrypoint: str, mountpoin
     yield from _check_mount_targets(options, path, mountpoints)
     yield from _check_stopping(options, path)
     yield from _check_read_only(options.read_only, f"{path}.read_only")
+    yield from _check_folders(options.folders, f"{path}.folders")
     if options.hostname and (reason := name_problem(options.hostname, MAX_NAME)):
         yield Problem(f"{brief(options.hostname, 40)!r} {reason}", f"{path}.hostname")
     if options.healthcheck:
@@ -159,6 +168,13 @@ def _check_read_only(mountpoints: Sequence[str], path: str) -> Iterator[Problem]
     for position, mountpoint in enumerate(mountpoints):
         if not _is_path(mountpoint):
             yield Problem("is not an absolute path in the container, such as /data", f"{path}[{position}]")
+
+
+def _check_folders(folders: Mapping[str, str], path: str) -> Iterator[Problem]:
+    """Check the paths of the node that a container mounts."""
+    for target, source in folders.items():
+        if not _is_path(source):
+            yield Problem("is not an absolute path on the node, such as /srv/media", f"{path}.{brief(target)}")
 
 
 def _check_stopping(options: WorkloadOptions, path: str) -> Iterator[Problem]:
@@ -231,10 +247,11 @@ def _is_path(text: str) -> bool:
 
 
 def _check_mount_targets(options: WorkloadOptions, path: str, mountpoints: Iterable[str]) -> Iterator[Problem]:
-    """Check where files and tmpfs go. They can be inside a volume or a tmpfs, but nothing is inside a file."""
+    """Check where files, tmpfs and folders go. They can be inside other mounts, but nothing is inside a file."""
     taken = dict.fromkeys(filter(None, map(read_path, mountpoints)), "a volume")
     wanted = [(f"tmpfs[{index}]", text.partition(":")[0], "a tmpfs") for index, text in enumerate(options.tmpfs)]
     wanted += [(f"files.{brief(name)}", name, "a file") for name in options.files]
+    wanted += [(f"folders.{brief(name)}", name, "a folder of the node") for name in options.folders]
     files: dict[str, str] = {}
     for field, text, what in wanted:
         where = f"{path}.{field}"

@@ -55,6 +55,8 @@ def _label_options(options: WorkloadOptions) -> Iterator[tuple[str, str]]:
         yield "tmpfs", mount
     for path, file in options.files.items():
         yield "file", _describe_file(path, file)
+    for target, source in options.folders.items():
+        yield "from the server", f"{source} at {target}"
     yield "read-only", ", ".join(options.read_only)
     if options.healthcheck:
         yield "health check", _describe_healthcheck(options.healthcheck)

@@ -97,8 +97,16 @@ def _describe_workload(ref: WorkloadRef, action: Literal["add", "remove"]) -> Di
     values = _flatten_fields(ref)
     sizes = ", ".join(_format_field(field, values[field]) for field in _UNITS if field in values)
     backups = _describe_backups(None, ref.options) if action == "add" else _describe_backups(ref.options, None)
-    details = "; ".join([*backups, sizes])
+    folders = [_describe_folders(ref)] if action == "add" and values["folders"] else []
+    details = "; ".join([*backups, *folders, sizes])
     return Difference(ref.workload.workload_id, ref.kind.name, _get_name(ref), action, (), details, ref.node_ids)
+
+
+def _describe_folders(ref: WorkloadRef) -> str:
+    """Return which folders of its node a container mounts."""
+    folders = ref.options.folders if ref.options else {}
+    listed = _abridge_names([f"{brief(source, 200)} at {brief(target, 200)}" for target, source in folders.items()])
+    return f"from the server, it mounts {listed or 'nothing any more'}"
 
 
 def _describe_backups(old: WorkloadOptions | None, new: WorkloadOptions | None) -> Iterator[str]:
@@ -197,6 +205,8 @@ def _describe_changes(fields: list[str], old: WorkloadRef, new: WorkloadRef) -> 
         group, _, name = field.partition(".")
         if field in _UNITS and field in before and field in after:
             parts[f"{_format_field(field, before[field])} → {_format_value(field, after[field])}"] = []
+        elif field == "folders":
+            parts[_describe_folders(new)] = []
         elif field == "stopped":
             parts["it stops" if after[field] else "it starts"] = []
         elif field == "pull" and _count_pulls(new) < _count_pulls(old):

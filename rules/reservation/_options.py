@@ -95,6 +95,7 @@ class WorkloadOptions(_Part, frozen=True):
     hostname: str = ""  # by default its name
     backup: Backup | None = None
     restore: Restore | None = None  # only beside ``backup``
+    folders: Mapping[str, str] = {}  # the files and folders of its node that it mounts, by their path in the container
 
 
 Options = tuple[WorkloadOptions, ...]
@@ -102,6 +103,9 @@ Options = tuple[WorkloadOptions, ...]
 
 SEALABLE = ("entrypoint", "command", "files", "healthcheck", "registry_login")
 """The options that can be secret."""
+
+FOLDERS_FEATURE = "folders"
+"""The feature of a node that has an owner, who can share its folders with her apps."""
 
 OPTION_FEATURES: Mapping[str, str] = {
     "stop_grace_period": "stop",
@@ -111,6 +115,7 @@ OPTION_FEATURES: Mapping[str, str] = {
     "hostname": "hostname",
     "backup": BACKUP_FEATURE,
     "restore": BACKUP_FEATURE,
+    "folders": FOLDERS_FEATURE,
 }
 """The feature that a node needs for an option, where ``options`` is not enough."""
 

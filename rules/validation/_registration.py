@@ -61,6 +61,7 @@ def check_registration(
         problems += check_recovery_support(refs, known.availability)
         problems += check_other_nodes(refs, known.availability)
         problems += check_option_support(refs, known.availability)
+        problems += _check_sharing(reservation.customer_tid, refs, known)
     if known.hardware:
         problems += _check_hardware(known, refs)
     problems += check_networks(data)
@@ -84,6 +85,13 @@ def _check_refusals(customer_tid: int, refs: Sequence[WorkloadRef], known: Known
         elif known.is_closed_pool(node_id, customer_tid):
             problems.append(Problem(f"node {node_id!r} takes no order, as {_CLOSED_POOL}; choose another node", path))
     return problems
+
+
+def _check_sharing(customer_tid: int, refs: Sequence[WorkloadRef], known: KnownEntries) -> Iterator[Problem]:
+    """Check that only the farmer of a node mounts its folders. The node checks that, too."""
+    for ref in refs:
+        if ref.options and ref.options.folders and known.farmers.get(ref.node_ids[0], customer_tid) != customer_tid:
+            yield Problem("only the owner of a node can mount its folders; use a volume", ref.node_path(0))
 
 
 def check_revision(case: Case, proposal: Proposal, text: str, known: KnownEntries, settings: Settings) -> list[Problem]:
@@ -116,6 +124,7 @@ def check_revision(case: Case, proposal: Proposal, text: str, known: KnownEntrie
         problems += check_other_nodes(refs, known.availability)
     reachable = [ref for ref in changed if case.lost_nodes().isdisjoint(ref.node_ids)]  # a lost node has no offer
     problems += check_option_support(reachable, known.availability)
+    problems += _check_sharing(case.reservation.customer_tid, reachable, known)
     problems += check_networks(proposal.data)
     problems += check_sites(proposal.sites, proposal.data, known.availability, kept=case.terms.sites)
     problems += _find_private_keys(with_fields(case.reservation, json=text, data_reservation=proposal.data))

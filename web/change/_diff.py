@@ -43,6 +43,7 @@ _OPTIONS = (
     "stopped",
     "read_only",
     "hostname",
+    "folders",
     "backup",
     "restore",
     "sealed",

@@ -42,6 +42,7 @@ with none, they are uploaded to the node."""
 FROM_DOCKER = "Give a new app the data of its stopped containers under Docker or podman."
 NO_START = "With --from-docker, only order it and get its images ready, while the old containers still run."
 PUBLISH = "Serve a service over HTTPS, by default under the name of the reservation; can be repeated."
+SHARE = "Give the mounts in this folder the real files of your own server; can be repeated."
 UNPUBLISH = "Remove a name; can be repeated."
 TAKE_OVER = "Take a name, with its visitors, from another of your reservations; can be repeated."
 PROFILE = "Also run the services of this profile; can be repeated. By default those of COMPOSE_PROFILES."
@@ -62,6 +63,7 @@ class UpFlags:
     unpublish: Annotated[Several, Option(metavar="NAME", help=UNPUBLISH)] = None
     take_over: Annotated[Several, Option(metavar="NAME", help=TAKE_OVER)] = None
     gateway: Gateway = ""
+    share: Annotated[Several, Option(metavar="DIR|none", help=SHARE)] = None
     profile: Annotated[Several, Option(metavar="NAME", help=PROFILE)] = None
     image: Annotated[Several, Option(metavar="SERVICE=IMAGE", help="The image of a service; can be repeated.")] = None
     build: Annotated[bool, Option("--build", help=BUILD)] = False
@@ -141,6 +143,7 @@ def _read_choices(typed: UpFlags, services: list[str]) -> drafts.Choices:
         from_docker=typed.from_docker,
         profiles=typed.profile or (),
         publish=typed.publish or (),
+        share=typed.share or (),
         registry=typed.registry,
         images=by_name("--image", typed.image, "web=nginx:1.27"),
         cpus=by_name("--cpu", typed.cpu, "web=0.5"),
@@ -162,6 +165,7 @@ def _make_plan(client: apps.Client, file: apps.File, typed: UpFlags, choices: dr
         from_docker=typed.from_docker,
         no_start=typed.no_start,
         publish=choices.publish,
+        share=choices.share,
         unpublish=typed.unpublish or (),
         take_over=typed.take_over or (),
         profile=choices.profiles,

@@ -24,6 +24,7 @@ from ._node_firewall import offer_to_open
 from ._node_gateway import check_name_price, gateway_warnings
 from ._node_options import NodeOptions
 from ._node_run import CONNECTION, as_root, key_in, own_program, refuse_machine, warn_of_nat
+from ._node_shares import require_owner, require_shares
 from ._node_unit import LOG, NAME, install_unit, last_lines, refuse_another_node
 
 if TYPE_CHECKING:
@@ -62,7 +63,9 @@ def join_farm(
     server = str(address.parse_address(address.server_beside(url.strip()), path="URL"))
     check_name_price(typed.name_price)
     typed.gateway()  # invalid options are reported before problems of the machine
+    require_owner(typed.share, typed.owner_id)
     _refuse(problems(as_root=as_root()))
+    require_shares(typed.share)
     options, _ = typed.checked()
     key = key_in(options.folder)
     if has_systemd():

@@ -15,6 +15,7 @@ from ..._command import Interval
 from ..._files import SINGLE_HOST
 from ..._lazy import address, rules
 from ._node_gateway import Acme, Domain, Listen, NamePrice, gateway_options
+from ._node_shares import OwnerId, Shares, read_shares
 
 if TYPE_CHECKING:
     from ....node import GatewayOptions, Options
@@ -67,6 +68,8 @@ class NodeOptions:
     allow_mail: Annotated[bool | None, Option("--allow-mail/--no-allow-mail", help=MAIL)] = None
     open_firewall: Annotated[bool | None, Option("--open-firewall/--no-open-firewall", help=FIREWALL)] = None
     bandwidth: Annotated[str, Option(metavar="RATE", help=BANDWIDTH)] = ""
+    share: Shares = None
+    owner_id: OwnerId = 0
     trial_time: Annotated[int, Option(metavar="SECONDS", min=1, max=3600, help=TRIAL)] = 10
     gateway_domain: Domain = ""
     gateway_listen: Listen = ""
@@ -89,6 +92,7 @@ class NodeOptions:
         registries = tuple(map(_registry, self.allow_registry or ()))
         bandwidth = parse_bandwidth(self.bandwidth, path="--bandwidth")
         pool = self._read_pool()
+        shares = read_shares(self.share, self.data_dir)
         folder = _folder(self.data_dir)
         if pool:
             check_pool_size(folder, pool, images)
@@ -108,6 +112,8 @@ class NodeOptions:
             pool=pool,
             open_firewall=self.open_firewall,
             server_port=find_server_port(),
+            owner_id=self.owner_id,
+            shares=shares,
         )
         return options, _limit_capacity(capacity_of(folder, images, self.overcommit), self)
 
@@ -143,7 +149,9 @@ class NodeOptions:
                 argv.append(option if given else option.replace("--", "--no-"))
                 continue
             for value in given if isinstance(given, list) else [given]:
-                text = str(value.absolute()) if isinstance(value, Path) else " ".join(str(value).split())
+                text = str(value.absolute() if isinstance(value, Path) else value)
+                if field.name not in ("data_dir", "share"):  # the spaces in a path count
+                    text = " ".join(text.split())
                 if not text.isprintable():
                     raise InputError(f'"{printable(text)}" has a control character', path=option)
                 argv.append(f"{option}={text}")

@@ -31,6 +31,7 @@ from ..._session import Session
 from ..._text import is_journal
 from ._node_gateway import Domain, Listen, check_name_price, gateway_options, gateway_warnings
 from ._node_options import NODE_FOLDER, SSH_PORT, NodeFolder, NodeOptions, SshPort, find_server_port
+from ._node_shares import require_owner
 
 if TYPE_CHECKING:
     from ....models.manager import Manager
@@ -149,6 +150,7 @@ def run(
     if session.can_ask:
         check_name_price(typed.name_price)
     gateway = typed.gateway()
+    require_owner(typed.share, typed.owner_id)
     _refuse(problems(as_root=as_root()), farm)
     following = session.command_line("up")  # without the options that sudo needs
     use_files_of_caller(session)

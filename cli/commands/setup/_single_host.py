@@ -22,6 +22,7 @@ from .._systemd import is_active, run, systemctl
 from ..farmer._node_join import node_command, start_node
 from ..farmer._node_options import RATIONS
 from ..farmer._node_run import is_behind_nat, key_in
+from ..farmer._node_shares import read_shares, require_shares
 from ..farmer._node_unit import NAME as NODE
 from ..farmer._node_unit import refuse_another_node
 from ._preparation import examine_node, find_public_address, gateway_of, list_needs, prepare_machine
@@ -45,6 +46,8 @@ _POLL_INTERVAL = 1  # seconds
 def set_up(session: Session, grid: SingleHost, owner: str, node_options: dict[str, Any], *, yes: bool) -> None:
     """Install a single host, or bring it up to date, and print the invitation of its owner."""
     typed = grid.choose_node_options(node_options)
+    read_shares(typed.share, typed.data_dir)  # before anything changes
+    require_shares(node_options.get("share"))
     opens_firewall = prepare_machine(session, grid.host, typed, yes=yes)
     if opens_firewall:
         typed = grid.choose_node_options({"open_firewall": True})
@@ -78,6 +81,8 @@ def set_up(session: Session, grid: SingleHost, owner: str, node_options: dict[st
 
     manager = session.with_resource(client.connect(LOCAL_SERVER, role="operator", secret=grid.secret))
     farm = _provide_farm(manager, node_id, owner, grid.url)
+    if typed.share:
+        typed = replace(typed, owner_id=typed.owner_id or farm.threebot_id)
     session.note(f"Starting the node, with {typed.pool} for all apps…" if typed.has_pool else "Starting the node…")
     start_node(manager, LOCAL_SERVER, node_id, options.folder, node_command(LOCAL_SERVER, farm.id, typed.argv()))
     if not _has_backups():  # each further one would push a nightly backup out

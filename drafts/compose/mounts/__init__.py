@@ -1,8 +1,9 @@
 """``volumes``, ``tmpfs``, ``configs`` and ``secrets`` of a Compose file. Begin with `_mounts`.
 
-_mounts   reads each mount, and decides whether it is a volume or a copy
+_mounts   reads each mount, and decides whether it is a volume, a copy or shared
 _copies   the files of copies, configs and secrets
 _volumes  which volume a mount gets: the one that it has already, that of the same folder, or a new one
+_shares   which mounts get the real folders of her own server
 _names    what follows from the name of a path
 """
 

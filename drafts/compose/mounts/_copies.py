@@ -51,6 +51,8 @@ class Copies:
     def add_missing(self, service: Service, part: Part, written: str, target: str) -> None:
         """Record a file that this computer lacks. That is an error, unless the service has it already."""
         advice = "put it there, or end it with / if it is a folder" if ".volumes[" in part.path else "put it there"
+        if ".volumes[" in part.path and written.startswith("/"):
+            advice += "; for a file of your own server, give --share"
         refusal = part.problem(f"the file {brief(written)} is not in the project's folder; {advice}")
         self._reader.lacks(Reading(service.name, "files", target, written, unset=(written,)), refusal)
         service.copies[target] = written

@@ -2,7 +2,7 @@
 
 import posixpath
 import re
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Sequence
 from functools import partial
 from typing import NamedTuple
 
@@ -16,10 +16,12 @@ from .._reader import Reader
 from .._tree import Part
 from ._copies import CannotCopy, Copies, is_external, read_mode
 from ._names import CLOCK_PATH, SYSTEM_PATH, is_data, is_file_name, may_be_folder
+from ._shares import Shares
 from ._volumes import Volumes
 
 _SHORT = re.compile(r"(?:((?:[A-Za-z]:(?=[\\/].*:/))?[^:]*):)?([^:]*)(?::([\w, ]*))?", re.DOTALL)
 _WINDOWS = re.compile(r"[A-Za-z]:[\\/]|\.{1,2}\\")
+_SHARE_ADVICE = "; for the real folder of your own server, give --share"
 _DEPENDENCIES = ("node_modules", ".venv", "venv", "vendor", ".next", ".nuxt", "__pycache__")
 """Files for development mount volumes at these folders of the code. After an update, they would have old content."""
 
@@ -35,13 +37,15 @@ class _Mount(NamedTuple):
 class Mounts:
     """Reads the mounts of all services, which share volumes and the size limit for files. Their aliases come first."""
 
-    def __init__(self, reader: Reader, skipped: Part) -> None:
+    def __init__(self, reader: Reader, extension: Part, shares: Sequence[str]) -> None:
         self._reader = reader
         self._text = reader.text
         self._copies = Copies(reader)
         self._volumes = Volumes(reader)
+        self._shares = Shares(reader, extension.get("share"), shares)
         self._skipped: dict[str, Part] = {}  # the entries of ``skip_mounts``
         self._sources: set[str] = set()
+        skipped = extension.get("skip_mounts")
         with reader.at(skipped):
             self._skipped = {_normalize(self._text(part)): part for part in skipped.items()}
         self._is_moving_in = reader.project.from_docker
@@ -65,7 +69,13 @@ class Mounts:
         """Record what a mounted folder means for the other services that mount it."""
         name, written = self._locate(mount.source)
         typed = mount.part.get("source") if isinstance(mount.part.content, dict) else mount.part
-        is_fixed = name is not None and not mount.source.startswith("/") and "$" not in typed.typed()
+        has_variable = "$" in typed.typed()
+        if _normalize(mount.source) not in self._skipped:
+            with self._reader.at(mount.part):
+                self._shares.look_at(service, target, written, has_variable=has_variable)
+        if self._shares.has(service, target):
+            return
+        is_fixed = name is not None and not mount.source.startswith("/") and not has_variable
         self._volumes.keep(service, target, written, is_fixed=is_fixed)
         if not mount.is_read_only and self._can_move_in(service, mount.source, target):
             self._data_folders.add(written)
@@ -103,7 +113,7 @@ class Mounts:
                 require_code_in_image(self._reader, service, written, target, f"{error}{advice}")
                 return False
             self._volumes.add_folder(service, mount.part, written, target)
-        if mount.is_read_only and (target in service.volumes or target in service.copies):
+        if mount.is_read_only and target in (*service.volumes, *service.copies, *service.folders):
             service.settings.setdefault("read_only", []).append(target)
         return True
 
@@ -127,7 +137,7 @@ class Mounts:
             written = mount.source or f"{service.name}:{target}"
             has_code = parent in left_out or (service.build and not mount.source)
             return bool(has_code) and name in _DEPENDENCIES and not self._volumes.exists(written)
-        if not mount.source:
+        if not mount.source or self._shares.has(service, target):
             return False
         _, written = self._locate(mount.source)
         is_code = is_built_in(self._reader, service, written, target)
@@ -138,6 +148,7 @@ class Mounts:
         for source, part in self._skipped.items():
             if source not in self._sources:
                 self._reader.note(part, "is ignored: no service mounts it")
+        self._shares.note_unused()
         self._volumes.refuse_nested()
         with self._reader.at(declared := self._reader.top.get("volumes")):
             for name, part in declared.fields().items():
@@ -249,6 +260,8 @@ class Mounts:
         name, written = self._locate(source)
         if CLOCK_PATH.fullmatch(written):
             self._reader.note(part, "is ignored: containers have UTC; set the variable TZ for another zone")
+        elif self._shares.has(service, target):
+            self._shares.add(service, part, target)
         elif SYSTEM_PATH.fullmatch(written):
             raise part.error(f"{brief(written)}: {keys.SHARED}")
         elif self._is_volume_already(service, written, target):
@@ -266,7 +279,7 @@ class Mounts:
         else:
             self._volumes.add_folder(service, part, written, target)
             note = f"{brief(written)} becomes the volume {service.volumes[target]}; nothing is copied"
-            self._note_empty(part, note if name else note + advise_on_code(service, written))
+            self._note_empty(part, note if name else note + (advise_on_code(service, written) or _SHARE_ADVICE))
 
     def _describe_volume(self, service: Service, written: str, target: str) -> str:
         name = service.volumes[target]

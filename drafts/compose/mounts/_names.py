@@ -11,6 +11,7 @@ from collections.abc import Iterable
 from ....errors import InputError
 from ....rules import MAX_NAME, File, name_problem
 from .._folder import Folder
+from .._reader import Reader
 
 SYSTEM_PATH = re.compile(
     r"/(?:etc|home|root|var|var/lib|tmp)?|~|.*\.sock|/etc/(?:passwd|group|shadow|hosts|machine-id|os-release)"
@@ -21,6 +22,14 @@ _FILE_NAME = re.compile(r"(?i:.*[^.]\.(?!d$)[a-z][a-z0-9]{0,9})|[A-Z][a-z]+file|
 """The name of a file, as nginx.conf or Caddyfile. For a missing source, only its name tells a file from a folder."""
 _NO_LETTERS = re.compile("[^A-Za-z0-9]+")  # nor digits
 _SETTINGS = re.compile(r".*\.(?:conf|cfg|cnf|ini|env|json|toml|xml|ya?ml|properties|sh|sql|pem|crt|key)")
+
+
+def find_place(reader: Reader, written: str) -> str:
+    """Return where a source is on this computer."""
+    home = reader.variable("HOME")
+    if home and written.startswith("~/"):
+        written = f"{home.text}/{written.removeprefix('~/')}"
+    return reader.folder.locate(written)
 
 
 def volume_names(written: str, host_names: Iterable[str]) -> tuple[str, str]:

@@ -10,7 +10,7 @@ from ....schema import brief
 from .._project import Service, Volume
 from .._reader import Reader
 from .._tree import Part
-from ._names import is_of_folder, is_respelled, volume_names
+from ._names import find_place, is_of_folder, is_respelled, volume_names
 
 
 class Volumes:
@@ -34,7 +34,7 @@ class Volumes:
         """
         present = self._reader.deployed.mounts.get(service.name, {}).get(target, "")
         own = self.name_after(written)
-        place = self._find_place(written)
+        place = find_place(self._reader, written)
         is_edited = is_fixed and not is_respelled(present, own, self._reader.name)
         if is_of_folder(present) and not is_edited:
             self._kept[service.name, target] = present
@@ -66,7 +66,7 @@ class Volumes:
     def add_folder(self, service: Service, part: Part, written: str, target: str) -> None:
         """Mount the volume of a folder. All spellings of one folder get the same."""
         own = self.name_after(written)
-        place = self._find_place(written)
+        place = find_place(self._reader, written)
         name = self._kept.get((service.name, target))
         if name is None:
             name = own if self.exists(written) else self._by_place.get(place, own)
@@ -80,17 +80,11 @@ class Volumes:
         if own.lower() in self._host_names:
             raise volume.part.error(f"its volume would have the name {own}, which a service has; rename one")
         taken = self._claims.setdefault(own.lower(), written)
-        if self._find_place(taken) != self._find_place(written):
+        if find_place(self._reader, taken) != find_place(self._reader, written):
             raise volume.part.error(f"{brief(written)} and {brief(taken)} would have one name; rename one")
         self._parts.setdefault(written, volume.part)
         self._reader.project.volumes.setdefault(volume.name, volume)
         service.volumes[target] = volume.name
-
-    def _find_place(self, written: str) -> str:
-        home = self._reader.variable("HOME")
-        if home and written.startswith("~/"):
-            written = f"{home.text}/{written.removeprefix('~/')}"
-        return self._reader.folder.locate(written)
 
     def refuse_nested(self) -> None:
         """Refuse each folder that is inside of another one."""

@@ -1,0 +1,81 @@
+"""Decides which mounts get the real files and folders of the customer's own server (``docs/shared-folders.md``)."""
+
+import posixpath
+import re
+from collections.abc import Sequence
+
+from ....errors import InputError
+from ....rules.hosting._data_layout import is_within
+from ....schema import brief
+from .._project import Service
+from .._reader import Reader
+from .._tree import Part
+from ._names import find_place
+
+_START = re.compile(r"\A(?:\.\.?/|~/)+")  # the part of a path that differs between computers
+
+
+class Shares:
+    """The shared folders of a project: those of the flags, or else of its key ``share``, or else the deployed ones."""
+
+    def __init__(self, reader: Reader, key: Part, flags: Sequence[str]) -> None:
+        self._reader = reader
+        self._listed: dict[str, Part] = {}
+        self._folders: dict[tuple[str, str], str] = {}  # by service and mount point
+        if flags:
+            self._read([Part(text.replace("$", "$$"), "--share") for text in flags])
+        else:
+            with reader.at(key):
+                self._read(key.items())
+        deployed = [folder for folders in reader.deployed.folders.values() for folder in folders.values()]
+        self._shares = deployed if key.content is None and not flags else list(self._listed)
+
+    def _read(self, parts: Sequence[Part]) -> None:
+        for part in parts:
+            with self._reader.at(part):
+                text = self._reader.text(part).strip()
+                if text.startswith("/"):
+                    self._listed[posixpath.normpath(f"/{text.lstrip('/')}")] = part
+                elif text.lower() != "none" or len(parts) > 1:
+                    raise InputError("must be an absolute path on your server, such as /srv/media, or only none")
+
+    def look_at(self, service: Service, target: str, written: str, *, has_variable: bool) -> None:
+        """Decide whether a mount is shared. One that is keeps its folder, from whichever computer she deploys."""
+        place = find_place(self._reader, written)
+        present = self._reader.deployed.folders.get(service.name, {}).get(target, "")
+        is_kept = self._is_shared(present)
+        if is_kept and _may_mean(written, present):
+            self._folders[service.name, target] = present
+        elif self._is_shared(place):
+            self._folders[service.name, target] = place
+        elif is_kept and has_variable:
+            self._folders[service.name, target] = present
+        elif is_kept:
+            advice = "name all folders that are shared now with --share, or give --share none"
+            raise InputError(f"{brief(written)} is not shared, and would replace {brief(present)}; {advice}")
+
+    def _is_shared(self, path: str) -> bool:
+        return path.startswith("/") and any(is_within(path, share) for share in self._shares)
+
+    def has(self, service: Service, target: str) -> bool:
+        """Return whether `look_at` has found a mount to be shared."""
+        return (service.name, target) in self._folders
+
+    def add(self, service: Service, part: Part, target: str) -> None:
+        """Add such a mount to its service."""
+        folder = self._folders[service.name, target]
+        service.settings.setdefault("folders", {})[target] = folder
+        self._reader.note(part, f"{brief(folder, 200)} is mounted from your server, and is in no backup")
+
+    def note_unused(self) -> None:
+        """Note each listed folder that no mount is in."""
+        for share, part in self._listed.items():
+            if not any(is_within(folder, share) for folder in self._folders.values()):
+                self._reader.note(part, f"{brief(share)} is ignored: no service mounts it, or anything in it")
+
+
+def _may_mean(written: str, folder: str) -> bool:
+    """Return whether a source can be some folder of the server, if the project or her home were elsewhere."""
+    if written.startswith("/"):
+        return written == folder
+    return written in (".", "..") or folder.endswith(f"/{_START.sub('', written)}")

@@ -1,0 +1,218 @@
+"""Mounts the folders that the owner of this machine shares with her containers (``docs/shared-folders.md``).
+
+A container has UIDs of its own, so each folder gets an idmapped mount: a file of user 1000 belongs to 1000 inside, too.
+That mount is on the host only while podman sets the container up, and never below a folder that the node deletes.
+"""
+
+import errno
+import os
+import stat
+import sys
+import threading
+from collections.abc import Collection, Iterator, Mapping
+from contextlib import ExitStack, contextmanager, suppress
+from pathlib import Path
+
+from ...errors import InputError, printable
+from ...private_files import replace_private_file
+from ...rules import WorkloadOptions
+from ..containers._arguments import normal_path
+from ..system._loop_disks import make_traversable
+from ..system._mounts import (
+    AT_FDCWD,
+    RESOLVE_BENEATH,
+    RESOLVE_NO_MAGICLINKS,
+    RESOLVE_NO_SYMLINKS,
+    attach_mounts,
+    clone_mounts,
+    detach_mounts,
+    open_path,
+    open_user_namespace,
+    restrict_mounts,
+)
+from ..system._process import short_hash
+from ..system._workload import UIDS_PER_CUSTOMER, LocalWorkload
+
+_STAGES = Path("/run/workloadmanager-shares")
+_DISKS_FILE = "shared-disks"  # in the node's folder: the mount points on which shared folders have been
+_OF_THE_SYSTEM = (
+    *("/bin", "/boot", "/dev", "/etc", "/lib", "/lib32", "/lib64", "/proc", "/run", "/sbin", "/snap", "/sys", "/usr"),
+    *("/var/backups", "/var/cache", "/var/lib", "/var/log", "/var/spool", "/opt/pipx", sys.prefix),
+)
+
+
+def check_share(share: Path, node_folder: Path) -> None:
+    """Refuse a path through which an app could take over the machine, or reach the data of others."""
+    label = printable(str(share))
+    if not share.is_absolute() or ".." in share.parts or share.root != "/":
+        raise InputError(f'"{label}" is not a plain absolute path, such as /srv/media', path="--share")
+    for closed in (node_folder.resolve(), *map(Path, _OF_THE_SYSTEM)):
+        if share.is_relative_to(closed) or closed.is_relative_to(share):
+            raise InputError(f"{label} would let apps into {closed}; share a folder of data", path="--share")
+    if _has_logins(share):
+        raise InputError(f"{label} would let apps log in as its user; share a folder of data", path="--share")
+
+
+def _has_logins(share: Path) -> bool:
+    """Return whether a path is a home folder, or a hidden part of one. Those have keys and start-up files."""
+    top, *below = share.parts[1:]
+    if top not in ("home", "root"):
+        return False
+    in_home = below[1:] if top == "home" else below
+    return not in_home or in_home[0].startswith(".")
+
+
+class Shares:
+    """The files and folders of this machine that the containers of one customer can mount."""
+
+    def __init__(self, node_folder: Path, owner_id: int = 0, shares: Collection[Path] = ()) -> None:
+        self._owner = str(owner_id)
+        self._shares = shares
+        self._stages = _STAGES / short_hash(node_folder)
+        self._disks_file = node_folder / _DISKS_FILE
+        self._disks_lock = threading.Lock()
+        for folder in list(self._stages.glob("*")):  # left by a crash
+            _remove_stages(folder)
+
+    def explain_refusal(self, workload: LocalWorkload) -> str:
+        """Return why a container must not have its folders; empty if it may."""
+        for source in workload.options.folders.values():
+            if workload.customer != self._owner:
+                return f"only the owner of its node can mount {source}"
+            if not self._find_share(Path(source)):
+                return f"its server does not share {source}; there, give that to setup or node join, with --share"
+        return ""
+
+    def check(self, workload: LocalWorkload, options: WorkloadOptions) -> None:
+        """Raise why the folders of a container cannot be mounted. This leaves a running version of it alone."""
+        with self._open_trees(workload, options):
+            pass
+
+    @contextmanager
+    def mount(self, workload: LocalWorkload, options: WorkloadOptions) -> Iterator[dict[str, Path]]:
+        """Mount the folders of a container for podman, and yield these places by their paths in the container."""
+        if not options.folders:
+            yield {}
+            return
+        folder = make_traversable(self._stages) / workload.name
+        with self._open_trees(workload, options) as trees:
+            folder.mkdir(mode=0o700)  # other users of the machine must not get around the parents of a share
+            try:
+                os.chown(folder, workload.uid_base, workload.uid_base)
+                yield {target: _stage(tree, folder / short_hash(target)) for target, tree in trees.items()}
+            finally:
+                _remove_stages(folder)
+
+    @contextmanager
+    def _open_trees(self, workload: LocalWorkload, options: WorkloadOptions) -> Iterator[Mapping[str, int]]:
+        """Yield a mount for each folder of a container, by its path there. None has a mount point yet."""
+        if not options.folders:
+            yield {}
+            return
+        if refusal := self.explain_refusal(workload):
+            raise RuntimeError(refusal)
+        read_only = set(map(normal_path, options.read_only))
+        sources = {normal_path(target): Path(source) for target, source in options.folders.items()}
+        with ExitStack() as stack:
+            users = stack.enter_context(open_user_namespace(workload.uid_base, UIDS_PER_CUSTOMER))
+            trees = {}
+            for target, source in sources.items():
+                trees[target] = self._clone(source)
+                stack.callback(os.close, trees[target])
+                _map_users(trees[target], users, source, is_read_only=target in read_only)
+            yield trees
+
+    def _find_share(self, source: Path) -> Path | None:
+        """Return the outermost share that has a path. Apps can replace an inner one by a symlink."""
+        return min(filter(source.is_relative_to, self._shares), default=None)
+
+    def _clone(self, source: Path) -> int:
+        """Return a new mount of a shared file or folder. A missing one is not created."""
+        share = self._find_share(source)
+        assert share  # noqa: S101 - `explain_refusal` has found it
+        self._require_disks(source)
+        try:
+            with _open_inside(share, source) as opened:
+                if stat.S_IFMT(os.fstat(opened).st_mode) not in (stat.S_IFDIR, stat.S_IFREG):
+                    raise RuntimeError(f"{source} on its server is neither a folder nor a file")
+                tree = clone_mounts(opened)
+        except OSError as error:
+            reasons = {
+                errno.ENOENT: "it is missing",
+                errno.EXDEV: f"a link on the way is absolute, or leads out of {share}",
+                errno.ELOOP: f"{share} is behind a link, or links make a loop",
+            }
+            reason = reasons.get(error.errno or 0, error.strerror)
+            raise RuntimeError(f"{source} on its server cannot be mounted: {reason}") from error
+        self._remember_disks(source)
+        return tree
+
+    def _require_disks(self, source: Path) -> None:
+        """Refuse the folder that a missing disk leaves behind. An app could take it for its library, and forget all."""
+        for disk in self._read_disks():
+            if source.is_relative_to(disk) and not disk.is_mount():
+                advice = f"mount it, or if the files are no longer on that disk, delete {self._disks_file}"
+                raise RuntimeError(f"the disk at {disk} is not mounted on its server; {advice}")
+
+    def _remember_disks(self, source: Path) -> None:
+        mountpoints = {path for path in (source, *source.parents[:-1]) if path.is_mount()}
+        with self._disks_lock, suppress(OSError):  # a full disk must not keep the app from starting
+            known = self._read_disks()
+            if mountpoints - known:
+                lines = "".join(f"{path}\n" for path in sorted(mountpoints | known))
+                replace_private_file(self._disks_file, os.fsencode(lines))
+
+    def _read_disks(self) -> set[Path]:
+        try:
+            return {Path(os.fsdecode(line)) for line in self._disks_file.read_bytes().splitlines()}
+        except FileNotFoundError:
+            return set()
+
+
+@contextmanager
+def _open_inside(share: Path, source: Path) -> Iterator[int]:
+    """Open a path from its share, so that no symlink of an app leads out."""
+    with ExitStack() as stack:
+        opened = _open_file_or_folder(AT_FDCWD, str(share), RESOLVE_NO_SYMLINKS)
+        stack.callback(os.close, opened)
+        if source != share:
+            inner = str(source.relative_to(share))
+            opened = _open_file_or_folder(opened, inner, RESOLVE_BENEATH | RESOLVE_NO_MAGICLINKS)
+            stack.callback(os.close, opened)
+        yield opened
+
+
+def _open_file_or_folder(start: int, path: str, resolve: int) -> int:
+    try:
+        return open_path(start, path, os.O_PATH | os.O_DIRECTORY, resolve)  # only this mounts a disk on demand
+    except NotADirectoryError:
+        return open_path(start, path, os.O_PATH, resolve)
+
+
+def _map_users(tree: int, users: int, source: Path, *, is_read_only: bool) -> None:
+    try:
+        restrict_mounts(tree, users, is_read_only=is_read_only)
+    except OSError as error:  # NFS, SMB, and most of FUSE
+        if not is_read_only:
+            raise RuntimeError(f"the file system of {source} cannot map users; mount it with :ro") from error
+        restrict_mounts(tree, None, is_read_only=True)
+
+
+def _stage(tree: int, mountpoint: Path) -> Path:
+    if stat.S_ISDIR(os.fstat(tree).st_mode):
+        mountpoint.mkdir()
+    else:
+        mountpoint.touch()
+    attach_mounts(tree, mountpoint)
+    return mountpoint
+
+
+def _remove_stages(folder: Path) -> None:
+    """Unmount the folders of a container from the host. Nothing is deleted recursively, in case that fails."""
+    for mountpoint in list(folder.iterdir()):
+        detach_mounts(mountpoint)
+        if mountpoint.is_dir():
+            mountpoint.rmdir()
+        else:
+            mountpoint.unlink()
+    folder.rmdir()

@@ -1,0 +1,93 @@
+"""The system calls that open a path within a folder, and that mount it for other users. Python has none of them."""
+
+import ctypes
+import os
+from collections.abc import Iterator
+from contextlib import contextmanager
+from pathlib import Path
+
+from ._process import LIBC, spawn
+
+AT_FDCWD = -100  # the working folder, in place of a descriptor
+RESOLVE_NO_MAGICLINKS = 0x02
+RESOLVE_NO_SYMLINKS = 0x04
+RESOLVE_BENEATH = 0x08
+RESOLVE_IN_ROOT = 0x10
+
+# The numbers of the system calls are the same on all architectures.
+_OPEN_TREE = 428
+_MOVE_MOUNT = 429
+_OPENAT2 = 437
+_MOUNT_SETATTR = 442
+
+_AT_EMPTY_PATH = 0x1000
+_AT_RECURSIVE = 0x8000
+_OPEN_TREE_CLONE = 0x01
+_MOVE_MOUNT_F_EMPTY_PATH = 0x04
+_MOUNT_ATTR_RDONLY = 0x01
+_MOUNT_ATTR_NOSUID = 0x02
+_MOUNT_ATTR_NODEV = 0x04
+_MOUNT_ATTR_IDMAP = 0x100000
+_MS_PRIVATE = 0x40000
+_MNT_DETACH = 0x02
+
+
+def open_path(start: int, path: str, flags: int, resolve: int) -> int:
+    """Open a path from the folder ``start``, and return its descriptor. ``resolve`` says where symlinks may lead."""
+    how = (ctypes.c_uint64 * 3)(flags | os.O_CLOEXEC, 0, resolve)
+    try:
+        return _call(_OPENAT2, start, os.fsencode(path), how, ctypes.c_size_t(ctypes.sizeof(how)))
+    except OSError as error:
+        error.filename = path
+        raise
+
+
+def clone_mounts(opened: int) -> int:
+    """Return the descriptor of a new mount of an open path, with all mounts below it. It has no mount point yet."""
+    return _call(_OPEN_TREE, opened, b"", _OPEN_TREE_CLONE | _AT_EMPTY_PATH | _AT_RECURSIVE | os.O_CLOEXEC)
+
+
+def restrict_mounts(tree: int, users: int | None, *, is_read_only: bool) -> None:
+    """Turn off devices and setuid in cloned mounts, and map the owners of files to the user namespace ``users``.
+
+    The mounts become private. Otherwise, to unmount one of them would unmount its original, too.
+    """
+    flags = _MOUNT_ATTR_NOSUID | _MOUNT_ATTR_NODEV
+    if is_read_only:
+        flags |= _MOUNT_ATTR_RDONLY
+    if users is not None:
+        flags |= _MOUNT_ATTR_IDMAP
+    attributes = (ctypes.c_uint64 * 4)(flags, 0, _MS_PRIVATE, users or 0)
+    size = ctypes.c_size_t(ctypes.sizeof(attributes))
+    _call(_MOUNT_SETATTR, tree, b"", _AT_EMPTY_PATH | _AT_RECURSIVE, attributes, size)
+
+
+def attach_mounts(tree: int, mountpoint: Path) -> None:
+    """Give cloned mounts a mount point."""
+    _call(_MOVE_MOUNT, tree, b"", AT_FDCWD, bytes(mountpoint), _MOVE_MOUNT_F_EMPTY_PATH)
+
+
+def detach_mounts(mountpoint: Path) -> None:
+    """Take away all that is mounted at a path. Containers keep their own mounts of it."""
+    while not LIBC.umount2(bytes(mountpoint), _MNT_DETACH):
+        continue
+
+
+@contextmanager
+def open_user_namespace(first_id: int, count: int) -> Iterator[int]:
+    """Yield the descriptor of a user namespace whose users and groups begin at an id of this machine."""
+    with spawn(["unshare", "--user", "sh", "-c", "echo; read _"]) as holder:
+        if not (holder.stdout and holder.stdout.readline()):
+            raise RuntimeError("this node cannot create a user namespace")
+        for name in ("uid_map", "gid_map"):
+            Path(f"/proc/{holder.pid}/{name}").write_text(f"0 {first_id} {count}", "ascii")
+        with Path(f"/proc/{holder.pid}/ns/user").open("rb") as namespace:
+            yield namespace.fileno()
+
+
+def _call(*arguments: object) -> int:
+    result: int = LIBC.syscall(*arguments)
+    if result < 0:
+        number = ctypes.get_errno()
+        raise OSError(number, os.strerror(number))
+    return result

@@ -1,0 +1,139 @@
+"""Which mounts get the real folders of her own server, and how they keep them."""
+
+import io
+
+import msgpack
+import pytest
+from support.composing import problems_of, project_of
+
+from workloadmanager.drafts import Choices, Deployed, folder_at
+
+from ..apps import shop_in
+
+FEATURES = ("options", "change", "stop", "mounts", "hostname", "grace")
+MEDIA = """\
+services:
+  web: {image: "nginx:1.27", volumes: ["/srv/media:/data:ro", "/srv/other:/other"]}
+  tv: {image: "nginx:1.27", volumes: ["/srv/media/tv/:/tv", "/srv/media/tv.db:/tv.db"]}
+"""
+TV = {"/tv": "/srv/media/tv", "/tv.db": "/srv/media/tv.db"}
+
+
+@pytest.fixture
+def shop(keys, cli, monkeypatch):
+    with shop_in(keys.parent, cli, monkeypatch) as made:
+        made.offer(*FEATURES, "folders")
+        made.write(MEDIA)
+        yield made
+
+
+def test_each_mount_in_a_share_gets_the_folder_of_the_server_and_keeps_it_without_the_flag(shop):
+    printed = shop.up("--share /srv/media/")
+    assert "/srv/media is mounted from your server, and is in no backup" in printed.out + printed.err
+    web = shop.options("web")
+    assert (web.folders, web.read_only) == ({"/data": "/srv/media"}, ("/data",))
+    assert [mount["mountpoint"] for mount in shop.runs["web"]["volumes"]] == ["/other"]
+    assert shop.options("tv").folders == TV
+    assert "Nothing differs" in shop.up().out
+
+
+def test_the_key_names_the_shares_unless_the_flags_do(shop):
+    shop.write(f"name: shop\n{MEDIA}x-workloadmanager: {{share: [/srv/media]}}\n")
+    shop.up()
+    assert shop.options("tv").folders == TV
+    plan = shop.up("--share /srv/other --share /srv/media/tv --share /srv/media/tv.db").out
+    assert "from the server, it mounts /srv/other at /other" in plan
+    assert "The data of web in /data stays in /srv/media on the server, but goes out of sight." in plan
+    assert "a folder of the server takes its place" in plan
+    assert shop.options("web").folders == {"/other": "/srv/other"}
+
+
+def test_a_rollback_that_takes_a_share_away_needs_the_flag(shop):
+    shop.write("services: {web: {image: 'nginx:1.27'}}")
+    shop.up()
+    shop.write("services: {web: {image: 'nginx:1.27', volumes: ['/srv/media:/data']}}")
+    shop.up("--share /srv/media")
+    assert "--hide-data web" in shop.run("rollback --yes --key alice", 1).err
+    shop.run("rollback --yes --key alice --hide-data web")
+    assert shop.options("web").folders == {}
+
+
+def test_none_gives_volumes_again(shop):
+    shop.write("services: {web: {image: 'nginx:1.27', volumes: ['/srv/media:/data']}}")
+    shop.up("--share /srv/media")
+    shop.up("--share None")
+    assert (shop.options("web").folders, len(shop.runs["web"]["volumes"])) == ({}, 1)
+
+
+def test_a_node_without_shares_refuses_a_new_app_and_a_change(shop):
+    shop.offer(*FEATURES)
+    assert "setup --share" in shop.up("--share /srv/media", 1).err
+    shop.write("services: {web: {image: 'nginx:1.27', volumes: ['/srv/media:/data']}}")
+    shop.up()
+    assert "shares no folders" in shop.up("--share /srv/media", 1).err
+    assert shop.status().revision == 1
+
+
+def test_only_the_farmer_of_a_node_gets_its_folders(shop):
+    shop.sell()
+    assert "only the owner of a node can mount its folders" in shop.up("--share /srv/media", 1).err
+
+
+def test_a_node_with_shares_needs_an_owner(shop, tmp_path):
+    refusal = shop.run(f"node run --farm green --data-dir {tmp_path} --share /srv/media --json", 1)
+    assert refusal.error["path"] == "--owner-id"
+
+
+@pytest.mark.parametrize("is_revised", [False, True])
+def test_earlier_versions_refuse_the_archives_of_a_store_with_shared_folders(shop, is_revised):
+    def read_layout():
+        archive = io.BytesIO()
+        shop.manager.store.export(archive)
+        return next(msgpack.Unpacker(io.BytesIO(archive.getvalue())))[2]
+
+    shop.write("services: {web: {image: 'nginx:1.27', volumes: ['/srv/media:/data']}}")
+    if is_revised:
+        shop.up()
+    assert read_layout() == 3
+    shop.up("--share /srv/media")
+    assert read_layout() == 14
+
+
+def read_folder(tmp_path, source, share=(), present="/home/alice/app/media"):
+    """Return what a mount gets at a computer that has the project elsewhere."""
+    text = f"services: {{web: {{image: nginx, volumes: ['{source}:/data']}}}}"
+    deployed = Deployed(folders={"web": {"/data": present}})
+    variables = {"HOME": "/Users/alice", "MEDIA": "/Volumes/media"}
+    more = {"environ": variables, "choices": Choices(share=share), "find_deployed": lambda _: deployed}
+    return project_of(text, folder_at(tmp_path), **more).services["web"].folders.get("/data")
+
+
+@pytest.mark.parametrize("share", [(), ["/home/alice/app"]])
+@pytest.mark.parametrize("source", ["./media", "../app/media", "~/app/media", "${MEDIA}", "/home/alice/app/media"])
+def test_a_mount_keeps_its_folder_from_another_computer(tmp_path, source, share):
+    assert read_folder(tmp_path, source, share) == "/home/alice/app/media"
+
+
+def test_a_folder_of_the_project_is_shared_by_its_place(tmp_path):
+    assert read_folder(tmp_path, "./media", [str(tmp_path)]) == str(tmp_path.resolve() / "media")
+
+
+@pytest.mark.parametrize("source", ["./films", "/srv/films"])
+def test_an_edit_to_a_folder_that_is_not_shared_is_refused(source):
+    text = f"services: {{web: {{image: nginx, volumes: ['{source}:/data']}}}}"
+    deployed = Deployed(folders={"web": {"/data": "/srv/media"}})
+    (refusal,) = problems_of(text, find_deployed=lambda _: deployed)
+    assert "would replace /srv/media" in refusal.message
+
+
+@pytest.mark.parametrize("share", [["media"], ["~/media"], ["/srv/media", "none"]])
+def test_a_share_is_an_absolute_path(share):
+    (refusal, *_) = problems_of("services: {web: {image: nginx}}", choices=Choices(share=share))
+    assert refusal.path == "--share"
+
+
+def test_a_share_that_only_begins_like_a_mount_gets_a_note():
+    text = "services: {web: {image: nginx, volumes: ['/srv/media2:/data']}}"
+    project = project_of(text, choices=Choices(share=["/srv/media"]))
+    assert project.services["web"].folders == {}
+    assert any("/srv/media is ignored" in note.message for note in project.notes)

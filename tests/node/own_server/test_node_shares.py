@@ -1,0 +1,250 @@
+"""Her apps use the real folders of a real node, and nothing of ours changes those."""
+
+import os
+import shlex
+
+import pytest
+from support.machines.node_grids import application
+from support.machines.old_host import OldHost
+from support.machines.real_node import pool_of, shell
+from support.machines.repositories import LOGIN, RestServer
+from support.waiting import TIMEOUT, until
+
+from workloadmanager.errors import InputError
+from workloadmanager.node import check_share
+
+SERVICE = '  {name}: {{image: "busybox:1", command: sleep 9999, init: true, user: "{user}", volumes: {mounts}}}\n'
+
+
+class Server:
+    """Alice's node, which shares ``media``. That has films and shows of user 1000, and a database in one file."""
+
+    def __init__(self, grid):
+        self.grid = grid
+        self.type = grid.type_as_alice
+        self.media = grid.folder / "media"
+        for name, text in {"films/a": "film", "tv/b": "show", "notes.db": "alice"}.items():
+            (self.media / name).parent.mkdir(parents=True, exist_ok=True)
+            (self.media / name).write_text(f"{text}\n")
+        for path in (self.media, *self.media.rglob("*")):
+            os.chown(path, 1000, 1000)
+        manager = grid.world.manager
+        self.owner = ("--owner-id", grid.world.alice.tid)
+        manager.farms_edit(farm_id=manager.directory.find_farm(grid.farm).id, farmer_tid=grid.world.alice.tid)
+        self.node = grid.add_node("--trial-time", "1", sizes=pool_of("1GiB"))
+        self.node.start_agent(*self.owner, "--share", self.media)
+        grid.wait_for_offers()
+        grid.give_laptop_to_alice()
+
+    def restart(self):
+        self.node.restart_agent(*self.owner, "--share", self.media)
+
+    def write(self, user=0, **mounts):
+        """Write a file with some services. ``@`` in their mounts stands for the share."""
+        text = "".join(SERVICE.format(name=name, user=user, mounts=listed) for name, listed in mounts.items())
+        compose = f"name: choir\nservices:\n{text}volumes: {{files: }}\n".replace("@", str(self.media))
+        (self.grid.laptop.home / "compose.yaml").write_text(compose)
+
+    def up(self, options="", status=0):
+        return self.type(f"up --yes --share {self.media} {options}", status)
+
+    def inside(self, service, script, status=0):
+        return self.type(f"exec choir/{service} -- sh -ec {shlex.quote(script)}", status).strip()
+
+    def await_text(self, service, path, text):
+        until(lambda: self.grid.try_as_alice(f"exec choir/{service} -- cat {path}") == (0, f"{text}\n"), path)
+
+    def await_status(self, words):
+        until(lambda: words in " ".join(self.grid.try_as_alice("ps")[1].split()), words)
+
+    def list_tree(self):
+        return self.node.run("sh", "-c", f"find {self.media} -printf '%p %U:%G %m %s %T@\\n' | sort")
+
+
+@pytest.fixture
+def server(grid):
+    return Server(grid(0))
+
+
+@pytest.mark.node
+def test_services_share_folders_and_a_file_with_the_machine_and_no_link_leads_out(server):
+    media = server.media
+    mounts = {"web": ["@:/data:ro"], "tv": ["@/tv:/tv", "@/notes.db:/notes.db"]}
+    server.write(1000, **mounts)
+    server.up()
+    (media / "films/new").write_text("dropped\n")
+    server.inside("tv", "echo bob >> /notes.db; echo c > /tv/c; ln /tv/c /tv/d; ln -s ../.. /tv/out")
+    seen = server.inside("web", "cat /data/films/new /data/notes.db; stat -c %u:%h /data/tv/d; touch /data/e 2>&1", 1)
+    assert seen.split()[:4] == ["dropped", "alice", "bob", "1000:2"]
+    assert "Read-only file system" in seen
+    assert (media / "tv/c").stat().st_uid == 1000
+    assert server.node.mounts("/run/workloadmanager-shares") == []
+
+    before = server.list_tree()
+    server.write(1000, **mounts | {"web": ["@/tv/out:/data:ro"]})
+    assert f"leads out of {media}" in server.up(status=1)
+    assert server.inside("web", "cat /data/films/a") == "film"
+    server.type("down --yes")
+    until(lambda: server.grid.world.manager.reservation_get(reservation_id=1).next_action == "deleted", "the deletion")
+    assert server.list_tree() == before
+
+
+@pytest.mark.node
+@pytest.mark.long
+def test_a_folder_that_is_missing_or_not_shared_leaves_the_app_as_it_ran(server):
+    server.write(web=["@/tv:/data"])
+    server.up()
+    server.inside("web", "echo first > /run/mark")
+    server.type("cp --live compose.yaml web:/data")
+    assert sorted(path.name for path in (server.media / "tv").iterdir()) == ["b", "compose.yaml"]
+    (server.media / "etc").symlink_to("/etc")
+    os.mkfifo(server.media / "pipe")
+    before = server.list_tree()
+    refusals = {
+        "@/music": "it is missing",
+        "@/etc": "is absolute, or leads out",
+        "@/pipe": "neither a folder nor a file",
+        "/srv/private": "does not share /srv/private",
+    }
+    for source, words in refusals.items():
+        server.write(web=[f"{source}:/data"])
+        assert words in server.up("--share /srv/private", 1)
+    assert server.inside("web", "cat /run/mark /data/b").split() == ["first", "show"]
+    assert server.list_tree() == before
+
+
+@pytest.mark.node
+@pytest.mark.long
+def test_the_node_refuses_a_friend_whom_the_server_takes_for_its_owner(server):
+    grid = server.grid
+    bob = grid.world.bob
+    grid.world.manager.farms_edit(farm_id=grid.world.manager.directory.find_farm(grid.farm).id, farmer_tid=bob.tid)
+    options = {"folders": {"/data": str(server.media)}}
+    container = grid.container(server.node, entrypoint=shell("touch /data/bob"), options=options)
+    reservation = grid.order(bob, farmer=bob, networks=[grid.network(server.node)], containers=[container])
+    until(lambda: "only the owner of its node" in grid.messages(reservation)["2"], "the refusal")
+    assert not (server.media / "bob").exists()
+
+
+@pytest.mark.node
+@pytest.mark.long
+def test_a_renamed_folder_leads_nowhere_and_a_withdrawn_share_stops_its_service(server):
+    server.write(web=["@:/data"], other=["files:/files"])
+    server.up()
+    (server.grid.folder / "secret").write_text("secret\n")
+    rename = f"mv {server.media}/tv {server.grid.folder}/tv"
+    wait = "cd /data/tv; touch ready; until [ -e moved ]; do sleep 0.1; done; cat ../secret"
+    with server.grid.start_as_alice(f"exec choir/web -- sh -c {shlex.quote(wait)}") as reader:
+        until((server.media / "tv/ready").exists, "the program in the folder")
+        server.node.run("sh", "-ec", f"{rename}; touch {server.grid.folder}/tv/moved")
+        assert b"No such file" in reader.communicate(timeout=TIMEOUT)[0]
+
+    server.node.restart_agent(*server.owner, "--share", "none")
+    server.await_status(f"does not share {server.media}")
+    running = server.node.podman("ps", "--quiet").split()
+    assert len(running) == 1
+    server.type("stop web --yes")
+    server.restart()
+    server.type("start web --yes")
+    assert server.inside("web", "cat /data/films/a") == "film"
+
+
+@pytest.mark.node
+@pytest.mark.long
+def test_after_a_boot_an_app_waits_for_the_disk_of_its_share(server):
+    node = server.node
+    disk = server.media / "disk"
+    node.run("sh", "-ec", "truncate -s 32M disk.img; mkfs.ext4 -q disk.img")
+    mount = ("mount", "--mkdir", "-o", "noexec", "disk.img", disk)
+    node.run(*mount)
+    node.run("sh", "-c", f"echo library > {disk}/index")
+    server.write(web=["@/disk:/data"], all=["@:/media:ro"])
+    server.up()
+    assert server.inside("all", "cat /media/disk/index") == "library"
+    assert node.mounts(server.media) == [str(disk)]
+
+    node.reboot()
+    server.restart()
+    server.await_status("is not mounted on its server")
+    node.run(*mount)
+    server.await_text("web", "/data/index", "library")
+
+
+@pytest.mark.node
+@pytest.mark.long
+def test_a_file_system_that_cannot_map_users_works_only_for_reading(server):
+    server.node.run("mount", "-t", "ramfs", "-o", "mode=755", "none", server.media / "tv")
+    server.node.run("sh", "-c", f"echo remote > {server.media}/tv/b")
+    server.write(web=["@/tv:/data:ro"])
+    server.up()
+    server.write(web=["@/tv:/data"])
+    assert "mount it with :ro" in server.up(status=1)
+    assert server.inside("web", "cat /data/b") == "remote"
+
+
+@pytest.mark.node
+@pytest.mark.long
+def test_restores_rollbacks_suspensions_and_a_move_leave_the_shared_tree_unchanged(server):
+    grid = server.grid
+    other = grid.add_node("--trial-time", "1").start_agent()
+    grid.registry.push("restic/restic:0.18.0", application("restic"))
+    store = RestServer(grid.add_host(9))
+    grid.laptop.environment |= LOGIN
+    grid.wait_for_offers()
+    server.write(web=["files:/files", "@:/files/media"])
+    server.up(f"--backup {store.url('bucket')} --volume-size files=1GiB")
+    server.inside("web", "echo first > /files/letter")
+    server.type("backup now")
+    server.inside("web", "echo later > /files/media/later; echo second > /files/letter")
+    before = server.list_tree()
+
+    server.type("workload export choir/web /files/media out.tar")
+    assert "./later" in grid.laptop.run("tar", "-tf", "out.tar").split()
+    assert "would delete files" in server.type("workload import choir/web /files out.tar --replace", 1)
+    server.type("restore choir --yes")
+    assert server.inside("web", "cat /files/letter /files/media/later").split() == ["first", "later"]
+    server.up("--memory web=64MiB")
+    server.type("rollback --yes")
+    server.type("reservation suspend 1 --reason spam")
+    until(lambda: grid.try_as_alice("exec choir/web -- cat /files/media/later")[0], "the suspension")
+    server.type("reservation resume 1")
+    server.await_text("web", "/files/media/later", "later")
+    assert "stays stopped" in server.type(f"move choir --yes --node {other.node_id}")
+    assert server.inside("web", "cat /files/letter", 1)
+    server.type("down 1 --yes")
+    until(lambda: not list(server.node.folder.glob("workloads/*")), "the deletion")
+    assert server.list_tree() == before
+
+
+@pytest.mark.node
+@pytest.mark.long
+def test_three_services_of_docker_on_one_folder_move_in_and_leave_it_in_place(server):
+    mounts = {"web": ["@:/data"], "tv": ["@/tv:/tv", "files:/files"], "films": ["@/films:/films"]}
+    server.write(**mounts)
+    old = OldHost(server.grid, "docker")
+    for service, listed in mounts.items():
+        flags = [f"-v{mount}".replace("@", str(server.media)) for mount in listed]
+        old.start(service, "library/busybox:1", *flags, command=("sleep", "9999"))
+    old.inside("tv", "echo index > /files/index")
+    old.kill()
+    before = server.list_tree()
+    assert f"tv:/tv is not copied, as it mounts {server.media}/tv" in server.up("--from-docker")
+    assert server.inside("tv", "cat /tv/b /files/index").split() == ["show", "index"]
+    assert "Nothing differs" in server.type("up --yes")
+    assert server.list_tree() == before
+
+
+@pytest.mark.parametrize(
+    "share",
+    ["/", "/etc/ssh", "/var", "/var/lib/docker", "/home", "/home/alice", "/home/alice/.ssh", "/root", "/srv/../etc"],
+)
+def test_a_folder_that_gives_away_the_machine_cannot_be_shared(tmp_path, share):
+    with pytest.raises(InputError) as refusal:
+        check_share(tmp_path / share, tmp_path / "node")
+    assert refusal.value.path == "--share"
+
+
+@pytest.mark.parametrize("share", ["", "node", "node/workloads"])
+def test_the_folder_of_the_node_cannot_be_shared(tmp_path, share):
+    with pytest.raises(InputError, match="would let apps into"):
+        check_share(tmp_path / share, tmp_path / "node")
