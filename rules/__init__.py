@@ -13,6 +13,9 @@ The names in ``__all__`` are public, and that list is frozen. Those that are imp
 `workloadmanager`. Add no more here: other folders import an internal name from its module in a sub-package.
 """
 
+from typing import TYPE_CHECKING
+
+from ..lazy_names import import_on_use
 from ..models.documents import (
     Capacity,
     Connection,
@@ -35,17 +38,12 @@ from ..models.documents import (
 from ..released import Plain, VolumeFact, plainly_right
 from .hosting._backup_checks import check_repository as check_repository
 from .hosting._build_record import BuildRecord as BuildRecord
+from .hosting._data_copies import list_folders_without_volume as list_folders_without_volume
 from .hosting._data_layout import Move as Move
 from .hosting._data_layout import Place as Place
 from .hosting._data_layout import find_mountpoint as find_mountpoint
 from .hosting._data_layout import list_moves as list_moves
 from .hosting._data_layout import merge_layouts as merge_layouts
-from .hosting._data_plan import DataChange as DataChange
-from .hosting._data_plan import Revising as Revising
-from .hosting._data_plan import list_folders_without_volume as list_folders_without_volume
-from .hosting._data_plan import list_images_to_inspect as list_images_to_inspect
-from .hosting._data_plan import list_known_folders as list_known_folders
-from .hosting._data_plan import plan_data as plan_data
 from .hosting._grace import DEFAULT_GRACE, GRACE_FEATURE, MAX_GRACE
 from .hosting._grace import decide_grace as decide_grace
 from .hosting._networks import client_peers, node_address, node_address_beside
@@ -257,7 +255,6 @@ from .validation._known import (
 from .validation._known import borrows as borrows
 from .validation._known import build_initial_terms as build_initial_terms  # for the actors alone
 from .validation._known import iter_foreign_mounts as iter_foreign_mounts
-from .validation._password_warnings import warn_of_passwords as warn_of_passwords
 from .validation._registration import (
     check_document_size,
     check_json,
@@ -267,6 +264,20 @@ from .validation._registration import (
 from .validation._registration import check_revision as check_revision
 from .validation._registration import check_revision_nodes as check_revision_nodes
 from .validation._warnings import Wording, label_of, warnings_of
+
+if TYPE_CHECKING:
+    from .hosting._data_plan import DataChange as DataChange
+    from .hosting._data_plan import Revising as Revising
+    from .hosting._data_plan import list_images_to_inspect as list_images_to_inspect
+    from .hosting._data_plan import list_known_folders as list_known_folders
+    from .hosting._data_plan import plan_data as plan_data
+    from .validation._password_warnings import warn_of_passwords as warn_of_passwords
+else:  # only the plans of customers need these, and the eleven calls do not load them
+    _LAZY_NAMES = {
+        ".hosting._data_plan": ["DataChange", "Revising", "list_images_to_inspect", "list_known_folders", "plan_data"],
+        ".validation._password_warnings": ["warn_of_passwords"],
+    }
+    __getattr__, __dir__ = import_on_use(__name__, _LAZY_NAMES)
 
 __all__ = [
     "ACCEPTED", "AVAILABLE", "CATEGORY_OF", "DEFAULT_GRACE", "DEFAULT_GRACE_PERIOD", "FORMS", "GRACE_FEATURE", "IMAGES",

@@ -1,4 +1,4 @@
-"""What a revision does to the files that are copied into a container, and to what its program has written there."""
+"""The data outside of volumes: folders of an image, and what becomes of copied files that a program has written to."""
 
 import posixpath
 from collections.abc import Iterator, Mapping
@@ -6,7 +6,7 @@ from typing import Literal
 
 from ...models.documents import Container
 from ..reservation._options import ContainerReport, WorkloadOptions
-from ._data_layout import find_mountpoint
+from ._data_layout import find_mountpoint, is_within
 
 _SEALED = "files."  # begins the label of a sealed file
 
@@ -19,6 +19,22 @@ def list_copies(options: WorkloadOptions) -> dict[str, object]:
     secrets = options.secrets.items()
     sealed = {label.removeprefix(_SEALED): digest for label, digest in secrets if label.startswith(_SEALED)}
     return {**sealed, **{path: file.content for path, file in options.files.items()}}
+
+
+def list_folders_without_volume(container: Container, report: ContainerReport) -> list[str]:
+    """Return the folders in which a container keeps data on its own disk.
+
+    The report may be that of an earlier version, so folders that have got a volume since are left out. So is the
+    default folder of a PostgreSQL whose ``PGDATA`` is on a volume.
+    """
+    mountpoints = [posixpath.normpath(mount.mountpoint) for mount in container.volumes]
+    folders = list(report.image_volumes)
+    if not report.reverted:
+        folders = [path for path in folders if not find_mountpoint(mountpoints, path)]
+    is_sealed = "PGDATA" in container.secret_environment  # `up` has said so if it is on none of the volumes
+    if (is_sealed and mountpoints) or find_mountpoint(mountpoints, str(container.environment.get("PGDATA", "."))):
+        folders = [path for path in folders if not is_within(path, "/var/lib/postgresql")]
+    return folders
 
 
 def list_written_without_volume(container: Container, report: ContainerReport) -> list[str]:

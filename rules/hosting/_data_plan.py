@@ -10,14 +10,14 @@ import re
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from typing import Literal, NamedTuple
 
-from ...models.documents import Container, Reservation
+from ...models.documents import Reservation
 from ...schema import brief
 from ..reservation._case import WorkloadRef
 from ..reservation._formats import format_gwid, read_local_id
 from ..reservation._options import ContainerReport, WorkloadOptions
 from ..reservation._reports import report_of
 from ._build_record import BuildRecord
-from ._data_copies import list_copies, plan_copies
+from ._data_copies import list_copies, list_folders_without_volume, plan_copies
 from ._data_layout import find_mountpoint, is_within, list_moves, locate
 from ._plan import is_replaced
 from ._registries import program_of
@@ -131,22 +131,6 @@ class _Container(NamedTuple):
 
     def describe(self, path: str, fate: Fate, reason: str) -> DataChange:
         return DataChange(self.old.workload_id, self.name, path, fate, reason)
-
-
-def list_folders_without_volume(container: Container, report: ContainerReport) -> list[str]:
-    """Return the folders in which a container keeps data on its own disk.
-
-    The report may be that of an earlier version, so folders that have got a volume since are left out. So is the
-    default folder of a PostgreSQL whose ``PGDATA`` is on a volume.
-    """
-    mountpoints = [posixpath.normpath(mount.mountpoint) for mount in container.volumes]
-    folders = list(report.image_volumes)
-    if not report.reverted:
-        folders = [path for path in folders if not find_mountpoint(mountpoints, path)]
-    is_sealed = "PGDATA" in container.secret_environment  # `up` has said so if it is on none of the volumes
-    if (is_sealed and mountpoints) or find_mountpoint(mountpoints, str(container.environment.get("PGDATA", "."))):
-        folders = [path for path in folders if not is_within(path, "/var/lib/postgresql")]
-    return folders
 
 
 def list_images_to_inspect(revising: Revising) -> list[WorkloadRef]:

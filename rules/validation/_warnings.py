@@ -5,8 +5,7 @@ from types import MappingProxyType
 
 from ...schema import brief
 from ...words import moment
-from ..hosting._data_copies import list_written_without_volume
-from ..hosting._data_plan import list_folders_without_volume
+from ..hosting._data_copies import list_folders_without_volume, list_written_without_volume
 from ..hosting._offers import AVAILABLE, Availability
 from ..lifecycle._backing_up import describe_long_pause
 from ..reservation._case import Case, is_deletion

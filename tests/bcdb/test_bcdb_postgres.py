@@ -252,8 +252,8 @@ def test_a_database_of_the_released_version_opens_whole(new_database):
     with pytest.raises(InputError, match="has layout 2; this version reads layout 12; stop its servers") as refusal:
         open_store(released)
     assert refusal.value.next_step == "bcdb upgrade"
-    assert upgrade_store(made) == Upgraded(0, 11)
-    assert upgrade_store(released) == Upgraded(2, 11)
+    assert upgrade_store(made) == Upgraded(0, 12)
+    assert upgrade_store(released) == Upgraded(2, 12)
     assert described(made) == described(released)
     with open_store(released) as store:
         assert has_everything(store)
