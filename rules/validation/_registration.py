@@ -90,7 +90,8 @@ def _check_refusals(customer_tid: int, refs: Sequence[WorkloadRef], known: Known
 def _check_sharing(customer_tid: int, refs: Sequence[WorkloadRef], known: KnownEntries) -> Iterator[Problem]:
     """Check that only the farmer of a node mounts its folders. The node checks that, too."""
     for ref in refs:
-        if ref.options and ref.options.folders and known.farmers.get(ref.node_ids[0], customer_tid) != customer_tid:
+        has_folders = ref.kind is WorkloadKind.container and ref.options and ref.options.folders
+        if has_folders and known.farmers.get(ref.container.node_id, customer_tid) != customer_tid:
             yield Problem("only the owner of a node can mount its folders; use a volume", ref.node_path(0))
 
 

@@ -46,6 +46,12 @@ def test_a_node_is_found_with_its_offer_until_it_makes_another(new_world):
     assert not any(getattr(found(new_world), name) for name in more)
 
 
+def test_folders_on_a_network_without_nodes_are_a_mistake_of_the_order(new_world):
+    data = order(new_world, [{"workload_id": 1, "folders": {"/data": "/srv/media"}}])
+    data["networks"][0]["network_resources"] = []
+    assert "data_reservation.options[0].workload_id" in problems_of(new_world, data)
+
+
 def test_the_errors_of_an_offer_come_at_once(new_world):
     wrong = {"root_size": -1, "registries": ["a.example", "https://a.example", "a:70000"], "features": ["x" * 5000]}
     refusal = new_world.refused("nodes_offer", node_id=new_world.north.node_id, kinds=["volume"], **wrong)
