@@ -88,7 +88,7 @@ long-others: install
 
 # A module stays with one worker, so that its tests share one grid. Each grid takes up to 12 GiB of disk.
 long-nodes: install
-	TEST_FORK=1 $(TEST) -n $$(($(CORES) * 2)) --dist loadfile -m "long and node" $(LONG_TESTS) $(ARGUMENTS)
+	TEST_SHORTCUTS=1 $(TEST) -n $$(($(CORES) * 2)) --dist loadfile -m "long and node" $(LONG_TESTS) $(ARGUMENTS)
 
 short-fuzz: install
 	@$(MAKE) --no-print-directory --old-file install fuzz SECONDS=5 ARGUMENTS="--seed 1"

@@ -5,7 +5,7 @@ import subprocess
 import sys
 
 import pytest
-from support.machines.nodes import COMMAND
+from support.machines.forks import COMMAND
 from support.machines.real_node import IMAGE
 
 pytestmark = pytest.mark.node

@@ -5,8 +5,8 @@ import tarfile
 from pathlib import Path
 
 import pytest
+from support.machines.forks import type_command
 from support.machines.node_grids import application
-from support.machines.terminals import type_command
 from support.waiting import until
 
 pytestmark = pytest.mark.node

@@ -1,9 +1,9 @@
 """Earlier releases of the node, from the history of this repository: at today's server, and upgraded while it runs."""
 
 import pytest
+from support.machines.forks import COMMAND
 from support.machines.images import busybox
 from support.machines.node_grids import application
-from support.machines.nodes import COMMAND
 from support.machines.real_node import Revisions, sealed
 from support.machines.releases import command_of_release
 from support.waiting import until

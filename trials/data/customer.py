@@ -11,10 +11,10 @@ from pathlib import Path
 
 from data.server import Neighbour, Operator
 from data.tree import Tree
+from support.machines.forks import Fork, can_fork
 from support.machines.images import busybox
 from support.machines.node_faults import Programs
 from support.machines.repositories import LOGIN, RestServer, install_restic, push_restic_images
-from support.machines.terminals import can_fork, fork_command
 from support.waiting import until
 
 from workloadmanager import drafts
@@ -415,21 +415,18 @@ class Customer:
         clock = self.grid.world.clock
         clock.now = max(clock.now + 1, int(time.time()))
         ahead = max(clock.now - time.time(), 0)
-        if can_fork(self.grid.laptop) and not meanwhile:
-            status, printed = fork_command(self.grid.laptop, command, 2 * PATIENCE, ahead=ahead)
-        else:
-            status, printed = self._run_in_new_python(command, ahead, meanwhile)
-        print(f"$ workloadmanager {' '.join(map(str, command))}\n{printed}")
-        return status, printed
-
-    def _run_in_new_python(self, command, ahead, meanwhile):
-        pipes = {"stdout": subprocess.PIPE, "stderr": subprocess.STDOUT}
-        program = _WITH_CLOCK.format(ahead=ahead)
-        with self.grid.laptop.start(sys.executable, "-c", program, *command, **pipes) as process:
+        with self._start(command, ahead) as process:
             if meanwhile:
                 meanwhile(process)
             printed = process.communicate(timeout=2 * PATIENCE)[0].decode()
+        print(f"$ workloadmanager {' '.join(map(str, command))}\n{printed}")
         return process.returncode, printed
+
+    def _start(self, command, ahead):
+        pipes = {"stdout": subprocess.PIPE, "stderr": subprocess.STDOUT}
+        if can_fork(self.grid.laptop):
+            return Fork(self.grid.laptop, command, ahead=ahead, **pipes)
+        return self.grid.laptop.start(sys.executable, "-c", _WITH_CLOCK.format(ahead=ahead), *command, **pipes)
 
     # The app as the server has it
 

@@ -23,9 +23,9 @@ from machine.own_server import (
     wait_for_grid,
 )
 from machine.surroundings import SIGNED
+from support.machines.forks import COMMAND
 from support.machines.hosts import FAR, Host
 from support.machines.images import busybox
-from support.machines.nodes import COMMAND
 from support.machines.public import DOMAIN
 
 pytestmark = [pytest.mark.node, pytest.mark.long]

@@ -8,7 +8,7 @@ import subprocess
 from uuid import uuid4
 
 import pytest
-from support.machines.nodes import COMMAND
+from support.machines.forks import COMMAND
 from support.waiting import TIMEOUT
 
 pytestmark = [pytest.mark.node, pytest.mark.long]

@@ -17,8 +17,9 @@ import termios
 from contextlib import ExitStack
 
 import pytest
+from support.machines.forks import COMMAND, start_command
 from support.machines.node_faults import Programs
-from support.machines.nodes import COMMAND, new_keys
+from support.machines.nodes import new_keys
 from support.waiting import TIMEOUT, until
 from support.world import key_of
 
@@ -48,7 +49,7 @@ def here(shared_grid):
 def start(here, verb, *argv, **how):
     """Start a command of alice."""
     how = PIPES | how
-    return here.laptop.start(*COMMAND, "workload", verb, "--key", "./alice.seed", *argv, **how)
+    return start_command(here.laptop, COMMAND, ("workload", verb, "--key", "./alice.seed", *argv), **how)
 
 
 def typed(here, *argv, stdin=b""):

@@ -4,8 +4,8 @@ import os
 import subprocess
 
 import pytest
+from support.machines.forks import COMMAND
 from support.machines.node_grids import application, public_around
-from support.machines.nodes import COMMAND
 
 from workloadmanager.client import SshConnection, ssh_protocol
 from workloadmanager.errors import PermissionDenied, Unavailable

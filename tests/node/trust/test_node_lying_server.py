@@ -3,8 +3,8 @@
 import json
 
 import pytest
+from support.machines.forks import COMMAND
 from support.machines.images import busybox
-from support.machines.nodes import COMMAND
 from support.machines.real_node import shell
 from support.waiting import until
 from support.world import Person, key_of

@@ -2,8 +2,8 @@
 
 import shlex
 
+from .forks import type_command
 from .ledger import PATIENCE
-from .terminals import type_command
 
 
 class Clone:

@@ -150,8 +150,12 @@ class Computer:
 
     def start(self, *argv, cwd=None, **options):
         """Start a program on this computer, and return its `Process`."""
-        self._processes.append(Process(self.command(*argv, cwd=cwd), **{"env": self.environment, **options}))
-        return self._processes[-1]
+        return self.adopt(Process(self.command(*argv, cwd=cwd), **{"env": self.environment, **options}))
+
+    def adopt(self, process):
+        """Wait for a process when the computer is switched off, and return it."""
+        self._processes.append(process)
+        return process
 
     def ip(self, *lines):
         """Run commands of ``ip``, and return what they print."""

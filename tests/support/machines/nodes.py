@@ -20,11 +20,11 @@ from pathlib import Path
 from workloadmanager.signing import Key
 
 from ..waiting import TIMEOUT, until
+from .forks import COMMAND, start_command
 from .hosts import HOME, NEAR, Host, run
 from .registries import REGISTRIES_CONF
 
 PROGRAMS = ("podman", "wg", "nft", "ip", "nsenter", "unshare", "busybox", "curl", "docker-registry")
-COMMAND = (sys.executable, "-m", "workloadmanager.cli")
 OTHER_PODMAN = os.environ.get("TEST_PODMAN", "")
 
 _FITHAW = 0xC0045878
@@ -109,6 +109,20 @@ class PodmanHost(Host):
         ]
 
 
+class Terminal(PodmanHost):
+    """A computer on which somebody types ``workloadmanager``. It has podman, to build images."""
+
+    timeout = TIMEOUT
+
+    def type(self, *words, status=0, stdin="", cwd=None):
+        """Run a command, and return all that it printed. With None, it can end with any status."""
+        pipes = {"stdin": subprocess.PIPE, "stdout": subprocess.PIPE, "stderr": subprocess.STDOUT}
+        process = start_command(self, COMMAND, words, text=True, cwd=cwd, **pipes)
+        printed = process.communicate(stdin, self.timeout)[0].strip()
+        assert status in (None, process.returncode), printed
+        return printed
+
+
 class RealNode(PodmanHost):
     """A computer that runs ``workloadmanager node run`` with some options.
 
@@ -133,10 +147,10 @@ class RealNode(PodmanHost):
 
     def start_agent(self, *options, **how):
         """Start the agent, with more options; ``how`` is for `subprocess.Popen`."""
-        argv = (*self.program, "node", "run", *self.options, *options)
+        words = ("node", "run", *self.options, *options)
         how |= {"cwd": self.started_in, "env": self.environment | self.agent_environment}
         with self.log.open("ab") as log:
-            self.process = self.start(*argv, stdout=log, stderr=subprocess.STDOUT, **how)
+            self.process = start_command(self, self.program, words, stdout=log, stderr=subprocess.STDOUT, **how)
         return self
 
     def kill_agent(self, number=signal.SIGKILL):
@@ -266,7 +280,9 @@ class RealNode(PodmanHost):
         found += [line for line in self.run("ip", "-br", "link").splitlines() if not re.match("lo|eth0", line)]
         found += self.mounts(self.folder) + self.disks()
         found += [str(path) for path in self.folder.glob("*/*")]
-        own = r"sh -ec |cat$|ps |busybox httpd |.* node run |.* workloadmanager\.node\.ssh\._listener "
+        own = (
+            r"sh -ec |cat$|ps |busybox httpd |.*( node run |/fork_server\.py$| workloadmanager\.node\.ssh\._listener )"
+        )
         return found + [
             line for line in self.run("ps", "-e", "-ww", "-o", "args=").splitlines() if not re.match(own, line)
         ]

@@ -12,11 +12,11 @@ from contextlib import ExitStack, contextmanager
 from ipaddress import ip_network
 from pathlib import Path
 
+from support.machines.forks import start_command, type_command
 from support.machines.hosts import FAR, NEAR, Host, Internet, run
 from support.machines.images import busybox
 from support.machines.nodes import PodmanHost, RealNode, containers_conf, missing, new_keys
 from support.machines.registries import Registry
-from support.machines.terminals import type_command
 from support.revisions import App
 from support.waiting import TIMEOUT, until
 from support.world import World
@@ -264,7 +264,7 @@ class RealGrid:
     def start_as_alice(self, line):
         """Start a command on her computer, after `give_laptop_to_alice`."""
         pipes = {"stdout": subprocess.PIPE, "stderr": subprocess.STDOUT}
-        return self.laptop.start("workloadmanager", *_with_her_key(line), **pipes)
+        return start_command(self.laptop, ("workloadmanager",), _with_her_key(line), **pipes)
 
     def try_as_alice(self, line, timeout=1200):
         """The exit status of such a command, and what it prints."""

@@ -1,6 +1,6 @@
-"""Imports the command line once, and forks for each command that `support.machines.terminals` asks for.
+"""Imports the command line once, and forks for each command that `support.machines.forks` asks for.
 
-A request comes on stdin, which is a socket. It has two pipes: for the command's output, and for its exit status.
+A request comes on stdin, which is a socket. It has two pipes: for the command's process id, and for its exit status.
 """
 
 import ctypes
@@ -15,7 +15,14 @@ from contextlib import suppress
 from importlib import import_module
 
 MAX_REQUEST = 2**18  # bytes
-PRELOADED = ("asyncssh", "workloadmanager.cli._app", "workloadmanager.client._client", "workloadmanager.apps._client")
+PRELOADED = (
+    "asyncssh",
+    "workloadmanager.apps._client",
+    "workloadmanager.cli._app",
+    "workloadmanager.cli.commands.farmer._node_run",
+    "workloadmanager.client._client",
+    "workloadmanager.node._node",
+)
 
 request = {"ahead": 0}
 
@@ -35,7 +42,7 @@ def wait_for_request():
                 os.close(pipe)
 
 
-def enter_computer(pid, status_pipe):
+def enter_computer(pid, pid_pipe, status_pipe):
     """Go on in a child on the computer that has a process, as ``nsenter`` does. The parent reports how that ends."""
     libc = ctypes.CDLL(None, use_errno=True)
     for kind in ("net", "pid", "mnt"):
@@ -44,19 +51,20 @@ def enter_computer(pid, status_pipe):
             raise OSError(ctypes.get_errno(), f"cannot enter the namespace {kind}")
         os.close(namespace)
     if child := os.fork():
+        os.write(pid_pipe, f"{child}\n".encode())
         status = os.waitstatus_to_exitcode(os.waitpid(child, 0)[1])
-        os.write(status_pipe, str(status).encode())
+        os.write(status_pipe, f"{status}\n".encode())
         os._exit(0)
+    os.close(pid_pipe)
     os.close(status_pipe)
 
 
-def redirect(output_pipe):
-    nothing = os.open(os.devnull, os.O_RDONLY)
-    os.dup2(nothing, 0)
-    os.dup2(output_pipe, 1)
-    os.dup2(output_pipe, 2)
-    os.close(nothing)
-    os.close(output_pipe)
+def take_streams(pid):
+    """Use stdin, stdout and stderr of another process."""
+    for number, flags in enumerate((os.O_RDONLY, os.O_WRONLY | os.O_APPEND, os.O_WRONLY | os.O_APPEND)):
+        stream = os.open(f"/proc/{pid}/fd/{number}", flags)
+        os.dup2(stream, number)
+        os.close(stream)
 
 
 read_real_clock = time.time
@@ -69,9 +77,9 @@ with suppress(ImportError):  # newer versions of typer check numbers with it
 gc.freeze()  # a collection would copy all pages of the parent
 gc.enable()
 
-request, (output_pipe, status_pipe) = wait_for_request()
-redirect(output_pipe)
-enter_computer(request["pid"], status_pipe)
+request, pipes = wait_for_request()
+take_streams(request["shell"])
+enter_computer(request["computer"], *pipes)
 os.chdir(request["cwd"])
 os.environ.clear()
 os.environ.update(request["environment"])
