@@ -27,6 +27,7 @@ from .registries import REGISTRIES_CONF
 PROGRAMS = ("podman", "wg", "nft", "ip", "nsenter", "unshare", "busybox", "curl", "docker-registry")
 OTHER_PODMAN = os.environ.get("TEST_PODMAN", "")
 
+_OWN_PROCESS = re.compile(r"sh -ec |cat$|ps |busybox httpd |.*( node run |/fork_server\.py$|\.node\.ssh\._listener )")
 _FITHAW = 0xC0045878
 _SET_UP_PODMAN = """
 mkdir -p /etc/containers /var/lib/containers
@@ -280,9 +281,5 @@ class RealNode(PodmanHost):
         found += [line for line in self.run("ip", "-br", "link").splitlines() if not re.match("lo|eth0", line)]
         found += self.mounts(self.folder) + self.disks()
         found += [str(path) for path in self.folder.glob("*/*")]
-        own = (
-            r"sh -ec |cat$|ps |busybox httpd |.*( node run |/fork_server\.py$| workloadmanager\.node\.ssh\._listener )"
-        )
-        return found + [
-            line for line in self.run("ps", "-e", "-ww", "-o", "args=").splitlines() if not re.match(own, line)
-        ]
+        processes = self.run("ps", "-e", "-ww", "-o", "args=").splitlines()
+        return found + [line for line in processes if not _OWN_PROCESS.match(line)]
