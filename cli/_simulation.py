@@ -38,6 +38,7 @@ def offer_everything(manager: Manager, node_id: str, gateway: str = "", **offer:
         "stop",
         "mounts",
         "hostname",
+        "single_files",
         rules.GRACE_FEATURE,
         rules.BACKUP_FEATURE,
         rules.RECOVERY_FEATURE,

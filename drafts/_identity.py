@@ -120,6 +120,7 @@ def read_deployed(version: Version) -> Deployed:
         code_folders=code_folders,
         fixed_code=fixed_code,
         mounts=mounts,
+        single_files={name: container.options.get("single_files", ()) for name, container in services.items()},
         folders={name: container.options.get("folders", {}) for name, container in services.items()},
     )
 

@@ -317,6 +317,7 @@ class OptionFields(TypedDict, total=False):
     backup: BackupFields
     restore: RestoreFields
     folders: dict[str, str]
+    single_files: Sequence[str]
 
 
 class ListedOptions(OptionFields):

@@ -23,7 +23,7 @@ from ..rules import BACKUP_FEATURE, INVENTORY_FEATURE, RECOVERY_FEATURE
 from ..rules.hosting._grants import LIVE_FEATURE
 from ..rules.hosting._traffic import MAIL_FEATURE, TRAFFIC_FEATURE
 from ..rules.hosting._uploads import UPLOAD_FEATURE
-from ..rules.reservation._options import FOLDERS_FEATURE
+from ..rules.reservation._options import FOLDERS_FEATURE, SINGLE_FILES_FEATURE
 from ..rules.validation._moving_in import FILL_FEATURE
 from ._inventory import Inventory, group_by_reservation
 from ._machine import Machine
@@ -57,6 +57,7 @@ FEATURES = (
     INVENTORY_FEATURE,
     LIVE_FEATURE,
     RECOVERY_FEATURE,
+    SINGLE_FILES_FEATURE,
     TRAFFIC_FEATURE,
     UPLOAD_FEATURE,
 )
@@ -101,7 +102,7 @@ class Node(NodeAgent):
         self._boot_id = secrets.token_hex(8)  # not the kernel's, which a copy on the same host would share
         self._ports: list[int] | None = None  # as last reported; the server can have others from an earlier agent
         self._closed = threading.Event()
-        claim_layout(options.folder, has_pool=bool(options.pool), has_owner=bool(options.owner_id))
+        claim_layout(options.folder, has_pool=bool(options.pool), has_new_mounts=bool(options.owner_id))
         self._machine = machine = Machine(key.node_id, partial(signing.unseal, key), options, self._hosts_of)
         actual = replace(options, ssh_port=machine.ssh_ports.port)
         self._firewalls = FirewallKeeper(actual, machine.firewall, machine.networks, self._get_address)

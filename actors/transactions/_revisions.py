@@ -42,8 +42,8 @@ def store_revision(transaction: Transaction, case: Case, revision: Revision) -> 
 
 
 def note_folders(transaction: Transaction, options: Iterable[WorkloadOptions]) -> None:
-    """Keep the archives of a store with shared folders from the versions that would call such reservations damaged."""
-    if any(entry.folders for entry in options):
+    """Keep archives with shared folders or single files from the versions that would call them damaged."""
+    if any(entry.folders or entry.single_files for entry in options):
         bar_earlier_versions(transaction, FOLDERS_LAYOUT)
 
 

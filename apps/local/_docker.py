@@ -5,6 +5,7 @@ import posixpath
 import re
 import shutil
 import socket
+import stat
 import subprocess
 from collections.abc import Iterator
 from contextlib import contextmanager, suppress
@@ -16,7 +17,7 @@ from typing import Any, TypeVar
 import msgspec
 
 from ...errors import Conflict, Unavailable, printable
-from ._tar_streams import require_end
+from ._tar_streams import iter_members, require_end
 
 Answer = TypeVar("Answer")
 
@@ -153,11 +154,24 @@ class Engine:
         """Return a field of ``info``."""
         return self._ask("info", "--format", f"{{{{.{field}}}}}").decode(errors="replace").strip()
 
-    def build_reader(self, container: Container, mount: Mount) -> list[str]:
-        """Return the command that prints a mounted folder as tar, with the owners that its container sees."""
+    def is_file(self, container: Container, mount: Mount) -> bool | None:
+        """Return whether a mount is a single file; None if that cannot be told."""
+        if mount.name:
+            return False
+        if self._is_local:
+            with suppress(OSError):  # Docker can enter folders that she cannot
+                return stat.S_ISREG(Path(mount.source).stat().st_mode)
+        with suppress(Unavailable), open_archive(self.build_reader(container, mount, is_file=True)) as chunks:
+            names = {posixpath.basename(path) for path in (mount.source, mount.destination)}
+            return next((member.isfile() and member.name in names for member in iter_members(chunks)), None)
+        return None
+
+    def build_reader(self, container: Container, mount: Mount, *, is_file: bool) -> list[str]:
+        """Return the command that prints a mounted folder or file as tar, with the owners that its container sees."""
         if not self._is_podman:
             self._require_folder(mount)
-            return [self.program, "cp", f"{container.id}:{mount.destination}/.", "-"]
+            source = f"{container.id}:{mount.destination}"
+            return [self.program, "cp", *(("--follow-link", source) if is_file else (f"{source}/.",)), "-"]
         # podman cp would give all files to one user.
         if not self._is_local:
             raise Conflict("a podman on another machine does not tell the owners of files; run this command there")
@@ -165,7 +179,12 @@ class Engine:
             advice = "deploy without --from-docker, and bring its data with cp"
             raise Conflict(f"{container.name} has user ids of its own, so its files would get wrong owners; {advice}")
         folder = self._find_folder(mount)
-        tar = ["tar", "--create", "--numeric-owner", "--sparse", "--file=-", f"--directory={folder}", "."]
+        tar = ["tar", "--create", "--numeric-owner", "--sparse", "--file=-"]
+        if is_file:
+            parent, name = os.path.split(os.path.realpath(folder))
+            tar += [f"--directory={parent}", "--no-recursion", "--no-unquote", "--", name]
+        else:
+            tar += [f"--directory={folder}", "."]
         return [self.program, "unshare", *tar] if self._is_rootless else tar
 
     def _require_folder(self, mount: Mount) -> None:

@@ -21,6 +21,7 @@ class Source(NamedTuple):
     mount: Mount
     command: list[str]  # prints it as tar
     inner_mounts: list[PurePosixPath]  # Docker's archive has their files, too
+    is_file: bool
 
     @property
     def label(self) -> str:
@@ -43,7 +44,10 @@ class OldProject:
     """
 
     def __init__(self, project: drafts.Project, name: str, folder: Path, seconds: float) -> None:
-        """Find the containers, and look at the files of each source for some ``seconds`` at most."""
+        """Find the containers, and look at the files of each source for some ``seconds`` at most.
+
+        The project learns which of its sources are single files, as its file has only names to go by.
+        """
         self._project = project
         self._seconds = seconds
         self._engine, self._containers = _find_containers(name, folder)
@@ -78,7 +82,8 @@ class OldProject:
                 message = f"{self._engine.program} has no container of {service.name}"
                 raise _refuse_missing(message, self._compose, list(self._describe_namesakes(service.name, [])))
             for container in own:
-                if paths := service.volumes.keys() - {mount.destination for mount in container.mounts}:
+                mounted = {mount.destination for mount in container.mounts}
+                if paths := service.volumes.keys() - service.inner_volumes - mounted:
                     advice = "move in with the file that it ran with, and change that afterwards"
                     raise Conflict(f"{container.name} mounts nothing at {min(paths)}, unlike the file; {advice}")
 
@@ -117,13 +122,20 @@ class OldProject:
 
     def _add_source(self, service: drafts.Service, container: Container, mount: Mount) -> None:
         path = PurePosixPath(mount.destination)
-        others = [PurePosixPath(other.destination) for other in container.mounts]
+        mountpoints = {*(other.destination for other in container.mounts), *service.inner_volumes}
+        others = sorted(map(PurePosixPath, mountpoints))
+        volume = service.volumes.get(mount.destination, "")
+        is_file = self._engine.is_file(container, mount) if volume else False
+        if is_file is None:
+            is_file = mount.destination in service.single_files
+        self._project.set_kind(volume, is_file=is_file)
         source = Source(
             service=service.name,
-            volume=service.volumes.get(mount.destination, ""),
+            volume=volume,
             mount=mount,
-            command=self._engine.build_reader(container, mount),
+            command=self._engine.build_reader(container, mount, is_file=is_file),
             inner_mounts=[other.relative_to(path) for other in others if path in other.parents],
+            is_file=is_file,
         )
         for index, earlier in enumerate(self.sources):
             if earlier.key == source.key:

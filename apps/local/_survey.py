@@ -78,7 +78,7 @@ def _sum_up(entries: Iterable[_Entry], inner_mounts: Collection[PurePosixPath]) 
             if any(map(entry.path.is_relative_to, inner_mounts)):
                 continue
             survey.size += entry.size
-            survey.has_files |= bool(entry.path.parts)
+            survey.has_files |= bool(entry.path.parts or entry.size)
             if entry.owner > MAX_OWNER:
                 survey.stray = entry
         survey.is_whole = True

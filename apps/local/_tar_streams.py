@@ -65,12 +65,19 @@ def _write_member(member: tarfile.TarInfo, content: IO[bytes] | None) -> Iterato
 
 def leave_out(chunks: Iterator[bytes], paths: Collection[PurePosixPath]) -> Iterator[bytes]:
     """Yield an archive without what is at and below some relative paths."""
-    if not paths:
-        yield from chunks
-        return
+    return _rewrite(chunks, _copy_other_members(chunks, paths)) if paths else chunks
+
+
+def rename_file(chunks: Iterator[bytes], name: str) -> Iterator[bytes]:
+    """Yield an archive of one file, with another name for that."""
+    return _rewrite(chunks, _copy_only_file(chunks, name))
+
+
+def _rewrite(chunks: Iterator[bytes], pieces: Iterator[bytes]) -> Iterator[bytes]:
+    """Yield an archive of the members that ``pieces`` takes from another one, if that is whole."""
     pending = bytearray()  # each chunk costs a message to the node
     try:
-        for piece in _copy_other_members(chunks, paths):
+        for piece in pieces:
             pending += piece
             if len(pending) >= _CHUNK:
                 yield bytes(pending)
@@ -108,10 +115,24 @@ def _copy_other_members(chunks: Iterator[bytes], paths: Collection[PurePosixPath
                 continue
             if member.islnk() and is_left_out(member.linkname):
                 raise Conflict(f"{printable(member.name)} is a hard link into another mount; replace it with a copy")
-            content = archive.extractfile(member) if member.isfile() else None
-            if member.issparse():  # its holes are read as zeros
-                member.type = tarfile.REGTYPE
-            yield from _write_member(member, content)
+            yield from _copy_member(archive, member)
+
+
+def _copy_only_file(chunks: Iterator[bytes], name: str) -> Iterator[bytes]:
+    with tarfile.open(fileobj=_Stream(chunks), mode="r|") as archive:
+        for number, member in enumerate(_read_members(archive)):
+            if number or not member.isfile():
+                raise Conflict(f"{printable(member.name)} is no plain file any more")
+            member.name = name
+            member.pax_headers = {}  # they can have its earlier name
+            yield from _copy_member(archive, member)
+
+
+def _copy_member(archive: tarfile.TarFile, member: tarfile.TarInfo) -> Iterator[bytes]:
+    content = archive.extractfile(member) if member.isfile() else None
+    if member.issparse():  # its holes are read as zeros
+        member.type = tarfile.REGTYPE
+    return _write_member(member, content)
 
 
 class _Stream(io.RawIOBase):

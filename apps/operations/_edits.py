@@ -56,7 +56,7 @@ def _find_edits(base: drafts.RevisionBase, project: drafts.Project, folder: Path
             written = project.volumes[volume].written
             name = files.inside(written) if written.startswith(".") else None
             for file in files.sample_files(name) if name else ():
-                target = posixpath.join(mountpoint, posixpath.relpath(file, name))
+                target = posixpath.normpath(posixpath.join(mountpoint, posixpath.relpath(file, name)))
                 if rules.find_mountpoint([*service.volumes, *service.copies, *service.folders], target) != mountpoint:
                     continue
                 with suppress(OSError):

@@ -19,6 +19,7 @@ from ...errors import Conflict, WorkloadManagerError, printable
 from ...models.documents import Reservation
 from ...models.manager import Manager
 from ...models.node_lookup import look_up_node
+from ...rules.hosting._data_layout import SINGLE_FILE
 from ...rules.hosting._signed_text import read_awaits_data
 from .._app import App, has_cosigners, list_hosts, list_own_gwids
 from .._context import Context, refuse_stale_plan
@@ -29,7 +30,7 @@ from .._tools import run_tool
 from ..local._docker import open_archive
 from ..local._old_project import OldProject, Source
 from ..local._survey import format_bytes
-from ..local._tar_streams import leave_out
+from ..local._tar_streams import leave_out, rename_file
 from ._uploading import connect_when_ready
 
 _PROGRESS_INTERVAL = 3.0  # seconds
@@ -142,6 +143,7 @@ def _fill(context: Context, base: drafts.RevisionBase, source: Source) -> None:
     request = ssh_protocol.Fill(os.fsencode(source.mount.destination), base.current.number)
     gwid = rules.format_gwid(base.id, workload_id)
     with connect_when_ready(context, gwid, report) as connection, open_archive(source.command) as chunks:
-        remarks = run_tool(connection, request, count(leave_out(chunks, source.inner_mounts)))
+        archive = rename_file(chunks, SINGLE_FILE) if source.is_file else leave_out(chunks, source.inner_mounts)
+        remarks = run_tool(connection, request, count(archive))
     context.warn(f"{source.label}: {printable(line)}" for line in remarks.decode(errors="replace").splitlines())
     context.on_event(Step(f"{source.label} has its {format_bytes(sent)}, after {monotonic() - began:.0f} s."))

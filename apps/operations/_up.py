@@ -84,7 +84,9 @@ def plan_up(context: Context, file: File, options: UpOptions) -> Plan[App]:
         if base and can_take_over(base):
             up = replace(up, options=replace(up.options, force_recreate=True))
         old = find_old_project(context, project, draft.name, file.folder, sources, no_start=options.no_start)
-        up = replace(up, old=old)
+        draft = draft_file(manager, file, project, sources, options.choices.name, context.now)  # it knows more now
+        draft.find(tid, listing)
+        up = replace(up, draft=draft, old=old)
     if existing and is_live:
         check_placement(context, existing, requirements, has_duration=bool(options.placement.duration))
         suspended_ids = [reservation.id for reservation, status in listing.entries if is_suspended(status)]

@@ -18,10 +18,15 @@ from ._tree import Part
 MILLICORES = 250  # by default
 MEMORY = 1024  # MiB by default
 VOLUME_SIZE = 5  # GiB by default
+FILE_VOLUME_SIZE = 1  # GiB by default, for a single file
 SEAL_OVERHEAD = 48  # the bytes that a sealed box adds
 
 _WORKLOAD = re.compile(r"data_reservation\.(containers|volumes)\[([0-9]+)\](?:\.(\w+)(.*))?")
-_KEYS = {"flist": "image", "secret_environment": "environment", "files": "volumes", "folders": "volumes"}
+_KEYS = {
+    "flist": "image",
+    "secret_environment": "environment",
+    **dict.fromkeys(("files", "folders", "single_files"), "volumes"),
+}
 """The keys of a service, by the fields of a container that have other names."""
 
 Sealed = Literal["environment", "env_file", "command", "entrypoint", "healthcheck", "files", "image"]
@@ -55,6 +60,7 @@ class Deployed:
     fixed_code: Mapping[str, Collection[str]] = field(default_factory=dict)  # likewise
     mounts: Mapping[str, Mapping[str, str]] = field(default_factory=dict)  # as `Service.volumes`, by service
     folders: Mapping[str, Mapping[str, str]] = field(default_factory=dict)  # likewise, those of its node
+    single_files: Mapping[str, Collection[str]] = field(default_factory=dict)  # as in `Service`, by service
 
 
 @dataclass(frozen=True)
@@ -123,6 +129,13 @@ class Service:
     access_rule: Part | None = field(default=None, repr=False)  # the setting by which a proxy would keep visitors out
     has_cpu_limit: bool = True
     left_out: set[str] = field(default_factory=set)  # the paths of all mounts that it does not get
+    inner_volumes: set[str] = field(default_factory=set)  # the mount points that it has as they lie in another one
+
+    @property
+    def single_files(self) -> Sequence[str]:
+        """The mount points at which its volumes are files."""
+        paths: Sequence[str] = self.settings.get("single_files", ())
+        return paths
 
     @property
     def folders(self) -> Mapping[str, str]:
@@ -172,7 +185,7 @@ class Service:
 
 @dataclass
 class Volume:
-    """A named volume, an anonymous one, or a mounted folder that becomes a volume."""
+    """A named volume, an anonymous one, or a mounted folder or file that becomes a volume."""
 
     name: str  # in the reservation
     written: str  # in the file: the name of a volume, a folder, or SERVICE:PATH for one without a name
@@ -217,6 +230,15 @@ class Project:
             for service in self.services.values()
             if service.access_rule and service.publish and service.name not in published
         )
+
+    def set_kind(self, volume: str, *, is_file: bool) -> None:
+        """Let all services mount a volume as a single file, or as a folder."""
+        for service in self.services.values():
+            own = {path for path, name in service.volumes.items() if name == volume}
+            paths = own.union(service.single_files) if is_file else set(service.single_files) - own
+            service.settings.pop("single_files", None)
+            if paths:
+                service.settings["single_files"] = sorted(paths)
 
     def list_built(self) -> list[str]:
         """Return the names of the services that have a build."""

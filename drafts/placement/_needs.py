@@ -6,7 +6,7 @@ from dataclasses import replace
 from ...models.documents import Container, Data, Kubernetes, Volume, Zdb
 from ...rules import BACKUP_FEATURE, Resources, container_resources, image_form
 from ...rules.hosting._uploads import UPLOAD_FEATURE, is_uploaded
-from ...rules.reservation._options import FOLDERS_FEATURE
+from ...rules.reservation._options import FOLDERS_FEATURE, SINGLE_FILES_FEATURE
 from ...schema import NOT_SET, Registry, to_dict
 from ..inputs._requirements import MACHINE, Part, Requirements
 from ..inputs._requirements_spec import read_requirements_spec
@@ -40,6 +40,8 @@ def sum_needs(workloads: Sequence[WorkloadSpec], model: Data) -> Part:
             needs.add(BACKUP_FEATURE)
         if "folders" in workload.options.public:
             needs.add(FOLDERS_FEATURE)
+        if "single_files" in workload.options.public:
+            needs.add(SINGLE_FILES_FEATURE)
         if workload.kind == "containers":
             container = model.containers[workload.index]
             millicores = workload.options.public.get("millicores", 0)

@@ -38,6 +38,7 @@ OFFERS = {
     "hostname": "host names",
     "backup": "backups",
     "folders": "folders of its machine, which its owner shares with setup --share",
+    "single_files": "data in a mounted file, which needs version 0.20",
     "upload": "images without a registry",
     "fill": "moving in from Docker, which needs version 0.19 and its SSH port",
 }

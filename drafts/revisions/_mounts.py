@@ -23,11 +23,13 @@ def list_bare_folders(present: RevisionBase, number: int) -> list[str]:
 
 
 def move_mounts(container: ContainerEntry, moves: Mapping[str, str]) -> None:
-    """Replace some mount points by others. A read-only one stays so."""
+    """Replace some mount points by others. A read-only one stays so, as does a single file."""
     for mount in container.fields["volumes"]:
         mount["mountpoint"] = moves.get(mount["mountpoint"], mount["mountpoint"])
     if read_only := container.options.get("read_only"):
         container.options["read_only"] = [moves.get(path, path) for path in read_only]
+    if single_files := container.options.get("single_files"):
+        container.options["single_files"] = [moves.get(path, path) for path in single_files]
 
 
 def add_volume(

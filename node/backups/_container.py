@@ -66,7 +66,7 @@ class BackupContainer:
         created = containers.prepare(
             idle, options, no_data, image, disk=disk, volumes=volumes | folders, log_file=log_file
         )
-        state = containers.initialize(idle, options, disk, created)
+        state = containers.initialize(idle, options, created, disk=disk, volumes=volumes | folders)
         addresses = lifecycle.networks.attach(workload, namespaces, state.pid)
         record.is_prepared = True
         record.keeps_folders = True

@@ -104,6 +104,16 @@ def read_only_mounts(options: WorkloadOptions, volumes: Collection[str]) -> set[
     return paths | {path for path in map(normal_path, options.files) if path.startswith(folders)}
 
 
+def list_single_files(options: WorkloadOptions) -> set[str]:
+    """Return the mount points at which a container gets only the file of a volume."""
+    return set(map(normal_path, options.single_files))
+
+
+def locate_volumes(workload: LocalWorkload, volumes: Mapping[str, Path]) -> dict[str, Path]:
+    """Return the volumes of a container by mount point, given all by id."""
+    return {normal_path(each["mountpoint"]): volumes[each["volume_id"]] for each in workload.spec["volumes"]}
+
+
 def mount_arguments(mounts: Mapping[str, Path], read_only: Collection[str] = ()) -> Iterator[object]:
     for target, source in mounts.items():
         if ":" in target or "," in target:  # podman would parse the rest as mount options

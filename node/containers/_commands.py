@@ -19,6 +19,8 @@ from ...rules import WorkloadOptions
 from ..files._copies import describe_copies
 from ..files._handover import Handover
 from ..files._shares import Shares
+from ..files._single_files import open_single_files
+from ..files._stages import Stages
 from ..system._cgroup import prepare_parent_cgroup
 from ..system._podman import SINCE_LABEL, ContainerState, Podman, PodmanHangs
 from ..system._process import short_hash
@@ -28,8 +30,9 @@ from ._arguments import (
     environment_of,
     isolation_arguments,
     limit_arguments,
+    list_single_files,
+    locate_volumes,
     mount_arguments,
-    normal_path,
     program_arguments,
     read_only_mounts,
     stop_arguments,
@@ -37,7 +40,7 @@ from ._arguments import (
     write_files,
 )
 from ._volume_homes import Homes
-from ._volume_populate import COPY_TIMEOUT, is_empty, make_folder, open_folder, populate_volume
+from ._volume_populate import COPY_TIMEOUT, is_empty, make_folder, make_mountpoints, open_folder, populate_volume
 
 _KILL_TIMEOUT = 10.0  # seconds for a program to end after SIGKILL
 _CLEANUP_TIMEOUT = 10.0  # seconds for conmon to clean up after the container
@@ -59,6 +62,7 @@ class Containers:
     podman: Podman
     _unseal: Callable[[str], str]  # decrypts a secret that was sealed to the node's key
     shares: Shares
+    _stages: Stages
 
     def prepare(
         self,
@@ -82,17 +86,19 @@ class Containers:
         )
         arguments = [*limit_arguments(workload), *program_arguments(workload, options, image), *stop_arguments(options)]
         files = write_files(workload, options, disk, has_run=record.is_prepared)
-        mounted = {normal_path(each["mountpoint"]): volumes[each["volume_id"]] for each in workload.spec["volumes"]}
-        with self.shares.mount(workload, options) as shared:  # podman takes flags such as noexec from the sources
-            sources = {**files, **folders, **mounted, **shared}
-            arguments += mount_arguments(sources, read_only_mounts(options, [*mounted, *shared]))
+        mounted = locate_volumes(workload, volumes)
+        single_files = list_single_files(options)
+        with self._staging(workload, options, mounted) as staged:  # podman takes flags such as noexec from the sources
+            read_only = read_only_mounts(options, [*mounted, *staged])
+            arguments += mount_arguments({**files, **folders, **mounted, **staged}, read_only)
             self.create(workload, [*arguments, "--", image.id], environment_of(workload, image, secrets), log_file)
         created = self.podman.state(workload.name)
         _move_upper_layer(workload, created.layer)
         if record.keeps_folders:
             homes = Homes(workload, list(folders), volumes)
             homes.recover()
-            self._prepare_folders(workload, options, image, homes, {} if record.is_prepared else mounted, folders)
+            new = {path: home for path, home in mounted.items() if not (record.is_prepared or path in single_files)}
+            self._prepare_folders(workload, options, image, homes, new, folders)
             copies = describe_copies(workload, options, created.layer)
             handover = Handover(workload, homes, copies, has_run=record.is_prepared)
             if handover.is_needed:
@@ -101,13 +107,32 @@ class Containers:
                     handover.move_data(root, mount_root, runs_as_root=_runs_as_root(options, image))
             handover.finish()
             homes.switch()
+        make_mountpoints(mounted, read_only, single_files, workload.uid_base)
         return created
 
+    @contextmanager
+    def _staging(
+        self, workload: LocalWorkload, options: WorkloadOptions, mounted: Mapping[str, Path]
+    ) -> Iterator[dict[str, Path]]:
+        """Yield where podman finds the shared folders and the single files of a container, by their paths in it."""
+        with (
+            self.shares.open_trees(workload, options) as shared,
+            open_single_files(workload, options, mounted) as files,
+            self._stages.attach(workload, {**shared, **files}) as staged,
+        ):
+            yield staged
+
     def initialize(
-        self, workload: LocalWorkload, options: WorkloadOptions, disk: Path, created: ContainerState
+        self,
+        workload: LocalWorkload,
+        options: WorkloadOptions,
+        created: ContainerState,
+        *,
+        disk: Path,
+        volumes: Mapping[str, Path],
     ) -> ContainerState:
         """Run ``podman init``, which gives a prepared container its namespaces. The program waits for `start`."""
-        with self.shares.mount(workload, options):
+        with self._staging(workload, options, locate_volumes(workload, volumes)):
             self.podman("--default-mounts-file", os.devnull, "init", workload.name)
         state = created._replace(status="initialized", pid=int(Path(created.pid_file).read_text(encoding="ascii")))
         root = Path(f"/proc/{state.pid}/root")

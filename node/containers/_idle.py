@@ -39,7 +39,7 @@ def start_idle(lifecycle: ContainerLifecycle, task: Task) -> int:
         created = containers.prepare(
             workload, options, record, record.image, disk=disk, volumes=volumes, log_file=log_file
         )
-        pid = containers.initialize(workload, options, disk, created).pid
+        pid = containers.initialize(workload, options, created, disk=disk, volumes=volumes).pid
         lifecycle.networks.attach(workload, namespaces, pid)
         containers.start(workload)
     return pid

@@ -252,9 +252,11 @@ class ContainerLifecycle:
             self.dependencies.wait_for_containers(task, has_run=record.is_prepared, to_exist=is_new)
         created, log_file = self._replace(task, record, old, options, image, had_image=had_image)
         namespaces = self.dependencies.networks(task)
+        volumes = self.dependencies.volumes(task)
+        disk = workload.folder / "disk"
         with self._starts.take(workload.customer, task):
             with rewording_program_errors():
-                state = self.containers.initialize(workload, options, workload.folder / "disk", created)
+                state = self.containers.initialize(workload, options, created, disk=disk, volumes=volumes)
             addresses = self.networks.attach(workload, namespaces, state.pid)
             task.is_created = True
         if is_new:

@@ -16,7 +16,7 @@ from ...rules.hosting._data_layout import locate
 from ..system._process import run
 from ..system._workload import LocalWorkload, Record
 from . import _volume_anonymous as anonymous
-from ._arguments import normal_path
+from ._arguments import list_single_files, normal_path
 from ._volume_copy import NO_DATA, empty_folder, fingerprint, list_entries, publish, stage_copy
 from ._volume_populate import COPY_TIMEOUT, lock_volume, make_folder, open_folder
 
@@ -261,7 +261,8 @@ def _fingerprint_at(root: Path, path: str) -> str:
 
 def _layout_of(workload: LocalWorkload, kept: list[str]) -> dict[str, str]:
     volumes = {normal_path(each["mountpoint"]): each["volume_id"] for each in workload.spec["volumes"]}
-    return {path: path for path in kept} | volumes
+    files = list_single_files(workload.options)  # their data never moves
+    return {path: path for path in kept} | {path: gwid for path, gwid in volumes.items() if path not in files}
 
 
 def _load(workload: LocalWorkload) -> _State:

@@ -6,12 +6,14 @@ another container can have the volume mounted. So each folder is opened once, an
 
 import fcntl
 import os
+import posixpath
 import stat
-from collections.abc import Iterator
+from collections.abc import Collection, Iterator, Mapping
 from contextlib import ExitStack, contextmanager, suppress
 from pathlib import Path, PurePosixPath
 
 from ...private_files import sync
+from ...rules import find_mountpoint
 from ..system._mounts import RESOLVE_IN_ROOT, RESOLVE_NO_MAGICLINKS, open_path
 from ..system._process import run
 
@@ -34,7 +36,7 @@ def open_folder(root: Path, path: str) -> Iterator[int]:
 
 
 def path_to(folder: int) -> Path:
-    """Return the path by which this process, and the programs that it runs, reach an open folder."""
+    """Return the path by which this process, and the programs that it runs, reach an open folder or file."""
     return Path(f"/proc/{os.getpid()}/fd/{folder}")
 
 
@@ -67,6 +69,36 @@ def make_folder(root: Path, path: str, owner: int) -> None:
             os.mkdir(each.name or ".", dir_fd=parent)
             os.chmod(each.name, 0o755, dir_fd=parent)  # noqa: S103 - as any folder of an image
             os.chown(each.name, owner, owner, dir_fd=parent)
+
+
+def make_file(root: Path, path: str, owner: int) -> None:
+    """Create an empty file that all users can write to, in a folder that exists. One of a container stays as it is."""
+    folder, name = posixpath.split(path)
+    with open_folder(root, folder) as parent:
+        with suppress(FileExistsError):
+            os.mknod(name, dir_fd=parent)
+        file = os.open(name, os.O_PATH | os.O_NOFOLLOW | os.O_CLOEXEC, dir_fd=parent)
+    try:
+        status = os.fstat(file)
+        if stat.S_ISREG(status.st_mode) and status.st_uid == 0:
+            path_to(file).chmod(0o666)
+            os.chown(path_to(file), owner, owner)
+    finally:
+        os.close(file)
+
+
+def make_mountpoints(
+    mounted: Mapping[str, Path], read_only: Collection[str], files: Collection[str], owner: int
+) -> None:
+    """Give each volume that lies in a read-only one its mount point there. The runtime could not create that."""
+    for target in mounted:
+        outer = find_mountpoint(mounted, posixpath.dirname(target))
+        if outer not in read_only:
+            continue
+        inner = target.removeprefix(outer)
+        make_folder(mounted[outer], posixpath.dirname(inner) if target in files else inner, owner)
+        if target in files:
+            make_file(mounted[outer], inner, owner)
 
 
 def is_empty(volume: Path) -> bool:

@@ -6,6 +6,7 @@ from pathlib import Path
 from ...rules import WorkloadOptions
 from ..containers._commands import Containers, remove_container
 from ..files._shares import Shares
+from ..files._stages import Stages
 from ..system._disks import mount_disk
 from ..system._loop_disks import make_traversable, remove_folder
 from ..system._podman_storage import Storage
@@ -27,7 +28,7 @@ def run_test_container(folder: Path) -> None:
     home = make_traversable(make_traversable(folder) / "workloads") / "container"
     workload = LocalWorkload("0-0", "container", _CUSTOMER, spec, f"wm-test-{short_hash(folder)}", home)
     storage = Storage(folder, _IMAGE_SPACE)
-    containers = Containers(storage.podman, str, Shares(folder))
+    containers = Containers(storage.podman, str, Shares(folder), Stages(folder))
     podman = storage.podman
     try:
         storage.open()
@@ -44,7 +45,7 @@ def run_test_container(folder: Path) -> None:
             created = containers.prepare(
                 workload, options, Record(), image, disk=disk, volumes={}, log_file=folder / "log"
             )
-            containers.initialize(workload, options, disk, created)
+            containers.initialize(workload, options, created, disk=disk, volumes={})
             containers.start(workload)
         finally:
             remove_container(podman, workload.name, podman.state(workload.name))

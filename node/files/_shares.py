@@ -1,7 +1,6 @@
 """Mounts the folders that the owner of this machine shares with her containers (``docs/shared-folders.md``).
 
 A container has UIDs of its own, so each folder gets an idmapped mount: a file of user 1000 belongs to 1000 inside, too.
-That mount is on the host only while podman sets the container up, and never below a folder that the node deletes.
 """
 
 import errno
@@ -17,23 +16,18 @@ from ...errors import InputError, printable
 from ...private_files import replace_private_file
 from ...rules import WorkloadOptions
 from ..containers._arguments import normal_path
-from ..system._loop_disks import make_traversable
 from ..system._mounts import (
     AT_FDCWD,
     RESOLVE_BENEATH,
     RESOLVE_NO_MAGICLINKS,
     RESOLVE_NO_SYMLINKS,
-    attach_mounts,
     clone_mounts,
-    detach_mounts,
     open_path,
     open_user_namespace,
     restrict_mounts,
 )
-from ..system._process import short_hash
 from ..system._workload import UIDS_PER_CUSTOMER, LocalWorkload
 
-_STAGES = Path("/run/workloadmanager-shares")
 _DISKS_FILE = "shared-disks"  # in the node's folder: the mount points on which shared folders have been
 _OF_THE_SYSTEM = (
     *("/bin", "/boot", "/dev", "/etc", "/lib", "/lib32", "/lib64", "/proc", "/run", "/sbin", "/snap", "/sys", "/usr"),
@@ -68,11 +62,8 @@ class Shares:
     def __init__(self, node_folder: Path, owner_id: int = 0, shares: Collection[Path] = ()) -> None:
         self._owner = str(owner_id)
         self._shares = shares
-        self._stages = _STAGES / short_hash(node_folder)
         self._disks_file = node_folder / _DISKS_FILE
         self._disks_lock = threading.Lock()
-        for folder in list(self._stages.glob("*")):  # left by a crash
-            _remove_stages(folder)
 
     def explain_refusal(self, workload: LocalWorkload) -> str:
         """Return why a container must not have its folders; empty if it may."""
@@ -85,26 +76,11 @@ class Shares:
 
     def check(self, workload: LocalWorkload, options: WorkloadOptions) -> None:
         """Raise why the folders of a container cannot be mounted. This leaves a running version of it alone."""
-        with self._open_trees(workload, options):
+        with self.open_trees(workload, options):
             pass
 
     @contextmanager
-    def mount(self, workload: LocalWorkload, options: WorkloadOptions) -> Iterator[dict[str, Path]]:
-        """Mount the folders of a container for podman, and yield these places by their paths in the container."""
-        if not options.folders:
-            yield {}
-            return
-        folder = make_traversable(self._stages) / workload.name
-        with self._open_trees(workload, options) as trees:
-            folder.mkdir(mode=0o700)  # other users of the machine must not get around the parents of a share
-            try:
-                os.chown(folder, workload.uid_base, workload.uid_base)
-                yield {target: _stage(tree, folder / short_hash(target)) for target, tree in trees.items()}
-            finally:
-                _remove_stages(folder)
-
-    @contextmanager
-    def _open_trees(self, workload: LocalWorkload, options: WorkloadOptions) -> Iterator[Mapping[str, int]]:
+    def open_trees(self, workload: LocalWorkload, options: WorkloadOptions) -> Iterator[Mapping[str, int]]:
         """Yield a mount for each folder of a container, by its path there. None has a mount point yet."""
         if not options.folders:
             yield {}
@@ -196,23 +172,3 @@ def _map_users(tree: int, users: int, source: Path, *, is_read_only: bool) -> No
         if not is_read_only:
             raise RuntimeError(f"the file system of {source} cannot map users; mount it with :ro") from error
         restrict_mounts(tree, None, is_read_only=True)
-
-
-def _stage(tree: int, mountpoint: Path) -> Path:
-    if stat.S_ISDIR(os.fstat(tree).st_mode):
-        mountpoint.mkdir()
-    else:
-        mountpoint.touch()
-    attach_mounts(tree, mountpoint)
-    return mountpoint
-
-
-def _remove_stages(folder: Path) -> None:
-    """Unmount the folders of a container from the host. Nothing is deleted recursively, in case that fails."""
-    for mountpoint in list(folder.iterdir()):
-        detach_mounts(mountpoint)
-        if mountpoint.is_dir():
-            mountpoint.rmdir()
-        else:
-            mountpoint.unlink()
-    folder.rmdir()

@@ -9,8 +9,8 @@ from dataclasses import dataclass
 from pathlib import Path, PurePosixPath
 
 from ...errors import Conflict, InputError, NotFound, Unavailable, WorkloadManagerError
-from ...rules.hosting._data_layout import is_within
-from ..containers._arguments import normal_path
+from ...rules.hosting._data_layout import find_mountpoint, is_within
+from ..containers._arguments import list_single_files, normal_path
 from ..containers._volume_copy import empty_folder
 from ..containers._volume_populate import COPY_TIMEOUT, keep_owner, open_folder, path_to
 from ..files._copies import Copy, load_copies
@@ -47,7 +47,7 @@ class Archives:
         path = PurePosixPath(self._path)
         if any(path in PurePosixPath(mountpoint).parents for mountpoint in folders):
             return None
-        if self._find_shared(workload):
+        if self._find_shared(workload) or find_mountpoint(list_single_files(workload.options), self._path):
             return None
         return _locate(folders, path)
 

@@ -279,7 +279,10 @@ def _put(staged: Path, target: Path, mounts: set[Path]) -> None:
         staged.rename(target)
         return
     shutil.copyfile(staged, target)
-    _copy_status(staged.stat(), target)
+    earlier = target.stat()
+    has_other_writers = earlier.st_uid or earlier.st_mode & stat.S_IWOTH
+    if staged.stat().st_uid or not has_other_writers:  # a file of root would lock them out
+        _copy_status(staged.stat(), target)
     staged.unlink()
 
 

@@ -8,6 +8,8 @@ from typing import NamedTuple
 
 Layout = Mapping[str, str]
 """The home of each mount point: the id of a volume, or for a kept ``VOLUME`` folder the mount point itself."""
+SINGLE_FILE = "file"
+"""The name of the only file in a volume that is mounted with ``single_files``."""
 
 
 class Place(NamedTuple):

@@ -268,7 +268,11 @@ def _plan_own_disk(
             yield container.describe(path, "unmounted", f"goes out of sight: {_SHARED_INSTEAD}")
             continue
         for inner in sorted(mountpoint for mountpoint in added if is_within(mountpoint, path)):
-            yield container.describe(inner, "moved", f"moves to the volume {revising.name_volume(mounts[inner])}")
+            volume = revising.name_volume(mounts[inner])
+            if inner in _get_options(new).single_files:
+                yield container.describe(inner, "unmounted", f"goes out of sight: the volume {volume} takes its place")
+            else:
+                yield container.describe(inner, "moved", f"moves to the volume {volume}")
         if declared is None:
             reason = "is on no volume, and goes out of sight if the new image keeps its data elsewhere"
             yield container.describe(path, "at risk", reason)
@@ -286,7 +290,8 @@ def _plan_volumes(
     folders = container.declared if declared is None else declared
     old = {path: path for path in container.report.image_volumes} | container.mounts
     wanted = {path: path for path in folders if not find_mountpoint(covered, path)} | mounts
-    targets = {move.path: move.target for move in list_moves(old, wanted)}
+    files = {*_get_options(container.old).single_files, *_get_options(new).single_files}
+    targets = {move.path: move.target for move in list_moves(old, wanted) if move.path not in files}
     for path in sorted({*old, *wanted}):
         source = locate(old, path)
         if source is None or source.is_kept:

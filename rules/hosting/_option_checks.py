@@ -36,6 +36,7 @@ _MAX_ENTRIES = {
     "secrets": 512,
     "read_only": 128,
     "folders": 64,
+    "single_files": 64,
 }
 _MAX_NAMES_BYTES = 16 * 1024  # of all names and aliases, as each container gets them all
 _MAX_COMMAND_BYTES = 64 * 1024
@@ -252,7 +253,10 @@ def _check_mount_targets(options: WorkloadOptions, path: str, mountpoints: Itera
     wanted = [(f"tmpfs[{index}]", text.partition(":")[0], "a tmpfs") for index, text in enumerate(options.tmpfs)]
     wanted += [(f"files.{brief(name)}", name, "a file") for name in options.files]
     wanted += [(f"folders.{brief(name)}", name, "a folder of the node") for name in options.folders]
-    files: dict[str, str] = {}
+    single = {read_path(text) or "": f"{path}.single_files[{index}]" for index, text in enumerate(options.single_files)}
+    files = {target: where for target, where in single.items() if target in taken}
+    unmounted = [where for target, where in single.items() if target not in taken]
+    yield from (Problem("is not the mountpoint of one of its volumes", where) for where in unmounted)
     for field, text, what in wanted:
         where = f"{path}.{field}"
         target = read_path(text) or ""

@@ -57,6 +57,7 @@ def _label_options(options: WorkloadOptions) -> Iterator[tuple[str, str]]:
         yield "file", _describe_file(path, file)
     for target, source in options.folders.items():
         yield "from the server", f"{source} at {target}"
+    yield "mounted as a file", ", ".join(options.single_files)
     yield "read-only", ", ".join(options.read_only)
     if options.healthcheck:
         yield "health check", _describe_healthcheck(options.healthcheck)

@@ -28,7 +28,13 @@ _CAN_CHANGE: Mapping[WorkloadKind, frozenset[str]] = {
 _OF_THE_NODE = frozenset({"node_id", "network_connection"})
 _IGNORED = frozenset({"workload_id", "farmer_tid", "secrets", "capacity", "millicores", "network_resources"})
 _BY_NAME = ("environment", "secret_environment", "files")
-_LABELS = {"flist": "image", "volumes": "mounts", "attempt": "a new attempt", "pull": "a new pull of its image"}
+_LABELS = {
+    "flist": "image",
+    "volumes": "mounts",
+    "single_files": "mounts",
+    "attempt": "a new attempt",
+    "pull": "a new pull of its image",
+}
 _UNITS = {"cpu": "", "memory": " MiB", "size": " GiB", "flist": ""}
 _MAX_LISTED = 8
 

@@ -96,6 +96,7 @@ class WorkloadOptions(_Part, frozen=True):
     backup: Backup | None = None
     restore: Restore | None = None  # only beside ``backup``
     folders: Mapping[str, str] = {}  # the files and folders of its node that it mounts, by their path in the container
+    single_files: tuple[str, ...] = ()  # the mount points at which it gets the one file of a volume, and no folder
 
 
 Options = tuple[WorkloadOptions, ...]
@@ -107,6 +108,8 @@ SEALABLE = ("entrypoint", "command", "files", "healthcheck", "registry_login")
 FOLDERS_FEATURE = "folders"
 """The feature of a node that has an owner, who can share its folders with her apps."""
 
+SINGLE_FILES_FEATURE = "single_files"
+
 OPTION_FEATURES: Mapping[str, str] = {
     "stop_grace_period": "stop",
     "stop_signal": "stop",
@@ -116,6 +119,7 @@ OPTION_FEATURES: Mapping[str, str] = {
     "backup": BACKUP_FEATURE,
     "restore": BACKUP_FEATURE,
     "folders": FOLDERS_FEATURE,
+    "single_files": SINGLE_FILES_FEATURE,
 }
 """The feature that a node needs for an option, where ``options`` is not enough."""
 

@@ -164,9 +164,8 @@ def test_storage_outside_the_project_is_refused(about):
     assert refusal.line == 7
 
 
-@pytest.mark.parametrize(("first", "second"), [("./data", "./data/db"), ("./a/b", "./a.b")])
-def test_two_volumes_are_neither_inside_each_other_nor_of_one_name(first, second):
-    assert problems_of(service_with(f"volumes: [{first}:/a, {second}/:/b]"))[0].path == "services.web.volumes[1]"
+def test_two_folders_cannot_have_volumes_of_one_name():
+    assert problems_of(service_with("volumes: [./a/b:/a, ./a.b/:/b]"))[0].path == "services.web.volumes[1]"
 
 
 def test_the_files_of_all_services_share_the_limit():

@@ -1,6 +1,7 @@
 """A customer whose app comes from a Compose file, which she edits."""
 
 import re
+import shutil
 from dataclasses import dataclass, replace
 
 import yaml
@@ -13,6 +14,7 @@ MOUNTPOINTS = (*WHOLE, f"{ROWS}/part")
 BUILT = "built"
 """In place of a tag, it stands for the image of her own Dockerfile."""
 REGISTRY = f"{FAR}.5:5000/alice"
+MOUNTED = ("notes.db", "pictures")
 _FLAG = re.compile(r"(--hide-data|--delete-data) ([a-z0-9-]+)")
 _LOSS = re.compile(r"The data of \S+ in (\S+) .*(?:out of sight:|deleted for good)")
 
@@ -29,6 +31,8 @@ class Project:
     mode: str = "first"  # a variable of the writer
     copied: str = ""  # a folder of hers that is mounted in place of the volume
     has_worker: bool = False  # a second service, with her own image
+    home: str = ""  # her folder, if the writer mounts a file and a folder of that by their absolute paths
+    share: str = ""  # a folder of the node that the writer mounts
 
     def as_compose(self, witness):
         """The text of the file."""
@@ -49,6 +53,11 @@ class Project:
             service["volumes"] = [f"rows:{self.mountpoint}"]
             file["volumes"] = {"rows": None}
             settings["volume_size"] = {"rows": f"{self.size}GiB"}
+        if self.home:
+            service.setdefault("volumes", []).extend(f"{self.home}/{name}:/{name}" for name in MOUNTED)
+            settings.setdefault("volume_size", {})["pictures.folder"] = "1GiB"
+        if self.share:
+            service.setdefault("volumes", []).append(f"{self.share}:/shared")
         return yaml.safe_dump(file)
 
 
@@ -59,9 +68,30 @@ class ComposeCustomer(Customer):
         super().__init__(grid, random)
         self.project = Project()
         self._revisions = {}
+        self._note = ""
 
     def order(self):
         assert self.up(self.project)
+
+    def mount_her_files(self):
+        """Let her first order have a single file, and a folder, which are compared after each step."""
+        self.project = replace(self.project, home=str(self.grid.laptop.home))
+
+    def begin(self):
+        super().begin()
+        if self.project.home:
+            self._write_mounted()
+
+    def check_data(self):
+        super().check_data()
+        if self.project.home:
+            found = self.run_beside_records("cat /notes.db /pictures/latest; stat -c %u:%a /notes.db").split()
+            assert found == [self._note, self._note, "1234:600"], "a mounted file or folder has lost its data"
+
+    def _write_mounted(self):
+        self._note = f"note-{self.random.randrange(10**6)}"
+        write = f"echo {self._note} | tee /notes.db /pictures/latest; chown 1234 /notes.db; chmod 600 /notes.db"
+        self.run_beside_records(f"{write}; sync /notes.db /pictures/latest")
 
     def set_backups(self, url):
         assert self.up(self.project, "--backup", url or "none")
@@ -108,12 +138,41 @@ class ComposeCustomer(Customer):
         self.change(service=f"writer-{self.random.randrange(1000)}", may_lose=not self.has_records_on_volume)
 
     def step_rollback(self):
-        number = self.random.choice([number for number, project in self._revisions.items() if not project.copied])
+        plain = [number for number, project in self._revisions.items() if not (project.copied or project.share)]
+        number = self.random.choice(plain)
         earlier = replace(self._revisions[number], size=self.project.size)
         is_moved = earlier.mountpoint and self.project.mountpoint not in ("", earlier.mountpoint)
         command = ("reservation", "rollback", "notes", "--to", number, *SIGNED, "--timeout", PATIENCE)
         if not self._revise(earlier, command, may_lose=bool(is_moved) or earlier.service != self.project.service):
             assert self.up(self.project)
+
+    def step_deploy_from_another_folder(self):
+        home = self.grid.laptop.home
+        project = replace(self.project, mode=f"mode-{self.random.randrange(10**6)}")
+        command = self.prepare_up(project)
+        (home / "elsewhere").mkdir(exist_ok=True)
+        shutil.copy(home / "compose.yaml", home / "elsewhere")
+        if project.image == BUILT:
+            shutil.copytree(home / "code", home / "elsewhere/code", dirs_exist_ok=True)
+        assert self._revise(project, (*command, "-f", "elsewhere/compose.yaml"))
+        assert project.mode in self.read_version()
+
+    def step_restore_a_mounted_file(self):
+        if self.back_up_all():
+            self._write_mounted()
+            with self._going_back() as snapshot:
+                self.run_beside_records("echo later | tee /notes.db /pictures/latest")
+                self.sign("restore", self.app, "--at", snapshot)
+
+    def step_restore_and_reboot_with_a_shared_folder(self):
+        if not self.back_up_all():
+            return
+        assert self.up(replace(self.project, share=str(self.share.folder)), "--share", self.share.folder)
+        self.step_back_up_and_restore()
+        self.step_reboot()
+        self.wait_for_writer()
+        assert self.run_beside_records("cat /shared/tree/small") == "small"
+        assert self.up(replace(self.project, share=""), "--share", "none")
 
     def step_rebuild_and_push(self):
         self._rebuild(REGISTRY)

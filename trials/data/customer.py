@@ -59,6 +59,7 @@ class Customer:
 
     def __init__(self, grid, random):
         self.grid = grid
+        self.share = None  # a `SharedTree` of her nodes, if they have one
         self.node = grid.nodes[0]  # where her app is
         self.repositories = RestServer(grid.add_host(9))
         self.random = random
@@ -363,6 +364,8 @@ class Customer:
             lost = self._list_lost_records(file)
             assert not lost, f"{len(lost)} acknowledged records are out of sight in {file}, such as {min(lost)}"
         self.tree.check()
+        if self.share:
+            self.share.check()
 
     def wait_for_writer(self):
         self.wait_for_records()

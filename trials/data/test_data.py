@@ -8,8 +8,9 @@ from data import mishaps
 from data.compose import ComposeCustomer, Project
 from data.customer import ROWS
 from data.sources import FormCustomer, OrderFileCustomer, ProgramCustomer
+from data.tree import SharedTree
 from support.machines.node_grids import grid, podman
-from support.machines.real_node import pool_of
+from support.machines.real_node import SMALL, pool_of
 from support.machines.releases import command_of_release
 
 __all__ = ["grid", "podman"]
@@ -34,10 +35,15 @@ def test_every_acknowledged_record_stays_in_view_through_random_steps(grid, amou
     random = chance(seed, "data", first_step)
     customer_class = CUSTOMERS[first_step // STEPS_OF_AN_APP % len(CUSTOMERS)]
     pools = POOLS[first_step // STEPS_OF_AN_APP % len(POOLS)]
-    here = grid(2 - pools, *NODE)
-    for _ in range(pools):
-        here.add_node(*NODE, sizes=pool_of("2GiB")).start_agent()
+    here = grid(0)
+    share = SharedTree(here.folder / "shared")
+    options = (*NODE, "--owner-id", here.world.alice.tid, "--share", share.folder)
+    for sizes in [SMALL] * (2 - pools) + [pool_of("2GiB")] * pools:
+        here.add_node(*options, sizes=sizes).start_agent()
     alice = customer_class(here, random)
+    alice.share = share
+    if isinstance(alice, ComposeCustomer):
+        alice.mount_her_files()
     ordinary = [getattr(customer_class, name) for name in dir(customer_class) if name.startswith("step_")]
     steps = mishaps.list_mishaps(alice) + ordinary
     alice.begin()

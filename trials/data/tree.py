@@ -1,5 +1,7 @@
 """A folder beside the records, with the kinds of files that copies get wrong. It is compared by checksums."""
 
+from support.machines.hosts import run
+
 _PLANT = r"""
 rm -rf tree; mkdir -p new/many new/empty; cd new
 head -c 6000000 /dev/urandom > large
@@ -62,3 +64,13 @@ class Tree:
 
     def _describe(self):
         return set(self._run(_DESCRIBE).splitlines())
+
+
+class SharedTree(Tree):
+    """Such a folder on the machine of the nodes, which share it. Nothing may ever change it."""
+
+    def __init__(self, folder):
+        folder.mkdir()
+        super().__init__(lambda script: run("busybox", "sh", "-ec", script, cwd=folder))
+        self.folder = folder
+        self.plant()

@@ -20,6 +20,15 @@ APP = f"https://choir.{DOMAIN}"
 SERVICES = "workloadmanager workloadmanager-node workloadmanager-gateway"
 PAGE = "Second edition, +PONG, singers: ada bea"
 POOL = "/var/lib/workloadmanager-node/pool"
+MEDIA = "/srv/media"
+FILMS = f"""services:
+  web:
+    image: busybox:1
+    command: sh -c 'touch /media/started; echo start >> /starts.db; exec httpd -f -p 8000 -h /media'
+    user: "1000"
+    init: true
+    volumes: ["{MEDIA}:/media", "./starts.db:/starts.db"]
+"""
 
 
 def set_up(around, options=""):
@@ -55,6 +64,21 @@ def deploy(alice, *options):
     printed = alice.type("up", *SIGNED, *options, cwd=alice.home / "choir")
     print(printed)
     return printed
+
+
+def deploy_films(around):
+    """Share a folder of user 1000, and deploy an app that serves its files."""
+    around.publish({"busybox:1": busybox()})
+    around.machine.run(f"install --directory --owner 1000 {MEDIA}; sudo workloadmanager setup {DOMAIN} --share {MEDIA}")
+    folder = around.alice.home / "films"
+    folder.mkdir(exist_ok=True)
+    (folder / "compose.yaml").write_text(FILMS)
+    around.alice.type("up", "--share", MEDIA, "--publish", "web:8000", *SIGNED, cwd=folder)
+
+
+def drop_film(around, name):
+    around.machine.run(f"echo {name} > {MEDIA}/{name}")
+    around.machine.wait_for(lambda: around.visit(f"https://films.{DOMAIN}/{name}") == name, f"the file {name}")
 
 
 def query(alice, statement, **how):

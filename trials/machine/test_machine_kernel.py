@@ -10,10 +10,13 @@ from pathlib import Path
 import pytest
 from machine.own_server import (
     INSTALLATION,
+    MEDIA,
     POOL,
     bring_choir,
     create_tables,
     deploy,
+    deploy_films,
+    drop_film,
     edit_page,
     list_processes,
     losing_no_row,
@@ -71,6 +74,7 @@ def test_it_gets_a_pool_with_three_services_and_their_backups(around, machine, a
     deploy(alice, "--publish", "web", *backups)
     create_tables(around)
     assert "snapshot_id" in alice.type("backup", "now", "choir", "--json")
+    deploy_films(around)
 
 
 def test_with_its_own_kernel_they_run_under_cgroups_2_crun_and_apparmor(around, alice):
@@ -81,6 +85,14 @@ def test_with_its_own_kernel_they_run_under_cgroups_2_crun_and_apparmor(around, 
     print(machine.run("uname -r; systemctl --version; podman --version; crun --version"))
     assert machine.run("podman info --format '{{.Host.CgroupsVersion}} {{.Host.OCIRuntime.Name}}'") == "v2 crun"
     assert inside(alice, "cat /proc/1/attr/current").endswith("(enforce)")
+
+
+def test_after_that_boot_an_app_has_its_single_file_and_sees_what_the_server_drops_into_a_share(around, machine, alice):
+    drop_film(around, "first")
+    assert len(alice.type("exec", "films/web", "--", "cat", "/starts.db").split()) > 1
+    alice.type("exec", "films/web", "--", "touch", "/media/written")
+    assert machine.run(f"stat --format %u {MEDIA}/written") == "1000"
+    alice.type("down", "films", "--yes")
 
 
 def test_the_customer_reaches_her_app_through_the_wireguard_of_the_kernel(machine, alice):

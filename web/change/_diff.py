@@ -44,6 +44,7 @@ _OPTIONS = (
     "read_only",
     "hostname",
     "folders",
+    "single_files",
     "backup",
     "restore",
     "sealed",

@@ -3,10 +3,12 @@
 import posixpath
 import re
 from collections.abc import Callable, Iterator, Sequence
+from contextlib import suppress
 from functools import partial
 from typing import NamedTuple
 
 from ....amounts import bytes_in
+from ....errors import InputError
 from ....rules import find_mountpoint
 from ....schema import brief, near_miss
 from .. import _keys as keys
@@ -15,7 +17,7 @@ from .._project import Service
 from .._reader import Reader
 from .._tree import Part
 from ._copies import CannotCopy, Copies, is_external, read_mode
-from ._names import CLOCK_PATH, SYSTEM_PATH, is_data, is_file_name, may_be_folder
+from ._names import CLOCK_PATH, SYSTEM_PATH, is_data, is_database, is_file_name, is_only_read, may_be_folder
 from ._shares import Shares
 from ._volumes import Volumes
 
@@ -51,6 +53,7 @@ class Mounts:
         self._is_moving_in = reader.project.from_docker
         self._mounts = {name: self._list_mounts(service) for name, service in reader.project.services.items()}
         self._data_folders: set[str] = set()  # those of the project that move in
+        self._data_files: set[str] = set()
         for service in reader.project.services.values():
             for target, mount in self._mounts[service.name].items():
                 if mount.source and not mount.is_volume:
@@ -79,6 +82,31 @@ class Mounts:
         self._volumes.keep(service, target, written, is_fixed=is_fixed)
         if not mount.is_read_only and self._can_move_in(service, mount.source, target):
             self._data_folders.add(written)
+        elif self._is_data_file(service, target, mount):
+            self._data_files.add(written)
+
+    def _is_data_file(self, service: Service, target: str, mount: _Mount) -> bool:
+        """Return whether a mounted file gets a volume. Only Docker can fill that, so otherwise it has to be new."""
+        name, written = self._locate(mount.source)
+        if not self._is_file(mount.source, target) or self._is_copy_already(service, target):
+            return False
+        if name is None and self._is_moving_in:  # it cannot be copied
+            return True
+        if mount.is_read_only or is_only_read(written) or is_built_code(self._reader, service, written, target):
+            return False
+        with suppress(InputError):
+            if name and self._reader.folder.kind(name) == "file":
+                return self._is_moving_in or not self._reader.folder.read(name, 0).content
+            return self._is_moving_in or is_database(written)
+        return self._is_moving_in
+
+    def _is_file(self, source: str, target: str) -> bool:
+        """Return whether a source is a file. If this computer does not have it in the project, its name decides."""
+        name, _ = self._locate(source)
+        with suppress(InputError):
+            if name and (kind := self._reader.folder.kind(name)) != "missing":
+                return kind == "file"
+        return is_file_name(source, target)
 
     def _can_move_in(self, service: Service, source: str, target: str) -> bool:
         """Return whether a source is a folder of the project that can be filled from Docker. Built code cannot."""
@@ -108,11 +136,13 @@ class Mounts:
             mount.add(target)
         except CannotCopy as error:
             name, written = self._locate(mount.source)
-            if not self._can_move_in(service, mount.source, target):
+            is_file = self._is_file(mount.source, target)
+            can_be_filled = is_file and self._is_moving_in and not is_built_code(self._reader, service, written, target)
+            if not (can_be_filled or self._can_move_in(service, mount.source, target)):
                 advice = "" if service.build else self._advise_on_data(name or "", is_read_only=mount.is_read_only)
                 require_code_in_image(self._reader, service, written, target, f"{error}{advice}")
                 return False
-            self._volumes.add_folder(service, mount.part, written, target)
+            self._volumes.add_folder(service, mount.part, written, target, is_file=is_file)
         if mount.is_read_only and target in (*service.volumes, *service.copies, *service.folders):
             service.settings.setdefault("read_only", []).append(target)
         return True
@@ -144,12 +174,12 @@ class Mounts:
         return is_code and not self._is_volume_already(service, written, target)
 
     def finish(self) -> None:
-        """Refuse nested volumes, and note those that nothing mounts."""
+        """Add the volumes that lie in others, and note those that nothing mounts."""
         for source, part in self._skipped.items():
             if source not in self._sources:
                 self._reader.note(part, "is ignored: no service mounts it")
         self._shares.note_unused()
-        self._volumes.refuse_nested()
+        self._volumes.finish()
         with self._reader.at(declared := self._reader.top.get("volumes")):
             for name, part in declared.fields().items():
                 if not self._volumes.has(name) and not name.startswith("x-"):
@@ -265,7 +295,7 @@ class Mounts:
         elif SYSTEM_PATH.fullmatch(written):
             raise part.error(f"{brief(written)}: {keys.SHARED}")
         elif self._is_volume_already(service, written, target):
-            self._volumes.add_folder(service, part, written, target)
+            self._volumes.add_folder(service, part, written, target, is_file=self._is_file(source, target))
             self._note_empty(part, self._describe_volume(service, written, target))
         elif self._is_copy_already(service, target) and (not name or self._reader.folder.kind(name) == "missing"):
             self._copies.add_missing(service, part, written, target)
@@ -283,14 +313,17 @@ class Mounts:
 
     def _describe_volume(self, service: Service, written: str, target: str) -> str:
         name = service.volumes[target]
+        if name not in self._reader.deployed.volumes and written in self._data_files:
+            return f"{brief(written)} becomes the volume {name}, with an empty file"
         if name == self._volumes.name_after(written):
             return f"{brief(written)} stays the volume {name}; nothing is copied"
         return f"{brief(target)} keeps its volume {name}; for an empty one, mount a named volume there"
 
     def _advise_on_data(self, name: str, *, is_read_only: bool = False) -> str:
+        is_new = not self._reader.deployed.memory
         if not may_be_folder(self._reader.folder, name):
-            return ""
-        advice = "" if self._reader.deployed.memory else "; up --from-docker makes it one, with its files"
+            return "; up --from-docker gives it a volume, with its content" if is_new and name else ""
+        advice = "; up --from-docker makes it one, with its files" if is_new else ""
         return f"{advice}; cp fills a named volume that has no :ro" if is_read_only else advice
 
     def _note_empty(self, part: Part, note: str) -> None:
@@ -299,7 +332,15 @@ class Mounts:
 
     def _is_volume_already(self, service: Service, written: str, target: str) -> bool:
         """Return whether a folder has become a volume. Files that appear in it later must not take that away."""
-        return self._volumes.is_kept(service, target) or self._volumes.exists(written) or written in self._data_folders
+        if self._volumes.is_kept(service, target) or self._volumes.exists(written) or written in self._data_files:
+            return True
+        return written in self._data_folders or self._overlaps_data(written, target)
+
+    def _overlaps_data(self, written: str, target: str) -> bool:
+        """Return whether a folder moves in around data, or as a part of it. A copy would miss what is written there."""
+        is_inside = any(written.startswith(f"{folder}/") for folder in self._data_folders - {"."})
+        is_around = any(other.startswith(f"{written}/") for other in self._data_folders | self._data_files)
+        return self._is_moving_in and written != "." and (is_inside or is_around) and not self._is_file(written, target)
 
     def _is_copy_already(self, service: Service, target: str) -> bool:
         """Return whether a mount has brought files. A computer that lacks them must not put a volume there."""

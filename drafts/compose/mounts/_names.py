@@ -22,6 +22,9 @@ _FILE_NAME = re.compile(r"(?i:.*[^.]\.(?!d$)[a-z][a-z0-9]{0,9})|[A-Z][a-z]+file|
 """The name of a file, as nginx.conf or Caddyfile. For a missing source, only its name tells a file from a folder."""
 _NO_LETTERS = re.compile("[^A-Za-z0-9]+")  # nor digits
 _SETTINGS = re.compile(r".*\.(?:conf|cfg|cnf|ini|env|json|toml|xml|ya?ml|properties|sh|sql|pem|crt|key)")
+_ONLY_READ = re.compile(
+    r"(?i:.*\.(?:conf|cnf|env|template|sh|sql|py|js|html|css|pem|crt|key))|[A-Z][a-z]+file|\.htaccess"
+)
 
 
 def find_place(reader: Reader, written: str) -> str:
@@ -57,6 +60,12 @@ def _valid(stem: str, kind: str, written: str) -> str:
 def is_of_folder(volume: str) -> bool:
     """Return whether a volume is named after a folder."""
     return volume.endswith((".folder", ".host"))
+
+
+def is_named_inside(volume: str, outer: str, path: str) -> bool:
+    """Return whether a volume is named after some path in the folder of another one."""
+    stem, _, kind = outer.rpartition(".")
+    return is_of_folder(outer) and volume == _valid(f"{stem}.{path.replace('/', '.')}", kind, path)
 
 
 def is_respelled(volume: str, other: str, project: str) -> bool:
@@ -95,4 +104,14 @@ def may_be_folder(project: Folder, name: str) -> bool:
 
 def is_data(name: str, file: File) -> bool:
     """Guess whether a program writes to a file."""
-    return not file.content or name.endswith((".db", ".sqlite", ".sqlite3", ".log"))
+    return not file.content or is_database(name) or name.endswith(".log")
+
+
+def is_database(name: str) -> bool:
+    """Return whether a file has the name of a database."""
+    return name.lower().endswith((".db", ".sqlite", ".sqlite3"))
+
+
+def is_only_read(name: str) -> bool:
+    """Return whether a file has the name of one that people write, and programs do not."""
+    return bool(_ONLY_READ.fullmatch(posixpath.basename(name)))

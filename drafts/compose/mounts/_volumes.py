@@ -4,13 +4,14 @@ The volume of a folder is named after its path. That path can differ on each com
 app keeps the volume that it has.
 """
 
-import re
+import posixpath
 
+from ....rules import find_mountpoint
 from ....schema import brief
-from .._project import Service, Volume
+from .._project import FILE_VOLUME_SIZE, Service, Volume
 from .._reader import Reader
 from .._tree import Part
-from ._names import find_place, is_of_folder, is_respelled, volume_names
+from ._names import find_place, is_named_inside, is_of_folder, is_respelled, volume_names
 
 
 class Volumes:
@@ -26,6 +27,14 @@ class Volumes:
         self._by_place: dict[str, str] = {}  # the same, by where their folders are on this computer
         self._claims: dict[str, str] = {}  # what each name in lower case was made from
         self._parts: dict[str, Part] = {}  # the first mount of each source, by how that is written
+        self._places: dict[tuple[str, str], str] = {}  # the mounted folders and files, by service and mount point
+        deployed = reader.deployed
+        self._is_file = {  # by the names of volumes
+            name: target in deployed.single_files.get(service, ())
+            for service, mounts in deployed.mounts.items()
+            for target, name in mounts.items()
+        }
+        self._in_use = set(self._is_file)  # the volumes that the running app mounts
 
     def keep(self, service: Service, target: str, written: str, *, is_fixed: bool) -> None:
         """Let a mount point keep the volume of its folder, unless the file now names another folder of the project.
@@ -63,15 +72,20 @@ class Volumes:
         name, other_name = volume_names(written, self._host_names)
         self._mount(service, target, Volume(name, written, part, other_name))
 
-    def add_folder(self, service: Service, part: Part, written: str, target: str) -> None:
-        """Mount the volume of a folder. All spellings of one folder get the same."""
+    def add_folder(self, service: Service, part: Part, written: str, target: str, *, is_file: bool = False) -> None:
+        """Mount the volume of a folder or a file. All spellings of one get the same, which never changes its kind."""
         own = self.name_after(written)
         place = find_place(self._reader, written)
         name = self._kept.get((service.name, target))
         if name is None:
             name = own if self.exists(written) else self._by_place.get(place, own)
         is_borrowed = self.is_kept(service, target) and not is_respelled(name, own, self._reader.name)
-        self._mount(service, target, Volume(name, written, part, own_name=own if is_borrowed else ""))
+        volume = Volume(name, written, part, own_name=own if is_borrowed else "")
+        if self._is_file.setdefault(name, is_file):
+            volume.size = FILE_VOLUME_SIZE
+        self._mount(service, target, volume)
+        is_in_project = written.partition("/")[0] == "."  # what lies around the project differs on each computer
+        self._places[service.name, target] = written if is_in_project else place
         self._by_place.setdefault(place, name)
 
     def _mount(self, service: Service, target: str, volume: Volume) -> None:
@@ -86,10 +100,53 @@ class Volumes:
         self._reader.project.volumes.setdefault(volume.name, volume)
         service.volumes[target] = volume.name
 
-    def refuse_nested(self) -> None:
-        """Refuse each folder that is inside of another one."""
-        for written, part in self._parts.items():
-            folders = (written[: end.start()] or "/" for end in re.finditer("/", written))
-            if outer := next(filter(self.has, folders), None):
-                message = f"{brief(written)} is inside {brief(outer)}, which is a volume, too; use folders side by side"
-                self._reader.refuse(part, message)
+    def finish(self) -> None:
+        """Mount each folder that lies in another one wherever that is, and say which volumes are files."""
+        project = self._reader.project
+        places = {project.services[name].volumes[target]: place for (name, target), place in self._places.items()}
+        for (name, target), place in self._places.items():
+            service = project.services[name]
+            inside = {
+                target + other.removeprefix(place): volume for volume, other in places.items() if _lies_in(other, place)
+            }
+            self._mount_inside(service, target, inside | self._list_kept_inside(service, target))
+        for name in project.volumes:
+            if self._is_file.get(name):
+                project.set_kind(name, is_file=True)
+
+    def _list_kept_inside(self, service: Service, target: str) -> dict[str, str]:
+        """Return the volumes that a running mount has inside. On this computer, their folders may lie elsewhere."""
+        outer = service.volumes[target]
+        return {
+            path: name
+            for path, name in self._reader.deployed.mounts.get(service.name, {}).items()
+            if name in self._reader.project.volumes
+            and _lies_in(path, target)
+            and is_named_inside(name, outer, posixpath.relpath(path, target))
+        }
+
+    def _mount_inside(self, service: Service, target: str, volumes: dict[str, str]) -> None:
+        """Add some volumes below a mount point, unless the service has something else there.
+
+        Two volumes that already run side by side stay so, as each may have data of its own.
+        """
+        present = self._reader.deployed.mounts.get(service.name, {})
+        others = [*service.copies, *service.folders, *service.left_out, *_list_tmpfs(service)]
+        own = [path for path in service.volumes if path not in service.inner_volumes]
+        for path, name in sorted(volumes.items()):
+            runs_apart = present.get(target) == service.volumes[target] and name in self._in_use and path not in present
+            if find_mountpoint([*own, *others], path) != target or runs_apart:
+                continue
+            self._reader.spend(service.part, 256)
+            service.volumes[path] = name
+            service.inner_volumes.add(path)
+            if target in service.settings.get("read_only", ()):
+                service.settings["read_only"].append(path)
+
+
+def _lies_in(path: str, folder: str) -> bool:
+    return path.startswith(f"{folder}/")
+
+
+def _list_tmpfs(service: Service) -> list[str]:
+    return [entry.partition(":")[0] for entry in service.settings.get("tmpfs", ())]

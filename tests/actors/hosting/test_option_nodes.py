@@ -52,6 +52,12 @@ def test_folders_on_a_network_without_nodes_are_a_mistake_of_the_order(new_world
     assert "data_reservation.options[0].workload_id" in problems_of(new_world, data)
 
 
+def test_a_single_file_has_to_be_at_the_mountpoint_of_a_volume(new_world):
+    data = order(new_world, [])
+    data["options"] = [{"workload_id": data["containers"][0]["workload_id"], "single_files": ["/nowhere"]}]
+    assert "data_reservation.options[0].single_files[0]" in problems_of(new_world, data)
+
+
 def test_the_errors_of_an_offer_come_at_once(new_world):
     wrong = {"root_size": -1, "registries": ["a.example", "https://a.example", "a:70000"], "features": ["x" * 5000]}
     refusal = new_world.refused("nodes_offer", node_id=new_world.north.node_id, kinds=["volume"], **wrong)

@@ -137,3 +137,20 @@ def test_a_share_that_only_begins_like_a_mount_gets_a_note():
     project = project_of(text, choices=Choices(share=["/srv/media"]))
     assert project.services["web"].folders == {}
     assert any("/srv/media is ignored" in note.message for note in project.notes)
+
+
+def test_a_single_file_that_comes_over_a_file_of_a_volume_or_goes_is_named_as_out_of_sight(shop):
+    shop.offer(*FEATURES, "single_files")
+    text = "services: {web: {image: 'nginx:1.27', volumes: ['./data:/data', %s]}}"
+    shop.write(text % "")
+    shop.up()
+    shop.write(text % "'./app.db:/data/app.db'")
+    assert "/data/app.db stays on the volume data.folder, but goes out of sight" in shop.up().out
+    assert shop.options("web").single_files == ("/data/app.db",)
+    shop.write(text % "")
+    assert "/data/app.db stays on the volume app.db.folder, but goes out of sight" in shop.up().out
+
+
+def test_a_node_without_single_files_refuses_a_new_app_with_one(shop):
+    shop.write("services: {web: {image: 'nginx:1.27', volumes: ['./app.db:/app.db']}}")
+    assert "needs version 0.20" in shop.up("", 1).err

@@ -28,6 +28,18 @@ printf '#!/bin/sh\\necho; while cat /proc/uptime; do sleep 0.1; done' > cgi-bin/
 chmod +x cgi-bin/*; httpd -p 80; mkdir /other; echo other $0 > /other/index.html; httpd -p 81 -h /other
 trap exit TERM; trap "httpd -p 82" USR1; while :; do sleep 1000 & wait; done
 """
+OLD_PROXY = """{
+    admin off
+    auto_https disable_redirects
+    skip_install_trust
+    https_port 8443
+}
+wiki.example.org {
+    bind 127.0.0.1
+    tls internal
+    respond "old {host}"
+}
+"""
 CHECKS = ("caddy", "sites", "ports", "dns", "gateway")
 
 
@@ -435,6 +447,24 @@ def test_caddy_follows_the_options_of_the_node_and_doctor_says_what_is_in_the_wa
     assert (node.caddy(), lab.doctor(), lab.grid.status(reservation)["2"]) == (None, {}, "ok")
     assert lab.grid.world.manager.nodes_find(gateways=True).nodes == []
     assert "unreachable" not in node.ip("route")
+
+
+@pytest.mark.long
+def test_the_site_of_the_manual_serves_an_old_proxy_with_a_certificate_of_the_grid(lab):
+    manual = (Path(__file__).parents[3] / "docs/moving-in.md").read_text()
+    site = re.search("```text\n(.*?)```", manual.partition("## Beside a running proxy")[2], re.DOTALL)[1]
+    (lab.node.home / "Caddyfile").write_text(OLD_PROXY)
+    old_proxy = lab.node.start("caddy", "run")
+    lab.grid.wait_for_offers()
+    for name in ("wiki.example.org", "photos.example.org"):
+        lab.dns[name] = lab.node.address
+    file = lab.node.folder / "gateway/sites/old.caddy"
+    file.write_text(site)
+    lab.restart()
+    lab.shows("wiki.example.org", "old wiki.example.org")
+    old_proxy.kill()
+    file.unlink()
+    lab.restart()
 
 
 @pytest.mark.long

@@ -4,9 +4,11 @@ import os
 import shlex
 
 import pytest
+from support.machines.forks import COMMAND
 from support.machines.node_grids import application
 from support.machines.old_host import OldHost
 from support.machines.real_node import pool_of, shell
+from support.machines.releases import command_of_release
 from support.machines.repositories import LOGIN, RestServer
 from support.waiting import TIMEOUT, until
 
@@ -19,7 +21,7 @@ SERVICE = '  {name}: {{image: "busybox:1", command: sleep 9999, init: true, user
 class Server:
     """Alice's node, which shares ``media``. That has films and shows of user 1000, and a database in one file."""
 
-    def __init__(self, grid):
+    def __init__(self, grid, program=None):
         self.grid = grid
         self.type = grid.type_as_alice
         self.media = grid.folder / "media"
@@ -32,11 +34,16 @@ class Server:
         self.owner = ("--owner-id", grid.world.alice.tid)
         manager.farms_edit(farm_id=manager.directory.find_farm(grid.farm).id, farmer_tid=grid.world.alice.tid)
         self.node = grid.add_node("--trial-time", "1", sizes=pool_of("1GiB"))
-        self.node.start_agent(*self.owner, "--share", self.media)
+        if program:  # an earlier release, which has no shares
+            self.node.program = program
+            self.node.start_agent()
+        else:
+            self.node.start_agent(*self.owner, "--share", self.media)
         grid.wait_for_offers()
         grid.give_laptop_to_alice()
 
     def restart(self):
+        self.node.program = COMMAND
         self.node.restart_agent(*self.owner, "--share", self.media)
 
     def write(self, user=0, **mounts):
@@ -231,6 +238,29 @@ def test_three_services_of_docker_on_one_folder_move_in_and_leave_it_in_place(se
     assert f"tv:/tv is not copied, as it mounts {server.media}/tv" in server.up("--from-docker")
     assert server.inside("tv", "cat /tv/b /files/index").split() == ["show", "index"]
     assert "Nothing differs" in server.type("up --yes")
+    assert server.list_tree() == before
+
+
+@pytest.mark.node
+@pytest.mark.long
+def test_a_live_node_of_0_19_keeps_its_volumes_and_gets_shares_and_single_files_by_its_upgrade(grid, tmp_path):
+    server = Server(grid(0), command_of_release("96b84eb8", tmp_path))
+    server.write(web=["/srv/pictures:/pictures"])
+    server.type("up --yes")
+    server.inside("web", "echo kept > /pictures/a; echo first > /run/mark")
+    before = server.list_tree()
+    server.write(web=["/srv/pictures:/pictures", "./new.db:/new.db"])
+    assert "its farmer has to upgrade it" in server.type("up --yes", 1)
+
+    server.restart()
+    until(lambda: server.grid.world.manager.nodes_find(features=["folders"]).nodes, "its new offer")
+    server.await_text("web", "/run/mark", "first")
+    server.write(web=["/srv/pictures:/pictures", "./new.db:/new.db", "@:/data"])
+    server.up()
+    server.inside("web", "echo row > /new.db")
+    server.restart()
+    server.await_text("web", "/data/tv/b", "show")
+    assert server.inside("web", "cat /pictures/a /new.db").split() == ["kept", "row"]
     assert server.list_tree() == before
 
 
