@@ -53,15 +53,15 @@ _CAPABILITIES = (
     *("SETFCAP", "SETGID", "SETPCAP", "SETUID", "SYS_CHROOT"),
 )
 """Docker's default capabilities. They apply only in the container's user namespace."""
-_RUNC_WRAPPER = """#!/bin/sh
+_RUNTIME_WRAPPER = """#!/bin/sh
 case " $* " in *" exec "*)
     for stream in /proc/$$/fd/0 /proc/$$/fd/1 /proc/$$/fd/2; do
         [ -p $stream ] && /bin/chmod 666 $stream
     done
 esac
-exec {runc} "$@"
+exec {runtime} "$@"
 """
-"""conmon's pipes belong to host root, so a command of ``podman exec`` could not open /dev/stderr. crun sees to that."""
+"""Before conmon 2.1.8, only host root can open its pipes, so a command of ``podman exec`` lacks /dev/stderr."""
 
 
 class Storage:
@@ -170,20 +170,21 @@ def _write_settings(home: Path, runtime: Path, storage: Mapping[str, object]) ->
     settings["engine"] |= {"lock_type": "file", "tmp_dir": str(runtime / "tmp"), "static_dir": str(home / "state")}
     settings["engine"] |= {"events_logger": "none", "cgroup_manager": cgroup_manager()}
     settings["containers"] |= {"default_capabilities": list(_CAPABILITIES), "default_sysctls": []}
-    _wrap_runc(home / "runc", settings["engine"])
+    for name in ("crun", "runc"):
+        _wrap_runtime(home / name, settings["engine"])
     files = {"containers.conf": tomlkit.dumps(settings), "storage.conf": tomlkit.dumps({"storage": storage})}
     for name, text in {**files, "auth.json": "{}"}.items():
         replace_private_file(home / name, text.encode())
 
 
-def _wrap_runc(script: Path, engine: dict[str, Any]) -> None:
-    """Let podman start runc through `_RUNC_WRAPPER`, unless there is no runc, or the folder allows no programs."""
+def _wrap_runtime(script: Path, engine: dict[str, Any]) -> None:
+    """Let podman start a runtime through a script of its name, unless it is missing, or the folder allows none."""
     runtimes = engine.get("runtimes", {})
-    if runc := next(filter(None, map(which, runtimes.get("runc", ["runc"]))), None):
-        replace_private_file(script, _RUNC_WRAPPER.format(runc=quote(runc)).encode())
+    if runtime := next(filter(None, map(which, runtimes.get(script.name, [script.name]))), None):
+        replace_private_file(script, _RUNTIME_WRAPPER.format(runtime=quote(runtime)).encode())
         script.chmod(0o755)
         if os.access(script, os.X_OK):
-            engine["runtimes"] = {**runtimes, "runc": [str(script), runc]}
+            engine["runtimes"] = {**runtimes, script.name: [str(script), runtime]}
 
 
 def _environment(home: Path) -> dict[str, str]:

@@ -1,9 +1,12 @@
 """An image that runs under ``docker run`` without privileges behaves the same on a node. The tests share one node."""
 
+import shutil
+
 import pytest
 from support.machines.hosts import FAR
 from support.machines.images import busybox, entry, folder
 from support.machines.node_grids import application
+from support.machines.nodes import containers_conf
 from support.waiting import until
 
 from workloadmanager.errors import Conflict
@@ -24,6 +27,20 @@ def test_a_health_check_and_a_command_open_their_standard_streams(here, launch):
     """As ``nginx -t`` does, whose logs are links to them."""
     reservation = here.wait(launch(options={"healthcheck": {"test": ["CMD-SHELL", "echo fine > /dev/stderr"]}}))
     assert here.inside(reservation, 1, "echo opened > /dev/stdout") == "opened"
+
+
+@pytest.mark.long
+def test_a_health_check_opens_them_under_crun_too(grid):
+    """The real crun refuses a machine with both versions of cgroups, so runc stands in under its name."""
+    here = grid(0)
+    node = here.add_node("--trial-time", "1")
+    crun = shutil.copy(shutil.which("runc") or shutil.which("crun"), here.folder / "crun")
+    settings = node.home / "etc-containers/containers.conf"
+    settings.write_text(f'{containers_conf().replace("runc", "crun")}[engine.runtimes]\ncrun = ["{crun}"]\n')
+    node.start_agent()
+    checked = here.container(node, options={"healthcheck": {"test": ["CMD-SHELL", "echo fine > /dev/stderr"]}})
+    here.wait(here.order(networks=[here.network(node)], containers=[checked]))
+    assert node.podman("inspect", "--latest", "--format", "{{.OCIRuntime}}") == "crun"
 
 
 def test_a_user_who_is_not_root_listens_at_port_80_and_pings(here, launch):
