@@ -112,7 +112,7 @@ class Builder:
 
     def build(self, job: Job, report: Report, *, pull: bool) -> Built:
         """Build an image from a copy of its files. ``pull`` asks for the newest base images."""
-        with TemporaryDirectory() as files, TemporaryDirectory() as settings:
+        with TemporaryDirectory(dir=self._find_readable_folder()) as files, TemporaryDirectory() as settings:
             snapshot = job.context.take_snapshot(Path(files), job.architecture)
             draft = name_image(job.repository, snapshot.fingerprint)
             arguments = [f"--tag={draft}", f"--file={snapshot.dockerfile}", *self._list_options(job, pull=pull)]
@@ -131,6 +131,16 @@ class Builder:
         config = image.get("Config") or {}
         volumes = [posixpath.normpath(f"/{path.lstrip('/')}") for path in config.get("Volumes") or ()]
         return Built(name, config.get("WorkingDir") or "/", volumes, image["Architecture"])
+
+    def _find_readable_folder(self) -> Path | None:
+        """Return where the builder can read a copy of the files. A snap has its own /tmp, and no hidden folders."""
+        if "snap" not in Path(shutil.which(self.program) or "").parts:
+            return None
+        folder = Path.home() / "snap" / self.program / "common"
+        with suppress(OSError):
+            folder.mkdir(parents=True, exist_ok=True)
+            return folder
+        return None
 
     def _lacks_buildx(self) -> bool:
         if self._is_podman:

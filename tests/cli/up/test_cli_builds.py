@@ -210,6 +210,18 @@ def test_a_docker_without_buildx_does_not_blame_the_base_image(shop, monkeypatch
     assert "install docker-buildx" in shop.up(REGISTRY, 1).err
 
 
+def test_a_docker_from_a_snap_gets_the_files_in_her_home_and_none_stay_there(shop, monkeypatch, tmp_path):
+    programs = tmp_path / "snap/bin"
+    programs.mkdir(parents=True)
+    shutil.copy("../docker", programs)
+    monkeypatch.setenv("PATH", str(programs), prepend=":")
+    monkeypatch.setenv("HOME", str(tmp_path / "home"))
+    shop.up(REGISTRY)
+    assert f" {tmp_path}/home/snap/docker/common/" in (programs / "calls").read_text()
+    assert {path.name for path in (programs / "context").iterdir()} == CODE
+    assert list((tmp_path / "home/snap/docker/common").iterdir()) == []
+
+
 def test_her_own_builder_loads_the_image_and_her_default_platform_does_not_count(shop, monkeypatch):
     monkeypatch.setenv("BUILDX_BUILDER", "mine")
     monkeypatch.setenv("AT_EACH_CALL", '[ "$2" = --help ] && echo --load && exit')
