@@ -62,6 +62,7 @@ if TYPE_CHECKING:
     from .firewalls._openings import has_openings as has_openings
     from .firewalls._openings import open_blockages as open_blockages
     from .firewalls._rules import Blockage as Blockage
+    from .gateway._caddy_log import advise_on_refusal as advise_on_refusal
     from .gateway._caddyfile import GatewayOptions
     from .gateway._service import CaddyService as CaddyService
     from .system._podman_storage import run_podman
@@ -102,6 +103,7 @@ else:
             "open_blockages",
         ],
         ".firewalls._rules": ["Blockage"],
+        ".gateway._caddy_log": ["advise_on_refusal"],
         ".gateway._caddyfile": ["GatewayOptions"],
         ".gateway._service": ["CaddyService"],
         ".system._podman_storage": ["run_podman"],

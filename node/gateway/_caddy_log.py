@@ -8,6 +8,13 @@ from pathlib import Path
 import msgspec
 
 _ACME_ERROR = "urn:ietf:params:acme:error:"
+_ADVICE = {
+    "rateLimited": "wait until the time that it names",
+    "caa": "allow this authority in the CAA record of the domain",
+    "dns": "correct the DNS of the domain",
+    "rejectedIdentifier": "choose another name",
+}
+"""What helps, by the type of an error in RFC 8555. Most others mean that the authority did not reach Caddy."""
 _MAX_REASON_LENGTH = 300  # characters
 _BEGINNINGS = ("obtaining certificate", "renewing certificate")
 
@@ -79,3 +86,9 @@ def _read_entries(lines: bytes) -> Iterator[_Entry]:
         if b'"identifier"' in line:
             with suppress(ValueError):  # it is of another kind, or still being written
                 yield msgspec.json.decode(line, type=_Entry)
+
+
+def advise_on_refusal(reason: str) -> str:
+    """Return what to do about a reason of the authority, or about its silence."""
+    known = (advice for kind, advice in _ADVICE.items() if reason.startswith(kind))
+    return next(known, "open TCP 80 and 443 in the firewall of your provider")

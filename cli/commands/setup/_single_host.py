@@ -15,7 +15,7 @@ from ....client.invitations import invite
 from ....directory import FarmEntry, same_name
 from ....errors import InputError, NotFound, Unavailable, printable
 from ....host import Check, State
-from ....node import CaddyService, GatewayOptions, check_firewall, examine_gateway
+from ....node import CaddyService, GatewayOptions, advise_on_refusal, check_firewall, examine_gateway
 from ..._session import Session
 from ..._text import Style
 from .._systemd import is_active, run, systemctl
@@ -135,7 +135,7 @@ def _obtain_certificate(caddy: CaddyService, options: GatewayOptions, host: str)
             if refusal:
                 error.add_note(f"The certificate authority says: {printable(refusal)}")
             error.add_note(f"Caddy's log is {caddy.home / 'caddy.log'}.")
-            error.add_note("Next: open TCP 80 and 443 in the firewall of your provider, and run this command again.")
+            error.add_note(f"Next: {advise_on_refusal(refusal)}, and run this command again.")
             raise error
         time.sleep(_POLL_INTERVAL)
 

@@ -10,7 +10,7 @@ from types import SimpleNamespace
 import pytest
 from support.machines.real_node import configure_podman, missing
 
-from workloadmanager.node import check_containers_once, examine, problems
+from workloadmanager.node import advise_on_refusal, check_containers_once, examine, problems
 
 PROGRAMS = ("catatonit", "ip", "mkfs.ext4", "nft", "podman", "setpriv", "wg", "wireguard-go")
 FILES = {
@@ -242,3 +242,23 @@ def test_a_podman_that_hangs_does_not_keep_the_node_from_starting(machine, monke
     monkeypatch.setattr("workloadmanager.node.doctor._machine.CHECK_TIMEOUT", 0.2)
     machine.install("podman", "exec /bin/sleep 60")
     assert (machine.problems(), check_containers_once(machine.root)) == ([], [])
+
+
+def test_a_python_that_cannot_watch_processes_is_named_with_the_one_to_use(machine, monkeypatch):
+    monkeypatch.delattr(os, "pidfd_open")
+    ((sentence, advice),) = machine.problems()
+    assert "without os.pidfd_open" in sentence
+    assert "/usr/bin/python3" in advice
+
+
+@pytest.mark.parametrize(
+    ("reason", "advice"),
+    [
+        ("rateLimited - too many certificates, retry after 2027-01-09", "wait"),
+        ("caa - CAA record for grid.example prevents issuance", "CAA record"),
+        ("connection - Timeout during connect", "open TCP 80 and 443"),
+        ("", "open TCP 80 and 443"),
+    ],
+)
+def test_the_advice_for_a_missing_certificate_follows_the_reason_of_the_authority(reason, advice):
+    assert advice in advise_on_refusal(reason)
