@@ -9,6 +9,10 @@ from .errors import InputError
 
 _NAME = "workloadmanager"
 
+GLOBAL_PIPX = "sudo PIPX_HOME=/opt/pipx PIPX_BIN_DIR=/usr/local/bin pipx"
+"""Installs for all users. The pipx of Debian 12 and of Ubuntu 24.04 lacks ``--global``."""
+INSTALL_FOR_ALL = f"install it with {GLOBAL_PIPX} install"
+
 
 def describe_missing(user: str, library: str | None, extra: str) -> str:
     """Return the message for a missing library, with the command that installs all those of its extra.
@@ -39,5 +43,5 @@ def _choose_installer() -> list[str]:
     if not (environment / "pipx_metadata.json").exists():
         return [sys.executable, "-m", "pip", "install"]
     if environment.is_relative_to("/opt/pipx"):
-        return ["sudo", "PIPX_HOME=/opt/pipx", "pipx", "inject", environment.name]
+        return [*GLOBAL_PIPX.split(), "inject", environment.name]
     return ["pipx", "inject", environment.name]

@@ -5,13 +5,14 @@ from shlex import quote
 from ...address import parse_address, server_beside
 from ...directory import FarmEntry, same_name
 from ...errors import NotFound, PermissionDenied
+from ...extras import GLOBAL_PIPX
 from ..page._farm_access import ask_to_log_in, farms_of_farmer, own_farm
 from ..page._site import PageData, PageRequest
 from ._form import FarmForm
 
-_INSTALL = """\
+_INSTALL = f"""\
 sudo apt-get update && sudo apt-get install podman catatonit wireguard-tools nftables git pipx
-sudo pipx install --global git+URL-OF-THIS-REPOSITORY"""
+{GLOBAL_PIPX} install git+URL-OF-THIS-REPOSITORY"""
 
 
 def offer_page(page: PageRequest) -> PageData:

@@ -12,6 +12,7 @@ import typer
 from .... import node
 from ....address import DEFAULT_PORT
 from ....errors import Unavailable, printable
+from ....extras import INSTALL_FOR_ALL
 from ....host import Check, State
 from ..._files import SINGLE_HOST
 from ..._session import Session
@@ -111,7 +112,7 @@ def _check_machine(host: str, typed: NodeOptions) -> Iterator[Check]:
     if not (typed.data_dir / "workloads").exists():  # a disk that apps have filled must not prevent an upgrade
         yield from node.check_size(typed.data_dir)
     if program := unreachable_program():
-        advice = "install it with sudo pipx install --global"
+        advice = INSTALL_FOR_ALL
         yield Check("program", State.wrong, f"the service cannot reach {program}", advice)
     yield from (check for check in node.problems(as_root=as_root()) if check.name != "programs")
 

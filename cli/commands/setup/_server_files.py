@@ -15,6 +15,7 @@ import tomlkit
 
 from ....address import DEFAULT_PORT
 from ....errors import Conflict, InputError, NotFound, Unavailable
+from ....extras import INSTALL_FOR_ALL
 from ....private_files import replace_private_file
 from ....text_files import text_of
 from ..._files import CONFIGURATION, SECRETS
@@ -135,7 +136,7 @@ class Installation:
     def check(self) -> None:
         """Refuse what the server would refuse at its start, and send a test mail if the service for mail is new."""
         if self.is_here and unreachable_program():
-            raise Conflict(f"the service cannot reach {_program()}: install it with sudo pipx install --global")
+            raise Conflict(f"the service cannot reach {_program()}: {INSTALL_FOR_ALL}")
         if self.is_here and not has_systemd():
             raise Unavailable("this machine does not run systemd; --root FOLDER only writes the files")
         certificate, key = map(self.path_of, self._certificate())
