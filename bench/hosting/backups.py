@@ -69,7 +69,7 @@ def _measure_database(bench: _Bench, rounds: int) -> Iterator[Row]:
     bench.query(BULK_TABLE)
     small = bench.add_rows(1, SMALL_ROWS)
     small_rounds = [bench.compare_with_restic() for _ in range(rounds)]
-    with bench.app.writing():
+    with bench.app.writing(pause=0.02):
         pauses = bench.measure_pauses(rounds)
         gaps = [bench.move() for _ in range(rounds)]
     bench.app.sign("up")  # a move pins the images, and the restart that undoes this is not to be timed

@@ -158,13 +158,14 @@ def test_an_image_that_the_node_has_no_room_to_unpack_leaves_the_app_running_and
     farm = set_up_server(grid(0), "--image-space", "1GiB")
     choir = Clone(farm, farm.laptop, "choir", FILES)
     choir.up("--publish web")
+    farm.nodes[0].run("fallocate", "--length", "600M", "node/podman/images/ballast")  # so that small images will do
     choir.write({"Dockerfile": f"{DOCKERFILE}COPY video /srv/\n", "index.html": "second"})
-    (choir.folder / "video").write_bytes(b"x" * 550 * 2**20)
+    (choir.folder / "video").write_bytes(b"x" * 215 * 2**20)
     printed = choir.up(status=1)
     assert "twice its size" in printed
     assert "--image-space" in printed
     assert visit(farm) == "first"
 
-    (choir.folder / "video").write_bytes(b"x" * 400 * 2**20)
+    (choir.folder / "video").write_bytes(b"x" * 120 * 2**20)
     choir.up()
     assert visit(farm) == "second"

@@ -110,10 +110,10 @@ class Ledger(Farms):
         until(lambda: len(self.acknowledged) > before + 20, "more writes")
 
     @contextmanager
-    def writing(self):
-        """Let a visitor write all the time."""
+    def writing(self, pause=0.1):
+        """Let a visitor write all the time, with a pause of some seconds after each row."""
         stop = threading.Event()
-        thread = threading.Thread(target=self._write, args=(stop,))
+        thread = threading.Thread(target=self._write, args=(stop, pause))
         thread.start()
         try:
             self.await_writes()
@@ -122,10 +122,10 @@ class Ledger(Farms):
             stop.set()
             thread.join()
 
-    def _write(self, stop):
+    def _write(self, stop, pause):
         while not stop.wait(0.1):
             with suppress(OSError, HTTPException), closing(self.public.visitor.connect(NAME)) as connection:
-                while not stop.wait(0.02):
+                while not stop.wait(pause):
                     connection.request("GET", "/write")
                     response = connection.getresponse()
                     body = response.read()
