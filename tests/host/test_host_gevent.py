@@ -93,13 +93,14 @@ def test_a_worker_that_patches_after_the_preload_is_told_the_line_that_works(tmp
 )
 def test_a_patch_with_which_calls_would_hang_is_refused(before, step, words):
     code = f"""
-import workloadmanager.errors
+import os, workloadmanager.errors
 from gevent import monkey
 {before}
 try:
     {step}
 except workloadmanager.errors.Unavailable as error:
-    print(error)
+    print(error, flush=True)
+os._exit(0)  # if threads ran before the patch, gevent itself can deadlock at the exit
 """
     assert words in subprocess.check_output([sys.executable, "-c", code], text=True, timeout=TIMEOUT)
 
