@@ -143,6 +143,20 @@ def test_an_empty_file_keeps_what_any_user_writes_and_the_advised_cp_brings_an_e
     assert inside(here, "web", "sh", "-c", "echo later >> /log.txt; cat /log.txt").split() == ["edited", "later"]
 
 
+def test_a_service_that_is_added_for_a_part_of_a_folder_finds_its_files_and_a_rollback_keeps_the_new_ones(grid):
+    here = prepare(grid)
+    compose = here.laptop.home / "compose.yaml"
+    service = '  {}: {{image: "busybox:1", command: sleep 9999, init: true, volumes: ["{}"]}}\n'
+    compose.write_text("name: choir\nservices:\n" + service.format("player", "./media:/data"))
+    here.type_as_alice("up --yes")
+    inside(here, "player", "sh", "-c", "mkdir /data/films; printf 'old ' > /data/films/a")
+    compose.write_text(compose.read_text() + service.format("films", "./media/films:/films"))
+    assert "is copied from the volume media.folder" in here.type_as_alice("up --yes")
+    assert inside(here, "films", "sh", "-c", "printf new > /films/b; cat /films/*") == "old new"
+    here.type_as_alice("rollback --yes --hide-data films")
+    assert inside(here, "player", "cat", "/data/films/a", "/data/films/b") == "old new"
+
+
 def test_a_link_in_the_place_of_the_file_leads_to_nothing_of_the_node(grid):
     here = grid(1, "--trial-time", "1")
     (node,) = here.nodes
