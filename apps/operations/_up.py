@@ -84,7 +84,8 @@ def plan_up(context: Context, file: File, options: UpOptions) -> Plan[App]:
         if base and can_take_over(base):
             up = replace(up, options=replace(up.options, force_recreate=True))
         old = find_old_project(context, project, draft.name, file.folder, sources, no_start=options.no_start)
-        draft = draft_file(manager, file, project, sources, options.choices.name, context.now)  # it knows more now
+        # The old containers have shown which sources are single files.
+        draft = draft_file(manager, file, project, sources, options.choices.name, context.now)
         draft.find(tid, listing)
         up = replace(up, draft=draft, old=old)
     if existing and is_live:

@@ -54,8 +54,7 @@ def _find_signed_image(builder: Builder, address: str) -> SavedImage | None:
 def _check_volumes(job: Job, built: Built, has_files: Callable[[str], bool]) -> Iterator[str]:
     """Yield a note for each folder that keeps the files of the first build. Refuse a ``VOLUME`` with the code."""
     service = job.service
-    tmpfs = [entry.partition(":")[0] for entry in service.settings.get("tmpfs", ())]
-    mountpoints = [*service.volumes, *service.folders, *tmpfs]
+    mountpoints = [*service.volumes, *service.folders, *service.tmpfs]
     unmounted = [folder for folder in built.volumes if not find_mountpoint(mountpoints, folder)]
     for folder in filter(has_files, [*unmounted, *service.volumes]):
         path = brief(folder, 200)

@@ -132,6 +132,11 @@ class Service:
     inner_volumes: set[str] = field(default_factory=set)  # the mount points that it has as they lie in another one
 
     @property
+    def tmpfs(self) -> list[str]:
+        """The mount points at which it has a tmpfs."""
+        return [entry.partition(":")[0] for entry in self.settings.get("tmpfs", ())]
+
+    @property
     def single_files(self) -> Sequence[str]:
         """The mount points at which its volumes are files."""
         paths: Sequence[str] = self.settings.get("single_files", ())

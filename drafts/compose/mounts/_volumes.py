@@ -26,7 +26,7 @@ class Volumes:
         self._kept: dict[tuple[str, str], str] = {}  # the names of volumes, by service and mount point
         self._by_place: dict[str, str] = {}  # the same, by where their folders are on this computer
         self._claims: dict[str, str] = {}  # what each name in lower case was made from
-        self._parts: dict[str, Part] = {}  # the first mount of each source, by how that is written
+        self._sources: set[str] = set()  # those that are mounted, as they are written
         self._places: dict[tuple[str, str], str] = {}  # the mounted folders and files, by service and mount point
         deployed = reader.deployed
         self._is_file = {  # by the names of volumes
@@ -65,7 +65,7 @@ class Volumes:
 
     def has(self, written: str) -> bool:
         """Return whether a source has been mounted as a volume."""
-        return written in self._parts
+        return written in self._sources
 
     def add(self, service: Service, part: Part, written: str, target: str) -> None:
         """Mount a named volume, or one without a name."""
@@ -96,7 +96,7 @@ class Volumes:
         taken = self._claims.setdefault(own.lower(), written)
         if find_place(self._reader, taken) != find_place(self._reader, written):
             raise volume.part.error(f"{brief(written)} and {brief(taken)} would have one name; rename one")
-        self._parts.setdefault(written, volume.part)
+        self._sources.add(written)
         self._reader.project.volumes.setdefault(volume.name, volume)
         service.volumes[target] = volume.name
 
@@ -131,7 +131,7 @@ class Volumes:
         Two volumes that already run side by side stay so, as each may have data of its own.
         """
         present = self._reader.deployed.mounts.get(service.name, {})
-        others = [*service.copies, *service.folders, *service.left_out, *_list_tmpfs(service)]
+        others = [*service.copies, *service.folders, *service.left_out, *service.tmpfs]
         own = [path for path in service.volumes if path not in service.inner_volumes]
         for path, name in sorted(volumes.items()):
             runs_apart = present.get(target) == service.volumes[target] and name in self._in_use and path not in present
@@ -146,7 +146,3 @@ class Volumes:
 
 def _lies_in(path: str, folder: str) -> bool:
     return path.startswith(f"{folder}/")
-
-
-def _list_tmpfs(service: Service) -> list[str]:
-    return [entry.partition(":")[0] for entry in service.settings.get("tmpfs", ())]
