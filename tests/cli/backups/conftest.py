@@ -11,7 +11,6 @@ import threading
 import time
 from collections import defaultdict
 from contextlib import ExitStack
-from itertools import count
 
 import pytest
 from support.waiting import until, working
@@ -71,10 +70,12 @@ class Node:
         total = {"cru": 8, "mru": 16, "sru": 200}
         manager.nodes_add(node={**entry, "address": f"185.69.166.{number}", "total_resources": total})
         self.offer(FEATURES, **offer)
-        hooks = {"deploy": self._deploy, "delete": self._delete, "describe": self._describe}
-        self.agent = NodeAgent(
-            manager, key=self.key, change=lambda _, new: self._deploy(new), check=self._check, **hooks
-        )
+        self.agent = self.make_agent()
+
+    def make_agent(self, journal=None):
+        hooks = {"deploy": self._deploy, "delete": self._delete, "describe": self._describe, "check": self._check}
+        hooks["change"] = lambda _, new: self._deploy(new)
+        return NodeAgent(self.grid.manager, key=self.key, journal=journal, **hooks)
 
     def offer(self, features, **more):
         kinds = ["container", "volume", "network", "zdb"]
@@ -210,7 +211,6 @@ class Grid:
         self.snapshots = {}
         self.passwords = {}
         self.round = threading.Lock()
-        self._numbers = count(1)
         for name, tid in TIDS.items():
             manager.phonebook.add(name=name, public_key=NAMES[name].public_key, tid=tid)
         self.gate = Node(self, 1, "gate", gateway="gw.example")
@@ -219,7 +219,7 @@ class Grid:
         self.nodes = (self.gate, self.north, self.south)
 
     def write_row(self, number):
-        self.acknowledged.append(next(self._numbers))
+        self.acknowledged.append(len(self.acknowledged) + 1)
         self.rows[number].append(self.acknowledged[-1])
 
     def has_all_rows(self, number):

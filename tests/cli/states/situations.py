@@ -7,6 +7,8 @@ import sys
 import tarfile
 import time
 from contextlib import ExitStack, contextmanager
+from copy import deepcopy
+from io import BytesIO
 from pathlib import Path
 from tempfile import mkdtemp
 
@@ -15,6 +17,7 @@ from support.world import Clock
 
 import workloadmanager
 from workloadmanager import apps, drafts
+from workloadmanager.schema import to_dict
 from workloadmanager.server import Gedis
 from workloadmanager.signing import sign
 
@@ -127,6 +130,18 @@ class Situation:
     def count_events(self):
         ids = [reservation.id for reservation in self.manager.reservation_list().reservations]
         return [len(self.manager.reservation_get(reservation_id=number, history=True).history) for number in ids]
+
+    def describe(self):
+        """Return the status of each reservation."""
+        reservations = self.manager.reservation_list().reservations
+        return [to_dict(self.grid.status(reservation.id)) for reservation in reservations]
+
+    def copy(self, manager, clock):
+        """Return a copy for another server and clock. Its nodes need new agents."""
+        grid = self.grid
+        shared = [grid.cli, grid.round, *(node.key for node in grid.nodes), *(node.agent for node in grid.nodes)]
+        replacements = {id(self.manager): manager, id(grid.clock): clock}
+        return deepcopy(self, {id(each): each for each in shared} | replacements)
 
     def settle(self):
         self.sleeps = 0
@@ -260,7 +275,7 @@ def inject_time(patch, situation):
         patch.setattr(f"{apps.__name__}.{module}.pause", lambda seconds, _cancel: situation.sleep(seconds))
 
 
-def enter_new_folder(patch, keys):
+def make_folder(keys):
     home = Path(mkdtemp(dir=keys.parent))
     folder = home / "choir"
     folder.mkdir()
@@ -272,28 +287,74 @@ def enter_new_folder(patch, keys):
         archive.add(folder / "choir.yaml", "file")
     (home / "keys").mkdir(mode=0o700)
     shutil.copy(keys / "alice.key", home / "keys")
+    return folder
+
+
+def enter(patch, situation):
+    folder = situation.grid.folder
     patch.chdir(folder)
-    patch.setenv("WORKLOADMANAGER_KEYS", str(home / "keys"))
+    patch.setenv("WORKLOADMANAGER_KEYS", str(folder.parent / "keys"))
     patch.setenv("WORKLOADMANAGER_DEBUG", "1")
     patch.setenv("PATH", str(folder))  # so that no restic looks for the repositories
-    return folder
+    inject_time(patch, situation)
+
+
+@contextmanager
+def serve(clock):
+    """Run a server that commands ask. Yield it, and a `MonkeyPatch` that lasts as long."""
+    gedis = Gedis(listen="tcp://127.0.0.1:0", secrets={"operator": SECRET})
+    with (
+        pytest.MonkeyPatch.context() as patch,
+        workloadmanager.start(":memory:", gedis=gedis, packages=None, clock=clock) as manager,
+    ):
+        ask_at(manager.addresses[0], patch)
+        yield manager, patch
+
+
+@contextmanager
+def open_agents(grid):
+    with ExitStack() as stack:
+        for node in grid.nodes:
+            node.agent = stack.enter_context(node.make_agent(grid.folder.parent / node.key.node_id))
+        yield
 
 
 @contextmanager
 def open_situation(cli, keys, source, state):
-    with ExitStack() as stack:
-        patch = stack.enter_context(pytest.MonkeyPatch.context())
-        folder = enter_new_folder(patch, keys)
-        clock = Clock(int(time.time()))
-        gedis = Gedis(listen="tcp://127.0.0.1:0", secrets={"operator": SECRET})
-        manager = stack.enter_context(workloadmanager.start(":memory:", gedis=gedis, packages=None, clock=clock))
-        ask_at(manager.addresses[0], patch)
-        situation = Situation(Grid(manager, cli, folder, clock), source)
-        inject_time(patch, situation)
-        for node in situation.grid.nodes:
-            stack.enter_context(node.agent).run_once()
-        situation.grid.sign("backup store vault --node gate --size 10GiB --for 90d")
-        for step in STATES[state].split():
-            getattr(situation, step)()
-            situation.settle()
-        yield situation
+    clock = Clock(int(time.time()))
+    with serve(clock) as (manager, patch):
+        situation = Situation(Grid(manager, cli, make_folder(keys), clock), source)
+        enter(patch, situation)
+        with open_agents(situation.grid):
+            for node in situation.grid.nodes:
+                node.agent.run_once()
+            situation.grid.sign("backup store vault --node gate --size 10GiB --for 90d")
+            for step in STATES[state].split():
+                getattr(situation, step)()
+                situation.settle()
+            yield situation
+
+
+class SavedSituation:
+    """A copy of the store, the files and the nodes of a situation. It opens sooner than its steps are taken."""
+
+    def __init__(self, situation):
+        self._situation = situation.copy(situation.manager, Clock(situation.grid.clock.now))
+        self._description = situation.describe()
+        self._archive = BytesIO()
+        situation.manager.store.export(self._archive)
+        self._home = situation.grid.folder.parent
+        self._files = shutil.copytree(self._home, f"{self._home}.saved")
+
+    @contextmanager
+    def open(self):
+        shutil.rmtree(self._home)
+        shutil.copytree(self._files, self._home)
+        clock = Clock(self._situation.grid.clock.now)
+        with serve(clock) as (manager, patch):
+            manager.store.load(BytesIO(self._archive.getvalue()))
+            situation = self._situation.copy(manager, clock)
+            enter(patch, situation)
+            with open_agents(situation.grid):
+                assert situation.describe() == self._description
+                yield situation

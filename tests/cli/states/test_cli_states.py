@@ -9,7 +9,7 @@ from support.steps.commands import VERBS
 
 from workloadmanager.cli.commands._index import ROLES  # no doorway: it is the command line's own
 
-from .situations import CASES, open_situation
+from .situations import CASES, SavedSituation, open_situation
 
 INTERNAL = re.compile("internal error|a fault in the package")
 SIGN = "--yes --timeout 10"
@@ -78,6 +78,15 @@ def find_fault(situation, line):
     return ""
 
 
+def type_until_a_change(situation, lines):
+    """Take lines from a list and run them, while the state stays as it is. Return their faults."""
+    before = situation.count_events()
+    faults = []
+    while lines and situation.count_events() == before:
+        faults.append(find_fault(situation, lines.pop(0)))
+    return faults
+
+
 def test_these_tests_know_each_command_for_customers():
     commands = {path.removeprefix("workloadmanager ") for path in VERBS}
     assert {command for command in commands if command.split()[0] in ROLES["For customers"]} <= ARGUMENTS.keys()
@@ -99,10 +108,10 @@ def test_no_sequence_of_commands_ends_in_an_internal_error(cli, keys, case, line
 @pytest.mark.parametrize(("source", "state"), CASES)
 def test_no_command_ends_in_an_internal_error(cli, keys, source, state):
     remaining = list(LINES)
-    faults = []
+    with open_situation(cli, keys, source, state) as situation:
+        saved = SavedSituation(situation)
+        faults = type_until_a_change(situation, remaining)
     while remaining:
-        with open_situation(cli, keys, source, state) as situation:
-            before = situation.count_events()
-            while remaining and situation.count_events() == before:  # or else the next one needs the state anew
-                faults.append(find_fault(situation, remaining.pop(0)))
+        with saved.open() as situation:
+            faults += type_until_a_change(situation, remaining)
     assert not any(faults), "\n".join(filter(None, faults))
