@@ -3,6 +3,7 @@
 A request comes on stdin, which is a socket. It has two pipes: for the command's process id, and for its exit status.
 """
 
+import atexit
 import ctypes
 import gc
 import json
@@ -67,6 +68,15 @@ def take_streams(pid):
         os.close(stream)
 
 
+def exit_at_once():
+    """Skip the teardown of modules, which would copy the parent's pages, and take as long as a short command."""
+    if "status" in request:
+        sys.stdout.flush()
+        sys.stderr.flush()
+        os._exit(request["status"])
+
+
+atexit.register(exit_at_once)  # the first one runs last, when all threads have ended
 read_real_clock = time.time
 time.time = lambda: read_real_clock() + request["ahead"]  # before modules import that name
 gc.disable()
@@ -84,4 +94,4 @@ os.chdir(request["cwd"])
 os.environ.clear()
 os.environ.update(request["environment"])
 sys.argv = request["argv"]
-sys.exit(import_module("workloadmanager.cli").main())
+request["status"] = import_module("workloadmanager.cli").main()
