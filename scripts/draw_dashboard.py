@@ -80,7 +80,7 @@ def main() -> None:
     """Take all screenshots."""
     grid = DemoGrid("127.0.0.1:0")
     with grid.manager, sync_playwright() as playwright:
-        browser = playwright.chromium.launch(executable_path=shutil.which("chromium"), args=ONLY_HERE)
+        browser = playwright.chromium.launch(executable_path=shutil.which("chromium-headless-shell"), args=ONLY_HERE)
         draw(browser, grid)
         browser.close()
 

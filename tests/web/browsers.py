@@ -10,9 +10,10 @@ from tempfile import TemporaryDirectory
 
 import pytest
 from playwright.sync_api import TimeoutError as NotFoundInTime
+from support.machines.public import CHROMIUM
 
-if shutil.which("chromium") is None and "CI" not in os.environ:
-    pytest.skip("Chromium is not installed", allow_module_level=True)
+if shutil.which(CHROMIUM) is None and "CI" not in os.environ:
+    pytest.skip(f"{CHROMIUM} is not installed", allow_module_level=True)
 
 from playwright.sync_api import expect, sync_playwright
 
@@ -30,7 +31,7 @@ def chromium(*options):
     """Run Chromium for a block."""
     with sync_playwright() as playwright:
         started = playwright.chromium.launch(
-            executable_path=shutil.which("chromium"), args=["--no-proxy-server", *options]
+            executable_path=shutil.which(CHROMIUM), args=["--no-proxy-server", *options]
         )
         yield started
         started.close()

@@ -12,6 +12,7 @@ import pytest
 from playwright.sync_api import expect
 from support.machines.images import busybox
 from support.machines.node_grids import application, lacks, public_around
+from support.machines.public import CHROMIUM
 from support.waiting import until
 
 pytestmark = pytest.mark.node
@@ -90,8 +91,8 @@ def chat(lab):
 @pytest.fixture
 def page(lab):
     """A page of the visitor's Chromium."""
-    if not shutil.which("chromium"):
-        lacks("visitors need chromium")
+    if not shutil.which(CHROMIUM):
+        lacks(f"visitors need {CHROMIUM}")
     with lab.visitor.browser() as browser:
         opened = browser.new_page(viewport={"width": 1280, "height": 900})
         opened.set_default_timeout(START * 1000)

@@ -24,6 +24,8 @@ from .hosts import FAR, HOME, NAMESERVER, NEAR, ROUTER_MAC, Host, Internet, run
 from .nodes import RealNode
 
 PROGRAMS = ("caddy", "pebble", "openssl", "certutil")
+CHROMIUM = "chromium-headless-shell"
+"""Chromium without its own windows and toolbars, which would take a third of a test's time."""
 DOMAIN = "gw.example"
 LIFETIME = 90 * 86400
 """The seconds for which certificates are valid, unless a test says otherwise."""
@@ -172,7 +174,7 @@ class Visitor(Host):
         # Chromium aborts its requests when an address becomes usable, as a link-local one does after about 2 s.
         until(lambda: "tentative" not in self.ip("address show"), "the end of duplicate address detection")
         program = self.home / "chromium"
-        program.write_text(f'#!/bin/sh\nexec {shlex.join(self.command("chromium"))} "$@"\n')
+        program.write_text(f'#!/bin/sh\nexec {shlex.join(self.command(CHROMIUM))} "$@"\n')
         program.chmod(0o755)
         with (
             sync_playwright() as playwright,
