@@ -28,6 +28,7 @@ _VERSIONS = f"{HOST_PREFIX}model_version"  # for each collection, the version of
 _MAX_NAME_BYTES = 64
 _MAX_VALUE_BYTES = 255
 _PAGE_SIZE = 100  # objects in one query
+_ADDRESSES = ("ipaddr", "iprange", "ipport")  # the types whose defaults only look like values
 
 
 class _Layout:
@@ -51,8 +52,9 @@ class _Layout:
         document = Document(body)
         for name, field in self.marked.items():
             value = getattr(obj, name)
-            is_unique = field.index == "&" and field.kind.shows(value) not in (None, "", [], {})
-            values = document.unique if is_unique else document.indexed
+            is_empty = field.kind.shows(value) in (None, "", [], {})
+            is_unset = field.kind.name in _ADDRESSES and value == field.kind.unset
+            values = document.unique if field.index == "&" and not (is_empty or is_unset) else document.indexed
             values[name] = _encode_value(value)
         return document
 
@@ -63,8 +65,29 @@ class _Layout:
         try:
             return replace(self.schema.decode(body), id=key)
         except InputError as error:
-            message = f"the stored object {key} of {self.url} has another type here; undo that, and add a new field"
-            raise Conflict(message, path=error.path) from error
+            raise self._refuse_type(key, error.path) from error
+
+    def _refuse_type(self, key: Key, path: str) -> Conflict:
+        message = f"the stored object {key} of {self.url} has another type here; undo that, and add a new field"
+        return Conflict(message, path=path)
+
+    def _adopt(self, key: Key, body: bytes) -> Document:
+        """Return the document of an object that another version has stored. It gains a value for each new ``guid``."""
+        stored = self.decode(key, body)
+        try:
+            checked = self.schema.convert(stored)
+        except InputError as error:
+            raise self._refuse_type(key, error.path) from error
+        drawn = {}
+        for field in self.schema.properties:
+            value = getattr(stored, field.name)
+            if field.kind.draws and not value:
+                drawn[field.name] = getattr(checked, field.name)
+            elif field.index and not field.reference and value != getattr(checked, field.name):
+                raise self._refuse_type(key, field.name)  # no search would find it
+        if drawn:
+            body = msgspec.msgpack.encode(msgspec.msgpack.decode(body) | drawn)
+        return self.make_document(self.decode(key, body), body)
 
     def put(self, transaction: Transaction, key: Key, document: Document) -> None:
         try:
@@ -85,10 +108,10 @@ class _Layout:
             raise Conflict(f"another process has started with another version of {self.url}; restart this one")
 
     def reindex(self, transaction: Transaction) -> None:
-        """Index the objects as this version marks them. Their bodies stay, with the data of removed fields."""
+        """Index the objects as this version marks them. They keep the data of removed fields."""
         changed = {}
         for key, stored in transaction._scan_documents(self.collection):  # noqa: SLF001 - only for this folder
-            document = self.make_document(self.decode(key, stored.body), stored.body)
+            document = self._adopt(key, stored.body)
             if document != stored:
                 changed[key] = document
         for key in changed:  # first, so that no outdated value is taken for a duplicate
@@ -215,6 +238,10 @@ class ModelTransaction:
     def __init__(self, layout: _Layout, transaction: Transaction) -> None:
         self._layout = layout
         self._transaction = transaction
+
+    def new(self, /, **fields: object) -> Object:
+        """Return an object that is not stored yet, as `Model.new` does."""
+        return self._layout.schema.new(**fields)
 
     def save(self, obj: Object) -> Object:
         """Store an object, as `Model.save` does."""

@@ -121,6 +121,7 @@ def test_saves_in_one_transaction_see_each_other_and_fail_together(shop, items):
         stock.save(tea)
         milk.shelf = tea.id
         stock.save(milk)
+        assert stock.new(name="salt") == items.new(name="salt")
         return stock.find(shelf=tea.id)
 
     with pytest.raises(Conflict):
@@ -176,13 +177,32 @@ def test_two_packages_with_the_same_model_have_their_own_objects(start, write_pa
     assert (len(first.find()), second.find()) == (1, [])
 
 
-def test_a_changed_type_keeps_the_package_from_starting_and_changes_nothing(open_shop, tmp_path):
+@pytest.mark.parametrize(
+    ("note", "field"), [("green", "note = (I)"), ("green", "note = (email)"), ("Bob@Example.com", "&note = (email)")]
+)
+def test_a_changed_type_keeps_the_package_from_starting_and_changes_nothing(open_shop, tmp_path, note, field):
     with open_shop(tmp_path / "store") as manager:
-        save(manager.shop_context().model(ITEM), note="green")
+        save(manager.shop_context().model(ITEM), note=note)
         before = export(manager.store)
-    manager = open_shop(tmp_path / "store", ["note = (I)"])
+    manager = open_shop(tmp_path / "store", [field])
     assert manager.packages["shop"].reason.startswith(f"note: the stored object 1 of {ITEM} has another type")
     assert export(manager.store) == before
+
+
+def test_each_stored_object_gets_its_own_value_of_a_new_guid_field(open_shop, tmp_path):
+    with open_shop(tmp_path / "store") as manager:
+        for name in ("tea", "milk"):
+            save(manager.shop_context().model(ITEM), name=name, note="green")
+    with open_shop(tmp_path / "store", ["&code = (guid)"]) as manager:
+        items = manager.shop_context().model(ITEM)
+        assert [items.find(code=item.code) for item in items.find()] == [[items.get(1)], [items.get(2)]]
+    assert open_shop(tmp_path / "store").shop_context().model(ITEM).get(1).note == "green"
+
+
+@pytest.mark.parametrize("kind", ["S", "I", "ipaddr", "iprange", "ipport"])
+def test_several_objects_can_leave_a_unique_field_empty(open_shop, kind):
+    items = open_shop(fields=[f"&code = ({kind})"]).shop_context().model(ITEM)
+    assert [save(items).id, save(items).id] == [1, 2]
 
 
 @pytest.mark.process
