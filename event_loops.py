@@ -11,7 +11,9 @@ import asyncio
 import os
 import selectors
 import sys
+import threading
 from collections.abc import Callable
+from concurrent.futures import Future
 from importlib import import_module
 from typing import Any, NamedTuple
 
@@ -35,10 +37,26 @@ def make_loop(factory: Callable[[], asyncio.AbstractEventLoop] = asyncio.new_eve
     return asyncio.SelectorEventLoop(Selector())
 
 
-def run_loop(loop: asyncio.AbstractEventLoop) -> None:
-    """Run a loop in a background thread until it is stopped."""
-    isolate_thread()
-    loop.run_forever()
+def start_loop(name: str) -> tuple[threading.Thread, asyncio.AbstractEventLoop]:
+    """Start a background thread, and return it with its loop, which runs until it is stopped.
+
+    The thread makes the loop itself, as a selector of gevent works only in the system thread that has made it.
+    """
+    made = Future[asyncio.AbstractEventLoop]()
+
+    def run() -> None:
+        isolate_thread()
+        try:
+            loop = make_loop()
+        except OSError as error:  # the process has too many open files
+            made.set_exception(error)
+            return
+        made.set_result(loop)
+        loop.run_forever()
+
+    thread = threading.Thread(target=run, name=name, daemon=True)
+    thread.start()
+    return thread, made.result()
 
 
 def isolate_thread() -> None:

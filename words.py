@@ -1,6 +1,7 @@
 """Formats numbers, times, durations and sizes for messages, pages and commands."""
 
 from datetime import UTC, datetime
+from math import ceil
 
 HOUR = 3600
 DAY = 86400
@@ -76,6 +77,11 @@ def size(amount: float, unit: str) -> str:
         index = index + 1
         left = left / 1024
     return f"{round(left, 1):g} {units[index]}" if unit else str(amount)
+
+
+def format_bytes(amount: int) -> str:
+    """Return a size of data, as ``12 KiB`` or ``1.5 GiB``."""
+    return size(amount / 2**20, "MiB") if amount >= 2**20 else f"{ceil(amount / 1024)} KiB"
 
 
 def as_sentence(phrase: str) -> str:

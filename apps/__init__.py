@@ -22,6 +22,7 @@ from typing import TYPE_CHECKING
 from ..drafts.backups._app_names import AppName as AppName
 from ..key_files import read_key
 from ..lazy_names import import_on_use
+from ..rules.status._labels import AppLabel as AppLabel
 from ._app import App
 from ._app import label_workload as label_workload
 from ._balances import STATEMENT as STATEMENT

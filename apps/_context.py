@@ -15,6 +15,7 @@ from ..errors import Conflict, InputError, PermissionDenied
 from ..models.manager import Manager
 from ..models.replies import ReservationWithStatus
 from ..rules import PURPOSE_OF, Purpose
+from ..rules.status._labels import AppLabel
 from ..signing import Key
 from ..words import as_sentence
 from ._app import App, as_app, read_app
@@ -33,10 +34,11 @@ def list_own_tasks(app: ReservationWithStatus, tid: int) -> list[str]:
     return [task.does for task in app.status.tasks if task.who == str(tid) and task.does in _SIGNING_CALLS]
 
 
-def refuse_stale_plan(reservation_id: int) -> Conflict:
+def refuse_stale_plan(app: ReservationWithStatus) -> Conflict:
     """Return the error for a plan that no longer says what would happen."""
-    message = f"reservation {reservation_id} was changed meanwhile, so nothing is signed; look at its new plan"
-    return Conflict(message, next_step=f"reservation get {reservation_id}")
+    label = AppLabel.of(app)
+    message = f"{label} was changed meanwhile, so nothing is signed; look at its new plan"
+    return Conflict(message, next_step=label.status_command)
 
 
 @dataclass(frozen=True, kw_only=True, repr=False)
@@ -103,7 +105,7 @@ class Context:
         """Register a reservation, and sign it in all roles that the customer has."""
         self.check_cancelled()
         app = self.sign_in_other_roles(order.sign(self.manager, self.customer))
-        self.on_event(Signed(f"Reservation {app.id} is signed.", app))
+        self.on_event(Signed(f"{AppLabel.of(app).title} is signed.", app))
         return app
 
     def sign_planned(self, change: drafts.Change) -> App:
@@ -111,8 +113,8 @@ class Context:
         app = self.sign_change(change)
         newest = app.status.waiting or app.status.revision
         if not change.text and newest != change.present.newest.number:  # the server compares only what is signed
-            raise refuse_stale_plan(app.id)
-        self.on_event(Signed(f"Reservation {app.id} is signed as planned.", app))
+            raise refuse_stale_plan(app)
+        self.on_event(Signed(f"{AppLabel.of(app).title} is signed as planned.", app))
         return app
 
     def sign_change(self, change: drafts.Change) -> App:

@@ -6,6 +6,7 @@ from typing import Any, NamedTuple
 from ..errors import Conflict, Unavailable, WorkloadManagerError, printable
 from ..models.documents import Data
 from ..models.replies import StatusSite
+from ..rules.status._labels import AppLabel
 from ..rules.status._updates import describe_lateness
 from ..rules.status._workloads import LATE
 from ._app import App
@@ -26,8 +27,8 @@ class SignaturesNeeded(WorkloadManagerError):
     kind = "conflict"
 
     def __init__(self, app: App, signers: Sequence[int]) -> None:
-        message = f"reservation {app.id} waits for the signatures of others"
-        super().__init__(message, next_step=f"reservation get {app.id}")
+        label = AppLabel.of(app)
+        super().__init__(f"{label} waits for the signatures of others", next_step=label.status_command)
         self.app = app
         self.signers = list(dict.fromkeys(signers))
 
@@ -60,15 +61,24 @@ class WorkloadsFailed(Conflict):
         failures: a `Failure` for each of these workloads.
     """
 
-    def __init__(self, reservation_id: int, failures: Sequence[Failure], advice: Sequence[str] = ()) -> None:
+    def __init__(
+        self,
+        reservation_id: int,
+        failures: Sequence[Failure],
+        advice: Sequence[str] = (),
+        label: AppLabel | None = None,
+    ) -> None:
+        label = label or AppLabel(reservation_id)
         self.failures = list(failures)
+        failures = [failure._replace(label=label.name_workload(failure.label)) for failure in failures]
+        self._reasons = "; ".join(map(str, failures))
         stopped = [failure for failure in failures if not failure.is_reverted]
-        self._heading = f"reservation {reservation_id} does not run"
+        self._heading = f"{label} does not run"
         if not stopped:
             self._heading += " as it was changed"
         elif all(failure.is_late for failure in stopped):
             self._heading += " yet"
-        next_step = f"reservation get {reservation_id}"
+        next_step = label.status_command
         if with_logs := [failure for failure in stopped if failure.has_logs]:
             next_step = f"logs {with_logs[0].label} -n 100"
         first_lines = [str(failure).partition("\n")[0] for failure in failures]
@@ -82,8 +92,7 @@ class WorkloadsFailed(Conflict):
 
     def as_dict(self) -> dict[str, Any]:
         """Return the error as plain data. That has no notes, so its message includes the logs and the advice."""
-        reasons = "; ".join(map(str, self.failures))
-        return Conflict("\n".join([f"{self._heading}: {reasons}", *self._advice])).as_dict()
+        return Conflict("\n".join([f"{self._heading}: {self._reasons}", *self._advice])).as_dict()
 
 
 class NotServed(Conflict):
@@ -93,12 +102,13 @@ class NotServed(Conflict):
         sites: these names, with the reasons.
     """
 
-    def __init__(self, reservation_id: int, sites: Sequence[StatusSite]) -> None:
+    def __init__(self, reservation_id: int, sites: Sequence[StatusSite], label: AppLabel | None = None) -> None:
+        label = label or AppLabel(reservation_id)
         names = ", ".join(site.name for site in sites)
         reasons = "; ".join(dict.fromkeys(site.message for site in sites))
         super().__init__(
-            f"reservation {reservation_id} is not served at {names} yet, and its gateway goes on trying: {reasons}",
-            next_step=f"reservation watch {reservation_id} --until running",
+            f"{label} is not served at {names} yet, and its gateway goes on trying: {reasons}",
+            next_step=f"reservation watch {label.argument} --until running",
         )
         self.sites = list(sites)
 

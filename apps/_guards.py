@@ -14,6 +14,7 @@ from ..rules.hosting._uploads import (
     list_uploaded_digests,
     read_image_digest,
 )
+from ..rules.status._labels import AppLabel
 from ..words import date
 from ._app import describe_dead_node
 
@@ -27,12 +28,13 @@ def find_suspension(app: ReservationWithStatus) -> StatusSuspension | None:
 
 def refuse_expired(app: ReservationWithStatus) -> None:
     """Refuse an app if it is suspended, or if any of its containers is in its grace period."""
+    label = AppLabel.of(app)
     if app.status.expired and find_suspension(app):
-        message = f"reservation {app.reservation.id} {describe_expiry(app)}: export that, or move it"
-        raise Conflict(message, next_step=f"reservation get {app.reservation.id}")
+        message = f"{label} {describe_expiry(app)}: export that, or move it"
+        raise Conflict(message, next_step=label.status_command)
     if app.status.expired or any(workload.suspended for workload in app.status.workloads):
-        message = f"reservation {app.reservation.id} {describe_expiry(app)}: extend it first, or delete it"
-        raise Conflict(message, next_step=f"reservation extend {app.reservation.id} --for 30d")
+        message = f"{label} {describe_expiry(app)}: extend it first, or delete it"
+        raise Conflict(message, next_step=f"reservation extend {label.argument} --for 30d")
 
 
 def describe_expiry(app: ReservationWithStatus) -> str:
@@ -53,13 +55,14 @@ def describe_expiry(app: ReservationWithStatus) -> str:
 def require_backups(app: ReservationWithStatus) -> None:
     """Refuse an app that takes no backups."""
     if not app.status.backup.workload_id:
-        raise Conflict(f"reservation {app.reservation.id} takes no backups", next_step="up --backup STORE")
+        raise Conflict(f"{AppLabel.of(app)} takes no backups", next_step="up --backup STORE")
 
 
 def refuse_restore_on_dead_node(manager: Manager, app: ReservationWithStatus) -> None:
     """Refuse a restore in place that no node would carry out."""
     if reasons := describe_dead_node(manager, app):
-        raise Conflict(f"{reasons}; restore it on another one", next_step=f"restore {app.reservation.id} --node NODE")
+        next_step = f"restore {AppLabel.of(app).argument} --node NODE"
+        raise Conflict(f"{reasons}; restore it on another one", next_step=next_step)
 
 
 def warn_of_takeovers(manager: Manager, tid: int, new_names: Collection[str]) -> list[str]:

@@ -235,9 +235,7 @@ def make_planner(context: Context, base: drafts.RevisionBase, consent: Consent |
 
 def _summarize(change: drafts.Change, reason: str) -> str:
     base = change.present
-    subject = f"reservation {base.id}"
-    if base.current.name:
-        subject += f" ({base.current.name})"
+    subject = base.label.with_name
     if change.dry_run:
         return f"Revision {base.next} of {subject}{reason}"
     if change.postponed:

@@ -7,6 +7,7 @@ from typing import NamedTuple
 
 from .. import rules
 from ..models.replies import ReservationWithStatus, StatusWorkload
+from ..rules.status._labels import AppLabel
 from ..rules.status._updates import advise_on_updates
 from ..rules.status._workloads import refine_status, summarize_workload
 from ..words import duration
@@ -73,6 +74,7 @@ class Tracker:
         }
         if self._only:
             services &= set(self._only)
+        app = AppLabel.of(reply)
         self._now = now
         self.summary = reply.status.summary
         self.lines = []
@@ -81,7 +83,8 @@ class Tracker:
             if message or workload.workload_id in services:
                 seconds = self._count_seconds(workload)
                 status = summarize_workload(workload)
-                self.lines.append(Line(label_workload(workload), workload.node_id, status, message, seconds))
+                label = app.name_workload(label_workload(workload))
+                self.lines.append(Line(label, workload.node_id, status, message, seconds))
         reasons = dict.fromkeys(site.message for site in reply.status.sites if site.status == "error")
         self.retries = [f"The gateway retries: {reason}" for reason in reasons]
         late = [workload for workload in reply.status.workloads if refine_status(workload) == "late"]

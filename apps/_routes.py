@@ -16,6 +16,7 @@ from ..models.documents import Container, Network, NetworkResource, Reservation
 from ..models.manager import Manager, with_current_revision
 from ..models.node_lookup import look_up_node
 from ..models.replies import FoundNode, StatusWorkload
+from ..rules.status._labels import AppLabel
 from ..words import is_in
 from ._app import list_hosts, read_app
 from ._errors import NodeUnreachable
@@ -43,7 +44,7 @@ class RemoteWorkload:
         """Log in at its node. The server is not used after this. ``interrupt`` is as for `SshConnection`."""
         routes = self.routes
         try:
-            return client.SshConnection(customer.key, routes, interrupt)
+            return client.SshConnection(customer.key, routes, interrupt, self.label)
         except PermissionDenied as error:
             error.add_note(
                 "Its node may not have it yet. If your key replaces a lost one, ask the farmer to run "
@@ -53,13 +54,18 @@ class RemoteWorkload:
         except Unavailable as error:
             raise self._explain_failure(error) from error
 
+    @property
+    def label(self) -> str:
+        """What messages call it."""
+        return AppLabel.of(self.app).name_workload(self.gwid)
+
     @cached_property
     def status(self) -> StatusWorkload:
         """What the status of its reservation says of it."""
         for workload in self.app.status.workloads:
             if workload.workload_id == self.gwid:
                 return workload
-        raise NotFound(f"reservation {self.app.id} has no workload {self.gwid}", next_step="workload list")
+        raise NotFound(f"{AppLabel.of(self.app)} has no workload {self.gwid}", next_step="workload list")
 
     @property
     def is_node_cloned(self) -> bool:
@@ -90,7 +96,7 @@ class RemoteWorkload:
         routes = _list_routes(self._manager, self.networks, self.status.node_id, self.gwid)
         if not routes:
             reason = "it is simulated or older, its farmer has turned SSH off, or the server is older"
-            raise Unavailable(f"the node of {self.gwid} offers no tools: {reason}")
+            raise Unavailable(f"the node of {self.label} offers no tools: {reason}")
         return routes
 
     @cached_property
@@ -105,7 +111,7 @@ class RemoteWorkload:
         state = str(self.app.reservation.next_action)
         if state not in ("deploy", "delete") or self.status.status == "deleted":
             reason = "it is deleted" if state == "deploy" else f"its reservation {is_in(state)}"
-            raise Conflict(f"{self.gwid} is on no node: {reason}", next_step=f"reservation get {self.app.id}")
+            raise Conflict(f"{self.label} is on no node: {reason}", next_step=AppLabel.of(self.app).status_command)
 
     def _explain_failure(self, cause: Unavailable) -> NodeUnreachable:
         """Return the error for routes of which none leads to the node, with what to do."""

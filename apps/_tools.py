@@ -42,7 +42,7 @@ def run_tool(connection: client.SshConnection, request: ssh_protocol.Request, st
 
     try:
         if status := connection.run(request, keep_output, keep_diagnostics, stdin=stdin):
-            raise Unavailable(f"the node of {connection.gwid} has answered with status {status}")
+            raise Unavailable(f"the node of {connection.label} has answered with status {status}")
     except Unavailable as error:
         for line in diagnostics.decode(errors="replace").splitlines():
             error.add_note(printable(line))

@@ -13,6 +13,7 @@ from ..models.documents import Data, Reservation
 from ..models.manager import Manager
 from ..models.replies import ReservationWithHistory, ReservationWithStatus, Status, StatusSite, StatusWorkload
 from ..rules.hosting._uploads import AWAITS_UPLOAD
+from ..rules.status._labels import AppLabel
 from ..rules.status._updates import advise_on_updates
 from ..rules.status._workloads import refine_status
 from ..words import as_sentence, is_in
@@ -92,12 +93,12 @@ def poll_while_live(
     intervals = _iter_intervals()
     for app in _poll(manager, reservation_id):
         yield app
+        label = AppLabel.of(app)
         hosts = {container.node_id for container in app.reservation.data_reservation.containers}
         if not is_live(app) or hosts & rules.list_ended_nodes(app.status.workloads):
-            message = f"reservation {reservation_id} has ended while it waited for {awaited}"
-            raise Conflict(message, next_step=f"reservation get {reservation_id}")
+            raise Conflict(f"{label} has ended while it waited for {awaited}", next_step=label.status_command)
         if timeout and monotonic() > deadline:
-            raise Unavailable(f"after {timeout:g} s, reservation {reservation_id} still waits for {awaited}")
+            raise Unavailable(f"after {timeout:g} s, {label} still waits for {awaited}")
         pause(next(intervals), cancel)
 
 
@@ -128,25 +129,25 @@ def follow(
         yield reply
         reservation = reply.reservation
         status = _narrow(reply.status, only) if has_status(reply) else None
+        label = AppLabel.make(reservation, reply.status if has_status(reply) else None)
         is_patient = monotonic() < deadline if timeout else is_watched
-        _refuse_failures(reservation, status, goals, is_patient=is_patient)
-        if _has_reached(manager, reservation, status, goals):
+        _refuse_failures(label, reservation, status, goals, is_patient=is_patient)
+        if _has_reached(manager, label, str(reservation.next_action), status, goals):
             return
         unserved = _list_unserved(status, goals)
         if not timeout and (not unserved or _list_awaited_nodes(status)):
             names_deadline = monotonic() + NAME_TIMEOUT
         if unserved and str(reservation.next_action) == "deploy" and monotonic() >= names_deadline:
-            raise NotServed(reservation.id, unserved)
-        _refuse_ended(reservation, goals)
+            raise NotServed(reservation.id, unserved, label)
+        _refuse_ended(label, reservation, goals)
         seconds_left = deadline - monotonic()
         if seconds_left <= 0:
-            raise _make_timeout_error(reservation, status, timeout)
+            raise _make_timeout_error(label, reservation, status, timeout)
         pause(min(next(intervals), seconds_left), cancel)
 
 
-def _has_reached(manager: Manager, reservation: Reservation, status: Status | None, goals: Collection[str]) -> bool:
+def _has_reached(manager: Manager, label: AppLabel, state: str, status: Status | None, goals: Collection[str]) -> bool:
     """Return whether a reservation has reached a goal. Raise if it is deployed, and will not run."""
-    state = str(reservation.next_action)
     if state in goals:
         return True
     if status is None or state != "deploy" or RUNNING not in goals:
@@ -154,11 +155,11 @@ def _has_reached(manager: Manager, reservation: Reservation, status: Status | No
     if _is_running(status):
         return True
     if is_suspended(status):
-        raise Conflict(f"reservation {reservation.id} is suspended", next_step=f"reservation get {reservation.id}")
-    _refuse_absent_nodes(manager, reservation.id, status)
-    _refuse_ended_parts(manager, reservation.id, status)
+        raise Conflict(f"{label} is suspended", next_step=label.status_command)
+    _refuse_absent_nodes(manager, label, status)
+    _refuse_ended_parts(manager, label, status)
     if is_upload_stalled(status) and any(workload.message == AWAITS_UPLOAD for workload in status.workloads):
-        raise Conflict(f"reservation {reservation.id} waits for an image that nobody is uploading", next_step="up")
+        raise Conflict(f"{label} waits for an image that nobody is uploading", next_step="up")
     return False
 
 
@@ -234,55 +235,54 @@ def _is_network_at(workload: StatusWorkload, sites: Sequence[StatusSite], data: 
 
 
 def _refuse_failures(
-    reservation: Reservation, status: Status | None, goals: Collection[str], *, is_patient: bool
+    label: AppLabel, reservation: Reservation, status: Status | None, goals: Collection[str], *, is_patient: bool
 ) -> None:
     if str(reservation.next_action) != "deploy" or not (RUNNING in goals or "deploy" in goals):
         return
-    reservation_id = reservation.id
     failures = _find_failures(reservation, status, goals)
     if is_patient and all(failure.is_late for failure in failures):
         return
     if len(failures) == 1 and failures[0].is_backup:  # its services may well run
-        message = f"a backup or restore of reservation {reservation_id} has failed: {failures[0].message}"
-        raise Conflict(message, next_step=f"ps {reservation_id}")
+        message = f"a backup or restore of {label} has failed: {failures[0].message}"
+        raise Conflict(message, next_step=f"ps {label.selection}")
     if failures:
         advice = advise_on_updates(status.name, status.workloads, reservation.results).lines if status else []
-        raise WorkloadsFailed(reservation_id, failures, advice)
+        raise WorkloadsFailed(reservation.id, failures, advice, label)
 
 
-def _refuse_absent_nodes(manager: Manager, reservation_id: int, status: Status) -> None:
+def _refuse_absent_nodes(manager: Manager, label: AppLabel, status: Status) -> None:
     """Raise if all that is left to wait for is on nodes that are lost or offline."""
     absent = find_absent_nodes(status.workloads)
     if absent and _list_awaited_nodes(status) <= absent.keys():
         reasons = describe_absent_nodes(manager, status.workloads)
-        message = f"reservation {reservation_id} does not run in full: {reasons}; ask its farmer"
-        raise Conflict(message, next_step=f"reservation get {reservation_id}")
+        raise Conflict(f"{label} does not run in full: {reasons}; ask its farmer", next_step=label.status_command)
 
 
-def _refuse_ended_parts(manager: Manager, reservation_id: int, status: Status) -> None:
+def _refuse_ended_parts(manager: Manager, label: AppLabel, status: Status) -> None:
     """Raise if all that is left to wait for has ended."""
     ended = rules.list_ended_nodes(status.workloads)
     if not ended or not _list_awaited_nodes(status) <= ended:
         return
     names = manager.directory.names_of(ended)
     nodes = ", ".join(sorted(names.get(node_id, node_id) for node_id in ended))
-    message = f"reservation {reservation_id} does not run in full: its part on {nodes} has ended"
-    error = Conflict(message, next_step=f"reservation get {reservation_id}")
+    error = Conflict(f"{label} does not run in full: its part on {nodes} has ended", next_step=label.status_command)
     for warning in status.warnings:
         error.add_note(printable(as_sentence(warning)))
     raise error
 
 
-def _refuse_ended(reservation: Reservation, goals: Collection[str]) -> None:
+def _refuse_ended(label: AppLabel, reservation: Reservation, goals: Collection[str]) -> None:
     hopeful_states = rules.LIVE if set(goals) == {RUNNING} else rules.OPEN
     if reservation.next_action not in hopeful_states:
         wanted = " or ".join(sorted(goals))
-        message = f"reservation {reservation.id} ended as {reservation.next_action!s} and cannot reach {wanted}"
-        raise Conflict(message, next_step=f"reservation get {reservation.id}")
+        message = f"{label} ended as {reservation.next_action!s} and cannot reach {wanted}"
+        raise Conflict(message, next_step=label.status_command)
 
 
-def _make_timeout_error(reservation: Reservation, status: Status | None, timeout: float) -> Unavailable:
-    message = f"reservation {reservation.id} {is_in(str(reservation.next_action))} after {timeout:g} s"
+def _make_timeout_error(
+    label: AppLabel, reservation: Reservation, status: Status | None, timeout: float
+) -> Unavailable:
+    message = f"{label} {is_in(str(reservation.next_action))} after {timeout:g} s"
     if status:
         message += f" ({printable(status.summary)})"
-    return Unavailable(f"{message}; retry with a longer --timeout", next_step=f"reservation get {reservation.id}")
+    return Unavailable(f"{message}; retry with a longer --timeout", next_step=label.status_command)

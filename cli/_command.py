@@ -117,13 +117,16 @@ def shared_by(noun: str) -> list[Any]:
     return [SHARED[name] for name in TAKEN.get(noun, SHARED)]
 
 
-def command(words: str, *examples: str, shared: tuple[str, ...] | None = None) -> Callable[[Function], Function]:
+def command(
+    words: str, *examples: str, shared: tuple[str, ...] | None = None, groups: Mapping[str, str] | None = None
+) -> Callable[[Function], Function]:
     """Declare a command: its function gets a session, then its own arguments and options.
 
     Arguments:
         words: its noun and verb, as ``user add``.
         examples: shown at the end of its help; each without ``workloadmanager`` and the words, or a whole line.
         shared: which of the shared options it takes, if not those of its noun.
+        groups: the rarer options for its help, as ``--cpu --memory``, by the title of their box.
 
     Returns:
         A decorator. It leaves the function as it is; the docstring becomes the help.
@@ -143,6 +146,8 @@ def command(words: str, *examples: str, shared: tuple[str, ...] | None = None) -
             skip_needless_checks(made.params, get_type_hints(function))
             if words in READS_COMPOSE:
                 made.params += make_app_options(made.params)
+            for title, flags in (groups or {}).items():
+                _group_options(made.params, title, flags.split())
             made.params += [option for option in options if option.name != "as_csv" or name in LISTS]
             return made
 
@@ -150,6 +155,15 @@ def command(words: str, *examples: str, shared: tuple[str, ...] | None = None) -
         return function
 
     return declare
+
+
+def _group_options(parameters: list[Any], title: str, flags: Sequence[str]) -> None:
+    """Move some options to the end of a list, and into a box of the help."""
+    by_flag = {flag: parameter for parameter in parameters for flag in parameter.opts}
+    for flag in flags:
+        by_flag[flag].rich_help_panel = title
+        parameters.remove(by_flag[flag])
+        parameters.append(by_flag[flag])
 
 
 @contextmanager
@@ -182,11 +196,13 @@ class _Common:
         """
         command = ctx.command
         width = shutil.get_terminal_size().columns
-        boxes: dict[str, list[tuple[str, str]]] = {"Commands": [], "Arguments": [], "Options": [], "Shared options": []}
-        boxes[OLD_NAMES] = []
+        boxes: dict[str, list[tuple[str, str]]] = {"Commands": [], "Arguments": [], "Options": []}
         for parameter in command.get_params(ctx):
             title = "Arguments" if parameter.param_type_name == "argument" else "Options"
-            boxes[getattr(parameter, "rich_help_panel", None) or title] += help_rows(parameter, ctx)
+            title = getattr(parameter, "rich_help_panel", None) or title
+            boxes.setdefault(title, []).extend(help_rows(parameter, ctx))
+        for title in ("Shared options", OLD_NAMES):  # these come last
+            boxes[title] = boxes.pop(title, [])
         boxes["Commands"] = command.summaries() if isinstance(command, Group) else []
         if old_verbs := OLD_VERBS.get(command.name):
             boxes["Commands"] += [(OLD_NAMES, ""), *((verb, f"Use {PROGRAM} {verb}.") for verb in old_verbs)]

@@ -21,7 +21,7 @@ from .. import errors, signing
 from ..actors import convert_epoch
 from ..address import Address, is_loopback
 from ..errors import InputError, Internal, Problem, Unavailable, WorkloadManagerError
-from ..event_loops import make_loop, run_loop
+from ..event_loops import start_loop
 from ..root_certificates import find_fallback_file
 from ..schema import brief
 
@@ -83,10 +83,7 @@ def client_loop() -> asyncio.AbstractEventLoop:
     """Return the event loop that all clients of a process share. The first call starts its thread."""
     with _lock:
         if not _loops or not _loops[-1][0].is_alive():
-            loop = make_loop()
-            thread = threading.Thread(target=run_loop, args=(loop,), name="workloadmanager-client", daemon=True)
-            thread.start()
-            _loops.append((thread, loop))
+            _loops.append(start_loop("workloadmanager-client"))
         return _loops[-1][1]
 
 

@@ -6,6 +6,7 @@ The connection runs in a thread of its own. So it sends keepalives while its cal
 import asyncio
 import base64
 import os
+import re
 import threading
 from collections.abc import Callable, Coroutine, Iterable, Iterator, Sequence
 from concurrent import futures
@@ -17,7 +18,7 @@ import msgspec
 
 from .. import rules, signing
 from ..errors import InputError, Overloaded, PermissionDenied, Unavailable, WorkloadManagerError
-from ..event_loops import make_loop, run_loop
+from ..event_loops import start_loop
 from ._ssh_protocol import ALGORITHMS, MAX_REQUEST, Hop, Request, error_of, key_data
 
 T = TypeVar("T")
@@ -41,6 +42,7 @@ class SshConnection:
     """A login as a workload, over the first route in ``ways`` that reaches its node. Host keys are verified.
 
     ``interrupt`` is called often during the login and during `run`. It ends the wait by raising an exception.
+    ``label`` is what errors call the workload; by default its global id.
 
     Raises:
         PermissionDenied: the node refuses the key.
@@ -49,16 +51,19 @@ class SshConnection:
     """
 
     def __init__(
-        self, key: signing.Key, ways: Sequence[Sequence[Hop]], interrupt: Callable[[], None] = lambda: None
+        self,
+        key: signing.Key,
+        ways: Sequence[Sequence[Hop]],
+        interrupt: Callable[[], None] = lambda: None,
+        label: str = "",
     ) -> None:
         self._interrupt = interrupt
         self._key = asyncssh.import_private_key(_PKCS8 + bytes.fromhex(key.seed_hex()))
         self.gwid = ways[0][-1].user
+        self.label = label or self.gwid
         self._opened: list[asyncssh.SSHClientConnection | asyncio.Server] = []
         os.environ.setdefault("LOGNAME", str(os.getuid()))  # asyncssh needs a name, which users of containers can lack
-        self._loop = make_loop()
-        self._thread = threading.Thread(target=run_loop, args=(self._loop,), name="ssh", daemon=True)
-        self._thread.start()
+        self._thread, self._loop = start_loop("ssh")
         try:
             self._connection = self._wait_for(self._connect(ways))
         except BaseException:
@@ -105,7 +110,7 @@ class SshConnection:
             item[0](item[1])
         collecting.result()
         if process.exit_signal:
-            raise error_of(process.exit_signal[0], process.exit_signal[2])
+            raise error_of(process.exit_signal[0], self._reword(process.exit_signal[2]))
         if process.exit_status is None:
             raise self._ended()
         return process.exit_status
@@ -129,7 +134,7 @@ class SshConnection:
                 finally:
                     remote_writer.close()
             except asyncssh.ChannelOpenError as error:
-                complain(error.reason)
+                complain(self._reword(error.reason))
             except (OSError, asyncssh.Error, asyncio.CancelledError):  # one side has gone
                 pass
             finally:
@@ -150,9 +155,13 @@ class SshConnection:
         self._call(self._connection.wait_closed())
         raise self._ended()
 
+    def _reword(self, refusal: str) -> str:
+        """Return a node's message with the label in place of the global id."""
+        return re.sub(rf"(?<!\S){re.escape(self.gwid)}(?![^\s,;:])", lambda _: self.label, refusal)
+
     def _ended(self) -> Unavailable:
         reason = self._connection.get_extra_info("reason")
-        return Unavailable(f"the connection to the node of {self.gwid} has ended{f': {reason}' if reason else ''}")
+        return Unavailable(f"the connection to the node of {self.label} has ended{f': {reason}' if reason else ''}")
 
     def _call(self, work: Coroutine[Any, Any, T]) -> T:
         return asyncio.run_coroutine_threadsafe(work, self._loop).result()
@@ -182,7 +191,7 @@ class SshConnection:
         finally:
             for attempt in trying:
                 attempt.cancel()
-        raise Unavailable(f"the node of {self.gwid} cannot be reached: {'; '.join(reasons)}")
+        raise Unavailable(f"the node of {self.label} cannot be reached: {'; '.join(reasons)}")
 
     async def _try_route(self, route: Sequence[Hop]) -> asyncssh.SSHClientConnection | str:
         """Return the connection over a route, or why it failed. A refusal by the target node is raised."""
@@ -195,7 +204,7 @@ class SshConnection:
             return await self._log_in(hop, hub)
         except (OSError, asyncssh.Error) as error:
             if hop is route[-1] and isinstance(error, asyncssh.PermissionDenied):
-                raise PermissionDenied(f"the node refuses this key for {self.gwid}", path="--key") from error
+                raise PermissionDenied(f"the node refuses this key for {self.label}", path="--key") from error
             if hop is route[-1] and getattr(error, "code", 0) == asyncssh.DISC_TOO_MANY_CONNECTIONS:
                 raise Overloaded(_reason(error)) from error
             address = f"{route[0].host} port {route[0].port}"

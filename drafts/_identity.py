@@ -13,6 +13,7 @@ from ..models.manager import Manager
 from ..models.replies import Status
 from ..rules import LIVE, OPEN, BuildRecord, format_gwid, program_of
 from ..rules.hosting._uploads import CODE_VOLUME
+from ..rules.status._labels import AppLabel, is_incoming
 from ..schema import brief, to_dict
 from .compose import Deployed
 from .revisions._base import Version
@@ -40,7 +41,7 @@ class Listing(NamedTuple):
         The gateway gives the visitors to the later reservation. ``agreed`` has host names, or their first labels.
         """
         holders = {
-            site.name: _label_holder(reservation, status)
+            site.name: AppLabel.make(reservation, status).with_name
             for reservation, status in self.entries
             if reservation.next_action in LIVE
             for site in status.sites
@@ -66,8 +67,7 @@ class Listing(NamedTuple):
 
 def rank_namesake(reservation: Reservation, status: Status) -> tuple[bool, bool, int]:
     """Return a sort key. A name means its last reservation, unless that is over, or an app has yet to move there."""
-    is_incoming = status.backup.preloading or (status.replaces and str(reservation.next_action) == "create")
-    return reservation.next_action in LIVE, not is_incoming, reservation.id
+    return reservation.next_action in LIVE, not is_incoming(reservation, status), reservation.id
 
 
 def list_reservations(manager: Manager, tid: int) -> Listing:
@@ -216,9 +216,3 @@ def _has_same_settings(written: _Service, reserved: _Service) -> bool:
 
 def _join(names: Iterable[str]) -> str:
     return brief(", ".join(sorted(names)), 200)
-
-
-def _label_holder(reservation: Reservation, status: Status) -> str:
-    if status.name:
-        return f"reservation {reservation.id} ({status.name})"
-    return f"reservation {reservation.id}"

@@ -12,6 +12,7 @@ from ..models.documents import Reservation
 from ..models.manager import Manager
 from ..models.replies import ReservationWithStatus, Status
 from ..rules import GRACE_FEATURE, LIVE, OPTION_FEATURES, check_name, read_options, sites_of
+from ..rules.status._labels import AppLabel
 from ..schema import to_dict
 from ..words import date
 from ._carrying import carry_over_options, keep_secrets, record_builds
@@ -173,9 +174,8 @@ class App:
         reserved = outline_reservation(reservation, status)
         can_compare = self._project or (own.services and reserved.services)
         if can_compare and (reason := describe_mismatch(own, reserved)):
-            message = (
-                f"reservation {reservation.id} has the name {self.name}, but seems to be another project: {reason}"
-            )
+            label = AppLabel.make(reservation, status)
+            message = f"{label} has the name {self.name}, but seems to be another project: {reason}"
             raise Conflict(f"{message}; give another name with --name, or to mean that one, give --name {self.name}")
 
     def choose_host(self, customer: Customer, backup: Entry | None = None) -> Host:
@@ -380,9 +380,10 @@ class App:
         """Refuse the first change after a build if the app has got another one meanwhile, which may have newer code."""
         present = change.present
         if self._built_for and self._built_for != present.next and change.text:
-            message = f"reservation {present.id} has got revision {present.next - 1} during this build"
+            message = f"{present.label} has got revision {present.next - 1} during this build"
             advice = "if the code here is the newest, run up again"
-            raise Conflict(f"{message}, so nothing is signed; {advice}", next_step=f"reservation history {present.id}")
+            history = f"reservation history {present.label.argument}"
+            raise Conflict(f"{message}, so nothing is signed; {advice}", next_step=history)
         self._built_for = 0
 
     def _remarks(self, present: RevisionBase, kept: list[str]) -> Iterator[str]:

@@ -16,7 +16,7 @@ from ..actors import clock_warning, describe_recovery
 from ..bcdb import Vitals, is_folder, read_refusals
 from ..errors import WorkloadManagerError
 from ..rules import NextAction
-from ..words import count, moment
+from ..words import count, format_bytes, moment
 from ._runtime import Runtime
 
 _NEARLY_FULL = 0.8  # the share of a limit from which a check warns
@@ -256,7 +256,7 @@ def usage_check(name: str, sentence: str, share: float, advice: str, *, wrong_fr
 
 def space_check(in_use: int, limit: int) -> Check:
     """Check how much of the store's maximum size is in use."""
-    sentence = f"the store uses {in_use:,} of at most {limit:,} bytes"
+    sentence = f"the store uses {format_bytes(in_use)} of at most {format_bytes(limit)}"
     advice = "restart it with a larger map_size, before the store refuses changes"
     return usage_check("room", sentence, in_use / limit, advice, wrong_from=_ALMOST_FULL)
 
@@ -265,8 +265,8 @@ def disk_check(free: int) -> Check:
     """Check how many bytes are free on the disk of a store."""
     if free < _MIN_FREE_BYTES:
         advice = "free some space; stored data is safe, and no restart is needed"
-        return Check("space", State.wrong, f"the disk is full: {free:,} bytes are free", advice)
-    return Check("space", State.ok, f"{free:,} bytes are free on the disk")
+        return Check("space", State.wrong, f"the disk is full: {format_bytes(free)} are free", advice)
+    return Check("space", State.ok, f"{format_bytes(free)} are free on the disk")
 
 
 def notification_checks(refusals: Iterable[tuple[str, int]], now: int) -> Iterator[Check]:
@@ -314,7 +314,9 @@ def backup_check(last: int, first_epoch: int, now: int, *, failed: int = 0) -> C
     ``failed`` is the time of a later backup that could not be made.
     """
     hours = (now - last) // 3600
-    sentence = f"the last backup is {count(hours, 'hour')} old" if last else "no backup of this store was made"
+    sentence = f"the last backup of the server's store is {count(hours, 'hour')} old"
+    if not last:
+        sentence = "no backup of the server's store was made"
     if failed:
         advice = "run workloadmanager bcdb backup, which says why"
         return Check("backup", State.warning, f"a backup failed at {_timestamp(failed)}; {sentence}", advice)

@@ -5,20 +5,17 @@ import stat
 from collections.abc import Collection, Iterable, Iterator
 from contextlib import suppress
 from dataclasses import dataclass
-from math import ceil
 from pathlib import Path, PurePosixPath
 from time import monotonic
 from typing import NamedTuple
 
 from ...errors import Unavailable
-from ...words import size
+from ...words import format_bytes
 from ._docker import open_archive
 from ._tar_streams import iter_members
 
 MAX_OWNER = 65_535
 """The highest id of a user or a group in a container."""
-
-_MIB = 2**20
 
 
 class _Entry(NamedTuple):
@@ -123,8 +120,3 @@ def _read_archive(chunks: Iterator[bytes], deadline: float) -> Iterator[_Entry]:
 def _check_time(deadline: float) -> None:
     if monotonic() > deadline:
         raise _OutOfTime
-
-
-def format_bytes(amount: int) -> str:
-    """Return a size of data, as ``12 KiB`` or ``1.5 GiB``."""
-    return size(amount / _MIB, "MiB") if amount >= _MIB else f"{ceil(amount / 1024)} KiB"

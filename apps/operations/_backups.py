@@ -4,6 +4,7 @@ from ... import drafts, rules
 from ...amounts import size_in
 from ...drafts.backups._app_names import AppKey, AppName
 from ...errors import Conflict, InputError
+from ...rules.status._labels import AppLabel
 from .._app import App
 from .._context import Context
 from .._guards import require_backups
@@ -45,7 +46,7 @@ def plan_store(context: Context, name: str, size: str, image: str, placement: Pl
 
     base = context.read_base(existing.id)
     if not drafts.is_store(base.reply.reservation, base.reply.status):
-        raise Conflict(f"reservation {existing.id} has the name {name}, and is no store; choose another name")
+        raise Conflict(f"{base.label} has the name {name}, and is no store; choose another name")
     check_placement(context, existing, requirements, has_duration=bool(placement.duration))
     plan = make_planner(context, base).plan(drafts.resize_store(manager, base, gib, image, context.now))
     if renew:
@@ -116,7 +117,7 @@ def _refuse_if_used(context: Context, url: str) -> None:
     for reservation, status in drafts.list_reservations(context.manager, context.customer.tid).entries:
         if reservation.next_action not in rules.LIVE or not status.backup.workload_id:
             continue
-        label = f"reservation {reservation.id} ({status.name})"
+        label = AppLabel.make(reservation, status).with_name
         if status.backup.repository == url:
             raise Conflict(f"{label} still takes its backups there; turn them off first", next_step="up --backup none")
         if not status.backup.last:

@@ -7,6 +7,7 @@ from ... import rules
 from ...amounts import duration_in, moment_in
 from ...errors import Conflict, InputError, PermissionDenied, printable
 from ...models.replies import SigningProgress
+from ...rules.status._labels import AppLabel
 from ...schema import NOT_SET
 from ...words import as_sentence, count, date, is_in
 from .._app import App, is_live, name_user, read_app
@@ -22,17 +23,16 @@ def plan_down(context: Context, reservation_id: int) -> Plan[App]:
     """Plan to sign the deletion of an app, as its customer or a co-signer."""
     app = read_app(context.manager, reservation_id)
     reservation = app.reservation
+    label = AppLabel.of(app)
     if not is_live(app):
-        summary = f"Reservation {app.id} {is_in(reservation.next_action)}"
+        summary = f"{label.title} {is_in(reservation.next_action)}"
         nothing = Plan[App](summary=summary, reservation_id=app.id, needs_confirmation=False)
         return attach_steps(nothing, context, lambda _: app)
     signers = reservation.data_reservation.signing_request_delete.signers or [reservation.customer_tid]
     if context.customer.tid not in signers:
         names = ", ".join(name_user(context.manager, tid) for tid in signers)
         raise PermissionDenied(f"only {names} can sign the deletion of reservation {app.id}; ask them to")
-    summary = f"Delete reservation {app.id}"
-    if app.name:
-        summary += f" ({app.name})"
+    summary = f"Delete {label.with_name}"
     plan = DeletionPlan(summary=summary, reservation_id=app.id, warnings=list(_iter_losses(app)), app=app)
     return attach_steps(plan, context, partial(_delete, app))
 
@@ -48,12 +48,13 @@ def _iter_losses(app: App) -> Iterator[str]:
 
 def _delete(app: App, context: Context) -> App:
     """Sign the deletion, unless the app is no longer the one that the plan has shown."""
+    label = AppLabel.of(app)
     if read_app(context.manager, app.id).status.revision != app.status.revision:
-        message = f"reservation {app.id} was changed meanwhile, so nothing is deleted; look at its new plan"
-        raise Conflict(message, next_step=f"down {app.id}")
+        message = f"{label} was changed meanwhile, so nothing is deleted; look at its new plan"
+        raise Conflict(message, next_step=f"down {label.selection}")
     signatures = sign_reservation(context.manager, app.reservation, rules.Purpose.delete, *context.customer)
     app = read_app(context.manager, app.id)
-    context.on_event(Signed(f"The deletion of reservation {app.id} is signed.", app, signatures))
+    context.on_event(Signed(f"The deletion of {label} is signed.", app, signatures))
     if signatures.next_action in rules.LIVE:
         raise SignaturesNeeded(app, signatures.missing)
     return app
@@ -70,7 +71,7 @@ def plan_extend(context: Context, reservation_id: int, duration: str, until: str
     priced_revisions = {payment.revision for payment in status.payments} - {0, NOT_SET}
     withdraws_revision = status.waiting in priced_revisions
     plan = ExtensionPlan(
-        summary=f"Run reservation {app.id} until {date(end)}",
+        summary=f"Run {AppLabel.of(app)} until {date(end)}",
         reservation_id=app.id,
         warnings=[as_sentence(warning) for warning in preview.warnings],
         prices=preview.added,
@@ -109,7 +110,7 @@ def _extend(app: App, end: int, context: Context) -> App:
     latest = read_app(context.manager, app.id).status
     is_repeated = latest.requests == number and latest.asked == end
     if latest.requests != app.status.requests and not is_repeated:
-        raise refuse_stale_plan(app.id)
+        raise refuse_stale_plan(app)
 
     def sign(purpose: rules.Purpose) -> SigningProgress:
         return sign_reservation(context.manager, app.reservation, purpose, *context.customer, number=number, until=end)
@@ -120,7 +121,7 @@ def _extend(app: App, end: int, context: Context) -> App:
         context.on_event(Progress("You are its farmer, and sign for that, too."))
         signatures = sign(rules.Purpose.extend_paid)
         app = read_app(context.manager, app.id)
-    context.on_event(Signed(f"The extension of reservation {app.id} is signed.", app, signatures))
+    context.on_event(Signed(f"The extension of {AppLabel.of(app)} is signed.", app, signatures))
     signers = _list_awaited_signers(app)
     if signers and app.status.ends < end:
         raise SignaturesNeeded(app, signers)

@@ -16,6 +16,7 @@ from ...models.manager import Manager
 from ...models.replies import ReservationWithStatus, StatusSnapshot
 from ...rules.hosting._uploads import is_uploaded, list_uploaded_digests
 from ...rules.reservation._backups import REPAIRED
+from ...rules.status._labels import AppLabel
 from .._app import App, as_app, describe_dead_node, has_cosigners, is_live, select_own_workloads
 from .._context import Context
 from .._events import Progress, Question, Step
@@ -60,7 +61,7 @@ def _find_copy(manager: Manager, app: App, home: NewHome) -> App | None:
     if not is_live(app) or not is_placed(manager, app.reservation, home.requirements):
         return None
     if not app.status.replaces:
-        raise Conflict(f"reservation {app.id} is there already", next_step="node list")
+        raise Conflict(f"{AppLabel.of(app)} is there already", next_step="node list")
     return app
 
 
@@ -77,7 +78,7 @@ class _Move:
         """Return the order of a stopped copy that restores the latest snapshot."""
         old = self._read_movable()
         if not old.reply.status.backup.snapshots:
-            self.context.on_event(Progress(f"Waiting for the first backup of reservation {old.id}."))
+            self.context.on_event(Progress(f"Waiting for the first backup of {old.label}."))
         snapshot_id = self._await_code_snapshot(old)
         copy, warnings = self._make_copy(old)
         if has_cosigners(old.reply):
@@ -313,13 +314,13 @@ def _is_down(base: drafts.RevisionBase) -> bool:
 
 def _refuse_failing(manager: Manager, app: ReservationWithStatus) -> None:
     """Refuse an app whose node cannot take its last snapshot."""
-    reservation_id = app.reservation.id
+    label = AppLabel.of(app)
     if reasons := describe_dead_node(manager, app):
-        message = f"{reasons}, so only the last backup of reservation {reservation_id} can go elsewhere"
-        raise Conflict(message, next_step=f"restore {reservation_id} --node NODE")
+        message = f"{reasons}, so only the last backup of {label} can go elsewhere"
+        raise Conflict(message, next_step=f"restore {label.argument} --node NODE")
     failure = app.status.backup.failure
     if failure and REPAIRED not in failure:
-        message = f"the backup of reservation {reservation_id} has failed: {failure}"
-        error = Conflict(message, next_step=f"backup now {reservation_id}")
+        message = f"the backup of {label} has failed: {failure}"
+        error = Conflict(message, next_step=f"backup now {label.argument}")
         error.add_note("If its repository is full or gone, name another one with up --backup, and move it then.")
         raise error

@@ -21,6 +21,7 @@ from ...models.manager import Manager
 from ...models.node_lookup import look_up_node
 from ...rules.hosting._data_layout import SINGLE_FILE
 from ...rules.hosting._signed_text import read_awaits_data
+from ...words import format_bytes
 from .._app import App, has_cosigners, list_hosts, list_own_gwids
 from .._context import Context, refuse_stale_plan
 from .._errors import SignaturesNeeded
@@ -29,7 +30,6 @@ from .._plans import Plan, attach_steps
 from .._tools import run_tool
 from ..local._docker import open_archive
 from ..local._old_project import OldProject, Source
-from ..local._survey import format_bytes
 from ..local._tar_streams import leave_out, rename_file
 from ._uploading import connect_when_ready
 
@@ -80,12 +80,10 @@ def plan_wait_for_start(context: Context, base: drafts.RevisionBase) -> Plan[App
     """Plan to wait for an app that has just got its data. Refuse any other: it may have data of its own."""
     is_starting = base.waiting or any(workload.status == "pending" for workload in base.reply.status.workloads)
     if read_awaits_data(base.newest.text) is None or not is_starting:
-        error = Conflict(
-            f"reservation {base.id} has this name, and its data is never overwritten", path="--from-docker"
-        )
+        error = Conflict(f"{base.label} has this name, and its data is never overwritten", path="--from-docker")
         error.add_note("To change it, leave this option out. To copy the data again, delete it first with down.")
         raise error
-    summary = f"Reservation {base.id} has got its data already, so nothing is copied"
+    summary = f"{base.label.title} has got its data already, so nothing is copied"
     plan = Plan[App](summary=summary, reservation_id=base.id, needs_confirmation=False)
     return attach_steps(plan, context, lambda context: context.wait(context.sign_change(drafts.Change(base))))
 
@@ -109,7 +107,7 @@ def move_in(context: Context, app: App, old: OldProject) -> App:
     await_images(context, app)
     base = context.read_base(app.id)
     if base.newest.number != app.status.revision:
-        raise refuse_stale_plan(app.id)
+        raise refuse_stale_plan(app)
     try:
         old.check_at_rest()
         for source in old.sources:

@@ -12,6 +12,7 @@ from ...models.documents import Reservation
 from ...models.manager import Manager
 from ...models.node_lookup import look_up_nodes
 from ...models.replies import ReservationWithStatus
+from ...rules.status._labels import AppLabel
 from ...schema import NOT_SET
 from ...words import as_sentence, date, duration
 from .._app import App, list_hosts
@@ -83,12 +84,15 @@ def check_placement(
     context: Context, reservation: Reservation, requirements: drafts.Requirements, *, has_duration: bool
 ) -> None:
     """Refuse another node or farm for a reservation that exists, and warn that its end stays."""
-    if not is_placed(context.manager, reservation, requirements):
-        message = f"reservation {reservation.id} stays on its node; another node needs another reservation, with --name"
+    is_elsewhere = not is_placed(context.manager, reservation, requirements)
+    if not (is_elsewhere or has_duration):
+        return
+    label = AppLabel.of(context.find_app(reservation.id))
+    if is_elsewhere:
+        message = f"{label} stays on its node; another node needs another reservation, with --name"
         path = "--node" if requirements.nodes else "--farm"
-        raise InputError(message, path=path, next_step=f"move {reservation.id} --node NODE")
-    if has_duration:
-        context.warn([f"--for counts only the first time. To move the end: reservation extend {reservation.id}"])
+        raise InputError(message, path=path, next_step=f"move {label.argument} --node NODE")
+    context.warn([f"--for counts only the first time. To move the end: reservation extend {label.argument}"])
 
 
 def make_order_plan(context: Context, name: str, order: drafts.NewOrder) -> OrderPlan:

@@ -5,6 +5,7 @@ from ...amounts import moment_in
 from ...errors import Conflict, InputError, PermissionDenied, printable
 from ...models.replies import ReservationWithStatus, Status
 from ...rules.lifecycle._renewing import FOREVER, PERIOD
+from ...rules.status._labels import AppLabel
 from ...words import date, is_in
 from .._app import App, is_live, read_app
 from .._context import Context
@@ -19,7 +20,7 @@ def plan_renew(context: Context, reservation_id: int, until: str, *, off: bool) 
     app = read_app(context.manager, reservation_id)
     end = 0 if off else read_last_end(until, app.status.ends)
     check_renewal(app, context.customer.tid, end)
-    summary = f"Turn {'off' if off else 'on'} the renewals of reservation {app.id}"
+    summary = f"Turn {'off' if off else 'on'} the renewals of {AppLabel.of(app)}"
     plan = Plan[App](summary=summary, reservation_id=app.id, needs_confirmation=False, renews_until=end)
     if end:
         status = context.manager.reservation_get(
@@ -49,7 +50,7 @@ def check_renewal(app: ReservationWithStatus, tid: int, until: int) -> None:
     if tid not in (reservation.customer_tid, *data.signing_request_provision.signers):
         raise PermissionDenied(f"only the customer and the co-signers of reservation {reservation.id} can sign this")
     if not is_live(app):
-        raise Conflict(f"reservation {reservation.id} {is_in(reservation.next_action)}, so nothing renews it")
+        raise Conflict(f"{AppLabel.of(app)} {is_in(reservation.next_action)}, so nothing renews it")
     if until and (successor_id := app.status.replaced_by):
         message = f"reservation {successor_id} has replaced reservation {reservation.id}; renew that one"
         raise Conflict(message, next_step=f"reservation renew {successor_id}")

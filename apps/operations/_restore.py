@@ -8,6 +8,7 @@ from ...drafts.backups._app_names import AppKey, AppName
 from ...errors import Conflict, InputError, NotFound
 from ...models.manager import Manager
 from ...models.replies import ReservationWithStatus
+from ...rules.status._labels import AppLabel
 from .._app import App, as_app, describe_dead_node, is_live, list_hosts
 from .._context import Context, refuse_stale_plan
 from .._guards import refuse_restore_on_dead_node
@@ -162,16 +163,17 @@ def _plan_rest(context: Context, app: App, options: RestoreOptions) -> Plan[App]
     is_same_restore = ordered is not None and app.status.revision == 1
     if ordered and options.at and ordered.snapshot != _choose_source(context, options).point.snapshot.snapshot_id:
         is_same_restore = False
+    label = AppLabel.of(app)
     if not is_same_restore:
-        message = f"reservation {app.id} is there already; to restore it in place, name no node and no farm"
-        raise Conflict(message, next_step=f"restore {app.id}")
-    summary = f"Reservation {app.id} is its restore there, so nothing more is ordered"
+        message = f"{label} is there already; to restore it in place, name no node and no farm"
+        raise Conflict(message, next_step=f"restore {label.argument}")
+    summary = f"{label.title} is its restore there, so nothing more is ordered"
     plan = Plan[App](summary=summary, reservation_id=app.id, needs_confirmation=False)
 
     def carry_out(context: Context) -> App:
         latest = context.find_app(app.id)
         if not is_live(latest) or latest.status.revision != app.status.revision:
-            raise refuse_stale_plan(app.id)
+            raise refuse_stale_plan(app)
         return _take_over(context, context.sign_in_other_roles(app.id))
 
     return attach_steps(plan, context, carry_out)

@@ -9,6 +9,7 @@ from ... import drafts, rules
 from ...client import ssh_protocol
 from ...errors import Conflict, Unavailable, WorkloadManagerError
 from ...models.replies import StatusWorkload
+from ...rules.status._labels import AppLabel
 from .._app import App, describe_absent_nodes
 from .._context import Context
 from .._events import Step
@@ -45,7 +46,7 @@ def _refuse_absent_nodes(context: Context, app: App, gwids: Collection[str]) -> 
     workloads = [workload for workload in app.status.workloads if workload.node_id in node_ids]
     if reasons := describe_absent_nodes(context.manager, workloads):
         message = f"revision {app.status.revision} is signed, but {reasons}; it takes effect when the node is back"
-        raise Unavailable(message, next_step=f"reservation get {app.id}")
+        raise Unavailable(message, next_step=AppLabel.of(app).status_command)
 
 
 def plan_rollback(context: Context, reservation_id: int, to: int, consent: Consent) -> Plan[App]:
@@ -61,7 +62,7 @@ def restart(context: Context, reservation_id: int, services: Collection[str]) ->
     refuse_expired(base.reply)
     workloads = _sort_by_dependencies(base, drafts.find_containers(base, services))
     if not services:
-        workloads = _select_running(context, reservation_id, workloads)
+        workloads = _select_running(context, base.label, workloads)
     errors = {}
     for workload in workloads:
         try:
@@ -72,7 +73,7 @@ def restart(context: Context, reservation_id: int, services: Collection[str]) ->
         else:
             context.on_event(Step(f"{_name(workload)} runs again."))
     if errors:
-        raise _join_errors(errors, reservation_id) from next(iter(errors.values()))
+        raise _join_errors(errors, base.label) from next(iter(errors.values()))
     return [workload.workload_id for workload in workloads]
 
 
@@ -92,22 +93,22 @@ def _sort_by_dependencies(base: drafts.RevisionBase, workload_ids: Collection[in
     return [by_name[name] for name in sorter.static_order() if name in by_name]
 
 
-def _select_running(context: Context, reservation_id: int, workloads: list[StatusWorkload]) -> list[StatusWorkload]:
+def _select_running(context: Context, label: AppLabel, workloads: list[StatusWorkload]) -> list[StatusWorkload]:
     """Return the services that are neither stopped nor done."""
     stopped = [_name(workload) for workload in workloads if workload.stopped and not workload.done]
     running = [workload for workload in workloads if not (workload.stopped or workload.done)]
     if not running:
         command = "start" if stopped else "ps"
-        raise Conflict(f"no service of reservation {reservation_id} runs", next_step=f"{command} {reservation_id}")
+        raise Conflict(f"no service of {label} runs", next_step=f"{command} {label.selection}")
     if stopped:
-        context.warn([f"Stopped: {', '.join(stopped)}. To run again: workloadmanager start {reservation_id}"])
+        context.warn([f"Stopped: {', '.join(stopped)}. To run again: workloadmanager start {label.selection}"])
     return running
 
 
-def _join_errors(errors: Mapping[str, WorkloadManagerError], reservation_id: int) -> Conflict:
+def _join_errors(errors: Mapping[str, WorkloadManagerError], label: AppLabel) -> Conflict:
     """Return one error with the reasons and the advice for all services that failed."""
     reasons = "; ".join(f"{service}: {error.message}" for service, error in errors.items())
-    joined = Conflict(f"not all services run again: {reasons}", next_step=f"ps {reservation_id}")
+    joined = Conflict(f"not all services run again: {reasons}", next_step=f"ps {label.selection}")
     notes = [note for error in errors.values() for note in getattr(error, "__notes__", ())]
     for note in dict.fromkeys(notes):
         joined.add_note(note)

@@ -180,7 +180,7 @@ class _Up:
         except (InputError, Unavailable):
             if ending is None or self.draft.has_errors or context.dry_run:
                 raise
-        context.on_event(Progress(f"Waiting until reservation {ending.id}, which had this name, is deleted."))
+        context.on_event(Progress(f"Waiting until the earlier {self.draft.name} is deleted."))
         await_deletion(context.manager, ending.id, context.timeout)
         return place()
 
@@ -215,7 +215,7 @@ class _Up:
         if self.old:
             plan.warnings += self.old.lines
             plan.needs_confirmation = True
-            plan.summary = f"Reservation {reservation_id} still awaits its data"
+            plan.summary = f"{change.present.label.title} still awaits its data"
         elif self.project and self.file.path:
             plan.warnings += warn_of_edits(context, change.present, self.project, self.file.folder)
         if options.renew:
@@ -266,8 +266,8 @@ class _Up:
             context.customer, app.id, delete_data=self.options.consent.delete_data, take_over=self.options.take_over
         )
         if not _only_deletes(change):
-            message = f"reservation {app.id} was changed meanwhile, so no data is deleted; run up again"
-            raise Conflict(message, next_step=f"reservation history {app.id}")
+            message = f"{change.present.label} was changed meanwhile, so no data is deleted; run up again"
+            raise Conflict(message, next_step=f"reservation history {change.present.label.argument}")
         plan = make_planner(context, change.present).plan(replace(change, remarks=[]))
         context.on_event(FurtherPlan(plan.summary, plan))
         return context.wait(context.sign_change(plan.change))

@@ -164,7 +164,7 @@ class Run:
 
     def _say_who_is_awaited(self, app: apps.App) -> None:
         session = self.session
-        subject = f"Reservation {app.id}"
+        subject = apps.AppLabel.of(app).title
         if 0 < app.status.waiting < NOT_SET:
             subject += ":"
         session.say(self.make_document("waiting", app.id) | {"status": app.status}, f"{subject} {app.status.summary}.")

@@ -37,18 +37,18 @@ def remove_ended_access(session: Session, shown: Reservation | None = None) -> N
             mark = _MARK.search(text)
             made_for = session.manager.reservation_get(reservation_id=int(mark[1])) if mark else None
             if mark and made_for and made_for.epoch == int(mark[2]) and _is_over_with(session, made_for, public_key):
-                _remove(session, path, made_for)
+                _remove(session, path)
             elif shown is not None and _is_over_with(session, shown, public_key):
                 steps = f"{_disconnect(path)}rm {quote(str(path))}"
                 session.note(f"Unless you register the same file again, its WireGuard file is of no more use: {steps}")
 
 
-def _remove(session: Session, path: Path, reservation: Reservation) -> None:
+def _remove(session: Session, path: Path) -> None:
     if steps := _disconnect(path):  # which needs the file
-        session.note(f"Reservation {reservation.id} is over. Disconnect from its network: {steps.removesuffix('; ')}")
+        session.note(f"The network of {path} is gone. Disconnect from it: {steps.removesuffix('; ')}")
     else:
         path.unlink()
-        session.note(f"Removed {path}, as reservation {reservation.id} is over.")
+        session.note(f"Removed {path}, as its network is gone.")
 
 
 def _disconnect(path: Path) -> str:

@@ -42,7 +42,7 @@ def say_expired(session: Session, reply: ReservationWithStatus) -> None:
     if apps.find_suspension(reply):
         _say_how_to_leave(session, reply)
     elif reply.status.kept_until and not reply.status.replaced_by:
-        command = session.command_line(f"reservation extend {reply.reservation.id} --for 30d")
+        command = session.command_line(f"reservation extend {apps.AppLabel.of(reply).argument} --for 30d")
         session.note(f"To extend it: {command}", "")
 
 
@@ -50,11 +50,12 @@ def _say_how_to_leave(session: Session, reply: ReservationWithStatus) -> None:
     reservation = reply.reservation
     if reply.status.replaced_by or not reply.status.expired or not reservation.data_reservation.containers:
         return
-    steps = [f"move {reservation.id} --node NODE"]
+    app = apps.AppLabel.of(reply).argument
+    steps = [f"move {app} --node NODE"]
     if not reply.status.backup.workload_id:
         steps.insert(0, "up --backup STORE")
     session.note(f"To move it: {', and then '.join(map(session.command_line, steps))}", "")
-    export = session.command_line(f"workload export {reservation.id}/SERVICE FOLDER data.tar")
+    export = session.command_line(f"workload export {app}/SERVICE FOLDER data.tar")
     session.note(f"To copy a folder: {export}", "")
 
 

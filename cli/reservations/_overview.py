@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Mapping, Sequence
 from typing import TYPE_CHECKING
 
@@ -42,17 +43,21 @@ def list_columns(session: Session, replies: Mapping[int, ReservationWithStatus])
     columns = [end if column.title == end.title else column._replace(folds=False) for column in RESERVATION_COLUMNS]
     if "as_csv" in session.obj:
         return [*columns, status, money, name]
+    first_column, *columns = columns
+    names = [first_column, name] if any(reply.status.name for reply in replies.values()) else [first_column]
     if session.info_name == "ls":
-        has_ends = not all(reply.status.open_ended for reply in replies.values())
-        columns = [columns[0], *_list_app_columns(replies), *([end] if has_ends else [])]
-    if any(reply.status.name for reply in replies.values()):
-        columns.insert(1, name)
+        columns = _list_app_columns(replies, end)
+        if all(apps.AppLabel.of(reply).is_app for reply in replies.values()):
+            names = [name]
+            status = status._replace(text=lambda row: _shorten_summary(replies[row.id]))
     if any(summary_of(list_shown_payments(reply)) for reply in replies.values()):
         columns.append(money)
-    return [*columns, status]
+    return [*names, *columns, status]
 
 
-def _list_app_columns(replies: Mapping[int, ReservationWithStatus]) -> list[Column[Reservation]]:
+def _list_app_columns(
+    replies: Mapping[int, ReservationWithStatus], end: Column[Reservation]
+) -> list[Column[Reservation]]:
     """Return the columns that a customer gets in place of those about the protocol."""
 
     def name_state(row: Reservation) -> str:
@@ -64,15 +69,29 @@ def _list_app_columns(replies: Mapping[int, ReservationWithStatus]) -> list[Colu
     def list_names(row: Reservation) -> str:
         return ", ".join(dict.fromkeys(site.name for site in replies[row.id].status.sites))
 
-    return [Column("state", name_state), Column("public names", list_names, folds=True, keeps_words=True)]
+    def tell_end(row: Reservation) -> str:
+        return end.text(row) if row.next_action in rules.LIVE else ""
+
+    columns = [Column("state", name_state), Column("public names", list_names, folds=True, keeps_words=True)]
+    if any(tell_end(reply.reservation) and not reply.status.open_ended for reply in replies.values()):
+        columns.append(end._replace(text=tell_end))
+    return columns
 
 
-def name_subject(reply: ReservationWithStatus) -> str:
-    """Return what a sentence calls a reservation: at a private farm, it is the app of its name."""
-    status = reply.status
-    if status.private and status.name and not status.replaced_by:
-        return f"App {printable(status.name)}"
-    return f"Reservation {reply.reservation.id}"
+def describe_app(reply: ReservationWithStatus) -> str:
+    """Return a sentence with the state of an app, and what is unusual about it."""
+    label = apps.AppLabel.of(reply)
+    if not label.is_app:
+        return describe_state(reply.reservation, reply)
+    revision = f" as revision {reply.status.revision}" if 1 < reply.status.revision < NOT_SET else ""
+    remarks = _shorten_summary(reply)
+    return f"{label.title} {choose_verb(reply.reservation, reply)}{revision}{remarks and f': {remarks}'}."
+
+
+def _shorten_summary(reply: ReservationWithStatus) -> str:
+    """Return the summary without the counts that its state tells, too. They include networks and volumes."""
+    obvious = re.compile(r"\d+ of \d+ \w+|\d+ stopped" if is_stopped(reply) else r"\d+ of \d+ \w+")
+    return ", ".join(part for part in reply.status.summary.split(", ") if not obvious.fullmatch(part))
 
 
 def describe_state(reservation: Reservation, reply: ReservationWithStatus | None) -> str:

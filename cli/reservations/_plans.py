@@ -109,7 +109,8 @@ class PlanPrinter:
         say_sites(session, app, with_records=False)
         self.warn(plan.warnings)
         if app.status.backup.repository:
-            session.note(f"Its backups stay, until: {session.command_line(f'backup delete {app.id}')}", "")
+            command = session.command_line(f"backup delete {apps.AppLabel.of(app).argument}")
+            session.note(f"Its backups stay, until: {command}", "")
         self.warn(after_deletion(session, app, "signers"))
 
     def _show_extension(self, plan: apps.ExtensionPlan) -> None:

@@ -15,7 +15,7 @@ from .._text import NOT_SET, Style
 from ._access import connect_hint, say_how_to_reach
 from ._backups import say_last_backup
 from ._expiry import say_end
-from ._overview import choose_verb, name_subject
+from ._overview import choose_verb
 from ._progress import choose_display
 from ._sites import record_lines
 
@@ -55,11 +55,13 @@ def wait_until_running(session: Session, reservation_id: int, timeout: float) ->
 def say_that_it_runs(session: Session, reply: ReservationWithStatus) -> None:
     """Say that a reservation runs or is stopped, until when, and how to reach it."""
     revision = f" as revision {reply.status.revision}" if 1 < reply.status.revision < NOT_SET else ""
-    session.note(f"{name_subject(reply)} {choose_verb(reply.reservation, reply)}{revision}.")
+    label = apps.AppLabel.of(reply)
+    session.note(f"{label.title} {choose_verb(reply.reservation, reply)}{revision}.")
     stopped = [workload for workload in reply.status.workloads if workload.stopped and not workload.done]
     if stopped and not reply.status.expired:
-        start = session.command_line(f"start {reply.reservation.id}")
-        session.note(f"Stopped: {', '.join(map(apps.label_workload, stopped))}. To run again: {start}", "")
+        start = session.command_line(f"start {label.selection}")
+        names = [label.name_workload(apps.label_workload(workload)) for workload in stopped]
+        session.note(f"Stopped: {', '.join(names)}. To run again: {start}", "")
     say_end(session, reply)
     say_last_backup(session, reply)
     say_warnings(session, reply)

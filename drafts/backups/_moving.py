@@ -30,27 +30,27 @@ def check_movable(old: RevisionBase, agreed: Collection[str]) -> None:
     old.refuse_unfilled()
     if any(old.current.data[kind] for kind in FIXED_KINDS):
         error = Conflict(
-            f"reservation {old.id} has a 0-db or a Kubernetes machine, whose data cannot move",
-            next_step=f"restore {old.id} --node NODE",
+            f"{old.label} has a 0-db or a Kubernetes machine, whose data cannot move",
+            next_step=f"restore {old.label.argument} --node NODE",
         )
         error.add_note(
             "A restore takes its containers and volumes along. Stop the app first, so that no write is lost."
         )
         raise error
     if old.waiting and not read_resumed(old.waiting.text):
-        message = f"revision {old.waiting.number} of reservation {old.id} waits; move once that runs, or take it back"
-        raise Conflict(message, next_step=f"reservation get {old.id}")
+        message = f"revision {old.waiting.number} of {old.label} waits; move once that runs, or take it back"
+        raise Conflict(message, next_step=old.label.status_command)
     old.refuse_unrestored()
     if old.current.backup and old.current.backup.id in old.unsuccessful():
         if old.reply.status.backup.unrestored:
-            message = f"the last restore of reservation {old.id} has failed; take that back first, which keeps its data"
-            raise Conflict(message, next_step=f"rollback {old.id}")
-        message = f"the backups of reservation {old.id} do not run as they are signed; correct their settings first"
+            message = f"the last restore of {old.label} has failed; take that back first, which keeps its data"
+            raise Conflict(message, next_step=f"rollback {old.label.argument}")
+        message = f"the backups of {old.label} do not run as they are signed; correct their settings first"
         raise Conflict(message, next_step="up --backup STORE")
     if failed_ids := old.unsuccessful() & old.current.containers.keys():
         labels = [label_of(old, workload_id) for workload_id in sorted(failed_ids)]
         message = f"{', '.join(labels)} does not run as it is signed; roll back, correct or stop that first"
-        raise Conflict(message, next_step=f"ps {old.id}")
+        raise Conflict(message, next_step=f"ps {old.label.selection}")
     names = {name.strip().lower() for name in agreed}
     for service, folders in list_loose_folders(old.reply.reservation, old.current).items():
         if service.lower() not in names:

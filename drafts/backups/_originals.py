@@ -10,6 +10,7 @@ from ...models.manager import Manager
 from ...models.replies import Revision
 from ...rules import Manifest
 from ...rules.reservation._backups import EarlierText
+from ...rules.status._labels import AppLabel
 from ...signing import Key
 from ..finishing._kept import Kept, open_copy
 from ..revisions._base import Customer, Version, is_signed_by, read_digests
@@ -154,7 +155,7 @@ def find_repository(manager: Manager, keys: Sequence[Key], reservation_id: int, 
     backup = reply.status.backup
     url = url or backup.repository
     if not url:
-        raise NotFound(f"reservation {reservation_id} has no backups", next_step="up --backup STORE")
+        raise NotFound(f"{AppLabel.of(reply)} has no backups", next_step="up --backup STORE")
     revisions = [point.snapshot.revision for point in list_own_points(reply) if point.url == url]
     numbers = [reply.status.revision, *sorted(set(revisions), reverse=True)]
     if any(workload.reverted for workload in reply.status.workloads if workload.workload_id == backup.workload_id):

@@ -41,7 +41,7 @@ class _Sealer:
     def seal(self, text: str) -> str:
         services = list(self._present.current.services.values())
         if not services:
-            raise Conflict(f"reservation {self._present.id} has no containers, so it cannot have backups")
+            raise Conflict(f"{self._present.label} has no containers, so it cannot have backups")
         box = seal_for(self._manager, services[0], text)
         self._plaintexts[box] = text
         return box
@@ -99,7 +99,7 @@ def write_restore(
     """Return the data of a revision with a restore. ``source`` opens its repository, if that is another one."""
     container = deepcopy(present.current.backup)
     if container is None:
-        message = f"reservation {present.id} has no backups now; turn them on first, or restore it as a new app"
+        message = f"{present.label} has no backups now; turn them on first, or restore it as a new app"
         error = Conflict(message, next_step="up --backup STORE")
         error.add_note(f"That takes a new snapshot, so name this one then: --at {restore.snapshot[:8]}")
         raise error
@@ -212,7 +212,7 @@ def _advising_data_only(present: RevisionBase, snapshot: StatusSnapshot) -> Iter
 
 
 def _write_data_only(present: RevisionBase, snapshot: StatusSnapshot) -> str:
-    return f"restore {present.id} --at {snapshot.snapshot_id[:8]} --data-only"
+    return f"restore {present.label.argument} --at {snapshot.snapshot_id[:8]} --data-only"
 
 
 def restore_from(

@@ -11,6 +11,7 @@ from ...models.fields import OptionFields, WrittenContainer, WrittenVolume
 from ...models.manager import Manager
 from ...models.replies import Status
 from ...rules import LIVE, STORE_LOGINS, list_ended_nodes
+from ...rules.status._labels import AppLabel
 from ...schema import near_miss
 from .._identity import list_reservations
 from ..inputs._options import WrittenOptions
@@ -68,20 +69,20 @@ class BackupStore(NamedTuple):
         for workload in self.status.workloads:
             if workload.stopped or workload.offline or workload.status in ("waiting", "lost"):
                 message = f"the store {self.name} does not run: {self.status.summary}"
-                raise Conflict(message, next_step=f"reservation get {self.reservation.id}")
+                raise Conflict(message, next_step=AppLabel.make(self.reservation, self.status).status_command)
 
     def check_not_ended(self) -> None:
         """Refuse a store that has expired, or has lost its data or its gateway, and say what helps."""
-        number = self.reservation.id
+        label = AppLabel.make(self.reservation, self.status)
         workloads = self.status.workloads
         gateway_id = self.status.sites[0].node_id
         ended_nodes = list_ended_nodes(workloads)
         lost_nodes = {workload.node_id for workload in workloads if workload.status == "lost"}
-        extension = f"reservation extend {number} --for 30d"
-        export = f"workload export {number}/server /data/live backups.tar"
+        extension = f"reservation extend {label.argument} --for 30d"
+        export = f"workload export {label.argument}/server /data/live backups.tar"
         if self.node_id in ended_nodes:
             message = f"the store {self.name} is deleted with its backups, and only its gateway is left"
-            raise Conflict(f"{message}; delete that, and order a new store", next_step=f"down {number}")
+            raise Conflict(f"{message}; delete that, and order a new store", next_step=f"down {label.selection}")
         if gateway_id in lost_nodes and self.node_id not in lost_nodes:
             message = f"the gateway of the store {self.name} is lost; copy its repositories, and use another store"
             raise Conflict(message, next_step=export)
@@ -186,7 +187,7 @@ def _read_list(store: RevisionBase, variable: str) -> list[str]:
 def _write_lists(manager: Manager, store: RevisionBase, lists: dict[str, list[str]], now: int) -> Change:
     if store.waiting:
         message = f"revision {store.waiting.number} of the store {store.current.name} waits; try again once it runs"
-        raise Conflict(message, next_step=f"reservation get {store.id}")
+        raise Conflict(message, next_step=store.label.status_command)
     server = store.current.data["containers"][0]
     environment = server["environment"] | {variable: " ".join(words) for variable, words in lists.items()}
     return edit(manager, store, Edits({server["workload_id"]: Edit(environment=environment)}), now)

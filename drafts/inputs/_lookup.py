@@ -8,6 +8,7 @@ from ...errors import InputError, NotFound, WorkloadManagerError, printable
 from ...models.documents import FarmEntry, UserEntry
 from ...models.manager import Manager
 from ...rules import format_gwid, parse_gwid
+from ...rules.status._labels import AppLabel
 from ...schema import near_miss
 
 _MAX_DIGITS = 10
@@ -39,22 +40,23 @@ def gwid_of(manager: Manager, text: str) -> str:
         raise InputError(f'"{printable(text)}" is not a workload; examples: 7-2, 7/db')
     if _is_number(name):
         return format_gwid(int(reservation), int(name))
-    named = _named(manager, int(reservation))
+    label, named = _read_names(manager, int(reservation))
     if name.lower() not in named:
         advice = near_miss(name, named) or (f"; it has {', '.join(named)}" if named else "")
-        message = f'reservation {reservation} has no workload "{printable(name)}"{advice}'
-        raise NotFound(message, next_step=f"reservation get {reservation}")
+        raise NotFound(f'{label} has no workload "{printable(name)}"{advice}', next_step=label.status_command)
     return format_gwid(int(reservation), named[name.lower()])
 
 
-def _named(manager: Manager, reservation_id: int) -> dict[str, int]:
-    """Return the ids of a reservation's current workloads, by their lowercase names."""
+def _read_names(manager: Manager, reservation_id: int) -> tuple[AppLabel, dict[str, int]]:
+    """Return the label of a reservation, and the ids of its current workloads by their lowercase names."""
     try:
-        workloads = manager.reservation_get(reservation_id=reservation_id, status=True).status.workloads
+        reply = manager.reservation_get(reservation_id=reservation_id, status=True)
     except InputError:  # version 0.1.0 has neither a status nor names
-        return {}
+        return AppLabel(reservation_id), {}
+    workloads = reply.status.workloads
     ids = [(parse_gwid(each.workload_id).workload_id, each.name.lower()) for each in workloads if each.name]
-    return {name: number for number, name in sorted(ids)}  # the newest wins over a namesake that is being deleted
+    named = {name: number for number, name in sorted(ids)}  # the newest wins over a namesake that is being deleted
+    return AppLabel.of(reply), named
 
 
 def _is_number(text: str) -> bool:

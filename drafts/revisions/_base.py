@@ -26,6 +26,7 @@ from ...rules import (
 )
 from ...rules.hosting._signed_text import read_awaits_data
 from ...rules.reservation._reports import list_pooled_ids
+from ...rules.status._labels import AppLabel
 from ...rules.status._workloads import refine_status
 from ...rules.validation._moving_in import NOT_FILLED
 from ...schema import to_dict
@@ -179,6 +180,11 @@ class RevisionBase:
         """The id of the reservation."""
         return self.reply.reservation.id
 
+    @cached_property
+    def label(self) -> AppLabel:
+        """What messages call it."""
+        return AppLabel.of(self.reply)
+
     @property
     def pooled_ids(self) -> set[int]:
         """The ids of the workloads that share a pool."""
@@ -197,7 +203,7 @@ class RevisionBase:
     def refuse_unfilled(self) -> None:
         """Raise `Conflict` if the app still awaits its data."""
         if read_awaits_data(self.current.text):
-            raise Conflict(f"reservation {self.id} stays stopped, as {NOT_FILLED}")
+            raise Conflict(f"{self.label} stays stopped, as {NOT_FILLED}")
 
     def latest(self, kind: str) -> dict[int, Entry]:
         """Return the workloads of a list by id. The pending revision wins over the current one."""
@@ -248,8 +254,8 @@ class RevisionBase:
             return
         has_errors = any(workload.status == "error" for workload in status.workloads)
         if has_errors and (restore.discard_present or not status.backup.last):
-            message = f"the restore of reservation {self.id} has failed, so it lacks its data; restore it again"
-            raise Conflict(message, next_step=f"restore {self.id} --at SNAPSHOT")
+            message = f"the restore of {self.label} has failed, so it lacks its data; restore it again"
+            raise Conflict(message, next_step=f"restore {self.label.argument} --at SNAPSHOT")
 
     def unsuccessful(self) -> set[int]:
         """Return the ids of the workloads that failed or were reverted."""

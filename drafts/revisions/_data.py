@@ -36,7 +36,8 @@ def add_data_plan(manager: Manager, change: Change, find_folders: FindFolders, *
     data = plan_data(revising, {number: folders for number, folders in found.items() if folders is not None})
     data = [_limit_to_node(manager, revising, folder) for folder in data]
     unasked = [folder for folder in data if folder.is_hidden and not (is_from_file and folder.fate == "unmounted")]
-    return replace(change, data=data, unasked=unasked, remarks=[*change.remarks, *warn_of_passwords(revising)])
+    remarks = [*change.remarks, *warn_of_passwords(revising, change.present.label.name_workload)]
+    return replace(change, data=data, unasked=unasked, remarks=remarks)
 
 
 def _limit_to_node(manager: Manager, revising: Revising, folder: DataChange) -> DataChange:
@@ -67,7 +68,7 @@ def check_hidden_data(change: Change, agreed: Iterable[str]) -> None:
     ids = set()
     for text in agreed:
         if text.strip().lower() not in known:
-            raise InputError(f'reservation {present.id} has no service "{printable(text)}"', path=HIDE_DATA)
+            raise InputError(f'{present.label} has no service "{printable(text)}"', path=HIDE_DATA)
         ids.add(known[text.strip().lower()])
     missing = [folder for folder in change.unasked if folder.workload_id not in ids]
     if missing:

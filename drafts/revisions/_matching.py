@@ -125,7 +125,7 @@ class Matching:
         choices = " or ".join(str(old_id) for old_id, traits in unmatched_old.items() if not traits.names)
         for index, traits in unmatched_new.items():
             if choices and traits.is_anonymous:
-                reason = f"has no name, so it is not clear which {noun} of reservation {self._present.id} it is"
+                reason = f"has no name, so it is not clear which {noun} of {self._present.label} it is"
                 message = f"{reason}; give it its workload_id, {choices}"
                 self.problems.append(Problem(message, f"{DATA}.{noun}s[{index}]"))
         return pairs
@@ -191,7 +191,7 @@ class Matching:
         for kind in FIXED_KINDS:
             current_sizes = sorted(workload["size"] for workload in self._present.current.data[kind])
             if sorted(workload.size for workload in getattr(model, kind)) != current_sizes:
-                message = f"cannot change; reservation {self._present.id} keeps the {len(current_sizes)} that it has"
+                message = f"cannot change; {self._present.label} keeps the {len(current_sizes)} that it has"
                 self.problems.append(Problem(message, f"{DATA}.{kind}"))
             self.data.pop(kind, None)
 
@@ -213,7 +213,7 @@ class Matching:
             if workload_id := ids.get(network.get("name") or ""):
                 network["workload_id"] = workload_id
             else:
-                message = f"cannot be added; reservation {self._present.id} has {', '.join(ids) or 'none'}"
+                message = f"cannot be added; {self._present.label} has {', '.join(ids) or 'none'}"
                 self.problems.append(Problem(message, f"{DATA}.networks[{position}]"))
 
     def _check_images(self) -> None:

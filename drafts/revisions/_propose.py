@@ -78,10 +78,10 @@ class Change:
 
 
 def label_of(present: RevisionBase, number: int) -> str:
-    """Return a workload's label for messages: ``7-2 (db)``."""
+    """Return a workload's label for messages: ``7-2 (db)``, or only ``db`` if the app goes by its name."""
     gwid = format_gwid(present.id, number)
     if name := present.current.get_options(number).get("name"):
-        return f"{gwid} ({name})"
+        return name if present.label.is_app else f"{gwid} ({name})"
     return gwid
 
 
@@ -94,7 +94,7 @@ def ids_to_delete(present: RevisionBase, texts: Iterable[str], staying: Collecti
         gwid = format_gwid(present.id, workload.id)
         labels = [str(workload.id), gwid, f"{present.id}/{workload.id}"]
         if name:
-            labels += [name, f"{present.id}/{name}"]
+            labels += [name, f"{present.id}/{name}", f"{present.label.argument}/{name}"]
         ids_by_label |= dict.fromkeys(labels, workload.id)
         if workload.id not in staying:
             deletable_names.append(name or gwid)
@@ -105,7 +105,7 @@ def ids_to_delete(present: RevisionBase, texts: Iterable[str], staying: Collecti
             advice = near_miss(text, deletable_names)
             if deletable_names and not advice:
                 advice = f"; these can go: {', '.join(deletable_names)}"
-            raise InputError(f'reservation {present.id} has no volume "{printable(text)}"{advice}', path=DELETE_DATA)
+            raise InputError(f'{present.label} has no volume "{printable(text)}"{advice}', path=DELETE_DATA)
         if workload_id in staying:
             message = f"{label_of(present, workload_id)} is still in use; take it out of the file"
             raise InputError(message, path=DELETE_DATA)
@@ -221,14 +221,14 @@ def _dry_run(manager: Manager, present: RevisionBase, text: SignedFields, remark
     if _orders_the_same(manager, text, present.newest) and not new_copies:
         return Change(present, remarks=remarks)
     if not present.runs:
-        message = f"reservation {present.id} differs from the file, and can only change once it runs"
-        error = Conflict(f"{message}: it {present.reply.status.summary}", next_step=f"reservation get {present.id}")
+        message = f"{present.label} differs from the file, and can only change once it runs"
+        error = Conflict(f"{message}: it {present.reply.status.summary}", next_step=present.label.status_command)
         error.add_note("To order the file as it is now, take that reservation back with down, and run up again.")
         raise error
     try:
         dry_run = manager.reservation_change(reservation_id=present.id, json=json_of(text), dry_run=True)
     except InputError as error:
-        refusal = InputError.of(map(_with_flag_path, error.problems))
+        refusal = InputError.of(_reword(present, problem) for problem in error.problems)
         flags = " ".join(f"{DELETE_DATA} {name}" for name in _list_refused_removals(present, error.problems))
         if flags:
             refusal.add_note(f"Put that folder on a volume first. To delete its data for good, give {flags}")
@@ -253,8 +253,11 @@ def _list_refused_removals(present: RevisionBase, problems: Iterable[Problem]) -
             yield container.name or gwid
 
 
-def _with_flag_path(problem: Problem) -> Problem:
-    """Report an error about ``delete_data`` under its command-line flag."""
+def _reword(present: RevisionBase, problem: Problem) -> Problem:
+    """Report an error about ``delete_data`` under its command-line flag, and with the names of an app's services."""
     if problem.path == "json.delete_data":
-        return replace(problem, path=DELETE_DATA)
+        message = problem.message
+        for gwid, name in present.label.services.items():
+            message = message.replace(f"container {gwid},", f"container {name or gwid},")
+        return replace(problem, path=DELETE_DATA, message=message)
     return problem

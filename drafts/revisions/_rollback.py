@@ -11,6 +11,7 @@ from ...models.fields import ContainerFields, WrittenData
 from ...models.manager import Manager
 from ...models.replies import Revision
 from ...rules import image_form, list_known_folders, parse_gwid
+from ...rules.status._labels import AppLabel
 from ..backups._container import add_to_revision, carry_over
 from ..finishing._images import ImageSettings
 from ..finishing._kept import Kept, drop_known
@@ -53,7 +54,7 @@ def rollback(
     ``sources`` says whether, and with which logins, registries are asked where those images keep their data.
     """
     if not present.runs:
-        raise Conflict(f"reservation {present.id} does not run", next_step=f"reservation get {present.id}")
+        raise Conflict(f"{present.label} does not run", next_step=present.label.status_command)
     number = to or _find_last_good(manager, present)
     target = read_target(manager, present.id, customer, number)
     data, remarks = roll_back_data(manager, present, customer, target, now)
@@ -69,8 +70,9 @@ def read_target(manager: Manager, reservation_id: int, customer: Customer | None
     """Return a revision as it was signed. Raise `InputError` if it never took effect."""
     (revision,) = manager.reservation_revisions(reservation_id=reservation_id, number=number).revisions
     if number > 1 and not revision.since:
+        label = AppLabel.of(manager.reservation_get(reservation_id=reservation_id, status=True))
         message = f"revision {number} was never applied: it is {revision.outcome}"
-        raise InputError(message, path="--to", next_step=f"reservation history {reservation_id}")
+        raise InputError(message, path="--to", next_step=f"reservation history {label.argument}")
     version = Version.read(manager, revision.json, number)
     is_own = customer is None or is_signed_by(customer, reservation_id, revision)
     return RollbackTarget(version, read_digests(revision), version.kept, is_own, revision.outcome == "reverted")
@@ -146,8 +148,8 @@ def _find_last_good(manager: Manager, present: RevisionBase) -> int:
         latest = restore.number
     good = [revision.number for revision in revisions if revision.outcome == "ok" and revision.number < latest]
     if not good:
-        message = f"reservation {present.id} has no earlier revision that ran completely; name one with --to"
-        raise Conflict(message, next_step=f"reservation history {present.id}")
+        message = f"{present.label} has no earlier revision that ran completely; name one with --to"
+        raise Conflict(message, next_step=f"reservation history {present.label.argument}")
     return max(good)
 
 
@@ -221,6 +223,6 @@ def _check_mounts(present: RevisionBase, earlier: Version, container: ContainerF
         if any(mount["volume_id"] in references for mount in container["volumes"]):
             name = earlier.volumes[volume_id].name or volume_id
             message = f"revision {earlier.number} mounts the volume {name}, which is deleted"
-            error = Conflict(message, next_step=f"reservation history {present.id}")
+            error = Conflict(message, next_step=f"reservation history {present.label.argument}")
             error.add_note("To get it with an empty volume, use up with that file.")
             raise error

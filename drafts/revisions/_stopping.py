@@ -23,7 +23,7 @@ def find_containers(present: RevisionBase, names: Iterable[str], *, with_depende
     """
     containers = present.current.services
     if not containers:
-        raise NotFound(f"reservation {present.id} has no containers")
+        raise NotFound(f"{present.label} has no containers")
     by_label = {container.name.lower() or str(number): number for number, container in containers.items()}
     known = {str(number): number for number in containers} | by_label
     wanted = list(names)
@@ -32,7 +32,7 @@ def find_containers(present: RevisionBase, names: Iterable[str], *, with_depende
         name = wanted.pop()
         number = known.get(name.lower())
         if number is None:
-            raise NotFound(f'reservation {present.id} has no service "{printable(name)}"; it has {", ".join(by_label)}')
+            raise NotFound(f'{present.label} has no service "{printable(name)}"; it has {", ".join(by_label)}')
         if with_dependencies and number not in found:
             wanted += containers[number].options.get("depends_on", ())
         found.add(number)
@@ -78,7 +78,7 @@ def _refuse_reverted(present: RevisionBase, numbers: Collection[int]) -> None:
         if workload.workload_id in gwids and workload.reverted and not workload.stopped:
             label = label_of(present, parse_gwid(workload.workload_id).workload_id)
             message = f"{label} runs an earlier version, as its change has failed; roll back or correct that first"
-            raise Conflict(message, next_step=f"reservation rollback {present.id}")
+            raise Conflict(message, next_step=f"rollback {present.label.argument}")
 
 
 def start_containers(manager: Manager, present: RevisionBase, numbers: Collection[int], now: int) -> Change:
@@ -122,8 +122,8 @@ def _list_differing(present: RevisionBase, numbers: Iterable[int], *, stopped: b
 
 def _propose_edits(manager: Manager, present: RevisionBase, edits: dict[int, Edit], now: int) -> Change:
     if not present.runs:
-        message = f"reservation {present.id} is not deployed: it {present.reply.status.summary}"
-        raise Conflict(message, next_step=f"reservation get {present.id}")
+        message = f"{present.label} is not deployed: it {present.reply.status.summary}"
+        raise Conflict(message, next_step=present.label.status_command)
     if not edits:  # an empty revision would take back the one that waits
         return Change(present)
     return edit(manager, present, Edits(edits), now)

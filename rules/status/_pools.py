@@ -1,5 +1,6 @@
 """What a node with a pool has and uses. Nothing is reserved or sold there (``docs/reference/nodes.md``, "Pool")."""
 
+from collections import Counter
 from collections.abc import Sequence
 from operator import attrgetter
 from typing import Literal
@@ -44,5 +45,9 @@ def name_largest(apps: "Sequence[PoolApp | replies.PoolApp]", resource: Literal[
     """Return a sentence that names the apps which use most of a resource; empty if there are none."""
     get_amount = attrgetter(resource)
     largest = sorted(filter(get_amount, apps), key=get_amount, reverse=True)[:_NAMED_APPS]
-    listed = ", ".join(f"{label_app(app)} with {size(get_amount(app), 'MiB')}" for app in largest)
-    return f"The largest apps: {listed}." if listed else ""
+    names = Counter(app.name for app in apps)
+    parts = []
+    for app in largest:
+        label = printable(app.name) if app.name and names[app.name] == 1 else label_app(app)
+        parts.append(f"{label} with {size(get_amount(app), 'MiB')}")
+    return f"The largest apps: {', '.join(parts)}." if parts else ""

@@ -126,6 +126,8 @@ def _get_planned_end(case: Case) -> int:
 
 
 def _name(case: Case, wording: Wording) -> str:
-    """Return what a warning calls another reservation, as ``vault (reservation 1)``."""
+    """Return what a warning calls another reservation, as ``vault (reservation 1)``; at a private farm, ``vault``."""
+    if case.terms.name and case.terms.is_private:
+        return case.terms.name
     number = f"{wording.noun('reservation')} {case.reservation.id}"
     return f"{case.terms.name} ({number})" if case.terms.name else number

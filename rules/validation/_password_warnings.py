@@ -1,7 +1,7 @@
 """Warns of a revision that gives a database a new password, which that does not take."""
 
 import re
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 
 from ..hosting._data_plan import Revising
 from ..hosting._registries import program_of
@@ -19,8 +19,11 @@ _LOGINS = (
 """The databases that read passwords only at their first start: the program, how to change one, and the variables."""
 
 
-def warn_of_passwords(revising: Revising) -> Iterator[str]:
-    """Yield a warning for each database that has data, and gets a password which it reads only at its first start."""
+def warn_of_passwords(revising: Revising, name_workload: Callable[[str], str] = str) -> Iterator[str]:
+    """Yield a warning for each database that has data, and gets a password which it reads only at its first start.
+
+    ``name_workload`` returns what a command calls a global id.
+    """
     for container in revising.list_containers():
         old = container.old.container
         if container.new is None or not (old.volumes or container.report.image_volumes):
@@ -33,5 +36,5 @@ def warn_of_passwords(revising: Revising) -> Iterator[str]:
                 yield (
                     f"Warning: {container.name} reads {' and '.join(changed)} only while its database is empty, so a "
                     f"new password locks its clients out. Change it in the database, too: with {way}, through "
-                    f"workloadmanager exec {format_gwid(revising.reservation.id, old.workload_id)}."
+                    f"workloadmanager exec {name_workload(format_gwid(revising.reservation.id, old.workload_id))}."
                 )

@@ -101,9 +101,14 @@ def warnings_of(
 
 
 def label_of(case: Case, workload_id: int) -> str:
-    """Return the id of a workload with its name, as ``7-2 (db)``; as ``2 (db)`` before the registration."""
+    """Return the id of a workload with its name, as ``7-2 (db)``; as ``2 (db)`` before the registration.
+
+    At a private farm, the name is enough.
+    """
     number = format_gwid(case.reservation.id, workload_id) if case.reservation.id else str(workload_id)
     name = next((options.name for options in case.options if options.workload_id == workload_id), "")
+    if name and case.terms.is_private:
+        return name
     return f"{number} ({name})" if name else number
 
 

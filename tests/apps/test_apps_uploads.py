@@ -47,7 +47,7 @@ class Builder:
 class Connection(AbstractContextManager):
     """Puts each image into the simulated code volume, unless the ``line`` is cut."""
 
-    def __init__(self, grid, line, _key, routes, _interrupt):
+    def __init__(self, grid, line, _key, routes, _interrupt, _label):
         self._number = parse_gwid(routes[0][-1].user).reservation_id
         self._grid = grid
         self._line = line

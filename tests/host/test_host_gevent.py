@@ -153,3 +153,13 @@ with workloadmanager.start(sys.argv[1], packages=None) as manager:
         assert manager.phonebook.list() == []
 """
     run(code, new_database())
+
+
+def test_a_client_works_if_gevent_has_patched_all_but_threads_and_queues():
+    code = """
+from gevent import monkey; monkey.patch_all(thread=False, queue=False)
+import workloadmanager
+with workloadmanager.start(":memory:", gedis="tcp://127.0.0.1:0") as wm:
+    print(workloadmanager.connect(wm.addresses[0]).reservation_list().reservations)
+"""
+    assert subprocess.check_output([sys.executable, "-c", code], text=True, timeout=TIMEOUT) == "[]\n"

@@ -47,7 +47,7 @@ def test_a_store_whose_last_backup_is_old_needs_a_new_one(start, tmp_path):
     hours = 0
     manager = start(tmp_path / "store", clock=lambda: time.time() + 3600 * hours)
     found = check(manager.health(), "backup")
-    assert (found.state, found.sentence) == (State.ok, "no backup of this store was made")
+    assert (found.state, found.sentence) == (State.ok, "no backup of the server's store was made")
     manager.store.write(lambda transaction: transaction.insert(Record(1, 0, int(time.time()), 1, 0, (), b"")))
     assert check(manager.health(), "backup").state is State.ok
     hours = 31
@@ -57,7 +57,7 @@ def test_a_store_whose_last_backup_is_old_needs_a_new_one(start, tmp_path):
     assert check(manager.health(), "backup").state is State.ok
     hours = 31
     found = check(manager.health(), "backup")
-    assert (found.state, found.sentence) == (State.warning, "the last backup is 31 hours old")
+    assert (found.state, found.sentence) == (State.warning, "the last backup of the server's store is 31 hours old")
     assert "workloadmanager bcdb backup" in found.next
 
 

@@ -198,7 +198,7 @@ def test_the_warning_of_a_full_pool_names_its_three_largest_apps(grid, notify):
     grid.call("nodes_offer", node_id="node-1", kinds=["volume"], warnings=["pool"], pool={"disk": 11_000, "apps": apps})
     (text,) = notify()
     assert text.startswith("Node node-1: Its pool is nearly full")
-    assert "The largest apps: app4 (4) with 4 GiB, app3 (3) with 3 GiB, app2 (2) with 2 GiB." in text
+    assert "The largest apps: app4 with 4 GiB, app3 with 3 GiB, app2 with 2 GiB." in text
 
 
 def test_a_farmer_hears_of_each_time_that_a_node_goes_offline_but_not_right_after_a_start(grid, notify, mail):

@@ -88,3 +88,9 @@ MARKET_WORDS = re.compile(
     r"(?i)\b(farmers?|ends|(?:its|the) end|until \d+|expires?|extend\w*|wg-quick|sign for others)\b"
 )
 """What the owner of such a farm should not read either, while her apps have years left."""
+
+NUMBERED = re.compile(
+    r"(?i)\b(?:reservation|app|ps|get|history|start|stop|down|delete|restore|now|move|extend) \d+\b"
+    r"|(?<!\S)\d+(?:-\d+|/[a-z]+)(?![\w-])"
+)
+"""A reservation or a workload that goes by its number, in a sentence or in a command."""

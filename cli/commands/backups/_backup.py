@@ -43,8 +43,8 @@ COLUMNS: Sequence[Column[Row]] = (
     Column("time", lambda row: moment(row["time"])),
     Column("size", lambda row: size(row["size"] / 2**20, "MiB"), right=True),
     Column("pause", lambda row: "" if row["pause"] is None else f"{row['pause']:.1f} s", right=True),
-    Column("reservation", lambda row: str(row["reservation_id"] or ""), right=True),
 )
+_ID: Column[Row] = Column("reservation", lambda row: str(row["reservation_id"] or ""), right=True)
 _MARK: Column[Row] = Column("taken", lambda row: f"before revision {row['before']}" if row["before"] else "")
 
 
@@ -69,15 +69,17 @@ def list_snapshots(session: Session, app: AppOrUrl = "", *, key: OwnKey = "", ol
         urls = drafts.BackupStore(reply.reservation, reply.status).repositories
         session.rows({"repositories": urls}, urls, columns=[Column("repository", str)], empty="The store is empty.")
         return
-    next_step = f"backup now {reply.reservation.id}" if reply.status.backup.workload_id else "up --backup STORE"
+    label = apps.AppLabel.of(reply)
+    next_step = f"backup now {label.argument}" if reply.status.backup.workload_id else "up --backup STORE"
     points = drafts.list_points(session.manager, reply)
-    _say_points(session, points, next_step)
+    has_ids = not label.is_app or any(point.reservation_id != label.id for point in points)
+    _say_points(session, points, next_step, has_ids=has_ids)
     if points:
         say_last_backup(session, reply)
     say_warnings(session, reply)
 
 
-def _say_points(session: Session, points: Sequence[drafts.Point], next_step: str = "") -> None:
+def _say_points(session: Session, points: Sequence[drafts.Point], next_step: str = "", *, has_ids: bool = True) -> None:
     rows = [
         Row(
             snapshot_id=snapshot.snapshot_id,
@@ -90,7 +92,11 @@ def _say_points(session: Session, points: Sequence[drafts.Point], next_step: str
         )
         for snapshot, url, reservation_id in points
     ]
-    columns = [*COLUMNS, _MARK] if any(row["before"] for row in rows) else COLUMNS
+    columns = [*COLUMNS]
+    if has_ids or "as_csv" in session.obj:
+        columns.append(_ID)
+    if any(row["before"] for row in rows):
+        columns.append(_MARK)
     session.rows({"snapshots": rows}, rows, columns=columns, empty="There is no snapshot.", next_step=next_step)
 
 

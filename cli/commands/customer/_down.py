@@ -92,7 +92,7 @@ def _ask_for_name(session: Session, app: apps.App) -> None:
     """Go on only if she types the name of the app. Out of habit, she may expect its volumes to stay."""
     name = printable(app.name or str(app.id))
     warning = "Unlike in Compose, down deletes the volumes, too. To keep your data"
-    typer.echo(f"{warning}: {session.command_line(f'stop {app.id}')}", err=True)
+    typer.echo(f"{warning}: {session.command_line(f'stop {apps.AppLabel.of(app).selection}')}", err=True)
     typed = typer.prompt(f"To delete it, type {name}", default="", show_default=False, err=True)
     if typed.strip().lower() != name.lower():
         raise Conflict(f"that is not {name}, so nothing is deleted")
@@ -108,5 +108,5 @@ def _delete(run: Run, plan: apps.DeletionPlan) -> None:
         session.say(run.make_document("waiting", reservation_id), sentence)
         session.note(f"Ask its other signers to sign the deletion, with down {reservation_id}.")
         raise typer.Exit(OTHERS_SIGN) from None
-    sentence = f"Reservation {reservation_id} {is_in(run.signatures.next_action)}."
+    sentence = f"{apps.AppLabel.of(plan.app).title} {is_in(run.signatures.next_action)}."
     session.say(run.make_document("deleting", reservation_id), sentence)

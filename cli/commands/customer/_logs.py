@@ -204,21 +204,21 @@ def _read_in_tunnel(address: str, gwid: str, request: client.ssh_protocol.Logs, 
 
 def _address_in_tunnel(target: Target, without: WorkloadManagerError) -> str:
     """Return the address of a workload's node in its network. An error also says why SSH failed."""
-    gwid = target.gwid
+    label = target.remote.label
     node_id = target.remote.status.node_id
     found = [(reservation.data_reservation, target.remote.address) for reservation, _ in target.remote.networks]
     beside = [(address, data) for data, own in found if (address := rules.node_address_beside(data, node_id, own))]
     refusal: WorkloadManagerError
     if not target.remote.address:
-        refusal = NotFound(f"{gwid} has no logs: only containers and running 0-dbs have them")
+        refusal = NotFound(f"{label} has no logs: only containers and running 0-dbs have them")
     elif not beside:
-        refusal = NotFound(f"the network of {gwid} is not there any more")
+        refusal = NotFound(f"the network of {label} is not there any more")
     elif client.is_connected(beside[0][1]):
         return beside[0][0]
     elif hint := connect_hint(target.session, beside[0][1]):
-        refusal = Unavailable(f"this computer is not connected to the network of {gwid}: {hint}")
+        refusal = Unavailable(f"this computer is not connected to the network of {label}: {hint}")
     else:
-        refusal = Unavailable(f"this computer is no peer in the network of {gwid}, so it cannot read the logs")
+        refusal = Unavailable(f"this computer is no peer in the network of {label}, so it cannot read the logs")
     for note in (f"Without the tunnel: {without}", *getattr(without, "__notes__", ())):
         refusal.add_note(note)
     raise refusal

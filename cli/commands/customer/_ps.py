@@ -18,7 +18,7 @@ from ...reservations._backups import say_last_backup
 from ...reservations._customer import OwnKey
 from ...reservations._expiry import say_expired, say_renewal
 from ...reservations._money import say_how_to_pay
-from ...reservations._overview import describe_state
+from ...reservations._overview import describe_app
 from ...reservations._waiting import say_warnings
 from ._services import Service, Services, read_services, select_services
 from ._up_files import Name, Owner
@@ -97,7 +97,7 @@ def list_services(
     for service in found:
         _say_exits(session, service.name, _explain_uptime(reply, service), show_all=show_all)
     _say_advice(session, reply, found)
-    session.note(describe_state(reply.reservation, reply))
+    session.note(describe_app(reply))
     say_last_backup(session, reply)
     say_expired(session, reply)
     say_renewal(session, reply)

@@ -112,18 +112,19 @@ def extend(
         purpose = rules.Purpose.extend if agrees and not extension else rules.Purpose.extend_paid
         answer = answer_request(session, reply, purpose, (signer, pair), Expected(until, amount, extension))
     now = session.manager.reservation_get(reservation_id=reservation, status=True)
+    label = apps.AppLabel.of(now)
     ends = now.status.ends
     asked = now.status.asked
     state = f"runs until {time_text(ends)}" if ends else is_in(now.reservation.next_action)
     if now.status.kept_until:
         state = apps.describe_expiry(now)
     later = f", and its customer asks for {time_text(asked)}" if 0 < ends < asked else ""
-    session.say(answer, f"{counted_signatures(session, answer)}; reservation {reservation} {state}{later}.")
+    session.say(answer, f"{counted_signatures(session, answer)}; {label} {state}{later}.")
     awaited = [session.name_of(int(task.who)) for task in now.status.tasks if task.does == "sign_extend_paid"]
     if awaited:
         session.note(f"The extension waits for {' and '.join(awaited)}.")
     say_how_to_pay(session, now)
-    session.next_step(f"reservation get {reservation}")
+    session.next_step(label.status_command)
 
 
 def _ask_for_end(run: Run, reservation_id: int, duration: str, until: str) -> SigningProgress:
@@ -177,7 +178,7 @@ def renew(
     status = after.status
     did = "no longer agree" if off else "agree"
     state = apps.describe_expiry(after) if status.expired else f"runs until {time_text(status.ends)}"
-    session.say(status.renewal, f"You {did} to renewals; reservation {reservation} {state}.")
+    session.say(status.renewal, f"You {did} to renewals; {apps.AppLabel.of(after)} {state}.")
     if plan.renews_until:
         say_consent(session, plan.renews_until)
     if price := cost_of(plan.prices):

@@ -22,7 +22,7 @@ def restart(session: Session, services: Services = None, *, key: OwnKey = "", na
     if len(selection.workloads) == 1:
         with open_connection(session, selection.find_gwid(session), key) as connection:
             run_tool(connection, client.ssh_protocol.Restart())
-        session.say({"workload_id": connection.gwid}, f"{connection.gwid} runs again.")
+        session.say({"workload_id": connection.gwid}, f"{connection.label} runs again.")
         return
     with Run(session, find_customer_of(session, key, selection.reservation_id)).open_client() as customer:
         restarted = customer.restart(selection.reservation_id, selection.services)

@@ -10,7 +10,7 @@ from typer import Argument
 
 from ....errors import InputError, NotFound, printable
 from ..._file_option import get_files
-from ..._lazy import drafts, rules
+from ..._lazy import apps, drafts, rules
 from ..._session import Session
 from ...reservations._customer import find_numeric_name, find_reservation_id
 from ._up_files import Owner, find_reservation, list_services_here, open_app
@@ -95,13 +95,14 @@ def read_services(session: Session, selection: Selection) -> tuple[ReservationWi
         gwid = rules.format_gwid(reservation_id, container.workload_id)
         if gwid in statuses:
             services[gwid] = Service(container, statuses[gwid])
+    label = apps.AppLabel.of(reply)
     if not services:
-        raise NotFound(f"reservation {reservation_id} has no containers", next_step=f"reservation get {reservation_id}")
+        raise NotFound(f"{label} has no containers", next_step=label.status_command)
     named = {drafts.gwid_of(session.manager, workload): workload for workload in selection.workloads}
     for gwid, workload in named.items():
         if gwid not in services:
             known = ", ".join(service.name for service in services.values())
-            raise NotFound(f"{printable(workload)} is no service; reservation {reservation_id} has {known}")
+            raise NotFound(f"{printable(label.name_workload(workload))} is no service; {label} has {known}")
     return reply, [service for gwid, service in services.items() if gwid in named or not named]
 
 
@@ -122,11 +123,11 @@ def _require_one_workload(session: Session, words: Sequence[str]) -> None:
 
 
 def _select_in_app(owner: Owner, words: Sequence[str], name: str) -> Selection:
-    apps = {word.partition("/")[0].lower() for word in words}
-    if name or len({app.removeprefix("+") for app in apps}) > 1:
+    named = {word.partition("/")[0].lower() for word in words}
+    if name or len({app.removeprefix("+") for app in named}) > 1:
         raise InputError("name one app, and in one way: choir/web choir/db, or --name choir web db")
     services = [word.partition("/")[2] for word in words]
-    reservation_id = find_reservation_id(owner.session, owner.key, min(apps, key=len))  # 7 can be a name, unlike +7
+    reservation_id = find_reservation_id(owner.session, owner.key, min(named, key=len))  # 7 can be a name, unlike +7
     return Selection(reservation_id, services if all(services) else ())
 
 

@@ -46,6 +46,18 @@ SHARE = "Give the mounts in this folder the real files of your own server; can b
 UNPUBLISH = "Remove a name; can be repeated."
 TAKE_OVER = "Take a name, with its visitors, from another of your reservations; can be repeated."
 PROFILE = "Also run the services of this profile; can be repeated. By default those of COMPOSE_PROFILES."
+GROUPS = {
+    "Files": "--file --env-file --profile --check",
+    "Data": "--share --from-docker --no-start --delete-data --hide-data",
+    "Backups": "--backup-every --backup-keep --max-pause --backup-memory --backup-image",
+    "Images": "--image --registry --registry-login --force-recreate",
+    "Public names": "--unpublish --take-over --gateway",
+    "Limits": "--cpu --memory --volume-size",
+    "Place and duration": "--node --farm --for --renew",
+    "Keys and network": "--key --access --no-access",
+    "As in Compose": "--detach --wait --remove-orphans",
+}
+"""The boxes of the help. The everyday options come before them."""
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -99,6 +111,7 @@ class UpFlags:
     "--image web=ghcr.io/alice/shop:2 --yes",
     "-f compose.yaml -f compose.prod.yaml",
     "order.yaml --dry-run",
+    groups=GROUPS,
 )
 @with_option_group
 def up(

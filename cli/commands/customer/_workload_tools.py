@@ -71,7 +71,7 @@ def export(
     with new_archive(file) as write, open_connection(session, gwid, key) as connection:
         run_tool(connection, request, write)
     if file != STANDARD:
-        session.say(None, f"Exported {folder} of {connection.gwid} to {file}.")
+        session.say(None, f"Exported {folder} of {connection.label} to {file}.")
 
 
 @command(
@@ -102,7 +102,7 @@ def import_archive(
             advice = "ask its farmer to upgrade it; or stop the service, empty the folder with run, and omit --replace"
         with apps.advising_of_older_node(advice), open_connection(session, gwid, key) as connection:
             run_tool(connection, request, stdin=archive)
-    session.say(None, f"Imported it into {folder} of {connection.gwid}.")
+    session.say(None, f"Imported it into {folder} of {connection.label}.")
 
 
 def _path_of(folder: str) -> bytes:
@@ -133,7 +133,7 @@ def usage(session: Session, gwid: Gwid, *, key: OwnKey = "") -> None:
     ]
     session.result({"workload_id": connection.gwid, **msgspec.to_builtins(report)}, table(columns, rows))
     if not report.running:
-        session.note(f"{connection.gwid} does not run.")
+        session.note(f"{connection.label} does not run.")
 
 
 def describe_bytes(amount: float) -> str:
@@ -157,7 +157,7 @@ def forward(
     with open_connection(session, gwid, key) as connection:
         bound = [(connection.forward(here, there, complain), there) for here, there in pairs]
         for here, there in bound:
-            session.show(f"127.0.0.1:{here} leads to port {there} of {connection.gwid}, until Ctrl-C.")
+            session.show(f"127.0.0.1:{here} leads to port {there} of {connection.label}, until Ctrl-C.")
         connection.wait()
 
 
@@ -179,4 +179,4 @@ def run_tool(
     """Run a built-in tool of the node. Its diagnostics go to stderr."""
     remarks = escaping_writer_of(sys.stderr)
     if status := connection.run(request, write or remarks, remarks, stdin=stdin):
-        raise Unavailable(f"the node of {connection.gwid} has answered with status {status}")
+        raise Unavailable(f"the node of {connection.label} has answered with status {status}")

@@ -99,10 +99,11 @@ def _connect(owner: Owner, typed: list[str] | None, name: str) -> Iterator[dict[
     connections = {}
     with ExitStack() as stack:
         with session.handle_or_client:  # closed before the tool, which can take days
-            for service in read_services(session, selection)[1]:
+            reply, services = read_services(session, selection)
+            for service in services:
                 if not (service.status.stopped or service.status.done):
                     target = Target(session, service.status.workload_id, owner.key)
                     connections[service.name] = stack.enter_context(target.connect())
         if not connections:
-            raise Conflict("none of these services runs", next_step=f"ps {selection.reservation_id}")
+            raise Conflict("none of these services runs", next_step=f"ps {apps.AppLabel.of(reply).selection}")
         yield connections

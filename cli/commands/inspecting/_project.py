@@ -78,7 +78,8 @@ def print_port(
     urls = [site.url for site in reply.status.sites if (site.workload_id, site.port) == (gwid, port)]
     if not urls:
         message = f"port {port} of {found.name} has no public name; give it one with up --publish {found.name}:{port}"
-        raise NotFound(f"{message}, or reach it from this computer", next_step=f"workload forward {gwid} 0:{port}")
+        next_step = f"workload forward {apps.AppLabel.of(reply).name_workload(gwid)} 0:{port}"
+        raise NotFound(f"{message}, or reach it from this computer", next_step=next_step)
     session.result({"urls": urls}, "\n".join(map(printable, urls)))
 
 

@@ -32,7 +32,7 @@ from ....host import (
     usage_check,
 )
 from ....schema import Registry
-from ....words import count, duration
+from ....words import count, duration, format_bytes
 from ..._command import REFUSED
 from ..._lazy import client, server
 from ..._session import Session
@@ -276,10 +276,10 @@ def _space(folder: Path, size: int) -> Check:
     free = shutil.disk_usage(folder).free
     found = disk_check(free)
     if found.state is OK and free < size:
-        sentence = f"{free:,} bytes are free on the disk, fewer than the {size:,} of the store"
+        sentence = f"{format_bytes(free)} are free on the disk, less than the {format_bytes(size)} of the store"
         following = "free some space: compacting, upgrading or a backup on this disk needs as much as the store"
         return Check("space", WARNING, sentence, following)
-    return replace(found, sentence=f"{found.sentence}, and the store has {size:,}")
+    return replace(found, sentence=f"{found.sentence}, and the store has {format_bytes(size)}")
 
 
 def _processes(processes: Sequence[int]) -> Iterator[Check]:
@@ -339,7 +339,7 @@ def _usage(found: bcdb.Examination) -> Iterator[Check]:
     """Report how much of the store and of its file is in use."""
     yield space_check(found.in_use, found.map_size)
     unused = max(found.size - found.in_use, 0)
-    sentence = f"{unused:,} bytes of the file are unused, {unused / found.size:.0%}; the store will reuse them"
+    sentence = f"{format_bytes(unused)} of the file are unused, {unused / found.size:.0%}; the store will reuse them"
     if unused >= max(UNUSED_BYTES, found.size / 2):
         yield Check("unused", WARNING, sentence, "to free them, stop the server and run workloadmanager bcdb compact")
     else:

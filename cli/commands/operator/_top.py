@@ -174,9 +174,13 @@ def doctor(session: Session, *, full: Full = False) -> None:
 
     This changes nothing. The exit status is 1 if something is wrong, and 0 if there are only warnings.
     """
+    from ._app_backups import check_app_backups
     from ._doctor import check_manager, report  # not at the top, as the help of all commands does not need the store
 
     checks = check_manager(session, full=full)
+    is_logged_in = any(check.name == "login" for check in checks)
+    if is_logged_in and session.role.startswith("user:"):
+        checks += check_app_backups(session.manager, int(session.role.removeprefix("user:")))
     if session.given("config") == str(CONFIGURATION) and SINGLE_HOST.exists() and not os.geteuid():
         from ..setup._single_host import check_installed
 

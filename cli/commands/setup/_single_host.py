@@ -10,12 +10,13 @@ from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
-from .... import client
+from .... import client, server
 from ....client.invitations import invite
 from ....directory import FarmEntry, same_name
-from ....errors import InputError, NotFound, Unavailable, printable
+from ....errors import InputError, NotFound, Unavailable, WorkloadManagerError, printable
 from ....host import Check, State
 from ....node import CaddyService, GatewayOptions, advise_on_refusal, check_firewall, examine_gateway
+from ..._files import SECRETS
 from ..._session import Session
 from ..._text import Style
 from .._systemd import is_active, run, systemctl
@@ -25,6 +26,7 @@ from ..farmer._node_run import is_behind_nat, key_in
 from ..farmer._node_shares import read_shares, require_shares
 from ..farmer._node_unit import NAME as NODE
 from ..farmer._node_unit import refuse_another_node
+from ..operator._app_backups import check_app_backups
 from ._preparation import examine_node, find_public_address, gateway_of, list_needs, prepare_machine
 from ._server_files import BACKUP, SERVICE, STATE, TIMER
 from ._single_host_files import (
@@ -96,9 +98,14 @@ def set_up(session: Session, grid: SingleHost, owner: str, node_options: dict[st
 
 
 def check_installed() -> list[Check]:
-    """Check what keeps visitors from this single host: its firewall, DNS and certificates."""
+    """Check the firewall, the DNS and the certificates of this single host, and the backups of its apps."""
     typed = read_node_options()
-    return [check_firewall(list_needs(typed).omit_taken_ports()), *examine_gateway(Path(typed.data_dir))]
+    checks = [check_firewall(list_needs(typed).omit_taken_ports()), *examine_gateway(Path(typed.data_dir))]
+    with suppress(WorkloadManagerError, KeyError):  # the server is down, or has no secret for the operator
+        secret = server.read_secrets(SECRETS).secrets["operator"]
+        with client.connect(LOCAL_SERVER, role="operator", secret=secret) as manager:
+            checks += check_app_backups(manager)
+    return checks
 
 
 def _has_backups() -> bool:

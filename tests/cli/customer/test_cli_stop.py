@@ -151,7 +151,7 @@ def test_a_service_that_fails_to_start_stays_stopped_until_the_next_start(shop):
 
 def test_a_stop_does_not_replace_the_version_that_runs_by_one_that_has_failed(shop):
     shop.up("--image web=broken", 1)
-    assert "reservation rollback 1" in sign(shop, "stop", 1).err
+    assert "workloadmanager rollback 1" in sign(shop, "stop", 1).err
     sign(shop, "stop db")
     assert stopped(shop) == {"db"}
 

@@ -184,7 +184,7 @@ def test_all_is_well_with_a_sound_store(cli, deployed):
     assert all(line.startswith("ok      ") for line in out.splitlines())
     assert "the store is consistent" in out
     assert "every page of the file is sound" in out
-    assert "bytes are free on the disk, and the store has " in out
+    assert "iB are free on the disk, and the store has " in out
     (deployed / "store").rename(deployed / "moved")
     finished = cli("doctor")
     assert (finished.status, finished.out.splitlines()[1][:10]) == (1, "        → ")

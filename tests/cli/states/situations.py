@@ -164,8 +164,7 @@ class Situation:
 
     def pay(self):
         text = self.manager.reservation_get(reservation_id=self.id).json
-        for task in self.grid.status(self.id).tasks:
-            tid = int(task.who)
+        for tid in [int(task.who) for task in self.grid.status(self.id).tasks if task.does == "sign_farmer"]:
             signature = sign(FARMERS[tid], "farmer", json=text, reservation_id=self.id, tid=tid)
             self.manager.sign_farmer(reservation_id=self.id, tid=tid, signature=signature)
 
@@ -183,7 +182,12 @@ class Situation:
         drafts.admit(self.manager, store, admission.repository, now).sign(self.manager, CUSTOMER)
         present = drafts.read_present(self.manager, self.id, CUSTOMER)
         drafts.set_backups(self.manager, present, backups, now).sign(self.manager, CUSTOMER)
-        self.grid.run(f"reservation sign change-paid {self.id}")
+        if self.grid.status(self.id).waiting:
+            self.grid.run(f"reservation sign change-paid {self.id}")
+
+    def make_private(self):
+        for farm_id in (1, 2, 3):
+            self.manager.farms_accept(farm_id=farm_id, add=[CUSTOMER.tid])
 
     def sell(self):
         """Let both farms for apps belong to somebody who asks for money."""
@@ -320,7 +324,7 @@ def open_agents(grid):
 
 
 @contextmanager
-def open_situation(cli, keys, source, state):
+def open_situation(cli, keys, source, state, *, is_private=False):
     clock = Clock(int(time.time()))
     with serve(clock) as (manager, patch):
         situation = Situation(Grid(manager, cli, make_folder(keys), clock), source)
@@ -328,6 +332,8 @@ def open_situation(cli, keys, source, state):
         with open_agents(situation.grid):
             for node in situation.grid.nodes:
                 node.agent.run_once()
+            if is_private:
+                situation.make_private()
             situation.grid.sign("backup store vault --node gate --size 10GiB --for 90d")
             for step in STATES[state].split():
                 getattr(situation, step)()

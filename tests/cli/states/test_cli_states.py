@@ -5,6 +5,7 @@ import re
 import pytest
 from hypothesis import example, given, settings
 from hypothesis import strategies as st
+from support.money import NUMBERED
 from support.steps.commands import VERBS
 
 from workloadmanager.cli.commands._index import ROLES  # no doorway: it is the command line's own
@@ -67,6 +68,10 @@ ARGUMENTS = {
     "attention": [""],
 }
 LINES = [f"{command} {arguments}" for command, variants in ARGUMENTS.items() for arguments in variants]
+NEEDS_NUMBERS = re.compile(
+    r"^reservation (?!history|watch|extend|renew)|^workload (list|get|re|deleted)|^attention|choir\.yaml|--node south"
+)
+"""The commands of the protocol, a file without names, and those that give an app a second reservation."""
 
 
 def find_fault(situation, line):
@@ -78,13 +83,30 @@ def find_fault(situation, line):
     return ""
 
 
-def type_until_a_change(situation, lines):
-    """Take lines from a list and run them, while the state stays as it is. Return their faults."""
+def find_numbers(situation, line):
+    finished = situation.type(line)
+    printed = (finished.out + finished.err).splitlines()
+    return "\n".join(f"{line}: {each}" for each in printed if NUMBERED.search(each))
+
+
+def check_each(opening, lines, check):
+    """Return what a function finds for each line. After one that changes the state, the next gets that state anew."""
+    remaining = list(lines)
+    with opening as situation:
+        saved = SavedSituation(situation)
+        found = check_until_a_change(situation, remaining, check)
+    while remaining:
+        with saved.open() as situation:
+            found += check_until_a_change(situation, remaining, check)
+    return found
+
+
+def check_until_a_change(situation, remaining, check):
     before = situation.count_events()
-    faults = []
-    while lines and situation.count_events() == before:
-        faults.append(find_fault(situation, lines.pop(0)))
-    return faults
+    found = []
+    while remaining and situation.count_events() == before:
+        found.append(check(situation, remaining.pop(0)))
+    return found
 
 
 def test_these_tests_know_each_command_for_customers():
@@ -107,11 +129,15 @@ def test_no_sequence_of_commands_ends_in_an_internal_error(cli, keys, case, line
 @pytest.mark.long
 @pytest.mark.parametrize(("source", "state"), CASES)
 def test_no_command_ends_in_an_internal_error(cli, keys, source, state):
-    remaining = list(LINES)
-    with open_situation(cli, keys, source, state) as situation:
-        saved = SavedSituation(situation)
-        faults = type_until_a_change(situation, remaining)
-    while remaining:
-        with saved.open() as situation:
-            faults += type_until_a_change(situation, remaining)
+    faults = check_each(open_situation(cli, keys, source, state), LINES, find_fault)
     assert not any(faults), "\n".join(filter(None, faults))
+
+
+@pytest.mark.sweep
+@pytest.mark.long
+@pytest.mark.parametrize("state", ["failed", "reverted", "stopped", "backed up", "node dead"])
+def test_at_a_private_farm_no_command_calls_an_app_by_its_number(cli, keys, state):
+    lines = [line for line in LINES if not NEEDS_NUMBERS.search(line)]
+    lines = [line.replace("{id}", "choir").replace("{gwid}", "choir/web") for line in lines]
+    numbered = check_each(open_situation(cli, keys, "compose", state, is_private=True), lines, find_numbers)
+    assert not any(numbered), "\n".join(filter(None, numbered))
