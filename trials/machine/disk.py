@@ -1,12 +1,13 @@
-"""The disk of a new Debian 13 machine, which has all that its owner would download from the internet.
+"""The disk of a new Debian machine, which has all that its owner would download from the internet.
 
 That is a repository of Debian's packages, the wheels that the package needs, and this checkout as a git repository.
-The first use downloads the former two, and keeps them in `CACHE`.
+The first use downloads the former two, and keeps them in `CACHE`. ``TEST_DEBIAN=12`` chooses the earlier release.
 """
 
 import configparser
 import fcntl
 import hashlib
+import os
 import shutil
 import sys
 from pathlib import Path
@@ -19,6 +20,7 @@ REPOSITORY = Path(__file__).resolve().parents[2]
 CLONE_URL = "file://localhost/srv/clone"
 """Where the machine finds this checkout, with the changes that are not committed."""
 
+_SUITE, _PYTHON = {"12": ("bookworm", "3.11"), "13": ("trixie", "3.13")}[os.environ.get("TEST_DEBIAN", "13")]
 _TIMEOUT = 3600  # seconds for a build
 _PACKAGES = "git pipx podman catatonit wireguard-tools wireguard-go nftables caddy certbot ufw docker.io"
 _BUILD_SYSTEM = f"""
@@ -30,14 +32,14 @@ mmdebstrap --quiet --variant=important --dpkgopt=force-unsafe-io \
     --chrooted-customize-hook='apt-get install -y --install-recommends --download-only \
         -o Dir::Cache::Archives=/srv/packages {_PACKAGES}' \
     --chrooted-customize-hook='cd /srv/packages && apt-ftparchive packages . > Packages' \
-    trixie root
+    {_SUITE} root
 echo 'deb [trusted=yes] file:/srv/packages ./' > root/etc/apt/sources.list
 cp root/boot/vmlinuz-* kernel
 cp root/boot/initrd.img-* initrd
 mke2fs -q -t ext4 -d root disk 40G
 rm -rf --one-file-system root
 """
-_DOWNLOAD_WHEELS = '"$0" -m pip download --quiet --python-version 3.13 --only-binary :all: pip setuptools "$@"'
+_DOWNLOAD_WHEELS = f'"$0" -m pip download --quiet --python-version {_PYTHON} --only-binary :all: "$@"'
 _FILL = r"""
 mount --mkdir -o loop disk root
 cp --recursive "$2" root/srv/wheels
@@ -53,7 +55,7 @@ umount root
 
 def make_disk(folder, files):
     """Put ``disk``, ``kernel`` and ``initrd`` into a new folder. The disk also gets some texts, by their paths."""
-    wheels = provide_folder(_DOWNLOAD_WHEELS, *_list_requirements())
+    wheels = provide_folder(_DOWNLOAD_WHEELS, "pip", "setuptools", "wheel", *_list_requirements())
     run("cp", "--recursive", "--sparse=always", provide_folder(_BUILD_SYSTEM), folder, timeout=_TIMEOUT)
     for path, text in files.items():
         file = folder / "files" / path.lstrip("/")
