@@ -16,7 +16,10 @@ OPTIONAL_CAPABILITIES = {"SYS_NICE", "IPC_LOCK", "SYS_RESOURCE"}
 """The capabilities that programs only use to run faster, so they can be ignored."""
 
 _FLATTEN = "is not read; order what this prints, which has your passwords: docker compose config --no-path-resolution"
-_PLAIN_VOLUME = "is storage outside this project; use a volume without this key, which up --from-docker can fill"
+_PLAIN_VOLUME = (
+    "is storage outside this project; use a volume without this key, which up --from-docker can fill, "
+    "or mount a folder of your server by its path, with --share"
+)
 
 
 class Keys(NamedTuple):
@@ -55,8 +58,9 @@ SERVICE = _keys(
         "containers know only the names of services": "extra_hosts",
     },
     refused={
-        SHARED: """devices gpus pid uts cgroup cgroup_parent userns_mode runtime sysctls group_add device_cgroup_rules
+        SHARED: """devices gpus pid uts cgroup cgroup_parent userns_mode runtime sysctls device_cgroup_rules
         use_api_socket cpu_rt_runtime cpu_rt_period isolation credential_spec""",
+        "a service has only one group; name that in user, as 1000:1500": "group_add",
         _FLATTEN: "extends",
         BY_NAME: "mac_address",
         "is not supported; name the volumes in both services": "volumes_from",

@@ -106,7 +106,9 @@ class Shares:
         """Return a new mount of a shared file or folder. A missing one is not created."""
         share = self._find_share(source)
         assert share  # noqa: S101 - `explain_refusal` has found it
-        self._require_disks(source)
+        inner_shares = [other for other in self._shares if other.is_relative_to(source)]
+        for path in (source, *inner_shares):
+            self._require_disks(path)
         try:
             with _open_inside(share, source) as opened:
                 if stat.S_IFMT(os.fstat(opened).st_mode) not in (stat.S_IFDIR, stat.S_IFREG):
@@ -120,7 +122,8 @@ class Shares:
             }
             reason = reasons.get(error.errno or 0, error.strerror)
             raise RuntimeError(f"{source} on its server cannot be mounted: {reason}") from error
-        self._remember_disks(source)
+        for path in (source, *inner_shares):
+            self._remember_disks(path)
         return tree
 
     def _require_disks(self, source: Path) -> None:
@@ -170,5 +173,6 @@ def _map_users(tree: int, users: int, source: Path, *, is_read_only: bool) -> No
         restrict_mounts(tree, users, is_read_only=is_read_only)
     except OSError as error:  # NFS, SMB, and most of FUSE
         if not is_read_only:
-            raise RuntimeError(f"the file system of {source} cannot map users; mount it with :ro") from error
+            message = f"the file system of {source}, or one that is mounted below it, cannot map users"
+            raise RuntimeError(f"{message}; mount it with :ro") from error
         restrict_mounts(tree, None, is_read_only=True)

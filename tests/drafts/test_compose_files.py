@@ -164,6 +164,14 @@ def test_storage_outside_the_project_is_refused(about):
     assert refusal.line == 7
 
 
+@pytest.mark.parametrize(
+    "mount", ["'/srv/a:/a:ro,rslave'", "{type: bind, source: /srv/a, target: /a, bind: {propagation: rshared}}"]
+)
+def test_the_propagation_of_a_mount_is_ignored_with_a_note(mount):
+    notes = project_of(service_with(f"volumes: [{mount}]")).notes
+    assert any("has no propagation" in note.message for note in notes)
+
+
 def test_two_folders_cannot_have_volumes_of_one_name():
     assert problems_of(service_with("volumes: [./a/b:/a, ./a.b/:/b]"))[0].path == "services.web.volumes[1]"
 

@@ -233,8 +233,14 @@ class Mounts:
         if source and source.startswith("/") and target in ("ro", "rw"):
             target = source
             source = None
+        flags = (options or "").split(",")
+        self._note_propagation(part, flags)
         is_folder = bool(source and (source.startswith((".", "/", "~")) or _WINDOWS.match(source)))
-        return "bind" if is_folder else "volume", source or "", target, "ro" in (options or "").split(",")
+        return "bind" if is_folder else "volume", source or "", target, "ro" in flags
+
+    def _note_propagation(self, part: Part, flags: Sequence[str]) -> None:
+        if {"slave", "rslave", "shared", "rshared"}.intersection(flags):
+            self._reader.note(part, "has no propagation: a service sees a disk that is mounted later after a restart")
 
     def _long(self, part: Part) -> tuple[str, str, str, bool]:
         fields = part.fields()
@@ -247,6 +253,7 @@ class Mounts:
             raise part.get("type").error("must be volume, bind or tmpfs")
         if kind == "bind" and not source:
             raise part.get("source").error("is empty; is a variable not set?")
+        self._note_propagation(part, [self._text(part.get("bind").get("propagation"))])
         return kind, source, target, self._reader.truth(part.get("read_only"))
 
     def _tmpfs_options(self, part: Part) -> list[str]:

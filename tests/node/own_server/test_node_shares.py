@@ -42,9 +42,9 @@ class Server:
         grid.wait_for_offers()
         grid.give_laptop_to_alice()
 
-    def restart(self):
+    def restart(self, *options):
         self.node.program = COMMAND
-        self.node.restart_agent(*self.owner, "--share", self.media)
+        self.node.restart_agent(*self.owner, "--share", self.media, *options)
 
     def write(self, user=0, **mounts):
         """Write a file with some services. ``@`` in their mounts stands for the share."""
@@ -165,16 +165,19 @@ def test_after_a_boot_an_app_waits_for_the_disk_of_its_share(server):
     mount = ("mount", "--mkdir", "-o", "noexec", "disk.img", disk)
     node.run(*mount)
     node.run("sh", "-c", f"echo library > {disk}/index")
+    server.restart("--share", disk)
     server.write(web=["@/disk:/data"], all=["@:/media:ro"])
     server.up()
     assert server.inside("all", "cat /media/disk/index") == "library"
     assert node.mounts(server.media) == [str(disk)]
 
     node.reboot()
-    server.restart()
-    server.await_status("is not mounted on its server")
+    server.restart("--share", disk)
+    for service in ("web", "all"):
+        server.await_status(f"{service}: the disk at {disk} is not mounted on its server")
     node.run(*mount)
     server.await_text("web", "/data/index", "library")
+    server.await_text("all", "/media/disk/index", "library")
 
 
 @pytest.mark.node
