@@ -10,6 +10,7 @@ from ..drafts.revisions._data import add_data_plan
 from ..errors import Conflict, InputError
 from ..models.manager import Manager
 from ..rules.hosting._uploads import AWAITS_UPLOAD
+from ..rules.status._workloads import refine_status
 from ._app import find_absent_nodes, is_live, select_own_workloads
 from ._context import Context, list_own_tasks
 from ._guards import find_suspension, refuse_expired, refuse_restore_on_dead_node, require_uploads, warn_of_takeovers
@@ -252,9 +253,14 @@ def _iter_warnings(change: drafts.Change) -> Iterator[str]:
         yield f"Volume {volume} is deleted with its data, by a further revision, once nothing mounts it."
     if change.dry_run is None:
         return
+    late = [workload for workload in change.present.reply.status.workloads if refine_status(workload) == "late"]
+    late_ids = {rules.parse_gwid(workload.workload_id).workload_id for workload in late}
     for step in change.dry_run.plan:
         if step.action == "remove" and step.kind == "volume":
             yield f"The data of volume {step.name or step.workload_id} is deleted for good."
+        if step.workload_id in late_ids:
+            interruption = f"{step.name or step.workload_id} may be migrating its data, and this interrupts it"
+            yield f"Warning: {interruption}. Read its logs first."
     if change.dry_run.prices and change.present.reply.status.renewal.waits:
         yield "Its unpaid renewal is asked for again at the new price. If you have paid it, have that confirmed first."
     if waiting := change.present.waiting:

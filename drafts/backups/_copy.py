@@ -23,7 +23,7 @@ from ..placement._nodes import is_online
 from ..revisions._base import Version
 from ..revisions._entries import ContainerEntry, VolumeEntry
 from ..revisions._matching import FIXED_KINDS
-from ..revisions._rollback import pin_image
+from ..revisions._running import pin_image
 from ._container import Backups, write_login
 from ._originals import Original
 from ._repository import Repository

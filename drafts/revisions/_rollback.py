@@ -10,7 +10,7 @@ from ...errors import Conflict, InputError
 from ...models.fields import ContainerFields, WrittenData
 from ...models.manager import Manager
 from ...models.replies import Revision
-from ...rules import image_form, list_known_folders, parse_gwid
+from ...rules import list_known_folders, parse_gwid
 from ...rules.status._labels import AppLabel
 from ..backups._container import add_to_revision, carry_over
 from ..finishing._images import ImageSettings
@@ -23,7 +23,7 @@ from ._code_folders import select_workloads
 from ._data import FindFolders, add_data_plan
 from ._entries import ContainerEntry, list_revisable_ids
 from ._propose import NOT_OWN, Change, ids_to_delete, propose
-from ._running import add_running
+from ._running import add_running, pin_image
 from ._sites import sites_after
 from ._stopping import stays_stopped
 
@@ -119,14 +119,6 @@ def add_rollback_data_plan(manager: Manager, change: Change, number: int, ask_re
         return folders
 
     return add_data_plan(manager, change, find_folders, is_from_file=False)
-
-
-def pin_image(image: str, digest: str) -> str:
-    """Return the address of an image with a digest in place of its tag, unless it has that digest already."""
-    if not digest or image.endswith(f"@{digest}") or image_form(image) != "docker":
-        return image
-    start, _, last = image.partition("@")[0].rpartition("/")
-    return f"{start}/{last.partition(':')[0]}@{digest}"
 
 
 def has_changed_since(manager: Manager, present: RevisionBase, number: int) -> bool:

@@ -6,7 +6,7 @@ from dataclasses import replace
 
 from ...models.manager import Manager
 from ...models.replies import Revision
-from ...rules import parse_gwid, report_of
+from ...rules import image_form, parse_gwid, report_of
 from ..finishing._kept import drop_known
 from ._base import Customer, RevisionBase, Version, is_signed_by, read_digests
 from ._entries import ContainerEntry
@@ -39,6 +39,14 @@ def add_running(
         else:
             running[service_id] = _with_pull(failed, service.options.get("pull", 0))
     return replace(present, running=running, running_kept=kept)
+
+
+def pin_image(image: str, digest: str) -> str:
+    """Return the address of an image with a digest in place of its tag, unless it has that digest already."""
+    if not digest or image.endswith(f"@{digest}") or image_form(image) != "docker":
+        return image
+    start, _, last = image.partition("@")[0].rpartition("/")
+    return f"{start}/{last.partition(':')[0]}@{digest}"
 
 
 def _list_reverted(present: RevisionBase) -> set[int]:

@@ -4,15 +4,17 @@ See ``docs/reference/revisions.md``, "Stopping and starting".
 """
 
 from collections.abc import Collection, Iterable
+from copy import deepcopy
 
 from ...errors import Conflict, NotFound, printable
 from ...models.manager import Manager
-from ...rules import format_gwid, image_form, parse_gwid
+from ...rules import image_form, parse_gwid
 from ..backups._line import check_sole_writer
 from ._base import RevisionBase
 from ._edits import Edit, Edits, copy_current, edit
-from ._entries import ensure_options
+from ._entries import ContainerEntry, ensure_options
 from ._propose import Change, label_of, propose
+from ._running import add_running, pin_image
 
 
 def find_containers(present: RevisionBase, names: Iterable[str], *, with_dependencies: bool = False) -> set[int]:
@@ -45,7 +47,7 @@ def stop_containers(manager: Manager, present: RevisionBase, numbers: Collection
     Raises:
         Conflict: one runs an earlier version. The revision would replace that by the one which has failed.
     """
-    _refuse_reverted(present, numbers)
+    _refuse_reverted(manager, present, numbers)
     edits = {number: Edit(stopped=True) for number in _list_differing(present, numbers, stopped=True)}
     return _propose_edits(manager, present, edits, now)
 
@@ -56,7 +58,7 @@ def restart_containers(manager: Manager, present: RevisionBase, numbers: Collect
     Raises:
         Conflict: as for `stop_containers`.
     """
-    _refuse_reverted(present, numbers)
+    _refuse_reverted(manager, present, numbers)
     done = {parse_gwid(status.workload_id).workload_id for status in present.reply.status.workloads if status.done}
     edits = {number: Edit(is_new_attempt=True) for number in set(numbers) - done - present.current.stopped}
     return _propose_edits(manager, present, edits, now)
@@ -72,13 +74,26 @@ def update_containers(manager: Manager, present: RevisionBase, numbers: Collecti
     return _propose_edits(manager, present, edits, now)
 
 
-def _refuse_reverted(present: RevisionBase, numbers: Collection[int]) -> None:
-    gwids = {format_gwid(present.id, number) for number in numbers}
+def _refuse_reverted(manager: Manager, present: RevisionBase, numbers: Collection[int]) -> None:
+    """Refuse a service that runs another version than its signed one. A rollback that has failed signed the same."""
+    running = add_running(manager, present, None, numbers).running
     for workload in present.reply.status.workloads:
-        if workload.workload_id in gwids and workload.reverted and not workload.stopped:
-            label = label_of(present, parse_gwid(workload.workload_id).workload_id)
+        number = parse_gwid(workload.workload_id).workload_id
+        if number not in numbers or workload.stopped or not workload.reverted:
+            continue
+        if not _is_same(present.current.containers[number], running.get(number), workload.image_digest):
+            label = label_of(present, number)
             message = f"{label} runs an earlier version, as its change has failed; roll back or correct that first"
             raise Conflict(message, next_step=f"rollback {present.label.argument}")
+
+
+def _is_same(signed: ContainerEntry, running: ContainerEntry | None, digest: str) -> bool:
+    """Return whether a version is the one that runs, also if it names that image by its digest."""
+    if running is None:
+        return False
+    pinned = deepcopy(running)
+    pinned.fields["flist"] = pin_image(running.fields["flist"], digest)
+    return signed.orders() in (running.orders(), pinned.orders())
 
 
 def start_containers(manager: Manager, present: RevisionBase, numbers: Collection[int], now: int) -> Change:

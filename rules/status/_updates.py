@@ -13,6 +13,8 @@ from ._workloads import LATE, WorkloadStatus, refine_status
 
 ON_TRIAL = "on_trial"
 """The field in the result of a late service which says that an earlier version has run."""
+NOT_HEALTHY = "its health check did not pass in"
+"""How the message of a new version begins that its node has ended for that."""
 
 
 class WayBack(msgspec.Struct, frozen=True):
@@ -58,6 +60,8 @@ def advise_on_updates(
                 commands[f"rollback {app}"] = "To run the earlier version on the data as it is now"
         elif update.backup:
             sentences.append(f"The update of {service} may have changed its data.")
+        if status.message.startswith(NOT_HEALTHY):
+            sentences.append(f"If {service} needs longer, as for a migration, give its healthcheck a start_period.")
         if update.backup:
             purpose = f"To get the earlier version back with its data of {moment(update.backup.time)}"
             commands[f"restore {app} --at {update.backup.snapshot_id[:8]}"] = purpose

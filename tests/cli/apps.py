@@ -37,6 +37,7 @@ class Shop:
         self.is_on = True
         self._round = threading.Lock()
         self.crashing = set()  # the services whose programs fail at their start
+        self.failing_images = set()
         self.folders = {}  # the VOLUME folders of images
         for name, tid in TIDS.items():
             manager.phonebook.add(name=name, public_key=NAMES[name].public_key, tid=tid)
@@ -95,7 +96,7 @@ class Shop:
     def _deploy(self, workload, verb="runs"):
         name, image = options_in(workload.content).name or workload.workload_id, workload.content.get("flist", "")
         is_stopped = options_in(workload.content).stopped or "suspended" in workload.content
-        if ("broken" in image or name in self.crashing) and not is_stopped:
+        if ("broken" in image or image in self.failing_images or name in self.crashing) and not is_stopped:
             raise RuntimeError("it ended with code 1")
         self.did.append(f"stops {name}" if is_stopped else f"{verb} {name}")
         self.runs[name] = workload.content

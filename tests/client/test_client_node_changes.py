@@ -4,7 +4,7 @@ import json
 import threading
 
 import pytest
-from support.revisions import App, container
+from support.revisions import LATE, App, container
 from support.waiting import until
 
 from workloadmanager.client import InProgress, Late, NodeAgent, NotRunning, StartFailed
@@ -282,6 +282,31 @@ def test_an_app_changes_only_after_its_migration(app, host):
         agent.run_once()
     assert (result(app, 4)[2], "depends on db" in result(app, 4)[1]) == (True, True)
     assert host.runs[f"{app.id}-4"] == "web:2"
+
+
+def test_a_service_waits_for_an_added_job_that_is_late(app, host):
+    draft = app.edited(4, **image("web:2"))
+    draft["containers"].append(container(app.world, 5, **image("migrate:2")))
+    draft["options"].append({"workload_id": 5, "name": "migrate", "restart": "no"})
+    draft["options"][2] |= {"depends_on": {"migrate": "service_completed_successfully"}}
+    app.change(draft)
+    app.answer("change-paid", app.world.frank)
+
+    def deploy(workload):
+        if version_of(workload) in host.slow:
+            raise RuntimeError(LATE)
+        return host.deploy(workload)
+
+    host.slow = {"migrate:2"}
+    with host.agent(deploy=deploy) as agent:
+        for _ in range(3):
+            agent.run_once()
+        assert (result(app, 5)[0], host.did) == ("error", [])
+        host.slow = set()
+        app.world.clock.now += 600
+        for _ in range(3):
+            agent.run_once()
+    assert host.did == ["migrate:2", "web:2"]
 
 
 def change_both(app):

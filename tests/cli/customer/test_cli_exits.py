@@ -73,6 +73,19 @@ def test_up_and_ps_say_the_same_of_a_late_service_and_up_does_not_restart_it(sho
         assert (line in listed, line in deployed.err) == (True, True)
 
 
+def test_a_plan_that_would_interrupt_a_late_service_says_so(shop):
+    send_result(shop, LATE, on_trial=True)
+    warning = "Warning: web may be migrating its data, and this interrupts it."
+    assert warning in shop.up("--memory web=2GiB --dry-run").out
+    assert warning in shop.run("stop --dry-run --key alice").out
+    assert warning not in shop.run("stop db --dry-run --key alice").out
+
+
+def test_a_version_that_was_not_healthy_in_time_gets_the_advice_of_a_start_period(shop):
+    send_result(shop, "its health check did not pass in 60 seconds: 503")
+    assert "If web needs longer, as for a migration, give its healthcheck a start_period." in shop.run("ps").out
+
+
 def test_a_service_that_is_not_back_yet_after_a_reboot_is_starting(shop):
     send_result(shop, "its node is starting it again")
     assert " is starting: " in shop.run("ps").out

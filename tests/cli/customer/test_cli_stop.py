@@ -156,6 +156,17 @@ def test_a_stop_does_not_replace_the_version_that_runs_by_one_that_has_failed(sh
     assert stopped(shop) == {"db"}
 
 
+def test_a_service_can_be_stopped_after_a_rollback_that_has_failed_too(shop):
+    digest = f"sha256:{'5' * 64}"
+    shop.digests["docker://docker.io/library/nginx:1.28"] = digest
+    shop.up("--image web=nginx:1.28")
+    shop.up("--image web=broken", 1)
+    shop.failing_images.add(f"docker://docker.io/library/nginx@{digest}")  # as a job that refuses migrated data
+    assert "went back" in sign(shop, "rollback", 1).err
+    sign(shop, "stop")
+    assert stopped(shop) == {"db", "web"}
+
+
 def test_a_lost_node_finds_the_stop_if_it_comes_back(shop):
     shop.switch_off()
     shop.run(f"node remove {NODE.node_id} --lost")
