@@ -25,6 +25,7 @@ from ..lazy_names import import_on_use
 from ..rules.status._labels import AppLabel as AppLabel
 from ._app import App
 from ._app import label_workload as label_workload
+from ._balance_checks import warn_of_slow_restore as warn_of_slow_restore
 from ._balances import STATEMENT as STATEMENT
 from ._balances import StatementLine as StatementLine
 from ._balances import Transfer
@@ -34,7 +35,6 @@ from ._balances import draft_transfer as draft_transfer
 from ._balances import list_balances as list_balances
 from ._balances import read_statement as read_statement
 from ._balances import submit_deposit as submit_deposit
-from ._cover import warn_of_slow_restore as warn_of_slow_restore
 from ._earlier_images import find_earlier_images as find_earlier_images
 from ._errors import Cancelled, Failure, NotServed, SignaturesNeeded, WorkloadsFailed
 from ._errors import NodeUnreachable as NodeUnreachable
@@ -57,7 +57,9 @@ from .local._stored_logins import stored_login as stored_login
 
 if TYPE_CHECKING:
     from ._client import Client
+    from ._client import plan_up_with as plan_up_with
     from ._planner import Action as Action
+    from ._planner import Consent as Consent
     from ._planner import Planner as Planner
     from ._planner import RestoreObstacle as RestoreObstacle
     from ._plans import ChangePlan, ConsentNeeded, DeletionPlan, ExtensionPlan, FurtherPlan, OrderPlan, Plan
@@ -82,14 +84,16 @@ if TYPE_CHECKING:
     from .local._receipts import resend_receipts as resend_receipts
     from .local._tar_streams import pack_files as pack_files
     from .local._tar_streams import require_end as require_end
+    from .operations._ordering import PlacementOptions as PlacementOptions
     from .operations._ordering import review_draft as review_draft
     from .operations._ordering import warn_of_offline_nodes as warn_of_offline_nodes
     from .operations._renewing import check_renewal as check_renewal
     from .operations._renewing import read_last_end as read_last_end
+    from .operations._up import UpOptions as UpOptions
 else:
     _LAZY_NAMES = {
-        "._client": ["Client"],
-        "._planner": ["Action", "Planner", "RestoreObstacle"],
+        "._client": ["Client", "plan_up_with"],
+        "._planner": ["Action", "Consent", "Planner", "RestoreObstacle"],
         "._plans": ["ChangePlan", "ConsentNeeded", "DeletionPlan", "ExtensionPlan", "FurtherPlan", "OrderPlan", "Plan"],
         "._progress": ["Display", "Line", "Tracker", "report_progress"],
         "._routes": ["RemoteWorkload"],
@@ -99,8 +103,9 @@ else:
         ".local._copies": ["receive_files"],
         ".local._receipts": ["ReceiptFolder", "Resent", "parse_receipts", "resend_receipts"],
         ".local._tar_streams": ["pack_files", "require_end"],
-        ".operations._ordering": ["review_draft", "warn_of_offline_nodes"],
+        ".operations._ordering": ["PlacementOptions", "review_draft", "warn_of_offline_nodes"],
         ".operations._renewing": ["check_renewal", "read_last_end"],
+        ".operations._up": ["UpOptions"],
     }
     __getattr__, __dir__ = import_on_use(__name__, _LAZY_NAMES)
 

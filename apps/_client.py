@@ -19,11 +19,11 @@ from ._keywords import Names, converts_texts, read_names, read_pairs, read_publi
 from ._planner import Consent
 from ._plans import Plan
 from ._progress import Display
-from .local._files import Files, open_files
+from .local._files import File, Files, open_files
 from .local._sources import Logins
 from .operations import _backups, _lifetime, _move, _renewing, _restore, _services, _up
 from .operations._copying import NewHome
-from .operations._ordering import Placement
+from .operations._ordering import PlacementOptions
 
 AppRef = App | str | AppKey
 """An app, its name, or the id of its reservation."""
@@ -134,7 +134,7 @@ class Client:
         schedule = {"every": backup_every, "max_pause": max_pause, "keep": backup_keep}
         options = _up.UpOptions(
             choices=_add_overrides(choices, image, cpu, memory, volume_size),
-            placement=Placement(node=node, farm=farm, gateway=gateway, duration=duration, no_access=no_access),
+            placement=PlacementOptions(node=node, farm=farm, gateway=gateway, duration=duration, no_access=no_access),
             backups={"to": backup, **schedule, "memory": backup_memory, "image": backup_image},
             consent=_read_consent(hide_data, delete_data),
             unpublish=read_names(unpublish, "unpublish"),
@@ -146,7 +146,7 @@ class Client:
             no_start=no_start,
             renew=renew,
         )
-        return _up.plan_up(self._begin(), open_files(file, self._context.variables, env_file), options)
+        return plan_up_with(self, open_files(file, self._context.variables, env_file), options)
 
     def plan_down(self, app: AppRef) -> Plan[App]:
         """Plan to delete an app with its data. A co-signer names it by its id. `Plan.apply` waits for no node."""
@@ -191,7 +191,7 @@ class Client:
     ) -> Plan[App]:
         """Plan to move an app with backups to another node, or to go on with that. Its old reservation is stopped."""
         context = self._begin()
-        home = NewHome.read(context, Placement(node=node, farm=farm, gateway=gateway, duration=duration), backup)
+        home = NewHome.read(context, PlacementOptions(node=node, farm=farm, gateway=gateway, duration=duration), backup)
         return _move.plan_move(context, self.get(app), home, read_names(hide_data, "hide_data"))
 
     @converts_texts
@@ -219,7 +219,7 @@ class Client:
             source=self._identify_backups(source or app),
             at=at,
             new_name=name,
-            placement=Placement(node=node, farm=farm, gateway=gateway, duration=duration),
+            placement=PlacementOptions(node=node, farm=farm, gateway=gateway, duration=duration),
             backup=backup,
             consent=_read_consent(hide_data, delete_data),
             data_only=data_only,
@@ -241,7 +241,7 @@ class Client:
         renew: bool = False,
     ) -> Plan[App]:
         """Plan to order a place for backups, or to enlarge it."""
-        placement = Placement(node=node, farm=farm, gateway=gateway, duration=duration, no_access=True)
+        placement = PlacementOptions(node=node, farm=farm, gateway=gateway, duration=duration, no_access=True)
         return _backups.plan_store(self._begin(), name, size, image, placement, renew=renew)
 
     def plan_backup_delete(self, app: AppRef) -> Plan[str]:
@@ -295,6 +295,11 @@ class Client:
         """Return the id of an app. Given by its id, it can be that of another customer, for whom she signs."""
         meant = self._identify(app)
         return meant if isinstance(meant, int) else self.get(meant).id
+
+
+def plan_up_with(client: Client, file: File, options: _up.UpOptions) -> Plan[App]:
+    """Do as `Client.plan_up` does, with a file and options that are read already."""
+    return _up.plan_up(client._begin(), file, options)  # noqa: SLF001 - it is no method, as it is not for programs
 
 
 def _find_holder(manager: Manager, key: Key) -> int:

@@ -48,9 +48,9 @@ from .backups._container import Backups as Backups
 from .backups._copy import SIGNERS as SIGNERS
 from .backups._copy import Copy as Copy
 from .backups._copy import move_sites as move_sites
-from .backups._line import check_sole_writer as check_sole_writer
-from .backups._line import find_successor as find_successor
-from .backups._line import list_ancestors as list_ancestors
+from .backups._lineage import check_sole_writer as check_sole_writer
+from .backups._lineage import find_successor as find_successor
+from .backups._lineage import list_ancestors as list_ancestors
 from .backups._moving import align_copy as align_copy
 from .backups._moving import check_movable as check_movable
 from .backups._moving import cut_over as cut_over

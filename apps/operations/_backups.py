@@ -13,7 +13,7 @@ from .._plans import Plan, attach_steps
 from .._tools import take_snapshot
 from .._waiting import poll_while_live
 from ..local._sources import open_repository
-from ._ordering import Placement, check_placement, make_order_plan
+from ._ordering import PlacementOptions, check_placement, make_order_plan
 from ._renewing import include_renewal, sign_included_renewal
 
 AppOrUrl = AppKey | str
@@ -23,7 +23,9 @@ _STORE_SIZE = 50  # GiB
 _REPORT_TIMEOUT = 60  # seconds
 
 
-def plan_store(context: Context, name: str, size: str, image: str, placement: Placement, *, renew: bool) -> Plan[App]:
+def plan_store(
+    context: Context, name: str, size: str, image: str, placement: PlacementOptions, *, renew: bool
+) -> Plan[App]:
     """Plan to order a backup store, or to enlarge the one with this name."""
     manager = context.manager
     name = name.strip().lower()

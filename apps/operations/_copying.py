@@ -9,12 +9,12 @@ from ... import drafts, rules
 from ...models.replies import ReservationWithStatus
 from ...words import DAY
 from .._app import App, is_live, list_hosts, list_own_gwids
+from .._balance_checks import MAX_DAYS, count_covered_days
 from .._context import Context
-from .._cover import MAX_DAYS, count_covered_days
 from .._plans import Plan, attach_steps
 from .._signing import sign_reservation
 from ..local._sources import make_sources, read_backup_choice
-from ._ordering import Placement, admit, make_order_plan, review_backups
+from ._ordering import PlacementOptions, admit, make_order_plan, review_backups
 from ._renewing import get_agreed_end
 
 
@@ -27,7 +27,7 @@ class NewHome:
     backups: drafts.BackupChoice
 
     @classmethod
-    def read(cls, context: Context, placement: Placement, backup: str) -> Self:
+    def read(cls, context: Context, placement: PlacementOptions, backup: str) -> Self:
         """Read what the customer has typed."""
         requirements = placement.read_requirements(context.manager)
         return cls(requirements, placement.read_seconds(), read_backup_choice({"to": backup}, context.variables))

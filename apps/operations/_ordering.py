@@ -23,7 +23,7 @@ from .._plans import OrderPlan
 
 
 @dataclass(frozen=True, kw_only=True)
-class Placement:
+class PlacementOptions:
     """Where a new reservation runs, and for how long, as the customer has typed it."""
 
     node: str = ""

@@ -17,7 +17,7 @@ from .._plans import Plan, attach_steps
 from ..local._sources import open_repository
 from ._backups import AppOrUrl
 from ._copying import CopyOrder, NewHome, await_data, await_names, name_copy
-from ._ordering import Placement, is_placed
+from ._ordering import PlacementOptions, is_placed
 from ._renewing import inherit_renewal, withdraw_renewal
 
 
@@ -28,7 +28,7 @@ class RestoreOptions:
     source: AppOrUrl
     at: str
     new_name: str
-    placement: Placement
+    placement: PlacementOptions
     backup: str
     consent: Consent
     data_only: bool

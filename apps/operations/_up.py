@@ -25,7 +25,7 @@ from ..local._sources import Logins, make_sources, read_backup_choice
 from ._builds import Builds, BuiltImages
 from ._edits import warn_of_edits
 from ._moving_in import await_images, can_take_over, find_old_project, move_in, plan_wait_for_start, warn_of_space
-from ._ordering import Placement, admit, check_placement, make_order_plan, review_backups
+from ._ordering import PlacementOptions, admit, check_placement, make_order_plan, review_backups
 from ._renewing import include_renewal, sign_included_renewal
 from ._uploading import upload_images
 
@@ -37,7 +37,7 @@ class UpOptions:
     """What a customer asks for beside her file."""
 
     choices: drafts.Choices
-    placement: Placement
+    placement: PlacementOptions
     backups: Mapping[str, str]  # as typed, by the names of the settings
     consent: Consent
     unpublish: Sequence[str]

@@ -7,7 +7,7 @@
     _checks      what backups refuse, leave out, or warn of
     _revisions   `set_backups` and `restore_in_place`
     _app_names   which app a name or a number means
-    _line        the reservations of one app, of which one runs at a time
+    _lineage     the reservations of one app, of which one runs at a time
     _snapshots   the snapshots that the server knows; `_restic` asks the repository itself
     _originals   the signed text that belongs to a snapshot
     _source      the snapshot that a restore takes

@@ -12,7 +12,7 @@ from ...models.manager import Manager
 from ...models.replies import ReservationWithStatus, Revision, StatusSnapshot
 from ...words import DAY, moment
 from ..revisions._base import Version
-from ._line import list_line
+from ._lineage import list_line
 from ._store import list_stores
 
 

@@ -14,7 +14,7 @@ from ...rules.status._updates import find_way_back
 from ...signing import Key
 from ...words import moment, time_left
 from ._app_names import AppKey, find_app, identify_app
-from ._line import list_ancestors
+from ._lineage import list_ancestors
 from ._originals import Original, find_repository, read_manifest, read_original
 from ._repository import Repository
 from ._restic import fetch_manifest, fetch_points

@@ -17,7 +17,7 @@ from typing import IO, NamedTuple
 from ...errors import Conflict, InputError, Unavailable, printable
 from ...rules import registry_of
 from ..compose import Service
-from ._context import Context
+from ._context import BuildContext
 from ._exported import ExportedLayers
 from ._names import SCHEME, find_repository, name_image, read_fingerprint
 from ._saved import SavedImage, explaining_damage, read_archive
@@ -47,7 +47,7 @@ class Job(NamedTuple):
     """An image to build, and to push or to upload."""
 
     service: Service
-    context: Context
+    context: BuildContext
     repository: str
     architecture: str  # empty for that of this computer, as a simulated node names none
     fingerprint: str

@@ -26,7 +26,7 @@ from ..finishing._sources import Sources
 from ..placement._nodes import find_node
 from ..revisions._base import RevisionBase
 from ._builder import Builder, Job
-from ._context import Context
+from ._context import BuildContext
 from ._key_files import KeyDetector
 from ._names import SCHEME, find_repository, read_fingerprint
 
@@ -165,7 +165,7 @@ class BuildPlan:
             raise build.part.error(f"{reason}; name a registry on the internet with --registry")
         record = self._host.records.get(service.name.lower(), BuildRecord())
         _require_variables(build, record)
-        context = Context(build, self._folder, self._project.secret_files, self._sources.key_detector)
+        context = BuildContext(build, self._folder, self._project.secret_files, self._sources.key_detector)
         fingerprint = context.compute_fingerprint(node.architecture)
         is_unchanged = (find_repository(running), read_fingerprint(running)) == (repository, fingerprint)
         is_signed = is_unchanged and self._host.is_signed and not self._builds_unchanged
@@ -195,7 +195,7 @@ def check_builds(project: Project, folder: Path, *, build: bool) -> list[Problem
     for service in project.services.values():
         if service.build and (build or service.build.is_required or not find_repository(service.image)):
             try:
-                notes += _list_notes(Context(service.build, folder, project.secret_files, KeyDetector()), project)
+                notes += _list_notes(BuildContext(service.build, folder, project.secret_files, KeyDetector()), project)
             except InputError as error:
                 problems += error.problems
     InputError.raise_if_any(dict.fromkeys(problems))
@@ -209,7 +209,7 @@ def _require_variables(build: Build, record: BuildRecord) -> None:
         raise build.part.error(f"{reason}; set each in .env or in the shell, if only to nothing: {missing[0]}=")
 
 
-def _require_choice_of_secrets(context: Context) -> None:
+def _require_choice_of_secrets(context: BuildContext) -> None:
     """Refuse to take files out of an image that was built with them, as its program may read them."""
     if names := _list_withheld(context):
         reason = f"the running image may contain the secrets in {', '.join(names)}"
@@ -217,12 +217,12 @@ def _require_choice_of_secrets(context: Context) -> None:
         raise context.build.part.error(f"{reason}; {ways}")
 
 
-def _list_withheld(context: Context) -> list[str]:
+def _list_withheld(context: BuildContext) -> list[str]:
     """Return the files with secrets that the Dockerfile would have copied."""
     return sorted(filter(context.instructions.may_read, context.omitted))
 
 
-def _list_notes(context: Context, project: Project) -> list[Problem]:
+def _list_notes(context: BuildContext, project: Project) -> list[Problem]:
     """Return what a customer has to know before an image is built and pushed."""
     build = context.build
     notes = list(build.notes)

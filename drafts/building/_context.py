@@ -33,7 +33,7 @@ class Snapshot(NamedTuple):
     fingerprint: str
 
 
-class Context:
+class BuildContext:
     """The folder of a build, with its Dockerfile. ``project`` is the folder of the Compose file.
 
     ``secret_files`` are as in `Project`.

@@ -9,7 +9,7 @@ from copy import deepcopy
 from ...errors import Conflict, NotFound, printable
 from ...models.manager import Manager
 from ...rules import image_form, parse_gwid
-from ..backups._line import check_sole_writer
+from ..backups._lineage import check_sole_writer
 from ._base import RevisionBase
 from ._edits import Edit, Edits, copy_current, edit
 from ._entries import ContainerEntry, ensure_options

@@ -16,7 +16,7 @@ from msgspec.structs import replace
 
 from ...rules import GOOD_TAG, MANIFEST_PATH, VOLUMES_FOLDER, Manifest, Snapshot
 from ...rules.reservation._backups import BEFORE_TAG
-from ..containers._volume_homes import is_half_moved
+from ..containers._data_locations import is_half_moved
 from ..containers._volume_populate import COPY_TIMEOUT, STAGING, is_half_populated
 from ..system._disks import is_pooled, measure_disk
 from ..system._process import run

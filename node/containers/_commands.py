@@ -39,7 +39,7 @@ from ._arguments import (
     tmpfs_owners,
     write_files,
 )
-from ._volume_homes import Homes
+from ._data_locations import Homes
 from ._volume_populate import COPY_TIMEOUT, is_empty, make_folder, make_mountpoints, open_folder, populate_volume
 
 _KILL_TIMEOUT = 10.0  # seconds for a program to end after SIGKILL

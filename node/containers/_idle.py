@@ -12,8 +12,8 @@ from ...rules import unseal_options
 from ..system._disks import mount_disk
 from ..system._tasks import Task
 from ..system._workload import Record
+from ._data_locations import list_volumes_with_data
 from ._lifecycle import IDLE_MARKER, ContainerLifecycle
-from ._volume_homes import list_volumes_with_data
 
 PAUSE = ("/run/podman-init", "-P")  # podman mounts catatonit there, so the image needs no program for this
 

@@ -32,12 +32,12 @@ from ._commands import (
     rewording_program_errors,
     wait_for_exit,
 )
+from ._data_locations import adopt_homes, list_volumes_with_data
 from ._dependencies import Dependencies, EarlyExit
 from ._images import Images, image_name
 from ._legacy import LegacyContainers
 from ._probes import healthcheck_of
 from ._versions import Versions
-from ._volume_homes import adopt_homes, list_volumes_with_data
 from ._watcher import Unhealthy, Watcher, describe_end, report_of, update_report
 from ._zdb import is_configured, start_zdb, zdb_result_data
 

@@ -20,9 +20,9 @@ from ..system._process import run
 from ..system._tasks import Task
 from ..system._workload import Image, LocalWorkload, Record
 from ._commands import Containers, end_program, remove_container, remove_secrets
+from ._data_locations import adopt_homes
 from ._images import Images, image_name
 from ._legacy import LegacyContainers
-from ._volume_homes import adopt_homes
 from ._volume_populate import COPY_TIMEOUT
 
 logger = logging.getLogger(__name__)

@@ -14,7 +14,7 @@ from pathlib import Path, PurePosixPath
 
 from ...rules import Move, find_mountpoint
 from ...rules.hosting._data_layout import is_within
-from ..containers._volume_homes import Homes
+from ..containers._data_locations import Homes
 from ..containers._volume_populate import make_folder, open_folder, path_to
 from ..system._workload import LocalWorkload
 from ._copies import Copies, Copy, list_written_folders, load_copies, save_copies

@@ -8,10 +8,10 @@ from ...bcdb import Filter
 from ...models.replies import Balance
 from ...rules import SIGNING, Case, NextAction, build_backup_status, describe_last_backup, ends_soon
 from ..page._labels import title_of
+from ..page._namesakes import describe_twin
 from ..page._pools import describe_usage
 from ..page._site import PageData, PageRequest, Redirect
 from ..page._state import CHANGING, RUNNING, app_state
-from ..page._twins import describe_twin
 from ..page._waiting import waiting_for
 
 _PAGE_SIZE = 50

@@ -20,12 +20,12 @@ from ..change._devices import devices_of
 from ..page._history import lines_of, merged_lines, read_history
 from ..page._labels import title_of
 from ..page._money import costs_nothing, once_accepted, without_proposal
+from ..page._namesakes import describe_twin, find_namesakes
 from ..page._parts import Item, items_of, part_data
 from ..page._pools import describe_usage
 from ..page._signatures import describe_deletion, signatures_wanted, signings_of
 from ..page._site import REVISING, PageData, PageRequest, sign_path, task_path
 from ..page._state import CHANGING, ENDED, LATE, OFFLINE, STARTING, STOPPED, app_state, can_extend, can_retry
-from ..page._twins import describe_twin, find_namesakes
 from ..page._warnings import warnings_in
 from ._logs import log_data
 from ._payments import payment_data

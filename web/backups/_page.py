@@ -14,8 +14,8 @@ from ...words import size
 from ..change._page import about, changeable, make_planner, may_change
 from ..change._review import own_review
 from ..page._labels import sentence_of
+from ..page._namesakes import find_namesakes
 from ..page._site import PageData, PageRequest
-from ..page._twins import find_namesakes
 
 _OBSTACLES: dict[apps.RestoreObstacle, str] = {
     "ended": "This app has ended.",

@@ -14,6 +14,7 @@ from ...rules.money._due import is_private
 from ...words import date, span
 from ..page._draft_manager import calls_of
 from ..page._labels import line_of, title_of
+from ..page._location import warn_of_relays
 from ..page._money import (
     amount_of,
     describe_late_confirmation,
@@ -22,11 +23,10 @@ from ..page._money import (
     once_accepted,
     payments_in,
 )
+from ..page._namesakes import describe_twin, find_namesakes
 from ..page._pools import select_pools
 from ..page._sign_summary import signing
 from ..page._site import PageData, PageRequest, Redirect, sign_path
-from ..page._twins import describe_twin, find_namesakes
-from ..page._whereabouts import warn_of_relays
 from ._backups import describe_effects, describe_replacement
 from ._diff import Change, Row, changes_in, describe_resources, losses_of, name_of, plan_data, what_stays
 

@@ -12,11 +12,11 @@ from ...rules.money._bills import ACCEPTED_AS_PREPAID
 from ...rules.money._due import is_private
 from ...words import as_sentence, date, span
 from ._labels import contents_of, describe_site, image_of, part_label, present, title_of, variables_of
+from ._location import list_places, warn_of_relays
 from ._money import PAID_DAYS, once_accepted, payments_in, price_rows, without_proposal
 from ._parts import items_of
 from ._site import EXTENDING, PAYMENTS, PageData, PageRequest
 from ._state import describe_end, describe_grace
-from ._whereabouts import list_places, warn_of_relays
 
 _Summary = Iterator[tuple[str, Iterable[str]]]
 

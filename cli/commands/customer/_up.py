@@ -146,7 +146,8 @@ def up(
     if not typed.no_access:
         run.access = typed.access
     with run.open_client(variables=variables) as client, naming_option("unpublish", "--unpublish"):
-        run.carry_out(_make_plan(client, opened, typed, choices), awaits_data=typed.no_start)
+        plan = apps.plan_up_with(client, opened, _read_options(typed, choices))
+        run.carry_out(plan, awaits_data=typed.no_start)
 
 
 def _read_choices(typed: UpFlags, services: list[str]) -> drafts.Choices:
@@ -165,39 +166,27 @@ def _read_choices(typed: UpFlags, services: list[str]) -> drafts.Choices:
     )
 
 
-def _make_plan(client: apps.Client, file: apps.File, typed: UpFlags, choices: drafts.Choices) -> apps.Plan[apps.App]:
-    return client.plan_up(
-        file,
-        name=typed.name,
-        services=choices.services,
-        node=typed.node,
-        farm=typed.farm,
-        gateway=typed.gateway,
-        duration=typed.duration,
-        renew=typed.renew,
-        from_docker=typed.from_docker,
-        no_start=typed.no_start,
-        publish=choices.publish,
-        share=choices.share,
+def _read_options(typed: UpFlags, choices: drafts.Choices) -> apps.UpOptions:
+    return apps.UpOptions(
+        choices=choices,
+        placement=apps.PlacementOptions(
+            node=typed.node, farm=typed.farm, gateway=typed.gateway, duration=typed.duration, no_access=typed.no_access
+        ),
+        backups={
+            "to": typed.backup,
+            "every": typed.backup_every,
+            "max_pause": typed.max_pause,
+            "keep": typed.backup_keep,
+            "memory": typed.backup_memory,
+            "image": typed.backup_image,
+        },
+        consent=apps.Consent(typed.hide_data or (), typed.delete_data or ()),
         unpublish=typed.unpublish or (),
         take_over=typed.take_over or (),
-        profile=choices.profiles,
-        image=choices.images,
-        cpu=choices.cpus,
-        memory=choices.memory,
-        volume_size=choices.volume_sizes,
+        logins=given_logins(typed.registry_login or ()),
         build=typed.build,
         pull=typed.pull,
         force_recreate=typed.force_recreate,
-        registry=typed.registry,
-        registry_login=given_logins(typed.registry_login or ()),
-        backup=typed.backup,
-        backup_every=typed.backup_every,
-        backup_keep=typed.backup_keep,
-        backup_memory=typed.backup_memory,
-        backup_image=typed.backup_image,
-        max_pause=typed.max_pause,
-        hide_data=typed.hide_data or (),
-        delete_data=typed.delete_data or (),
-        no_access=typed.no_access,
+        no_start=typed.no_start,
+        renew=typed.renew,
     )
