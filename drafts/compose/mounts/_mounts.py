@@ -240,7 +240,7 @@ class Mounts:
 
     def _note_propagation(self, part: Part, flags: Sequence[str]) -> None:
         if {"slave", "rslave", "shared", "rshared"}.intersection(flags):
-            self._reader.note(part, "has no propagation: a service sees a disk that is mounted later after a restart")
+            self._reader.note(part, "has no propagation: if you mount a disk there later, restart the service")
 
     def _long(self, part: Part) -> tuple[str, str, str, bool]:
         fields = part.fields()
