@@ -162,6 +162,7 @@ def quoted(mount):
 def test_storage_outside_the_project_is_refused(about):
     (refusal,) = problems_of(f"{service_with('volumes: [rows:/a]')}volumes:\n  rows:\n    {about}\n")
     assert refusal.line == 7
+    assert "up --from-docker" in refusal.message
 
 
 @pytest.mark.parametrize(

@@ -182,6 +182,7 @@ def test_what_works_otherwise_than_in_docker_gets_a_note_with_its_line(fields):
         ("network_mode: host", "service with Docker"),
         ("deploy: {resources: {reservations: {devices: [{driver: gpu}]}}}", "service with Docker"),
         ("ipc: host", "shm_size"),
+        ("group_add: [1500]", "name that in user"),
         ("network_mode: service:vpn", "by their names"),
         ("networks: {default: {ipv4_address: 10.0.0.2}}", "by its name"),
         ("extends: {service: other}", "docker compose config"),

@@ -59,12 +59,12 @@ def typed(here, *argv, stdin=b""):
     return process.returncode, out, err.decode()
 
 
-def log_in(here, gwid="1-3", key=None, **changes):
+def log_in(here, gwid="1-3", key=None, label="", **changes):
     """A connection from the customer's computer, as the commands make it."""
     node = here.nodes[0]
     with here.laptop.network():
         hop = ssh_protocol.Hop(node.address, 2222, node.node_id, gwid)._replace(**changes)
-        return SshConnection(key or here.world.alice.key, [[hop]])
+        return SshConnection(key or here.world.alice.key, [[hop]], label=label)
 
 
 def ask(connection, request, stdin=()):
@@ -199,6 +199,12 @@ def test_a_command_waits_until_a_new_agent_has_found_the_running_container(here)
         assert inside(here, "echo found") == "found"
     finally:
         programs.repair()
+
+
+def test_a_refusal_of_the_node_names_the_service_as_the_customer_knows_it(here):
+    with log_in(here, label="shop/web") as connection, pytest.raises(InputError) as refused:
+        ask(connection, ssh_protocol.Backup())
+    assert str(refused.value) == "shop/web is not a backup container"
 
 
 @pytest.mark.long
