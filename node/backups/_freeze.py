@@ -25,6 +25,8 @@ from ._failures import Interrupted, PauseTooLong
 
 _NOTE = "paused"
 """The file of a backup container with the cgroups that it has paused."""
+_ENTRY_TIME = 10.0  # seconds in which podman brings a command into a container, also on a slow machine
+_ENTRY_INTERVAL = 0.05  # seconds
 
 
 class Freeze:
@@ -32,6 +34,7 @@ class Freeze:
 
     def __init__(self, app: App, container: BackupContainer, users: Sequence[Task], limit: float) -> None:
         self._app = app
+        self._task = container.task
         self._podman = container.lifecycle.containers.podman
         self._note = container.task.workload.folder / _NOTE
         self.folders = [disk for disk in container.disks.values() if is_pooled(disk)]
@@ -48,6 +51,7 @@ class Freeze:
         for task in self._users:
             task.thawed = math.inf
         if self.folders:
+            self._await_entries()
             self._paused = time.monotonic()
             freezers = list(map(str, self._find_freezers()))
             self._note.write_text("\n".join(freezers), "utf-8")
@@ -58,6 +62,13 @@ class Freeze:
         if not (process.stdout and process.stdout.readline()):
             reason = self.close()[1].decode(errors="replace").strip().rpartition("\n")[2]
             raise RuntimeError(f"the volumes cannot be frozen: {reason}")
+
+    def _await_entries(self) -> None:
+        """Let commands that have just begun get into their containers. They would fail at one that is paused."""
+        entries = [(task, began) for task in self._users for began in task.entries.copy()]
+        for task, began in entries:
+            while began in task.entries and time.monotonic() < began + _ENTRY_TIME:
+                self._task.sleep(_ENTRY_INTERVAL)
 
     def _find_freezers(self) -> Iterator[Path]:
         """Ask podman, as tasks do not know the programs of an earlier version, or of an earlier agent."""

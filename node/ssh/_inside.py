@@ -216,6 +216,18 @@ def require_running(task: Task) -> None:
 
 
 @contextmanager
+def entering(task: Task, wait: Callable[[float], object]) -> Iterator[None]:
+    """Wait while a backup pauses a container, as nothing can enter it then. The next pause waits for the command."""
+    while True:
+        with task.entering():  # before the look, so that a backup which begins just now sees the command
+            if not (task.is_frozen and task.workload.is_on_pool_node):
+                require_running(task)
+                yield
+                return
+        wait(POLL_INTERVAL)
+
+
+@contextmanager
 def process_of(task: Task) -> Iterator[tuple[Path, Callable[[], bool]]]:
     """Yield the /proc folder of a container's program, safe from PID reuse, and a test whether it still runs."""
     require_running(task)

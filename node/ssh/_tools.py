@@ -22,7 +22,7 @@ from ..system._tasks import Task
 from ..system._workload import Record
 from ..trust._store import Origin
 from ._archives import Archives
-from ._inside import HELD, POLL_INTERVAL, Inside, is_up, process_of, require_running, runs
+from ._inside import HELD, POLL_INTERVAL, Inside, entering, is_up, process_of, runs
 from ._keeper import Job
 from ._keys import Keys
 from ._messages import Answer
@@ -184,9 +184,6 @@ class Tools:
 
     def _exec(self, work: Work, task: Task, argv: list[str], request: protocol.Exec | protocol.Run) -> int:
         self._require_consent()
-        while task.is_frozen and task.workload.is_on_pool_node:  # nothing can enter a paused container
-            work.wait(POLL_INTERVAL)
-        require_running(task)
         command = ["podman", "exec", "--interactive", "--detach-keys="]
         if request.user:
             command.append(f"--user={request.user}")
@@ -196,7 +193,7 @@ class Tools:
             command.append("--tty")
             if "TERM" not in request.env:
                 command.append(f"--env=TERM={work.terminal}")
-        with _passing_variables(request.env) as options:
+        with entering(task, work.wait), _passing_variables(request.env) as options:
             job = Job(0, [*command, *options, "--", task.workload.name, *argv])
             return work.run(job, self._inside.podman_of(task.workload).env, reads=True)
 

@@ -76,6 +76,7 @@ class Task:
         self.is_ending = False  # whether the node is waiting for its program to end
         self.thawed = 0.0  # when a backup last thawed its volumes, by `time.monotonic`; infinite during a freeze
         self.intervened = 0.0  # when `intervening` last ended, likewise
+        self.entries: list[float] = []  # when each `entering` began that has not ended, likewise
         self._changed = changed
         self._news = news
         self._is_cancelled = False
@@ -124,6 +125,16 @@ class Task:
             yield
         finally:
             self.intervened = time.monotonic()
+
+    @contextmanager
+    def entering(self) -> Iterator[None]:
+        """Tell backups that a command of the customer has set out for its container."""
+        began = time.monotonic()
+        self.entries.append(began)
+        try:
+            yield
+        finally:
+            self.entries.remove(began)
 
     @contextmanager
     def copying(self) -> Iterator[None]:

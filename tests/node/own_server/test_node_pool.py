@@ -5,9 +5,11 @@ import mmap
 import shlex
 import shutil
 import signal
+from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 from support.machines.backed_up import BACKUP, FILES, ROWS, WRITER, Writer, prepare_grid
+from support.machines.node_faults import Programs
 from support.machines.node_grids import lacks
 from support.machines.real_node import pool_of
 from support.machines.releases import command_of_release
@@ -49,6 +51,23 @@ def test_a_backup_pauses_the_app_and_has_both_folders_from_one_moment(app):
     assert paused_at - files["/volumes/files/count"]["size"] in (0, 1)
     assert (files["/volumes/rows"]["uid"], files["/volumes/rows"]["permissions"]) == (1000, "drwxr-x---")
     app.wait_for_writes()
+
+
+@pytest.mark.long
+def test_the_pause_of_a_backup_waits_for_a_command_that_is_on_its_way_into_a_container(app):
+    programs = Programs(app.node)
+    programs.plant('case "$*" in *"echo inside") sleep 4;; esac')
+    app.node.restart_agent()
+    until(lambda: not app.back_up_meanwhile().exception(), "the tools of the node")
+    with ThreadPoolExecutor(1) as threads, app.holding("final") as await_pause:
+        with app.holding("backup") as await_warm_pass:
+            asked = app.back_up_meanwhile()
+            await_warm_pass()
+            command = threads.submit(app.ask, WRITER, ssh_protocol.Exec((b"echo", b"inside")))
+            until(lambda: any(call.endswith("echo inside") for call in programs.calls), "the start of podman")
+        await_pause()
+        assert command.result() == b"inside\n"
+    assert asked.result()["id"] in app.list_good()
 
 
 def test_a_full_pool_is_reported_with_its_largest_app_and_the_app_can_be_restarted_and_cleaned_up(app):
