@@ -80,7 +80,7 @@ last-release: install  ## run the quick tests of the last release against this c
 long: long-tests explore crash costs data soak failover fuzz mutants  ## run all trials for hours, to find rare faults
 
 long-tests: install  ## run the tests that take too long for CI; after a failure, it goes on there
-	@$(PARTS) long-nodes short-fuzz --beside long-others --made install
+	@$(PARTS) long-nodes --beside long-others --beside short-fuzz --made install
 
 # These use the processor while the tests with real nodes wait.
 long-others: install

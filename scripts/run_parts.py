@@ -75,17 +75,23 @@ def run_part(folder: Path, part: str, make: Sequence[str], output: TextIO = sys.
         save_outcome(folder, part, Outcome(state, round(time.monotonic() - began), commit))
 
 
-def run_parts(folder: Path, parts: Sequence[str], beside: str | None, make: Sequence[str]) -> None:
-    """Run parts one after another. The output of a part that runs ``beside`` them follows theirs."""
+def run_in_order(folder: Path, parts: Sequence[str], make: Sequence[str], output: TextIO = sys.stdout) -> None:
+    """Run parts one after another, until one is interrupted."""
+    for part in parts:
+        run_part(folder, part, make, output)
+        if load_outcome(folder, part).state == "interrupted":
+            return
+
+
+def run_parts(folder: Path, parts: Sequence[str], beside: Sequence[str], make: Sequence[str]) -> None:
+    """Run two rows of parts at the same time. The output of the row ``beside`` follows that of the first."""
     log_file = folder / "beside.log"
     began = time.monotonic() - load_outcome(folder, ALL_PARTS).seconds
     try:
         with log_file.open("w", encoding="utf-8") as log, ThreadPoolExecutor(1) as pool:
-            side_job = pool.submit(run_part, folder, beside, make, log) if beside else None
-            for part in parts:
-                run_part(folder, part, make)
-            if side_job:
-                side_job.result()
+            side_job = pool.submit(run_in_order, folder, beside, make, log)
+            run_in_order(folder, parts, make)
+            side_job.result()
     finally:
         save_outcome(folder, ALL_PARTS, Outcome("", round(time.monotonic() - began)))
         print(log_file.read_text("utf-8", errors="replace"), end="")
@@ -103,7 +109,7 @@ def main() -> int:
     """Run the parts that have not passed, and return 0 if all have passed then."""
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--anew", action="store_true", help="run all parts, whatever has passed before")
-    parser.add_argument("--beside", metavar="PART", help="a further part, which runs at the same time as the others")
+    parser.add_argument("--beside", metavar="PART", action="append", default=[], help="a part of a second row")
     parser.add_argument("--made", metavar="TARGET", help="a prerequisite that the parts must not make again")
     parser.add_argument("name", help="the target that runs this check")
     parser.add_argument("parts", nargs="+")
@@ -117,7 +123,7 @@ def main() -> int:
         run_parts(folder, check.parts, check.beside, make)
     except KeyboardInterrupt:
         print("Interrupted.")
-    outcomes = {part: load_outcome(folder, part) for part in (*check.parts, check.beside) if part}
+    outcomes = {part: load_outcome(folder, part) for part in (*check.parts, *check.beside)}
     print_table(outcomes | {ALL_PARTS: load_outcome(folder, ALL_PARTS)})
     if any(outcome.state != "passed" for outcome in outcomes.values()):
         print(f"`make {check.name}` goes on with what has not passed. With ANEW=1, it runs everything again.")

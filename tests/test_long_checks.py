@@ -69,6 +69,12 @@ def test_a_part_runs_beside_the_others_and_its_failure_counts(tmp_path):
     assert run_parts(tmp_path, *options) == (0, ["beside"], ["first", "second", "third", "beside"])
 
 
+def test_the_parts_beside_the_others_run_one_after_another(tmp_path):
+    (tmp_path / "Makefile").write_text("first second third:\nearly:\n\ttouch done\nlate:\n\trm done\n")
+    parts = ["first", "second", "third", "early", "late"]
+    assert run_parts(tmp_path, "--beside", "early", "--beside", "late") == (0, parts, parts)
+
+
 @pytest.mark.parametrize("workers", ["0", pytest.param("2", marks=pytest.mark.long)])
 def test_a_module_runs_again_until_all_its_tests_pass_in_one_run(tmp_path, workers):
     def run_tests(first, second):

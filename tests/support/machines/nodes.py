@@ -29,6 +29,8 @@ OTHER_PODMAN = os.environ.get("TEST_PODMAN", "")
 
 _OWN_PROCESS = re.compile(r"sh -ec |cat$|ps |busybox httpd |.*( node run |/fork_server\.py$|\.node\.ssh\._listener )")
 _FITHAW = 0xC0045878
+_DPKG_LISTS = Path("/var/lib/dpkg")
+"""``podman info`` lets dpkg read these seven times, only to name the packages of its programs."""
 _SET_UP_PODMAN = """
 mkdir -p /etc/containers /var/lib/containers
 mount --bind etc-containers /etc/containers
@@ -78,6 +80,8 @@ class PodmanHost(Host):
         if not (self.home / "etc-containers").exists():
             self._install_podman()
         self.run("sh", "-ec", _SET_UP_PODMAN)
+        if os.environ.get("TEST_SHORTCUTS") and _DPKG_LISTS.exists():
+            self.run("mount", "-t", "tmpfs", "-o", "ro", "empty", _DPKG_LISTS)
 
     def _install_podman(self):
         for name in ("etc-containers", "var-containers", "bin"):
