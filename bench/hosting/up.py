@@ -18,9 +18,10 @@ from rows import Row, beside_podman, mebibytes, within_budget, without_budget
 from support.machines import applications, public
 from support.machines.hosts import FAR, Host, Internet, Missing
 from support.machines.joining import RentedServer
-from support.machines.nodes import Terminal, missing
+from support.machines.nodes import missing
 from support.machines.public import Authority, NameServer
 from support.machines.registries import Registry
+from support.machines.terminals import Terminal
 from support.waiting import until
 
 PROJECT = Path(__file__).resolve().parents[2] / "tests/node/orders"

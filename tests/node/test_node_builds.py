@@ -4,13 +4,13 @@ import json
 
 import pytest
 from support.machines.applications import FILES
-from support.machines.clones import Clone
 from support.machines.hosts import FAR
 from support.machines.images import busybox
 from support.machines.joining import RentedServer
 from support.machines.node_grids import application, public_around
 from support.machines.nodes import PodmanHost
 from support.machines.registries import LOGIN, Registry
+from support.machines.terminals import Clone
 from support.waiting import until
 
 from workloadmanager.signing import Key

@@ -15,9 +15,9 @@ from support.machines.firewalls import REJECTS
 from support.machines.hosts import FAR, HOME, Host, Internet
 from support.machines.images import busybox
 from support.machines.joining import NewMachine, RentedServer
-from support.machines.nodes import Terminal
 from support.machines.public import Authority, HomeRouter, NameServer
 from support.machines.registries import Registry
+from support.machines.terminals import Terminal
 from support.waiting import until
 
 pytestmark = pytest.mark.node

@@ -5,11 +5,11 @@ import os
 import shutil
 
 import pytest
-from support.machines.clones import Clone
 from support.machines.ledger import PATIENCE
 from support.machines.node_grids import application
 from support.machines.own_server import kill_during_upload, read_status, set_up_server
 from support.machines.real_node import Revisions
+from support.machines.terminals import Clone
 from support.waiting import until
 
 from workloadmanager.rules.hosting._uploads import UPLOADED

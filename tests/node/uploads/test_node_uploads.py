@@ -6,9 +6,9 @@ import shutil
 import zlib
 
 import pytest
-from support.machines.clones import Clone
 from support.machines.ledger import PATIENCE
 from support.machines.own_server import kill_during_upload, read_status, set_up_server
+from support.machines.terminals import Clone
 from support.saved_images import save_image
 from support.waiting import until
 

@@ -114,20 +114,6 @@ class PodmanHost(Host):
         ]
 
 
-class Terminal(PodmanHost):
-    """A computer on which somebody types ``workloadmanager``. It has podman, to build images."""
-
-    timeout = TIMEOUT
-
-    def type(self, *words, status=0, stdin="", cwd=None):
-        """Run a command, and return all that it printed. With None, it can end with any status."""
-        pipes = {"stdin": subprocess.PIPE, "stdout": subprocess.PIPE, "stderr": subprocess.STDOUT}
-        process = start_command(self, COMMAND, words, text=True, cwd=cwd, **pipes)
-        printed = process.communicate(stdin, self.timeout)[0].strip()
-        assert status in (None, process.returncode), printed
-        return printed
-
-
 class RealNode(PodmanHost):
     """A computer that runs ``workloadmanager node run`` with some options.
 

@@ -1,9 +1,26 @@
-"""A customer's project with its own code, on a computer beside real nodes."""
+"""Where a customer types commands beside real nodes: at a computer of her own, or in the clone of a project."""
 
 import shlex
+import subprocess
 
-from .forks import type_command
+from ..waiting import TIMEOUT
+from .forks import COMMAND, start_command, type_command
 from .ledger import PATIENCE
+from .nodes import PodmanHost
+
+
+class Terminal(PodmanHost):
+    """A computer on which somebody types ``workloadmanager``. It has podman, to build images."""
+
+    timeout = TIMEOUT
+
+    def type(self, *words, status=0, stdin="", cwd=None):
+        """Run a command, and return all that it printed. With None, it can end with any status."""
+        pipes = {"stdin": subprocess.PIPE, "stdout": subprocess.PIPE, "stderr": subprocess.STDOUT}
+        process = start_command(self, COMMAND, words, text=True, cwd=cwd, **pipes)
+        printed = process.communicate(stdin, self.timeout)[0].strip()
+        assert status in (None, process.returncode), printed
+        return printed
 
 
 class Clone:
