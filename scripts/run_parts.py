@@ -84,7 +84,7 @@ def run_in_order(folder: Path, parts: Sequence[str], make: Sequence[str], output
 
 
 def run_parts(folder: Path, parts: Sequence[str], beside: Sequence[str], make: Sequence[str]) -> None:
-    """Run two rows of parts at the same time. The output of the row ``beside`` follows that of the first."""
+    """Run two sequences of parts at the same time. The output of ``beside`` follows that of ``parts``."""
     log_file = folder / "beside.log"
     began = time.monotonic() - load_outcome(folder, ALL_PARTS).seconds
     try:
@@ -109,7 +109,7 @@ def main() -> int:
     """Run the parts that have not passed, and return 0 if all have passed then."""
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--anew", action="store_true", help="run all parts, whatever has passed before")
-    parser.add_argument("--beside", metavar="PART", action="append", default=[], help="a part of a second row")
+    parser.add_argument("--beside", metavar="PART", action="append", default=[], help="a part to run in parallel")
     parser.add_argument("--made", metavar="TARGET", help="a prerequisite that the parts must not make again")
     parser.add_argument("name", help="the target that runs this check")
     parser.add_argument("parts", nargs="+")

@@ -30,7 +30,7 @@ OTHER_PODMAN = os.environ.get("TEST_PODMAN", "")
 _OWN_PROCESS = re.compile(r"sh -ec |cat$|ps |busybox httpd |.*( node run |/fork_server\.py$|\.node\.ssh\._listener )")
 _FITHAW = 0xC0045878
 _DPKG_LISTS = Path("/var/lib/dpkg")
-"""``podman info`` lets dpkg read these seven times, only to name the packages of its programs."""
+"""``podman info`` lets dpkg search these again and again, only to name the packages of its programs."""
 _SET_UP_PODMAN = """
 mkdir -p /etc/containers /var/lib/containers
 mount --bind etc-containers /etc/containers
