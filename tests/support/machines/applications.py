@@ -17,7 +17,7 @@ from tempfile import TemporaryDirectory
 from platformdirs import user_cache_path
 
 from .hosts import Missing, run
-from .images import Image, Layer, entry
+from .images import Image, Layer, busybox, entry, folder
 
 CACHE = user_cache_path("workloadmanager-tests") / "layers"
 FILES = Path(__file__).with_name("files")
@@ -52,6 +52,16 @@ ln -s restic-rest-server usr/bin/rest-server
 install -d -m 1777 tmp
 echo root:x:0:0::/root:/bin/sh > etc/passwd
 cd ..
+"""
+_SQLITE = """
+mmdebstrap --quiet --variant=extract --include=sqlite3 bookworm all
+mkdir -p layer/usr/bin layer/usr/lib layer/lib64
+cp all/usr/bin/sqlite3 layer/usr/bin
+for each in 'ld-linux*' 'lib[cmz].so.?' 'libsqlite3.so.?' 'libreadline.so.?' 'libtinfo.so.?'; do
+    find all/lib all/usr/lib -path '*-linux-gnu/*' -name "$each" -exec cp -L {} layer/usr/lib ';'
+done
+ln -s usr/lib layer/lib
+cp layer/usr/lib/ld-linux* layer/lib64
 """
 # Each test pulls its images anew, which takes time for each byte. Debian's wrappers of psql and the like need Perl.
 _SLIM = """
@@ -159,6 +169,13 @@ def debian():
     return Image((_base(), layer), {"Env": [PATH], "Cmd": ["bash"], "StopSignal": "SIGKILL"})
 
 
+def sqlite():
+    """Debian's ``sqlite3`` with busybox. It writes to ``/app/app.db`` in WAL mode; ``files/rows`` says how."""
+    small = busybox({"/bin/rows": (FILES / "rows").read_text(), "/app": folder(mode=0o777)})
+    image = Image((*small.layers, _read(_built(_SQLITE))), {"Env": [PATH], "WorkingDir": "/app"})
+    return image.but(Cmd=["rows", "write", "/app/app.db"])
+
+
 def restic():
     """Stands in for ``restic/restic:0.18.0``."""
     return Image((_read(_built(_RESTIC), "*rest-server"),), {"Env": [PATH], "Entrypoint": ["/usr/bin/restic"]})
@@ -174,15 +191,15 @@ def rest_server():
 def restic_programs():
     """Return a folder with ``restic`` and ``rest-server`` of those images, to be run outside of containers."""
     archive = _built(_RESTIC)
-    folder = archive.with_suffix(".programs")
+    programs = archive.with_suffix(".programs")
     with archive.with_suffix(".lock").open("w") as lock:
         fcntl.flock(lock, fcntl.LOCK_EX)
-        if not folder.exists():
+        if not programs.exists():
             with TemporaryDirectory(dir=CACHE) as work:
                 names = [f"./usr/bin/{name}" for name in ("restic", "rest-server", "restic-rest-server")]
                 run("tar", "-C", work, "-xzf", archive, *names)
-                Path(work, "usr/bin").rename(folder)
-    return folder
+                Path(work, "usr/bin").rename(programs)
+    return programs
 
 
 def _application(name, layer, command, port):
