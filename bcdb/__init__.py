@@ -26,6 +26,7 @@ from .tables._archive_layout import FOLDERS_LAYOUT as FOLDERS_LAYOUT
 from .tables._archive_layout import bar_earlier_versions as bar_earlier_versions
 from .tables._reader import Reader
 from .tables._recent import Appended, Changed
+from .tables._records import DERIVED_COLLECTIONS as DERIVED_COLLECTIONS
 from .tables._records import (
     EVERYTHING,
     Expected,
@@ -49,6 +50,7 @@ from .tables._writer import Change, Hear, Listener, next_origin, origin_name
 
 if TYPE_CHECKING:
     from ._backup import Backup, Contents, Pruned, newest_backup, prune_backups
+    from ._copy import Copy, copy_store
     from ._examine import (
         DatabaseExamination,
         Examination,
@@ -62,10 +64,8 @@ if TYPE_CHECKING:
     )
     from ._maintenance import (
         Compacted,
-        Copy,
         back_up_store,
         compact_store,
-        copy_store,
         keeping_layout,
         restore_store,
         upgrade_store,
@@ -76,6 +76,7 @@ if TYPE_CHECKING:
 else:
     _LAZY_NAMES = {
         "._backup": ["Backup", "Contents", "Pruned", "newest_backup", "prune_backups"],
+        "._copy": ["Copy", "copy_store"],
         "._examine": [
             "DatabaseExamination",
             "Examination",
@@ -89,10 +90,8 @@ else:
         ],
         "._maintenance": [
             "Compacted",
-            "Copy",
             "back_up_store",
             "compact_store",
-            "copy_store",
             "keeping_layout",
             "restore_store",
             "upgrade_store",

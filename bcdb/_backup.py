@@ -151,6 +151,11 @@ def _more(problems: list[str]) -> str:
     return f", and {len(problems) - 1} more" if len(problems) > 1 else ""
 
 
+def is_backup(folder: Path) -> bool:
+    """Return whether a folder with a data file is a backup, rather than a store."""
+    return (folder / _METADATA_FILE).exists()
+
+
 def read_backup(source: Path) -> Backup:
     """Return the metadata of a backup. Raise `InputError` if it is missing, or has an unknown format."""
     try:

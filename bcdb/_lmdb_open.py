@@ -18,6 +18,7 @@ from ..errors import Conflict, InputError, NotFound, Unavailable, WorkloadManage
 from . import _files as files
 from ._lmdb import LmdbTables, LmdbView, refuse_open, translated
 from .tables import _keys as keys
+from .tables._lineage import new_store_id
 from .tables._records import Progress
 from .tables._transaction import TablesTransaction
 from .tables._view import COUNTERS, PENDING
@@ -71,7 +72,7 @@ def open_memory(map_size: int = MAP_SIZE) -> LmdbTables:
     with translated(files.MEMORY), TemporaryDirectory(prefix="bcdb-") as folder:
         tables = LmdbTables(_environment(Path(folder), map_size, sync=False), files.MEMORY)
         with tables.environment.begin(write=True) as transaction:
-            tables.open_tables(transaction)
+            _create_tables(tables, transaction)
         return tables
 
 
@@ -215,6 +216,7 @@ def _make_files(directory: Path, map_size: int) -> None:
                         tables.environment.begin(write=True) as transaction,
                     ):
                         _write_layout(tables.environment, transaction)
+                        _create_tables(tables, transaction)
                 opened(directory, map_size).close()
         except Conflict as error:  # another process may be creating them
             # Or it has the store open, and LMDB's lock file was removed: with a new one, two processes could write.
@@ -223,6 +225,11 @@ def _make_files(directory: Path, map_size: int) -> None:
             time.sleep(0.01)
     if not data.stat().st_size:
         raise _truncated(directory, "0 bytes")
+
+
+def _create_tables(tables: LmdbTables, transaction: lmdb.Transaction[bytes]) -> None:
+    tables.open_tables(transaction)
+    transaction.put(keys.STORE_ID, new_store_id(), db=tables.handles[COUNTERS])
 
 
 def _write_layout(environment: lmdb.Environment, transaction: lmdb.Transaction[bytes]) -> None:

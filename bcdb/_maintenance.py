@@ -1,33 +1,27 @@
-"""Maintenance of whole stores: backing up, restoring, compacting, upgrading and copying."""
+"""Maintenance of whole stores: backing up, restoring, compacting and upgrading."""
 
-import heapq
-from collections.abc import Iterable, Iterator, Sequence
-from contextlib import ExitStack, contextmanager
+import os
+from collections.abc import Iterator
+from contextlib import ExitStack, contextmanager, suppress
 from dataclasses import dataclass
-from functools import partial
-from itertools import groupby, islice
-from operator import itemgetter
 from pathlib import Path
 from tempfile import TemporaryDirectory
 from typing import NamedTuple
 
-from ..errors import Conflict, InputError, NotFound, Unavailable
+from ..errors import Conflict, InputError, NotFound, Unavailable, WorkloadManagerError
 from ..private_files import new_private_file
-from ._backup import Backup, Contents, backed_up, copy_backup, read_copy, refuse_problems
+from ..words import count
+from ._backup import Backup, Contents, backed_up, copy_backup, is_backup, read_copy, refuse_problems
 from ._files import DATA_FILE, is_database, locked, made_beside, made_inside, path_exists, require_folder
-from ._lmdb import LmdbView
-from ._lmdb_open import LAYOUT, closed_store, find_earlier_layout, open_exclusively, opened, upgrade_tables
+from ._lmdb import LmdbView, translated
+from ._lmdb_open import LAYOUT, closed_store, find_earlier_layout, lock_shared, open_exclusively, opened, upgrade_tables
 from ._open import import_postgres, open_store
 from ._restored import mark_restored
-from ._store import Store
-from .tables._archive import CounterEntry, DocumentEntry, Entry, KeyedEntry, PendingEntry, ReservationEntry, store_entry
+from .tables._archive import count_entries
 from .tables._check import check_tables
 from .tables._reader import TablesReader
-from .tables._records import Progress, Upgraded, counted
-from .tables._transaction import Transaction, fixed_fields
-
-Difference = tuple[Entry | None, Entry | None]  # an entry in the source of a copy, and in the target
-_COPY_BATCH_SIZE = 200  # how many differences are written to a copy in one change
+from .tables._records import Progress, Upgraded
+from .tables._view import INDEX, TABLES
 
 
 @dataclass(frozen=True, slots=True)
@@ -81,11 +75,14 @@ def keeping_layout(path: str | Path) -> Iterator[Readable]:
         yield Readable(copy, layout)
 
 
-def restore_store(source: str | Path, target: str | Path, progress: Progress | None = None) -> Contents:
+def restore_store(
+    source: str | Path, target: str | Path, progress: Progress | None = None, *, replace: bool = False
+) -> Contents:
     """Make a new store from a backup or an archive, and check it.
 
-    It never overwrites a store. Restore into a new folder, stop the server, and swap the folders. The new store
-    skips the ids that may have been assigned since the backup (``docs/reference/recovery.md``).
+    A store at ``target`` is a `Conflict`, unless ``replace`` is set. Then no process may have it open, and it stays
+    until the new one is checked. The new store skips the ids that may have been assigned since the backup
+    (``docs/reference/recovery.md``).
     """
     require_folder(source)
     source = Path(source)
@@ -94,7 +91,7 @@ def restore_store(source: str | Path, target: str | Path, progress: Progress | N
             raise NotFound(f"there is no backup {source}")
     except OSError as error:
         raise Unavailable(f"the backup {source} cannot be read: {error.strerror}") from error
-    with made_beside(Path(target)) as folder:
+    with _staging_restore(Path(target), replace=replace) as folder:
         if source.is_dir():
             copy_backup(source, folder, progress)
         with open_store(folder) as store:
@@ -108,6 +105,30 @@ def restore_store(source: str | Path, target: str | Path, progress: Progress | N
             refuse_problems(store.check(progress))
             store.write(mark_restored)
         return read_copy(folder, checks=False)[1]
+
+
+@contextmanager
+def _staging_restore(target: Path, *, replace: bool) -> Iterator[Path]:
+    """Yield a folder for a new store, which takes the place of ``target`` when the block ends."""
+    if not os.path.isfile(target / DATA_FILE) or is_backup(target):  # noqa: PTH113 - it raises no error
+        with made_beside(target) as folder:
+            yield folder
+        return
+    if not replace:
+        taken = f"there is something at {target} already; name a new folder, or move that one away"
+        raise Conflict(f"{taken}. It is a store, and --replace erases {_describe_entries(target)}")
+    closed_store(target)
+    with translated(str(target)), locked(target, exclusive=True, timeout=0), made_inside(target) as folder:
+        yield folder
+
+
+def _describe_entries(path: Path) -> str:
+    """Say how much a store of any layout holds, without changing it. It may be damaged, or open in this process."""
+    with suppress(WorkloadManagerError), lock_shared(path), opened(path, reading=True) as tables, translated(str(path)):
+        tables.open_tables(names=[table for table in TABLES if table != INDEX])
+        with LmdbView(tables) as view:
+            return f"its {count(count_entries(view), 'entry', 'entries')}"
+    return "all that it holds"
 
 
 def compact_store(path: str | Path, progress: Progress | None = None) -> Compacted:
@@ -156,80 +177,3 @@ def upgrade_store(path: str | Path, *, keep: str | Path | None = None, progress:
 
         upgrade_tables(tables, progress, before_commit)
         return Upgraded(before, LAYOUT)
-
-
-class Copy(NamedTuple):
-    """The result of copying a store: entries of the source, and entries written to or removed from the target."""
-
-    entries: int
-    changed: int
-
-
-def copy_store(source: Store, target: Store, progress: Progress | None = None, *, replace: bool = False) -> Copy:
-    """Copy a store to another one, as it was when the copy began.
-
-    Only differences are written: copy once while the source is in use, and again after its last change, which is fast.
-    If the target is not an earlier state of the source, it is replaced in one transaction. A target with reservations
-    of another grid is a `Conflict`, unless ``replace`` is set. Others cannot use the target meanwhile.
-    """
-    if not replace:
-        _refuse_foreign_target(source, target)
-    try:
-        with source.entries() as (total, wanted), target.entries() as (_, found):
-            changed = 0
-            differences = _differences(counted(wanted, progress, total), found)
-            while batch := list(islice(differences, _COPY_BATCH_SIZE)):
-                target.write(partial(_write, batch))
-                changed += len(batch)
-            return Copy(total, changed)
-    except Conflict:
-        with source.entries() as (total, wanted), target.rewriting(replace=True) as transaction:
-            for _, entry in counted(wanted, progress, total):
-                store_entry(transaction, entry)
-            return Copy(total, total)
-
-
-def _refuse_foreign_target(source: Store, target: Store) -> None:
-    """Raise `Conflict` if the target has data that the source does not have: the two may have been swapped."""
-    with source.entries() as (ours_total, _), target.entries() as (theirs_total, _):
-        if theirs_total and not ours_total:  # otherwise, extra documents may have been deleted from the source
-            message = "the source is empty, and the target is not: swap the two, or empty the target with --replace"
-            raise Conflict(message)
-    with source.read() as ours, target.read() as theirs:
-        for record in theirs.find():
-            known = ours.get(record.id)
-            if known is None or fixed_fields(known) != fixed_fields(record):
-                message = f"the target holds a reservation {record.id} that the source does not have"
-                raise Conflict(f"{message}; copy into a new store, or replace everything in this one with --replace")
-
-
-def _write(differences: Sequence[Difference], transaction: Transaction) -> None:
-    """Write differences. Raises `Conflict` if the target has other data, or a unique value moved between batches."""
-    transaction.note_derived(0)  # the source may lack derived documents
-    for _, found in differences:  # delete first, which can free unique values
-        if isinstance(found, PendingEntry):
-            transaction.dequeue(found.node_id, found.reservation_id, found.workload_id)
-        elif isinstance(found, DocumentEntry):
-            transaction.delete_document(found.collection, found.key)
-    for difference in differences:
-        match difference:
-            case None, PendingEntry() | DocumentEntry():
-                pass
-            case ReservationEntry() as wanted, ReservationEntry():
-                transaction.replace(wanted.record)
-            case CounterEntry() as wanted, _ if transaction.raise_number(wanted.name, wanted.value) == wanted.value:
-                pass
-            case Entry() as wanted, None | DocumentEntry() if not isinstance(wanted, CounterEntry):
-                store_entry(transaction, wanted)
-            case _:
-                raise Conflict("the target has data that the source never had")
-
-
-def _differences(wanted: Iterable[KeyedEntry], found: Iterable[KeyedEntry]) -> Iterator[Difference]:
-    """Yield what differs between two stores, whose entries come in the same order."""
-    ours = ((key, "wanted", entry) for key, entry in wanted)
-    theirs = ((key, "found", entry) for key, entry in found)
-    for _, rows in groupby(heapq.merge(ours, theirs), key=itemgetter(0)):
-        sides = {side: entry for _, side, entry in rows}
-        if sides.get("wanted") != sides.get("found"):
-            yield sides.get("wanted"), sides.get("found")

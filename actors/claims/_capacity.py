@@ -10,7 +10,7 @@ from typing import NamedTuple
 
 import msgspec
 
-from ...bcdb import Filter, Key, Reader, Transaction
+from ...bcdb import DERIVED_COLLECTIONS, Filter, Key, Reader, Transaction
 from ...errors import Problem
 from ...rules import (
     NOTHING,
@@ -37,7 +37,6 @@ from ._reservation_names import RESERVATION_NAMES
 RESERVED = "node_reserved"
 """The collection with the sums, by node id."""
 _EARLIER_RESERVED = "reserved_room"  # the sums of earlier versions, which rebuild them if they are missing
-_DERIVED = (RESERVED, _EARLIER_RESERVED, HELD, FREE_SUMS, RESERVATION_NAMES, POSTINGS, MONTHS, BORROWERS)
 
 _ADDED: Key = 0
 """The key of the document that says which reservations are in the sums."""
@@ -119,7 +118,7 @@ def reserved_in(reader: Reader, node_id: str = "") -> Mapping[str, Reserved]:
     return {str(key): _decode(stored) for key, stored in reader.documents(RESERVED) if key != _ADDED}
 
 
-def drop_derived_documents(transaction: Transaction, collections: Iterable[str] = _DERIVED) -> None:
+def drop_derived_documents(transaction: Transaction, collections: Iterable[str] = DERIVED_COLLECTIONS) -> None:
     """Delete the derived documents: capacity, earnings, and who holds names and ports. The next use rebuilds them."""
     for collection in collections:
         for key, _ in transaction.documents(collection):

@@ -9,6 +9,8 @@ import psycopg
 from psycopg import errors
 
 from ...errors import InputError, NotFound
+from ..tables._keys import STORE_ID
+from ..tables._lineage import new_store_id
 from ._connections import SCAN_TIMEOUT, Connection, Connections, translated
 
 LAYOUT = 12  # the version of the tables
@@ -106,8 +108,9 @@ def require_tables(url: str) -> None:
 
 def _create(connection: Connection) -> int:
     """Create the tables, and return 0; or the layout, if another server has just created them."""
+    values = ", ".join(f"decode('{value.hex()}', 'hex')" for value in (STORE_ID, new_store_id()))
     try:
-        connection.execute("; ".join(("BEGIN", *_TABLES, "COMMIT")))
+        connection.execute("; ".join(("BEGIN", *_TABLES, f"INSERT INTO counter VALUES ({values})", "COMMIT")))
     except (errors.UniqueViolation, errors.DuplicateTable, errors.DuplicateObject) as error:
         connection.rollback()
         if layout := find_layout(connection, LOCK_LAYOUT):

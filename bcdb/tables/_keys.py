@@ -23,6 +23,9 @@ BACKUP_FAILED = OWN * 3  # counter: the time of the last backup that failed
 LAST_COMMIT = OWN + b"\xfe"  # counter: the number of the last commit that changed reservations
 BACKUP_NAME = OWN + b"\xfd"  # counter: a random number that identifies the store in its backups
 LAST_DERIVED = OWN + b"\xfc"  # counter: the last reservation from which the host has derived its documents
+STORE_ID = OWN + b"\xfb"  # counter: a random number that a store gets when it is created
+COPY_MARK = OWN + b"\xfa"  # what the last copy into the store has left
+VERSIONS = OWN + b"\x01", OWN + b"\x41"  # the range of the keys that `version` returns
 RING = OWN * 4  # the prefix of the rows with the ids that recent commits changed; it sorts after all counters
 MAILBOX = OWN * 5  # the prefix of the rows of the mailbox; it sorts after the ring
 

@@ -22,6 +22,18 @@ Progress = Callable[[int, int], None]
 HOST_PREFIX = "workloadmanager:"
 """Begins the name of each new collection or counter of the host. No package can claim such a name."""
 
+DERIVED_COLLECTIONS = (
+    "customer_borrower",
+    "customer_free",
+    "farm_months",
+    "node_held",
+    "node_reserved",
+    "reservation_name",
+    "reservation_postings",
+    "reserved_room",  # `node_reserved` of earlier versions
+)
+"""The collections that the host makes again from the reservations if they are missing."""
+
 MAXIMUM_NUMBER = 2**63 - 1  # the highest id, epoch, deadline, counter or numeric document key
 MAXIMUM_BODY = 64 * 1024 * 1024  # the longest document, in bytes
 _PROGRESS_INTERVAL = 512  # items between two calls of a `Progress`

@@ -22,7 +22,7 @@ from ._recovery import AFTER_RESTORE
 Archive = Annotated[str, Argument(metavar="FILE", help="An archive; - is stdin.")]
 Source = Annotated[str, Argument(metavar="FROM", help="The source.")]
 Target = Annotated[str, Argument(metavar="TO", help="The target; it is created if needed.")]
-Replace = Annotated[bool, Option("--replace", help="Replace another grid's reservations in TO.")]
+Replace = Annotated[bool, Option("--replace", help="Erase what only the target store has.")]
 Folder = Annotated[str, Argument(metavar="FOLDER", help="A new folder.")]
 Compact = Annotated[bool, Option("--compact", help="Leave out unused space.")]
 LAST = "Back up into a new subfolder of FOLDER, and keep only N backups of the store there."
@@ -79,15 +79,16 @@ def export(session: Session, file: NewFile) -> None:
 
 
 @command("bcdb import", "backup.bcdb --store new", "zstd -dc backup.zst | workloadmanager bcdb import -")
-def import_archive(session: Session, file: Archive) -> None:
+def import_archive(session: Session, file: Archive, *, replace: Replace = False) -> None:
     """Import an archive into an empty store: all of it, or nothing.
 
+    A store that holds anything needs --replace; stop its servers first.
     If the grid has been in use since the export, run `recovery begin` before you start the server.
     """
     if Path(file).is_dir():
         raise InputError(f"{file} is a folder, not an archive; use bcdb restore for a backup")
     with open_input(file) as stream, session.store(new=True) as store, show_progress(session, "Importing") as progress:
-        count = store.load(stream, progress)
+        count = store.load(stream, progress, replace=replace)
     session.say({"entries": count}, f"Imported {counted(count, 'entry', 'entries')}.")
 
 
@@ -96,13 +97,14 @@ def copy(session: Session, source: Source, target: Target, *, replace: Replace =
     """Copy a store to another one: a folder, or a database.
 
     Copy while the source is in use, then stop its servers and copy again: only differences are written. An
-    interrupted copy continues where it stopped. At the end, both stores are compared.
+    interrupted copy continues where it stopped. At the end, both stores are compared. If TO holds anything that
+    does not come from FROM, the copy needs --replace.
     """
     with session.store(source) as one, bcdb.open_store(target) as other:
         with show_progress(session, "Copying") as progress:
             copied = bcdb.copy_store(one, other, progress, replace=replace)
         with show_progress(session, "Comparing") as progress:
-            left = bcdb.copy_store(one, other, progress, replace=True).changed
+            left = bcdb.copy_store(one, other, progress, replace=replace).changed
         problems = other.check()
     document = {"entries": copied.entries, "changed": copied.changed, "changed_meanwhile": left, "problems": problems}
     way = " to ".join(map(bcdb.without_password, (source, target)))
@@ -146,16 +148,17 @@ def backup(
 
 
 @command("bcdb restore", "backups/monday --store restored", "backups/20* --store restored", "all.bcdb --store restored")
-def restore(session: Session, file: Backups) -> None:
+def restore(session: Session, file: Backups, *, replace: Replace = False) -> None:
     """Make a new store from a backup or an archive, and check it. After an error, there is no new store.
 
-    An existing store is never overwritten: restore into a new folder, stop the server, and swap the folders.
+    Restore into a new folder, stop the server, and swap the folders. An existing store needs --replace, and no
+    process may have it open.
     """
     target = session.folder()
     sources = [Path(each).expanduser() for each in file]
     source = sources[0] if len(sources) == 1 else bcdb.newest_backup(sources)
     with show_progress(session, "Restoring") as progress:
-        made = bcdb.restore_store(source, target, progress)
+        made = bcdb.restore_store(source, target, progress, replace=replace)
     chosen = f" from {source}, the newest of {len(sources)} backups" if len(sources) > 1 else ""
     session.say(
         {"store": str(target), "backup": str(source), **asdict(made)},

@@ -38,6 +38,19 @@ def test_an_archive_makes_the_same_store_again(cli, deployed):
         assert cli("--store", store, "reservation", "get", "1", "--history", "--json").out == before
 
 
+@pytest.mark.parametrize("words", ["copy store new", "import all.bcdb --store new", "restore all.bcdb --store new"])
+@pytest.mark.usefixtures("deployed")
+def test_a_store_with_users_of_its_own_is_replaced_only_with_replace(cli, words):
+    cli("bcdb", "export", "all.bcdb")
+    cli("bcdb", "copy", "store", "new")
+    cli("user", "add", "newcomer", "--no-passphrase", "--store", "new")
+    refused = cli("bcdb", *words.split())
+    assert (refused.status, "--replace" in refused.err, " entries" in refused.err) == (1, True, True)
+    assert "newcomer" in cli("user", "list", "--store", "new").out
+    assert cli("bcdb", *words.split(), "--replace").status == 0
+    assert "newcomer" not in cli("user", "list", "--store", "new").out
+
+
 @pytest.mark.process
 def test_an_archive_goes_through_a_pipe(cli, deployed):
     exported = subprocess.run([*COMMAND, "bcdb", "export", "-"], capture_output=True, check=True, cwd=deployed)
