@@ -7,8 +7,7 @@ from ..errors import Conflict, Unavailable, WorkloadManagerError, printable
 from ..models.documents import Data
 from ..models.replies import StatusSite
 from ..rules.status._labels import AppLabel
-from ..rules.status._updates import describe_lateness
-from ..rules.status._workloads import LATE
+from ..rules.status._phases import decide_phase, describe_lateness
 from ._app import App
 
 
@@ -41,11 +40,12 @@ class Failure(NamedTuple):
     is_reverted: bool = False
     has_logs: bool = False
     is_backup: bool = False
+    phase: str = ""  # of its status
 
     @property
     def is_late(self) -> bool:
         """Whether it runs on, and may still come up."""
-        return self.message.startswith(LATE)
+        return decide_phase("error", self.phase, self.message) == "late"
 
     def __str__(self) -> str:
         if self.is_late:

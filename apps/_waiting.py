@@ -12,8 +12,8 @@ from ..errors import Conflict, Unavailable, printable
 from ..models.documents import Data, Reservation
 from ..models.manager import Manager
 from ..models.replies import ReservationWithHistory, ReservationWithStatus, Status, StatusSite, StatusWorkload
-from ..rules.hosting._uploads import AWAITS_UPLOAD
 from ..rules.status._labels import AppLabel
+from ..rules.status._phases import read_phase
 from ..rules.status._updates import advise_on_updates
 from ..rules.status._workloads import refine_status
 from ..words import as_sentence, is_in
@@ -158,7 +158,7 @@ def _has_reached(manager: Manager, label: AppLabel, state: str, status: Status |
         raise Conflict(f"{label} is suspended", next_step=label.status_command)
     _refuse_absent_nodes(manager, label, status)
     _refuse_ended_parts(manager, label, status)
-    if is_upload_stalled(status) and any(workload.message == AWAITS_UPLOAD for workload in status.workloads):
+    if is_upload_stalled(status) and "awaits_upload" in map(read_phase, status.workloads):
         raise Conflict(f"{label} waits for an image that nobody is uploading", next_step="up")
     return False
 
@@ -221,6 +221,7 @@ def _find_failures(reservation: Reservation, status: Status | None, goals: Colle
             workload.reverted,
             has_logs=bool(workload.image_digest),
             is_backup=workload.workload_id == status.backup.workload_id,
+            phase=read_phase(workload),
         )
         for workload in failed
         if not _is_network_at(workload, unserved, reservation.data_reservation)

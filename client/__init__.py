@@ -23,6 +23,7 @@ if TYPE_CHECKING:
     from ._ssh import SshConnection as SshConnection  # as above
     from .agent._agent import NodeAgent
     from .agent._journal import Entry as Entry  # for the node alone
+    from .agent._types import AwaitsUpload as AwaitsUpload  # for the node alone
     from .agent._types import Changes as Changes  # for the node alone
     from .agent._types import InProgress, Round, Workload
     from .agent._types import Late as Late  # for the node alone
@@ -35,7 +36,16 @@ else:
         "._ssh": ["SshConnection"],
         ".agent._agent": ["NodeAgent"],
         ".agent._journal": ["Entry"],
-        ".agent._types": ["Changes", "InProgress", "Late", "NotRunning", "Round", "StartFailed", "Workload"],
+        ".agent._types": [
+            "AwaitsUpload",
+            "Changes",
+            "InProgress",
+            "Late",
+            "NotRunning",
+            "Round",
+            "StartFailed",
+            "Workload",
+        ],
     }
     __getattr__, __dir__ = import_on_use(__name__, _LAZY_NAMES)
 

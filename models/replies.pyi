@@ -129,6 +129,8 @@ class StatusWorkload(Protocol):
     offline: bool
     suspended: bool
     ended: bool
+    phase: str
+    running_revision: int
 
 class StatusSite(Protocol):
     name: str

@@ -9,8 +9,6 @@ from pathlib import Path
 from .system._tasks import Task
 from .system._workload import Record
 
-ENDED = "its program has ended, and podman has not said why yet"
-
 # Seconds for podman to say why a program has ended. A job gets longer, as it may have succeeded.
 _SERVICE_DELAY = 5.0
 _JOB_DELAY = 30.0
@@ -43,7 +41,7 @@ def fail_if_dead(task: Task) -> None:
     task.found_dead = min(task.found_dead, now)
     delay = _SERVICE_DELAY if task.workload.options.restart == "always" else _JOB_DELAY
     if now - task.found_dead >= delay:
-        task.fail_if_ok(ENDED)
+        task.fail_if_ok("its program has ended, and podman has not said why yet", "ended")
 
 
 def is_alive(pid: int) -> bool:

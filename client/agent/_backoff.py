@@ -26,6 +26,10 @@ class RestartBackoff:
         """Return whether it is too early for the next attempt. A clock that jumps back ends the wait."""
         return 0 <= now - self._since < self._delay
 
+    def has_lasted(self, now: float) -> bool:
+        """Return whether the last attempt is older than the shortest delay."""
+        return now - self._since >= _FIRST_BACKOFF
+
     def is_at_maximum(self) -> bool:
         """Return whether the delay has reached its maximum. Further failures to start are then not reported."""
         return self._delay == _MAX_BACKOFF

@@ -5,9 +5,9 @@ from collections.abc import Collection, Iterable, Sequence
 from graphlib import CycleError, TopologicalSorter
 
 from ...rules import parse_gwid
-from ...rules.status._workloads import LATE
 from ._content import is_backup, is_stopped, name_of, needs_of, volumes_of
 from ._journal import Entry
+from ._reports import read_reported_phase
 from ._types import InProgress, Phase, Workload, revision_of
 from ._workload import TrackedWorkload
 
@@ -111,7 +111,7 @@ def _wait_for_dependencies(workload: Workload, siblings: Iterable[TrackedWorkloa
             continue
         entry = other.entry
         is_job = needs[name] == "service_completed_successfully"
-        is_late = entry.failure.startswith(LATE)  # it runs on, and may be migrating
+        is_late = read_reported_phase(entry) == "late"  # it runs on, and may be migrating
         if entry.step or (has_run and (is_late or not other.is_settled)):
             raise InProgress(f"waiting for {name}")
         is_together = entry.asked == revision_of(workload.content) and needs[name] == "service_healthy"

@@ -235,7 +235,7 @@ class Reconciler:
         if entry is not None and entry.state == "deleted":  # the report was refused before
             entry.pending = True
         elif entry is not None and entry.is_spared:
-            self._reports.send_progress(gwid, _SPARED)
+            self._reports.send_progress(gwid, InProgress(_SPARED))
         elif self._try("deleted", self._callbacks.delete, workload):
             logger.info("workload %s is deleted", gwid)
             self._forget(gwid)
@@ -248,7 +248,7 @@ class Reconciler:
         try:
             function(workload)
         except InProgress as progress:
-            self._reports.send_progress(workload.workload_id, str(progress))
+            self._reports.send_progress(workload.workload_id, progress)
         except Exception as error:  # noqa: BLE001 - as above
             gwid = workload.workload_id
             logger.warning("workload %s could not be %s, and is retried: %s", gwid, what, in_words(error))

@@ -6,6 +6,7 @@ from collections.abc import Callable, Mapping
 from contextlib import suppress
 from copy import deepcopy
 from dataclasses import dataclass, field
+from functools import partial
 from typing import Any, Literal, cast
 
 from msgspec.structs import replace
@@ -16,13 +17,15 @@ from ...models.calls import CallMethods
 from ...rules import ResultState, WorkloadKind, embedded_text
 from ...rules.reservation._reports import INTERIM_FIELD
 from ...rules.reservation._runs import parse_runs
+from ...rules.status._phases import decide_phase
 from ...rules.status._updates import ON_TRIAL
 from ._journal import Entry, Journal
-from ._types import MAX_MESSAGE_LENGTH, Round, one_line
+from ._types import MAX_MESSAGE_LENGTH, AwaitsUpload, InProgress, Round, one_line, revision_of
 
 logger = logging.getLogger("workloadmanager.client._node_agent")
 
 _FINAL = (Conflict, InputError, NotFound, PermissionDenied)  # errors after which a report is not repeated
+_MARKS = ("since", "reverted", "running_revision")  # what `data_json_of` adds
 
 
 @dataclass(slots=True)
@@ -37,7 +40,7 @@ class Reports:
     round: Round = field(default_factory=Round)
     error: WorkloadManagerError | None = None  # of a call in this round
     settled: set[str] = field(default_factory=set)  # the workloads whose result is not worth sending again
-    _last_progress: dict[str, str] = field(default_factory=dict)  # the last progress of each workload
+    _last_progress: dict[str, object] = field(default_factory=dict)  # the last progress of each workload
     _compared: dict[str, object] = field(default_factory=dict)  # what `has_data` last found in each result
 
     def record(
@@ -60,12 +63,16 @@ class Reports:
         self.journal.workloads[gwid] = entry
         self.journal.save()
 
+    def record_phase(self, entry: Entry, phase: str, data: object, failure: str = "") -> None:
+        """Save that a workload is on its way back. Without a ``failure``, the last one stays."""
+        self.record(entry, "failed", {**_as_fields(data), "phase": phase}, failure or entry.failure)
+
     def record_lateness(self, entry: Entry, reason: str, data: object) -> None:
         """Save a result which says that a new version is late. Its change goes on, and gets another result."""
-        self.send_progress(entry.workload["workload_id"], "")
+        self.note_progress(entry.workload["workload_id"])
         if entry.lateness == reason:
             return
-        data_json = data_json_of(entry, {**(data if isinstance(data, Mapping) else {}), ON_TRIAL: True})
+        data_json = data_json_of(entry, {**_as_fields(data), "phase": "late", ON_TRIAL: True})
         entry.result = self._result(replace(entry, data_json=data_json, failure=reason))
         entry.lateness = reason
         entry.pending = True
@@ -74,7 +81,7 @@ class Reports:
     def has_data(self, entry: Entry, data: object) -> bool:
         """Return whether the last result of a workload has some data. An idle node asks this in each round."""
         gwid = entry.workload["workload_id"]
-        parts = data, entry.asked, entry.reverted
+        parts = data, entry.asked, entry.reverted, _find_running_revision(entry)
         if parts == self._compared.get(gwid):
             return True
         if data_json_of(entry, data) != entry.data_json:
@@ -86,20 +93,34 @@ class Reports:
         """Save the last result again, as an answer to what the server asks now."""
         data = json.loads(entry.data_json or "null")
         if isinstance(data, dict) and ("since" in data or "reverted" in data):
-            data = {name: value for name, value in data.items() if name not in ("since", "reverted")}
+            data = {name: value for name, value in data.items() if name not in _MARKS}
         failure = entry.failure
         if not failure and entry.state == "failed":
             failure = "it does not run"
         self.record(entry, entry.state, data, failure)
 
-    def send_progress(self, gwid: str, text: str) -> None:
-        """Send what a workload waits for, once for each message. Older servers lack this call."""
+    def note_progress(self, gwid: str) -> None:
+        """Note that a workload needs another round."""
         if gwid not in self.round.in_progress:
             self.round.in_progress.append(gwid)
-        if text and self._last_progress.get(gwid) != text:
-            self._last_progress[gwid] = text
-            with suppress(WorkloadManagerError, AttributeError):
-                self.client.workload_progress(gwid=gwid, message=text, node_id=self.node_id)
+
+    def send_progress(self, gwid: str, progress: InProgress) -> None:
+        """Send what a workload waits for, once for each message. Older servers lack this call, or its fields."""
+        self.note_progress(gwid)
+        entry = self.journal.workloads.get(gwid)
+        text = str(progress)
+        phase = "awaits_upload" if isinstance(progress, AwaitsUpload) else ""
+        running = _find_running_revision(entry) if entry and entry.asked and entry.has_run else 0
+        if not text or self._last_progress.get(gwid) == (text, running):
+            return
+        self._last_progress[gwid] = text, running
+        with suppress(WorkloadManagerError, AttributeError):
+            send = partial(self.client.workload_progress, gwid=gwid, message=text, node_id=self.node_id)
+            if phase or running:
+                with suppress(InputError):
+                    send(phase=phase, running_revision=running)
+                    return
+            send()
 
     def send(self, gwid: str) -> None:
         """Report the state of a workload, unless that is done or the server was unavailable in this round."""
@@ -116,7 +137,8 @@ class Reports:
         data = json.loads(entry.data_json or "null")
         data = data if isinstance(data, dict) else {}
         data.pop("since", None)  # so an older server refuses it, and does not take it for the outcome
-        data_json = embedded_text({**data, "reverted": True, INTERIM_FIELD: entry.asked})
+        marks = {"reverted": True, "running_revision": _find_running_revision(entry), INTERIM_FIELD: entry.asked}
+        data_json = embedded_text(data | marks)
         result = self._result(replace(entry, data_json=data_json))
         try:
             with suppress(*_FINAL):
@@ -172,7 +194,36 @@ class Reports:
 
 def data_json_of(entry: Entry, data: object) -> str:
     """Return the data of a result as JSON. For a changed workload, add the version that it refers to."""
-    marks = {name: value for name, value in (("since", entry.asked), ("reverted", bool(entry.reverted))) if value}
-    if marks:
-        data = {**(data if isinstance(data, Mapping) else {} if data is None else {"data": data}), **marks}
+    if entry.asked or entry.reverted:
+        marks = {
+            "since": entry.asked,
+            "reverted": bool(entry.reverted),
+            "running_revision": _find_running_revision(entry),
+        }
+        data = {**_as_fields(data), **{name: value for name, value in marks.items() if value}}
     return embedded_text(data)
+
+
+def get_phase(data: object) -> str:
+    """Return the phase in the data of a result; empty if it has none."""
+    return str(_as_fields(data).get("phase", ""))
+
+
+def read_reported_phase(entry: Entry) -> str:
+    """Return the phase in the last result of a workload."""
+    status = "error" if entry.failure else "ok"
+    return decide_phase(status, get_phase(json.loads(entry.data_json or "null")), entry.failure)
+
+
+def _as_fields(data: object) -> Mapping[str, object]:
+    if isinstance(data, Mapping):
+        return data
+    return {} if data is None else {"data": data}
+
+
+def _find_running_revision(entry: Entry) -> int:
+    """Return the revision that brought the version which runs, or is being started; 0 if the server has lost it."""
+    version = entry.wanted if entry.wanted and entry.step == "changes" else entry.workload
+    if revision_of(version["content"]) > entry.asked:
+        return 0
+    return revision_of(version["content"], "number") or 1

@@ -31,6 +31,10 @@ class InProgress(Exception):
     """Raised by `deploy`, `change` or `delete` to be called again in the next round. The customer sees the text."""
 
 
+class AwaitsUpload(InProgress):
+    """Raised while the node lacks an image that only the customer has."""
+
+
 class Late(InProgress):
     """Raised by `change` for a new version that has missed its time, but must not be rolled back for that."""
 

@@ -1,14 +1,16 @@
 """Finds the versions that reverted services run, so that a revision takes nothing over from a failed one."""
 
-from collections.abc import Collection, Sequence
+from collections.abc import Collection
 from copy import deepcopy
 from dataclasses import replace
+from functools import cache
 
 from ...models.manager import Manager
-from ...models.replies import Revision
+from ...models.replies import StatusWorkload
 from ...rules import image_form, parse_gwid, report_of
+from ...rules.status._phases import find_last_run, list_earlier_revisions
 from ..finishing._kept import drop_known
-from ._base import Customer, RevisionBase, Version, is_signed_by, read_digests
+from ._base import Customer, RevisionBase, Version, is_signed_by
 from ._entries import ContainerEntry
 
 
@@ -16,28 +18,32 @@ def add_running(
     manager: Manager, present: RevisionBase, customer: Customer | None, service_ids: Collection[int]
 ) -> RevisionBase:
     """Return a base in which each reverted one of some services counts with the version that it runs."""
-    reverted_ids = _list_reverted(present).intersection(service_ids)
-    if not reverted_ids:
+    reverted = {number: status for number, status in _list_reverted(present).items() if number in service_ids}
+    if not reverted:
         return present
     history = manager.reservation_revisions(reservation_id=present.id).revisions
+
+    @cache
+    def read(number: int) -> tuple[Version, bool]:
+        """Return a revision, and whether it has the signature of the customer."""
+        (revision,) = manager.reservation_revisions(reservation_id=present.id, number=number).revisions
+        is_own = customer is None or is_signed_by(customer, present.id, revision)
+        return Version.read(manager, revision.json, number), is_own
+
     running = {}
     kept = dict[str, str]()
-    for service_id in reverted_ids:
+    for service_id, status in reverted.items():
         failed = present.current.services[service_id]
-        good = [past.number for past in history if past.outcome == "ok" or service_id in read_digests(past)]
-        number = max(good, default=0)
-        if not number:
-            running[service_id] = _with_pull(failed, 0)
-            continue
-        (revision,) = manager.reservation_revisions(reservation_id=present.id, number=number).revisions
-        version = Version.read(manager, revision.json, number)
-        service = version.services.get(service_id, failed)
-        is_own = customer is None or is_signed_by(customer, present.id, revision)
-        if is_own and service.name == failed.name and not _may_run_later_version(history, service_id, number):
+        signed = (version for version, is_own in map(read, list_earlier_revisions(status, history)) if is_own)
+        version = next(signed, None)
+        service = version.services.get(service_id, failed) if version else failed
+        if version and service.name == failed.name:
             running[service_id] = service
             kept |= drop_known(version.kept, present.current.kept)
+        elif last_run := find_last_run(history, service_id):
+            running[service_id] = _with_pull(failed, read(last_run)[0].get_options(service_id).get("pull", 0))
         else:
-            running[service_id] = _with_pull(failed, service.options.get("pull", 0))
+            running[service_id] = _with_pull(failed, 0)
     return replace(present, running=running, running_kept=kept)
 
 
@@ -49,18 +55,11 @@ def pin_image(image: str, digest: str) -> str:
     return f"{start}/{last.partition(':')[0]}@{digest}"
 
 
-def _list_reverted(present: RevisionBase) -> set[int]:
-    """Return the ids of the workloads that their nodes have rolled back, even if the earlier version fails too."""
-    settled = {status.workload_id for status in present.reply.status.workloads if status.status != "pending"}
-    results = [result for result in present.reply.reservation.results if result.workload_id in settled]
-    return {parse_gwid(result.workload_id).workload_id for result in results if report_of(result).reverted}
-
-
-def _may_run_later_version(history: Sequence[Revision], service_id: int, number: int) -> bool:
-    """Return whether a version after some revision can have passed its trial, and crashed before the next one came."""
-    later = [revision for revision in history if revision.number > number and revision.since]
-    changes = [revision for revision in later if any(step.workload_id == service_id for step in revision.plan)]
-    return any(revision.outcome == "failed" for revision in changes[:-1])
+def _list_reverted(present: RevisionBase) -> dict[int, StatusWorkload]:
+    """Return the workloads that their nodes have rolled back by id, even if the earlier version fails too."""
+    gwids = {result.workload_id for result in present.reply.reservation.results if report_of(result).reverted}
+    settled = [status for status in present.reply.status.workloads if status.status != "pending"]
+    return {parse_gwid(status.workload_id).workload_id: status for status in settled if status.workload_id in gwids}
 
 
 def _with_pull(service: ContainerEntry, pull: int) -> ContainerEntry:

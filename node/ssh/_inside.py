@@ -25,7 +25,6 @@ from ..system._tasks import Task, Tasks
 from ..system._workload import Image, LocalWorkload, Record
 from ..trust._store import Origin
 
-HELD = "it is held for a command of its customer"
 """The progress of a container that is idle."""
 POLL_INTERVAL = 0.1  # seconds between two looks at a container that a tool waits for
 
@@ -157,11 +156,11 @@ class Inside:
                     held = restart.new
                     break
                 task = find_task()
-                restart = None if task.status[1] == HELD else self._ask(task, work)
+                restart = None if task.phase == "held" else self._ask(task, work)
             if restart is None or restart.work is not work:
                 raise Conflict(f"{task.workload.gwid} is busy with another of your commands; try again after it")
             wait(POLL_INTERVAL)
-        while held.status[1] != HELD:
+        while held.phase != "held":
             if held.is_finished:
                 reason = held.status[1] or "it is being changed or deleted"
                 raise Conflict(f"{held.workload.gwid} cannot be started without its program: {reason}")
@@ -179,7 +178,7 @@ class Inside:
 
     def _hold(self, released: threading.Event, task: Task) -> None:
         task.pid = start_idle(self._lifecycle, task)
-        task.set("pending", HELD)
+        task.set("pending", "it is held for a command of its customer", "held")
         task.wait_until(released.is_set)
         task.pid = 0
         task.set("pending")

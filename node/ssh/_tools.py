@@ -22,7 +22,7 @@ from ..system._tasks import Task
 from ..system._workload import Record
 from ..trust._store import Origin
 from ._archives import Archives
-from ._inside import HELD, POLL_INTERVAL, Inside, entering, is_up, process_of, runs
+from ._inside import POLL_INTERVAL, Inside, entering, is_up, process_of, runs
 from ._keeper import Job
 from ._keys import Keys
 from ._messages import Answer
@@ -214,7 +214,7 @@ class Tools:
     def _entered(self, work: Work, *, stops: bool) -> Iterator[Task]:
         """Yield the task of the running container. Hold it idle instead if it does not run, or with ``stops``."""
         task = self._task()
-        while not stops and runs(task) and task.state == "pending" and task.status[1] != HELD:
+        while not stops and runs(task) and task.state == "pending" and task.phase != "held":
             work.wait(POLL_INTERVAL)  # it is starting, and may crash
             task = self._task()
         if is_up(task) and not stops:
@@ -222,7 +222,7 @@ class Tools:
             return
         with self._inside.holding(self._task, work.wait) as held:
             yield held
-        while held.status[1] == HELD:  # so that the customer's next command does not find it held
+        while held.phase == "held":  # so that the customer's next command does not find it held
             work.wait(POLL_INTERVAL)
 
     def _logs(self, work: Work, request: protocol.Logs) -> None:

@@ -12,8 +12,6 @@ from contextlib import contextmanager
 from typing import Literal, NamedTuple, TypeVar
 
 from ...errors import InputError, in_words
-from ...rules.hosting._uploads import AWAITS_UPLOAD
-from ...rules.status._workloads import LATE
 from ..uploads._volume import CodeVolume
 from ._podman import PodmanHangs
 from ._workload import LocalWorkload
@@ -22,8 +20,7 @@ logger = logging.getLogger(__name__)
 
 T = TypeVar("T")
 State = Literal["pending", "ok", "failed"]
-
-PODMAN_HANGS = "podman does not answer on this node"
+TaskPhase = Literal["", "late", "awaits_upload", "awaits_podman", "held", "ended"]
 
 _HANG_BACKOFF = 5.0  # seconds until the retry after podman timed out
 _CANCEL_INTERVAL = 0.2  # seconds between checks for cancellation while a task waits for a semaphore
@@ -31,6 +28,14 @@ _CANCEL_INTERVAL = 0.2  # seconds between checks for cancellation while a task w
 
 class Cancelled(Exception):
     """Ends the thread of a task that was replaced by another."""
+
+
+class Report(NamedTuple):
+    """How a task is doing. It is replaced as a whole, so that other threads read parts that belong together."""
+
+    state: State = "pending"
+    message: str = ""  # what it waits for, or why it failed
+    phase: TaskPhase = ""  # what other code has to know of that
 
 
 class Trial(NamedTuple):
@@ -53,7 +58,7 @@ class Task:
     ) -> None:
         self.workload = workload
         self.deletes = deletes
-        self.status: tuple[State, str] = "pending", ""  # with what it waits for, or why it failed
+        self.report = Report()
         self.result_data: Mapping[str, object] | None = None  # sent to the server with its result
         self.is_created = False  # its network is set up, or its container exists and has populated its volumes
         self.has_started = False  # whether the program of its container was started
@@ -83,8 +88,18 @@ class Task:
         self._wakeup = os.eventfd(0, os.EFD_CLOEXEC)
 
     @property
+    def status(self) -> tuple[State, str]:
+        """Its state, with its message."""
+        state, message, _ = self.report
+        return state, message
+
+    @property
     def state(self) -> State:
-        return self.status[0]
+        return self.report.state
+
+    @property
+    def phase(self) -> TaskPhase:
+        return self.report.phase
 
     @property
     def is_frozen(self) -> bool:
@@ -93,29 +108,29 @@ class Task:
 
     @property
     def is_late(self) -> bool:
-        """Whether its program runs, but should have begun to listen by now."""
-        return self.status[1].startswith(LATE)
+        """Whether its program runs, but should have been ready by now."""
+        return self.phase == "late"
 
     @property
     def is_blocked(self) -> bool:
         """Whether its container waits for an upload or depends on a failed one, directly or indirectly."""
-        if self.status[1] == AWAITS_UPLOAD:
+        if self.phase == "awaits_upload":
             return True
         other = self.waits_for()
         return other is not None and (other.state == "failed" or other.is_blocked)
 
-    def set(self, state: State, message: str = "") -> None:
+    def set(self, state: State, message: str = "", phase: TaskPhase = "") -> None:
         with self._changed:
-            if self.status != (state, message):
-                self.status = state, message
+            if self.report != (state, message, phase):
+                self.report = Report(state, message, phase)
                 self._news.set()
             self._changed.notify_all()
 
-    def fail_if_ok(self, message: str) -> None:
+    def fail_if_ok(self, message: str, phase: TaskPhase = "") -> None:
         """Set its status from another thread, unless its own has got further."""
         with self._changed:
             if self.state == "ok" and not self.is_finished:
-                self.set("failed", message)
+                self.set("failed", message, phase)
 
     @contextmanager
     def intervening(self) -> Iterator[None]:
@@ -188,7 +203,7 @@ class Task:
             outcome = "failed", str(error) if isinstance(error, RuntimeError | InputError) else in_words(error)
         finally:
             with self._changed:
-                self.status = outcome
+                self.report = Report(*outcome)
                 self.finished = time.monotonic()
                 self.is_finished = True
                 self._news.set()
@@ -204,7 +219,7 @@ class Task:
             except PodmanHangs as error:
                 logger.warning("%s; workload %s waits for it", error, self.workload.gwid)
                 if self.state == "pending":
-                    self.set("pending", PODMAN_HANGS)
+                    self.set("pending", "podman does not answer on this node", "awaits_podman")
                 self.sleep(_HANG_BACKOFF)
 
 

@@ -65,5 +65,5 @@ def _has_arrived(app: App, task: Task, digest: str) -> bool:
             raise RuntimeError(f"the snapshot does not have its image; {_ADVICE}")
     message = obstacle or AWAITS_UPLOAD
     if task.status != ("pending", message):
-        task.set("pending", message)
+        task.set("pending", message, "" if obstacle else "awaits_upload")
     return False

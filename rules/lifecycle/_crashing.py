@@ -23,7 +23,8 @@ def is_repeated_run(before: Case, step: Step, event: events.Event) -> bool:
     if before.is_pending(placement, old) and not is_interim(new, before.stamp_of(*row)):
         return False
     if new.state == ResultState.error:
-        return runs.has_exited and report_of(old).image_digest == report_of(new).image_digest
+        report = report_of(new)
+        return (runs.has_exited or report.phase == "recovering") and report_of(old).image_digest == report.image_digest
     known = find_last_crash(read_runs(old))
     latest = find_last_crash(runs)
     if latest and (known is None or latest.time - known.time > HOUR):

@@ -53,20 +53,27 @@ _decode_report = msgspec.json.Decoder(ContainerReport).decode
 def report_of(result: Result | None) -> ContainerReport:
     """Return what a node reports of a container in a result. Missing or malformed fields are empty.
 
-    For other workloads, only ``reverted`` is read.
+    For other workloads, only the fields about their phase and their revision are read.
     """
     if result is None:
         return _NO_REPORT
     is_container = result.category == CATEGORY_OF[WorkloadKind.container]
-    if not is_container and "reverted" not in result.data_json:
+    if not is_container and not any(field in result.data_json for field in ("reverted", "since", "phase")):
         return _NO_REPORT
     try:
         report = _decode_report(result.data_json or "{}")
     except (ValueError, RecursionError):
         return _NO_REPORT
+    common = ContainerReport(
+        reverted=report.reverted,
+        since=report.since,
+        phase=report.phase,
+        running_revision=max(report.running_revision, 0),
+    )
     if not is_container:
-        return ContainerReport(reverted=report.reverted)
-    return ContainerReport(
+        return common
+    return with_fields(
+        common,
         image_digest=report.image_digest if _DIGEST.fullmatch(report.image_digest) else "",
         ports=tuple(filter(_PORT.fullmatch, report.ports[:_MAX_LISTED])),
         http_ports=tuple(filter(is_port, report.http_ports[:_MAX_LISTED])),
@@ -75,7 +82,6 @@ def report_of(result: Result | None) -> ContainerReport:
         mounted_image_volumes=report.mounted_image_volumes[:_MAX_LISTED],
         mounts=report.mounts[:_MAX_LISTED],
         done=report.done,
-        reverted=report.reverted,
         stopped=report.stopped,
         suspended=report.suspended,
         written_copies=report.written_copies and report.written_copies[:_MAX_LISTED],

@@ -48,7 +48,8 @@ def explain_uptime(status: WorkloadStatus | StatusWorkload, result: Result | Non
     runs = read_runs(result)
     if runs is None:
         return Uptime()
-    is_up = runs.started and status.status == "ok" and not (status.offline or status.stopped)
+    is_up = runs.started and (status.status == "ok" or status.phase == "recovering")
+    is_up = is_up and not (status.offline or status.stopped)
     advice = ""
     ends = runs.list_ends()
     if ends and not status.done and (status.reverted or ends[-1].revision == status.revision):

@@ -9,12 +9,11 @@ from ...models.documents import Result
 from ...models.replies import StatusWorkload
 from ...words import moment
 from ..reservation._formats import parse_gwid
-from ._workloads import LATE, WorkloadStatus, refine_status
+from ._phases import lacks_health_advice
+from ._workloads import WorkloadStatus, refine_status
 
 ON_TRIAL = "on_trial"
 """The field in the result of a late service which says that an earlier version has run."""
-NOT_HEALTHY = "its health check did not pass in"
-"""How the message of a new version begins that its node has ended for that."""
 
 
 class WayBack(msgspec.Struct, frozen=True):
@@ -60,17 +59,12 @@ def advise_on_updates(
                 commands[f"rollback {app}"] = "To run the earlier version on the data as it is now"
         elif update.backup:
             sentences.append(f"The update of {service} may have changed its data.")
-        if status.message.startswith(NOT_HEALTHY):
+        if lacks_health_advice(status):
             sentences.append(f"If {service} needs longer, as for a migration, give its healthcheck a start_period.")
         if update.backup:
             purpose = f"To get the earlier version back with its data of {moment(update.backup.time)}"
             commands[f"restore {app} --at {update.backup.snapshot_id[:8]}"] = purpose
     return Advice(sentences, commands)
-
-
-def describe_lateness(message: str) -> str:
-    """Return what a late service has not done yet, given the message of its node."""
-    return message.removeprefix(LATE)
 
 
 def find_way_back(statuses: Iterable[WorkloadStatus | StatusWorkload], results: Sequence[Result]) -> str:

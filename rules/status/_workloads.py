@@ -20,10 +20,7 @@ from ..reservation._formats import format_gwid, parse_gwid
 from ..reservation._partial_ends import has_ended_on
 from ..reservation._reports import full_volumes, read_reported_address, report_of
 from ..reservation._suspensions import is_wholly_suspended, list_expired_farmers
-
-# These two mark the message of an error that may pass by itself. As text, they get through servers of any version.
-LATE = "it is late: "
-RESTARTING = "its node is starting it again"
+from ._phases import decide_run, read_phase
 
 _CHANGING = (Purpose.change, Purpose.change_paid)
 
@@ -47,6 +44,8 @@ class WorkloadStatus(msgspec.Struct, frozen=True):
     offline: bool = False  # whether its status is ok only by the last report of a node that is offline
     suspended: bool = False  # whether it is stopped because it has expired; its status is ok
     ended: bool = False  # whether everything of the reservation on its node is deleted, or has to be
+    phase: str = ""  # its status, or more exactly awaits_upload, late, restarting or recovering
+    running_revision: int = 0  # the one that brought the version which its node runs or starts; 0 if not known
 
 
 def statuses_of(case: Case, offline: Collection[str] = ()) -> tuple[WorkloadStatus, ...]:
@@ -56,18 +55,20 @@ def statuses_of(case: Case, offline: Collection[str] = ()) -> tuple[WorkloadStat
     """
     statuses = []
     addresses = collect_addresses(case.reservation.data_reservation)
-    progress = {(workload_id, node_id): message for workload_id, node_id, message in case.progress}
+    progresses = {(entry.workload_id, entry.node_id): entry for entry in case.progress}
     names = {options.workload_id: options.name for options in case.options}
     for placement, result in case.reports():
         workload_id, _, node_id = placement
         status = _decide_status(case, placement, result)
         is_ok = status == "ok"
         stamp = case.stamp_of(node_id, workload_id)
-        message = progress.get((workload_id, node_id), "")
+        progress = progresses.get((workload_id, node_id))
+        message = progress.message if progress else ""
         if not message and result and not stamp.is_pending:
             message = result.message
         reported = read_reported_address(result) if is_ok and result else ""
         report = report_of(result)
+        phase, running_revision = decide_run(status, message, stamp.number, result, report, progress)
         statuses.append(
             WorkloadStatus(
                 workload_id=format_gwid(case.reservation.id, workload_id),
@@ -86,6 +87,8 @@ def statuses_of(case: Case, offline: Collection[str] = ()) -> tuple[WorkloadStat
                 suspended=is_ok and report.suspended and not case.terms.find_suspension(case.owner_of(node_id)),
                 offline=is_ok and node_id in offline,
                 ended=has_ended_on(case, node_id),
+                phase=phase,
+                running_revision=running_revision,
             )
         )
     return tuple(statuses)
@@ -111,9 +114,15 @@ def list_ended_nodes(workloads: Sequence[StatusWorkload]) -> set[str]:
 
 def refine_status(workload: WorkloadStatus | StatusWorkload) -> str:
     """Return the status of a workload, but ``late`` or ``pending`` for an error that may pass by itself."""
-    if workload.status == "error" and workload.message.startswith(LATE):
+    phase = read_phase(workload)
+    if phase == "late":
         return "late"
-    return "pending" if workload.status == "error" and workload.message.endswith(RESTARTING) else workload.status
+    return "pending" if phase == "restarting" else workload.status
+
+
+def runs_earlier_version(workload: WorkloadStatus | StatusWorkload) -> bool:
+    """Return whether the signed version of a workload has failed or has not begun, so that an earlier one stays."""
+    return workload.reverted or 0 < workload.running_revision < workload.revision
 
 
 def summarize_workload(workload: StatusWorkload) -> str:
@@ -124,6 +133,8 @@ def summarize_workload(workload: StatusWorkload) -> str:
         return "expired" if workload.suspended else "stopped"
     if workload.reverted:
         return "reverted"
+    if workload.phase == "recovering":
+        return "recovering"
     return "done" if workload.done else refine_status(workload)
 
 

@@ -3,7 +3,6 @@
 See ``docs/reference/notifications.md``, "Failed services".
 """
 
-import re
 from collections.abc import Collection, Mapping, Sequence
 from functools import partial
 from typing import NamedTuple
@@ -17,7 +16,8 @@ from ...rules import Case, NextAction, WorkloadKind, WorkloadStatus, statuses_of
 from ...rules.reservation._reports import is_interim
 from ...rules.reservation._runs import Runs, find_last_crash, read_runs
 from ...rules.status._exits import advise_on_exit, explain_exit
-from ...rules.status._updates import advise_on_updates, describe_lateness
+from ...rules.status._phases import quote_safely
+from ...rules.status._updates import advise_on_updates
 from ...rules.status._workloads import refine_status
 from ...words import DAY, date
 from ._delivery import Incident, News, put_delivery, read_deliveries
@@ -32,11 +32,6 @@ INCIDENT_NEWS = (FAILED, FAILED_AGAIN, STAYS_DOWN, RECOVERED)
 _CALM = 600  # seconds that a service has to run until it has recovered; after a relapse, a day
 _LONG_OUTAGE = 1800  # seconds
 _VERBS = {FAILED: "failed", FAILED_AGAIN: "failed again", STAYS_DOWN: "is still down"}
-_OWN_WORDS = re.compile(
-    r"it ran out of memory|it ended with code [0-9]{1,3}|its health check (fails|did not pass)"
-    r"|it does not listen on (its published port [0-9]{1,5}|any port)|its program has ended"
-)
-"""The beginnings of a node's messages that are safe to send. The rest of a message can quote a program's output."""
 
 
 class _Service(NamedTuple):
@@ -184,5 +179,4 @@ def _explain(service: _Service, now: int) -> tuple[str, list[str]]:
         return explain_exit(crash).text, [when, advise_on_exit(crash)]
     if status.status != "error":
         return "it was down for a while", []
-    found = _OWN_WORDS.match(describe_lateness(status.message))
-    return found[0] if found else "it cannot run", ["Its page has the whole message of its node."]
+    return quote_safely(status.message) or "it cannot run", ["Its page has the whole message of its node."]

@@ -7,8 +7,8 @@ import pytest
 from support.revisions import LATE, App, container
 from support.waiting import until
 
-from workloadmanager.client import InProgress, Late, NodeAgent, NotRunning, StartFailed
-from workloadmanager.errors import PermissionDenied, Unavailable
+from workloadmanager.client import AwaitsUpload, InProgress, Late, NodeAgent, NotRunning, StartFailed
+from workloadmanager.errors import InputError, PermissionDenied, Unavailable
 
 SOON = 10  # seconds; far below the agent's interval of a minute
 
@@ -545,3 +545,93 @@ def test_rounds_make_no_poll_while_one_waits(host):
         stop.set()
         thread.join(10)
     assert [each.get("wait") for each in host.polls] == [None, 11 * 1.1]
+
+
+def phase(app, number):
+    """The phase and the running revision of a workload."""
+    (found,) = (each for each in app.status().workloads if each.workload_id == f"{app.id}-{number}")
+    return found.phase, found.running_revision
+
+
+def test_the_running_revision_is_known_at_each_step_of_an_update_that_fails(app, host):
+    with host.agent(prepare=host.prepare) as agent:
+        app.change(app.edited(4, **image("web:2")))
+        assert phase(app, 4) == ("pending", 1)
+        agent.run_once()
+        assert (phase(app, 3), phase(app, 4)) == (("ok", 1), ("ok", 2))
+        host.missing = host.slow = {"web:3"}
+        app.change(app.edited(4, **image("web:3")))
+        agent.run_once()
+        assert phase(app, 4) == ("pending", 2)
+        host.missing = set()
+        agent.run_once()
+        assert phase(app, 4) == ("pending", 3)
+        host.slow, host.broken = set(), {"web:3", "web:2"}
+        host.runs.clear()
+        agent.run_once()
+        assert phase(app, 4) == ("error", 2)
+
+
+@pytest.mark.parametrize(("error", "expected"), [(Late, "late"), (AwaitsUpload, "awaits_upload")])
+def test_a_phase_does_not_depend_on_the_words_of_its_message(app, host, error, expected):
+    def change(_earlier, _workload):
+        raise error("any words")
+
+    app.change(app.edited(4, **image("web:2")))
+    with host.agent(change=change) as agent:
+        agent.run_once()
+    assert phase(app, 4) == (expected, 2)
+
+
+def test_the_output_of_a_program_cannot_name_a_phase(app):
+    app.change(app.edited(4, **image("web:2")))
+    app.work("error", "its last output: its node is starting it again", phase="error")
+    assert phase(app, 4) == ("error", 2)
+
+
+def test_a_node_without_these_fields_has_the_phase_that_its_message_names(app):
+    app.change(app.edited(4, **image("web:2")))
+    app.work("error", LATE)
+    assert phase(app, 4) == ("late", 2)
+
+
+def test_a_server_without_these_fields_still_gets_the_progress(world, app, host):
+    def workload_progress(*, gwid, message, node_id, **unknown):
+        if unknown:
+            raise InputError("is not an argument")
+        world.manager.workload_progress(gwid=gwid, message=message, node_id=node_id)
+
+    host.workload_progress = workload_progress
+    host.slow = {"web:2"}
+    app.change(app.edited(4, **image("web:2")))
+    with host.agent() as agent:
+        agent.run_once()
+    assert "pulling web:2" in [each.message for each in app.status().workloads]
+
+
+def test_a_service_that_runs_again_is_recovering_until_its_backoff_has_passed(world, app, host):
+    exits = []
+
+    def describe(_workload):
+        return {"runs": {"exits": exits, "has_exited": f"{app.id}-4" not in host.runs}}
+
+    def run_for(seconds):
+        for _ in range(seconds // 5):
+            world.clock.now += 5
+            agent.run_once()
+
+    with host.agent(describe=describe) as agent:
+        for _ in range(3):
+            run_for(5)
+            until(lambda: run_for(5) or f"{app.id}-4" in host.runs, "its restart")
+            del host.runs[f"{app.id}-4"]
+            exits.append({"time": int(world.clock.now), "code": 1})
+            agent.run_once()
+        assert phase(app, 4) == ("error", 1)
+        entries = len(world.call("reservation_get", reservation_id=app.id, history=True).history)
+        until(lambda: run_for(5) or f"{app.id}-4" in host.runs, "its restart")
+        run_for(15)
+        assert (phase(app, 4), result(app, 4)[:2]) == (("recovering", 1), ("error", "it does not run"))
+        assert len(world.call("reservation_get", reservation_id=app.id, history=True).history) == entries
+        run_for(300)
+        assert phase(app, 4) == ("ok", 1)

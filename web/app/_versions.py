@@ -46,7 +46,7 @@ def revision_data(page: PageRequest, case: Case, ahead: Case, items: Sequence[It
     is_stopped = rules.is_stopped(case.reservation.data_reservation, [item.status for item in items], case.backup_id)
     if is_offline or is_stopped or not is_running:
         runs = 0
-    images = find_earlier_images(calls_of(page), revisions, [item.status for item in reverted])
+    images = find_earlier_images(calls_of(page), revisions, [item.status for item in items])
     rollbacks = find_rollbacks(calls_of(page), case.reservation.id, revisions)
     return {
         "waiting": proposal and _waiting(page, case, ahead, proposal, is_party=is_party),

@@ -8,7 +8,7 @@ from ...rules import SIGNING, Case, NextAction, Retried, WorkloadStatus
 from ...rules.lifecycle._expiring import compute_data_deadline, ends_gateway_first
 from ...rules.reservation._suspensions import is_wholly_suspended, list_expired_farmers
 from ...rules.status._backups import is_failed_backup
-from ...rules.status._updates import describe_lateness
+from ...rules.status._phases import describe_lateness
 from ...rules.status._workloads import refine_status
 from ...words import date, span
 from ._labels import number_of_part, one_line, part_name
@@ -83,7 +83,7 @@ def service_state(page: PageRequest, case: Case, status: WorkloadStatus) -> Stat
     """Return the state of a workload on its node."""
     node_id = status.node_id
     number = number_of_part(status)
-    message = one_line(status.message.strip().partition("\n")[0], _MAX_REASON_LENGTH).removesuffix(".")
+    message = _describe_reason(status)
     is_retried = (node_id, number) in case.terms.retries and case.state is NextAction.deploy
     if case.state in SIGNING:
         return State(WAITING)
@@ -93,7 +93,7 @@ def service_state(page: PageRequest, case: Case, status: WorkloadStatus) -> Stat
         return State(OFFLINE, f"the node {page.node(node_id)} was marked as lost")
     if case.is_suspended(node_id) and not page.offline_for(node_id):
         return State(SUSPENDED if case.terms.find_suspension(case.owner_of(node_id)) else EXPIRED)
-    refined = refine_status(status)
+    refined = "pending" if status.phase == "recovering" else refine_status(status)
     if refined == "error" and not (case.terms.sites and not can_retry(page, case, number)):  # or only a name
         return State(FAILED, message or "its node gave no reason")
     if status.status == "deleted":
@@ -106,6 +106,12 @@ def service_state(page: PageRequest, case: Case, status: WorkloadStatus) -> Stat
         is_change = case.stamp_of(node_id, number).is_pending and not is_retried
         return State(CHANGING if is_change else STARTING, message)
     return _describe_settled(status)
+
+
+def _describe_reason(status: WorkloadStatus) -> str:
+    if status.phase == "recovering":
+        return "it runs again, and has to stay up for a few minutes"
+    return one_line(status.message.strip().partition("\n")[0], _MAX_REASON_LENGTH).removesuffix(".")
 
 
 def _describe_settled(status: WorkloadStatus) -> State:

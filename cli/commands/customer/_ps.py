@@ -167,16 +167,18 @@ def _say_exits(session: Session, name: str, uptime: Uptime, *, show_all: bool) -
 
 
 def _find_images(session: Session, reply: ReservationWithStatus, services: Sequence[Service]) -> dict[str, str]:
-    """Return the image of each service by its global id; for a reverted one, the image that runs, if that is known."""
-    images = {each.status.workload_id: each.container.flist for each in services if not each.status.reverted}
-    reverted = [service.status for service in services if service.status.reverted]
-    if not reverted:
+    """Return the image of each service by its global id: the one that its node runs, if that is known."""
+    from ....rules.status._workloads import runs_earlier_version  # slow to load
+
+    behind = [service.status for service in services if runs_earlier_version(service.status)]
+    images = {each.status.workload_id: each.container.flist for each in services if each.status not in behind}
+    if not behind:
         return images
     try:
         revisions = session.manager.reservation_revisions(reservation_id=reply.reservation.id).revisions
     except PermissionDenied:
         return images
-    return images | apps.find_earlier_images(session.manager, revisions, reverted)
+    return images | apps.find_earlier_images(session.manager, revisions, behind)
 
 
 def _describe_service(reply: ReservationWithStatus, service: Service, images: Mapping[str, str]) -> Row:

@@ -1,0 +1,129 @@
+"""The phase and the running revision of a workload (``docs/reference/lists.md``, "Phases").
+
+Nodes and servers up to 0.20 send neither. For those, this module derives them from the words of a message, or from
+the history. No other module does that.
+"""
+
+import re
+from collections.abc import Sequence
+from typing import Protocol
+
+from ...models.documents import Result
+from ...models.replies import Revision
+from ..hosting._uploads import AWAITS_UPLOAD
+from ..reservation._case import Progress
+from ..reservation._formats import parse_gwid
+from ..reservation._options import ContainerReport
+
+# Clients up to 0.20 match these words, so nodes go on writing them.
+LATE = "it is late: "
+RESTARTING = "its node is starting it again"
+NOT_HEALTHY = "its health check did not pass in"
+
+_PHASES = {"pending": ("awaits_upload",), "error": ("error", "late", "restarting", "recovering")}
+"""What a node can report of a workload, by the status of that."""
+_OWN_WORDS = re.compile(
+    r"it ran out of memory|it ended with code [0-9]{1,3}|its health check (fails|did not pass|has not passed)"
+    r"|it does not listen on (its published port [0-9]{1,5}|any port)|its program has ended"
+)
+
+
+class _Status(Protocol):
+    """The status of a workload, on the server or in a reply."""
+
+    @property
+    def workload_id(self) -> str: ...
+    @property
+    def status(self) -> str: ...
+    @property
+    def message(self) -> str: ...
+    @property
+    def phase(self) -> str: ...
+    @property
+    def revision(self) -> int: ...
+    @property
+    def running_revision(self) -> int: ...
+
+
+def decide_run(
+    status: str, message: str, revision: int, result: Result | None, report: ContainerReport, progress: Progress | None
+) -> tuple[str, int]:
+    """Return the phase and the running revision of a workload that some ``revision`` has last changed.
+
+    ``report`` is that of the ``result``. The running revision is 0 if it is not known.
+    """
+    if status == "pending" and progress:
+        phase, running = progress.phase, progress.running_revision
+    elif status == "pending":
+        phase = ""
+        running = report.running_revision or (1 if result and not report.since else 0)
+    elif status in ("ok", "error"):
+        phase = report.phase
+        running = report.running_revision or (0 if report.reverted else revision)
+    else:
+        return status, 0
+    return decide_phase(status, phase, message), running if running <= revision else 0
+
+
+def decide_phase(status: str, reported: str, message: str) -> str:
+    """Return the phase of a workload: the one that its node has reported, or else the one that its message names."""
+    if reported in _PHASES.get(status, ()):
+        return reported
+    if status == "pending" and message == AWAITS_UPLOAD:
+        return "awaits_upload"
+    if status == "error" and message.startswith(LATE):
+        return "late"
+    if status == "error" and message.endswith(RESTARTING):
+        return "restarting"
+    return status
+
+
+def read_phase(workload: _Status) -> str:
+    """Return the phase of a workload, from a server of any version."""
+    return workload.phase or decide_phase(workload.status, "", workload.message)
+
+
+def list_earlier_revisions(workload: _Status, history: Sequence[Revision]) -> list[int]:
+    """Return the revisions that have the earlier version which a service runs. The list is empty if none is certain.
+
+    The first is the one that its node names. The last is the latest in which the service ran, whose signature can be
+    that of a newer key.
+    """
+    numbers = [past.number for past in history if past.number == workload.running_revision]
+    service_id = parse_gwid(workload.workload_id).workload_id
+    last_run = find_last_run(history, service_id)
+    if not workload.running_revision and _may_run_later_version(history, service_id, last_run):
+        return []
+    if last_run and last_run > workload.running_revision:
+        numbers.append(last_run)
+    return numbers
+
+
+def find_last_run(history: Sequence[Revision], service_id: int) -> int:
+    """Return the latest revision in which a service has run as it was signed; 0 if there is none."""
+    prefix = f"{service_id}="
+    good = [past for past in history if past.outcome == "ok" or any(image.startswith(prefix) for image in past.images)]
+    return max((past.number for past in good), default=0)
+
+
+def _may_run_later_version(history: Sequence[Revision], service_id: int, number: int) -> bool:
+    """Return whether a version after some revision can have passed its trial, and crashed before the next one came."""
+    later = [revision for revision in history if revision.number > number and revision.since]
+    changes = [revision for revision in later if any(step.workload_id == service_id for step in revision.plan)]
+    return any(revision.outcome == "failed" for revision in changes[:-1])
+
+
+def lacks_health_advice(workload: _Status) -> bool:
+    """Return whether a node up to 0.20 has ended a new version for its health check. Later ones say what to do."""
+    return workload.running_revision in (0, workload.revision) and workload.message.startswith(NOT_HEALTHY)
+
+
+def describe_lateness(message: str) -> str:
+    """Return what a late service has not done yet, given the message of its node."""
+    return message.removeprefix(LATE)
+
+
+def quote_safely(message: str) -> str:
+    """Return the beginning of a node's message that cannot quote the output of a program; empty if it has none."""
+    found = _OWN_WORDS.match(describe_lateness(message))
+    return found[0] if found else ""
