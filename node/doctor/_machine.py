@@ -16,7 +16,7 @@ from tempfile import mkdtemp
 from packaging.version import Version
 
 from ...host import Check, State
-from ..firewalls._openings import Needs, UnknownRule, describe_blockages, find_blockages
+from ..firewalls._openings import Needs, UnknownRule, describe_blockages, find_possible_blockages
 from ..gateway._caddy import PORTS, read_setup
 from ..ssh import check_port
 from ..system._loop_disks import GIB
@@ -281,16 +281,23 @@ def check_containers_once(folder: Path) -> list[Check]:
 def check_firewall(needs: Needs) -> Check:
     """Check that the machine's other firewalls let some traffic pass."""
     try:
-        blockages = find_blockages(needs)
+        found = find_possible_blockages(needs)
     except RuntimeError as error:
         state = WARNING if isinstance(error, UnknownRule) else WRONG
         return Check("firewall", state, f"the rules of the firewall cannot be read: {error}", "run nft list ruleset")
-    if not blockages:
+    if not found:
         return Check("firewall", OK, "no firewall of this machine blocks containers or their visitors")
-    advice = "run setup, node join or node run with --open-firewall"
-    if labels := dict.fromkeys(blockage.label for blockage in blockages if not blockage.command):
+    problems = [blockage for blockage in found if blockage.extent != "strangers"]
+    if not problems:
+        return Check("firewall", OK, describe_blockages(found))
+    certain = [blockage for blockage in problems if blockage.extent == "all"]
+    if labels := dict.fromkeys(blockage.label for blockage in certain if not blockage.command):
         advice = f"change your own rules for {', '.join(labels)}, which the node does not override"
-    return Check("firewall", WARNING, describe_blockages(blockages), advice)
+    elif certain:
+        advice = "run setup, node join or node run with --open-firewall"
+    else:
+        advice = "try it from another computer; if that fails, accept it early in your own rules"
+    return Check("firewall", WARNING, describe_blockages(problems), advice)
 
 
 def _clock(system: Path) -> Check:

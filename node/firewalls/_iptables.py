@@ -1,13 +1,15 @@
 """The tables of iptables, which Docker, ufw and the images of some providers write."""
 
 import shlex
-from collections.abc import Collection, Iterator
+from collections.abc import Collection, Iterator, Sequence
 from contextlib import suppress
 from pathlib import Path
 
 from ..network._lan import HOST_VETH_PREFIX
 from ..system._process import run
-from ._rules import TAG, BaseChain, Command, Condition, Field, Packet, Place, Rule, Table
+from ._conditions import TAG, Condition, Field, Packet, Rule, Share, read_addresses
+from ._nftables import VERDICTS_OF_TARGETS, Nftables
+from ._rules import BaseChain, Command, Place, Table
 
 _PROGRAMS = {4: "iptables", 6: "ip6tables"}
 _TABLES = ("filter", "mangle", "raw")
@@ -20,9 +22,33 @@ _FIELDS: dict[str, Field] = {
     "--dports": "port",
     "--state": "state",
     "--ctstate": "state",
+    "--sport": "source_port",
+    "--sports": "source_port",
+    "-d": "destination",
+    "--dst-range": "destination",
+    "--dst-type": "route_type",
 }
-_SOURCE_OPTIONS = ("-s", "--src-range", "--match-set", "--mac-source", "--source-country")
+_SOURCE_OPTIONS = ("-s", "--src-range", "--mac-source", "--source-country", "--rcheck", "--update")
 _UNKNOWN_PORT_OPTIONS = ("--ports", "--ctorigdstport", "--u32", "--bytecode")
+_SHARES = {
+    "--limit": Share.MOST,
+    "--hashlimit-upto": Share.MOST,
+    "--hashlimit-above": Share.FEW,
+    "--connlimit-upto": Share.MOST,
+    "--connlimit-above": Share.FEW,
+    "--set": Share.ALL,  # it only notes the sender
+    "--invert": Share.FEW,  # the sender's address is forged
+    "--rt-type": Share.FEW,
+    "-f": Share.FEW,
+}
+_MODULES_WITH_PARAMETERS = ("limit", "hashlimit", "connlimit", "recent", "rpfilter")
+"""Their other options are no conditions."""
+
+
+def has_iptables_nft(program: str = "iptables") -> bool:
+    with suppress(OSError, RuntimeError):  # it is not installed
+        return "nf_tables" in run(program, "--version")
+    return False
 
 
 def list_iptables() -> Iterator["Iptables"]:
@@ -30,10 +56,9 @@ def list_iptables() -> Iterator["Iptables"]:
     for version, program in _PROGRAMS.items():
         names = []
         legacy = program
-        with suppress(OSError, RuntimeError):  # it is not installed
-            if "nf_tables" in run(program, "--version"):
-                names += [(program, table) for table in _TABLES]
-                legacy = f"{program}-legacy"
+        if has_iptables_nft(program):
+            names += [(program, table) for table in _TABLES]
+            legacy = f"{program}-legacy"
         with suppress(OSError):  # the kernel lacks that kind
             in_use = _LEGACY_TABLES[version].read_text("ascii").split()
             names += [(legacy, table) for table in _TABLES if table in in_use]
@@ -43,14 +68,15 @@ def list_iptables() -> Iterator["Iptables"]:
 
 
 class Iptables(Table):
-    """One table of one version of IP. Raises `RuntimeError` if it cannot be read."""
+    """One table of one version of IP, or one of its chains. Raises `RuntimeError` if that cannot be read."""
 
-    def __init__(self, program: str, version: int, table: str) -> None:
+    def __init__(self, program: str, version: int, table: str, only: str = "", others: Collection[str] = ()) -> None:
         super().__init__(program, (version,), [])
         self.key = ("ip" if version == 4 else "ip6", table)  # its family and its name in nftables
         self._program = [program, "-w"] if table == "filter" else [program, "-w", "-t", table]
         self._words: dict[Rule, list[str]] = {}
-        for line in run(*self._program, "--list-rules").splitlines():
+        self.chains = {chain: [] for chain in others}
+        for line in run(*self._program, "--list-rules", *([only] if only else [])).splitlines():
             match shlex.split(line):
                 case ["-P", chain, policy]:
                     self.bases.append(BaseChain(chain, chain.lower(), drops=policy == "DROP"))
@@ -76,45 +102,99 @@ class Iptables(Table):
         return [*self._program, "-D", chain, *self._words[rule]]  # not by position, which other programs can change
 
 
+class SharedTable(Table):
+    """A table of iptables-nft in which another program, such as Tailscale, has rules that iptables cannot print.
+
+    nft in turn hides the extensions of iptables. So each chain is read and changed by the program that understands it.
+    """
+
+    def __init__(self, native: Nftables) -> None:
+        (version,) = native.versions
+        super().__init__(_PROGRAMS[version], native.versions, native.bases)
+        self._readers: dict[str, Table] = dict.fromkeys(native.chains, native)
+        for chain in native.list_chains_of_iptables():
+            with suppress(OSError, RuntimeError):
+                self._readers[chain] = Iptables(self.name, version, native.key[1], chain, native.chains)
+        self.chains = {chain: reader.chains[chain] for chain, reader in self._readers.items()}
+
+    def build_opening(self, packet: Packet, place: Place) -> Command:
+        return self._readers[place.chain].build_opening(packet, place)
+
+    def build_removal(self, chain: str, rule: Rule) -> Command:
+        return self._readers[chain].build_removal(chain, rule)
+
+
 def _read_rule(position: int, words: list[str], chains: Collection[str]) -> Rule:
     rule = Rule(position)
-    remaining = iter(words)
-    previous = ""
-    for word in remaining:
-        if word in _FIELDS:
-            values = [_read_value(_FIELDS[word], text) for text in next(remaining).split(",")]
-            rule.conditions.append(Condition(_FIELDS[word], values, is_negated=previous == "!"))
-        elif word in _SOURCE_OPTIONS:
-            rule.sources = "unlisted" if previous == "!" else "listed"
-            next(remaining)
-            if word == "--match-set" and "dst" in next(remaining):
-                rule.has_unknown_ports = True
-        elif word == "--comment":
-            rule.comment = next(remaining)
-        elif word == "-m":
-            next(remaining)
-        elif word in ("-j", "-g"):
-            _set_verdict(rule, word, next(remaining), chains)
+    module = ""
+    for option, values, is_negated in _split_options(words):
+        if option == "-m":
+            module = values[0]
+        elif option == "--comment":
+            rule.comment = values[0]
+        elif option in ("-j", "-g"):
+            _set_verdict(rule, option, values[0], chains)
             break
-        elif word != "!":
-            rule.has_unknown_conditions = True
-            rule.has_unknown_ports |= word in _UNKNOWN_PORT_OPTIONS
-        previous = word
+        elif option in _SOURCE_OPTIONS:
+            rule.sources = "unlisted" if is_negated else "listed"
+        elif option in _SHARES:
+            rule.shares.append(_SHARES[option].negate_if(is_negated))
+        elif module not in _MODULES_WITH_PARAMETERS:
+            _add_condition(rule, option, values, is_negated=is_negated)
     return rule
 
 
+def _split_options(words: Sequence[str]) -> list[tuple[str, list[str], bool]]:
+    """Return each option with its values, and whether it is negated."""
+    options: list[tuple[str, list[str], bool]] = []
+    previous = ""
+    for word in words:
+        is_text = previous in ("--comment", "--string")  # that can look like an option
+        if word.startswith("-") and not is_text:
+            options.append((word, [], previous == "!"))
+        elif word != "!" or is_text:
+            options[-1][1].append(word)
+        previous = "" if is_text else word
+    return options
+
+
+def _add_condition(rule: Rule, option: str, values: Sequence[str], *, is_negated: bool) -> None:
+    if option in _FIELDS:
+        try:
+            allowed = [_read_value(_FIELDS[option], text) for text in values[0].split(",")]
+        except ValueError:  # a netmask with gaps
+            rule.shares.append(Share.UNKNOWN)
+        else:
+            rule.conditions.append(Condition(_FIELDS[option], allowed, is_negated))
+    elif option == "--tcp-flags":
+        mask, expected = ([] if text == "NONE" else text.lower().split(",") for text in values)
+        rule.conditions.append(Condition.of_flags(mask, expected, is_negated=is_negated))
+    elif option in ("--pkt-type", "--src-type"):
+        share = Share.ALL if "unicast" in values[0].lower() else Share.FEW
+        rule.shares.append(share.negate_if(is_negated))
+    elif option == "--match-set":
+        if is_negated or "src" in values[1]:
+            rule.sources = "unlisted" if is_negated else "listed"
+        if "dst" in values[1]:
+            rule.shares.append(Share.UNKNOWN)
+            rule.has_unknown_ports = True
+    else:
+        rule.shares.append(Share.UNKNOWN)
+        rule.has_unknown_ports |= option in _UNKNOWN_PORT_OPTIONS
+
+
 def _set_verdict(rule: Rule, option: str, target: str, chains: Collection[str]) -> None:
-    if target in ("ACCEPT", "DROP", "REJECT", "RETURN"):
-        rule.verdict = target.lower()
-    elif target in ("MARK", "CONNMARK"):
-        rule.verdict = "mark"
+    if target in VERDICTS_OF_TARGETS:
+        rule.verdict = VERDICTS_OF_TARGETS[target]
     elif target in chains:
         rule.verdict = "goto" if option == "-g" else "jump"
         rule.target = target
 
 
 def _read_value(field: Field, text: str) -> str | range:
-    if field == "port":
+    if field == "destination":
+        return read_addresses(text)
+    if field in ("port", "source_port"):
         first, _, last = text.partition(":")
         return range(int(first), int(last or first) + 1)
-    return text.lower() if field == "state" else text.replace("+", "*")
+    return text.lower() if field in ("state", "route_type") else text.replace("+", "*")

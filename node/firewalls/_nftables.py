@@ -5,12 +5,24 @@ import re
 from collections import defaultdict
 from collections.abc import Collection, Iterator, Sequence
 from contextlib import suppress
-from dataclasses import replace
 from typing import Any
 
 from ..network._lan import HOST_VETH_PREFIX
 from ..system._process import run
-from ._rules import EARLY_HOOKS, TAG, BaseChain, Command, Condition, Field, Packet, Place, Rule, Table
+from ._conditions import TAG, Condition, Field, Packet, Rule, Share, read_addresses
+from ._rules import EARLY_HOOKS, BaseChain, Command, Place, Table
+
+VERDICTS_OF_TARGETS = {
+    "ACCEPT": "accept",
+    "DROP": "drop",
+    "TARPIT": "drop",
+    "REJECT": "reject",
+    "RETURN": "return",
+    "MARK": "mark",
+    "CONNMARK": "mark",
+    "NFQUEUE": "queue",
+}
+"""Those of the targets of iptables."""
 
 _VERSIONS = {"ip": {4}, "ip6": {6}, "inet": {4, 6}, "netdev": {4, 6}}
 _HOOKS = (*EARLY_HOOKS, "input", "forward", "output")
@@ -22,13 +34,18 @@ _FIELDS: dict[str, Field] = {
     "l4proto": "protocol",
     "state": "state",
 }
+_PORT_FIELDS: dict[str, Field] = {"dport": "port", "sport": "source_port"}
+_IP_VERSIONS = {"ip": "4", "ipv4": "4", "ip6": "6", "ipv6": "6"}
+_PROTOCOLS = ("tcp", "udp", "udplite", "sctp", "dccp", "icmp", "icmpv6", "igmp", "esp", "ah")
+_FLAGS = ("fin", "syn", "rst", "psh", "ack", "urg", "ecn", "cwr")
+_EXTENSIONS_WITH_PORTS = ("multiport", "tcp", "udp", "set", "u32", "bpf")
 _RICH_RULE = 'rule priority="30573" {destination}port port="{port}" protocol="{protocol}" accept'
 """firewalld has no comments, so this priority marks the node's rules. It also puts them after the owner's."""
 _DESTINATION = 'family="ipv4" destination address="{address}" '
 _LATE_CHAIN = "filter_IN_{zone}_post"  # has the rich rules with such a priority
 
 
-def list_tables(of_iptables: Collection[tuple[str, str]]) -> Iterator[Table]:
+def list_tables(of_iptables: Collection[tuple[str, str]]) -> Iterator["Nftables"]:
     """Yield the tables that filter, but for the node's own, and for those that were read through iptables."""
     bases = defaultdict[tuple[str, str], list[BaseChain]](list)
     for chain in _list("chain", "list", "chains"):
@@ -46,8 +63,11 @@ def list_tables(of_iptables: Collection[tuple[str, str]]) -> Iterator[Table]:
 
 def _list(kind: str, *arguments: str) -> list[dict[str, Any]]:
     """Run nft, and return the objects of one kind that it prints."""
-    document = json.loads(run("nft", "--json", *arguments) or "{}")
-    return [entry[kind] for entry in document.get("nftables", ()) if kind in entry]
+    return [entry[kind] for entry in _run_nft(*arguments) if kind in entry]
+
+
+def _run_nft(*arguments: str) -> list[dict[str, Any]]:
+    return list(json.loads(run("nft", "--json", *arguments) or "{}").get("nftables", ()))
 
 
 class Nftables(Table):
@@ -55,12 +75,22 @@ class Nftables(Table):
 
     def __init__(self, family: str, name: str, bases: list[BaseChain]) -> None:
         super().__init__(f"the nftables table {name}", _VERSIONS[family], bases)
-        self._table = (family, name)
-        for entry in _list("rule", "--terse", "list", "table", *self._table):
-            self.chains.setdefault(entry["chain"], []).extend(self._read_rules(entry))
+        self.key = (family, name)
+        self._with_extensions = set[str]()
+        for entry in _run_nft("--terse", "list", "table", *self.key):
+            if "chain" in entry:
+                self.chains.setdefault(entry["chain"]["name"], [])
+            elif "rule" in entry:
+                self.chains.setdefault(entry["rule"]["chain"], []).extend(self._read_rules(entry["rule"]))
+
+    def list_chains_of_iptables(self) -> set[str]:
+        """Return the chains that iptables seems to have written."""
+        if self.key[0] not in ("ip", "ip6"):
+            return set()
+        return self._with_extensions | {base.name for base in self.bases if base.name == base.hook.upper()}
 
     def build_opening(self, packet: Packet, place: Place) -> Command:
-        chain = " ".join((*self._table, place.chain))
+        chain = " ".join((*self.key, place.chain))
         action = f"insert rule {chain} position {place.position}" if place.position else f"add rule {chain}"
         if packet.port:
             condition = f"{packet.protocol} dport {packet.port}"
@@ -72,7 +102,7 @@ class Nftables(Table):
         return ["nft", f'{action} {condition} accept comment "{TAG}{packet.label}"']
 
     def build_removal(self, chain: str, rule: Rule) -> Command:
-        return ["nft", "delete", "rule", *self._table, chain, "handle", str(rule.position)]
+        return ["nft", "delete", "rule", *self.key, chain, "handle", str(rule.position)]
 
     def _read_rules(self, entry: dict[str, Any]) -> Iterator[Rule]:
         """Yield a rule, after one for each line of its verdict map."""
@@ -81,41 +111,60 @@ class Nftables(Table):
             match statement:
                 case {"vmap": {"key": key, "data": lines}}:
                     for value, verdict in self._list_elements(lines, "map"):
-                        branch = replace(rule, conditions=list(rule.conditions))
+                        branch = Rule(rule.position, comment=rule.comment).combine_with(rule)
                         self._add_condition(branch, key, value, is_negated=False)
-                        _set_verdict(branch, verdict)
+                        _read_statement(branch, verdict)
                         yield branch
+                case {"match": {"op": "in" | "!" as operator, "left": {"payload": {"field": "flags"}}, "right": flags}}:
+                    rule.conditions.append(Condition("protocol", ["tcp"]))
+                    rule.conditions.append(Condition("flags", _list_flags(flags), is_negated=operator == "!"))
                 case {"match": {"op": "==" | "in" | "!=" as operator, "left": key, "right": value}}:
                     self._add_condition(rule, key, value, is_negated=operator == "!=")
-                case {"counter": _} | {"log": _}:
-                    pass
+                case {"xt": extension}:
+                    self._with_extensions.add(entry["chain"])
+                    _read_extension(rule, extension)
                 case _:
-                    _set_verdict(rule, statement)
+                    _read_statement(rule, statement)
         yield rule
 
     def _add_condition(self, rule: Rule, key: object, value: object, *, is_negated: bool) -> None:
+        rule.conditions += _list_implied_conditions(key)
+        field: Field
         match key:
             case {"meta": {"key": name}} | {"ct": {"key": name}} if name in _FIELDS:
                 field = _FIELDS[name]
+            case {"meta": {"key": "nfproto" | "protocol"}}:
+                field = "version"
             case {"payload": {"field": "protocol" | "nexthdr"}}:
                 field = "protocol"
-            case {"payload": {"field": "dport", "protocol": protocol}}:
-                field = "port"
-                if protocol != "th":
-                    rule.conditions.append(Condition("protocol", [protocol]))
-            case {"payload": {"field": "saddr"}}:
-                rule.sources = "unlisted" if is_negated else "listed"
-                return
+            case {"payload": {"field": "dport" | "sport" as name}}:
+                field = _PORT_FIELDS[name]
+            case {"payload": {"field": "daddr", "protocol": "ip" | "ip6"}}:
+                field = "destination"
+            case {"fib": {"result": "type", "flags": ["daddr", *_]}}:
+                field = "route_type"
             case {"concat": keys} if not is_negated:
-                rule.has_unknown_conditions = True  # not each combination of the columns is in the set
-                rows = [element["concat"] for element in self._list_elements(value)]
-                for index, column in enumerate(keys):
-                    self._add_condition(rule, column, [row[index] for row in rows], is_negated=False)
+                self._add_rows(rule, keys, [element["concat"] for element in self._list_elements(value)])
                 return
             case _:
-                _note_unknown(rule, key, is_negated=is_negated)
+                _add_other_condition(rule, key, value, is_negated=is_negated)
                 return
-        rule.conditions.append(Condition(field, list(map(_read_value, self._list_elements(value))), is_negated))
+        values = [_read_value(field, element) for element in self._list_elements(value)]
+        rule.conditions.append(Condition(field, values, is_negated))
+
+    def _add_rows(self, rule: Rule, keys: Sequence[object], rows: Sequence[Sequence[object]]) -> None:
+        """Add the condition that some fields together are in a set."""
+        for index, key in enumerate(keys):
+            self._add_condition(rule, key, [row[index] for row in rows], is_negated=False)
+        if rule.sources == "listed":  # no ordinary visitor matches, and such a list can be long
+            return
+        choices = []
+        for row in rows:
+            choice = Rule(rule.position)
+            for key, value in zip(keys, row, strict=True):
+                self._add_condition(choice, key, value, is_negated=False)
+            choices.append(choice)
+        rule.choices.append(choices)
 
     def _list_elements(self, value: object, kind: str = "set") -> Iterator[Any]:
         """Yield a single value, or the elements of a set or a map."""
@@ -126,38 +175,120 @@ class Nftables(Table):
             case {"elem": {"val": element}}:
                 yield element
             case str(name) if name.startswith("@"):
-                for named in _list(kind, "list", kind, *self._table, name.removeprefix("@")):
+                for named in _list(kind, "list", kind, *self.key, name.removeprefix("@")):
                     yield from self._list_elements(named.get("elem", []), kind)
             case _:
                 yield value
 
 
-def _read_value(value: object) -> str | range:
+def _read_value(field: Field, value: object) -> str | range:
     match value:
         case {"range": [int(first), int(last)]}:
             return range(first, last + 1)
+        case {"range": [first, last]} if field == "destination":
+            return read_addresses(f"{first}-{last}")
+        case {"prefix": {"addr": address, "len": length}}:
+            return read_addresses(f"{address}/{length}")
+        case str(address) if field == "destination":
+            return read_addresses(address)
+        case str(name) if field == "version":
+            return _IP_VERSIONS.get(name, name)
     return str(value)
 
 
+def _list_implied_conditions(key: object) -> list[Condition]:
+    """Return what a packet needs to have the header that a key reads."""
+    match key:
+        case {"payload": {"protocol": protocol}} if protocol in _PROTOCOLS:
+            return [Condition("protocol", [protocol])]
+        case {"payload": {"protocol": protocol}} if protocol in _IP_VERSIONS:
+            return [Condition("version", [_IP_VERSIONS[protocol]])]
+        case {"&": [masked, _]}:
+            return _list_implied_conditions(masked)
+    return []
+
+
+def _add_other_condition(rule: Rule, key: object, value: object, *, is_negated: bool) -> None:
+    """Add a condition that is no comparison with a field of `Packet`."""
+    share = None
+    match key, value:
+        case {"payload": {"field": "saddr"}}, {"prefix": {"len": 0}}:
+            share = Share.ALL
+        case {"payload": {"field": "saddr"}}, _:
+            rule.sources = "unlisted" if is_negated else "listed"
+        case _, {"set": _}:
+            share = _estimate(key, _list_words(value))
+        case {"&": [{"payload": {"field": "flags"}}, mask]}, _:
+            rule.conditions.append(Condition.of_flags(_list_flags(mask), _list_flags(value), is_negated=is_negated))
+        case {"payload": {"field": "flags"}}, _:
+            rule.conditions.append(Condition.of_flags(_FLAGS, _list_flags(value), is_negated=is_negated))
+        case _:
+            share = _estimate(key, _list_words(value))
+    if share == Share.UNKNOWN:
+        _note_unknown(rule, key, is_negated=is_negated)
+    elif share is not None:
+        rule.shares.append(share.negate_if(is_negated))
+
+
+def _estimate(key: object, values: set[str]) -> Share:
+    """Return the share of a condition that is the same for all ordinary traffic."""
+    match key:
+        case {"meta": {"key": "pkttype"}} | {"fib": {"result": "type"}}:
+            return Share.ALL if values & {"host", "unicast"} else Share.FEW
+        case {"fib": {"result": "oif", "flags": ["saddr", *_]}}:  # whether a route leads back to the sender
+            return Share.FEW if values <= {"false", "0"} else Share.MOST
+        case {"ct": {"key": "status"}} if values <= {"dnat", "snat", "set"}:
+            return Share.FEW
+        case {"exthdr": {"field": _}}:
+            return Share.FEW
+        case {"&": [{"payload": {"field": "frag-off"}}, 0x1FFF]} if values == {"0"}:
+            return Share.MOST
+    return Share.UNKNOWN
+
+
+def _list_words(expression: object) -> set[str]:
+    return set(re.findall(r"[\w-]+", json.dumps(expression)))
+
+
+def _list_flags(expression: object) -> list[str]:
+    return [word for word in _list_words(expression) if word in _FLAGS]
+
+
 def _note_unknown(rule: Rule, expression: object, *, is_negated: bool = False) -> None:
-    """Note a condition that the node cannot evaluate. ``xt`` is an extension of iptables, which nft does not show."""
-    words = set(re.findall(r"[\w-]+", json.dumps(expression)))
-    rule.has_unknown_conditions = True
-    rule.has_unknown_ports |= not words.isdisjoint(("dport", "proto-dst", "offset", "xt"))
+    """Note a condition that the node cannot evaluate."""
+    words = _list_words(expression)
+    rule.shares.append(Share.UNKNOWN)
+    rule.has_unknown_ports |= not words.isdisjoint(("dport", "proto-dst", "offset"))
     if is_negated and "saddr" in words:
         rule.sources = "unlisted"
 
 
-def _set_verdict(rule: Rule, statement: dict[str, Any]) -> None:
-    kind = next(iter(statement))
+def _read_extension(rule: Rule, extension: dict[str, str] | None) -> None:
+    """Read an extension of iptables. nft shows only its name, and before version 1.0.6 not even that."""
+    if extension and extension["type"] == "target":
+        rule.verdict = VERDICTS_OF_TARGETS.get(extension["name"], "")
+    elif not extension or extension["name"] != "comment":
+        rule.shares.append(Share.UNKNOWN)
+        rule.has_unknown_ports |= not extension or extension["name"] in _EXTENSIONS_WITH_PORTS
+
+
+def _read_statement(rule: Rule, statement: dict[str, Any]) -> None:
+    kind, details = next(iter(statement.items()))
     if kind in ("jump", "goto"):
         rule.verdict = kind
-        rule.target = statement[kind]["target"]
-    elif kind in ("accept", "drop", "reject", "return"):
+        rule.target = details["target"]
+    elif kind in ("accept", "drop", "reject", "return", "queue"):
         rule.verdict = kind
     elif kind == "mangle":
         rule.verdict = "mark"
-    else:
+    elif kind in ("limit", "ct count", "quota") and isinstance(details, dict):
+        rule.shares.append(Share.FEW if details.get("inv") else Share.MOST)
+    elif kind in ("meter", "set"):  # it notes the sender, and can have a limit for each
+        inner = details.get("stmt", [])
+        rule.shares.append(Share.ALL)
+        for each in inner if isinstance(inner, list) else [inner]:
+            _read_statement(rule, each)
+    elif kind not in ("counter", "log", "notrack", "continue"):
         _note_unknown(rule, statement)
 
 
@@ -202,7 +333,7 @@ class Firewalld(Nftables):
         for found in re.finditer(pattern, description):
             packet = Packet.to_port(4, "", found["protocol"], int(found["port"]), found["address"] or "")
             for rule in reversed(self.chains.get(_LATE_CHAIN.format(zone=zone), [])):
-                is_alike = rule.may_match(packet) and rule.has_unknown_conditions == bool(packet.address)
+                is_alike = rule.measure(packet) == Share.ALL and rule.is_plain != bool(packet.address)
                 if is_alike and rule.verdict == "accept" and not rule.sources and not rule.label:
                     rule.comment = TAG + packet.label
                     self._removals[rule] = ["firewall-cmd", f"--zone={zone}", f"--remove-rich-rule={found[0]}"]

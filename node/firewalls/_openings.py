@@ -1,5 +1,6 @@
 """Finds what other firewalls block of a node's traffic, and keeps them open if its farmer has agreed."""
 
+import json
 import logging
 import shlex
 import threading
@@ -13,15 +14,21 @@ from ...address import DEFAULT_PORT
 from .._options import Options
 from ..gateway._caddy import PORTS
 from ..network._lan import HOST_VETH_PREFIX, Lan, own_resolver
-from ..system._process import run
-from ._iptables import list_iptables
+from ..system._process import ip, run
+from ._conditions import Packet
+from ._iptables import SharedTable, has_iptables_nft, list_iptables
 from ._listeners import ALL_ADDRESSES, list_taken_ports
 from ._nftables import list_tables
-from ._rules import Blockage, Command, Packet, Table
+from ._rules import Blockage, Command, Table
 
 logger = logging.getLogger(__name__)
 
 _VETH = f"{HOST_VETH_PREFIX}0"
+_BEGINNINGS = {
+    "all": "the firewall blocks",
+    "unknown": "it is not clear from its rules whether the firewall blocks",
+    "strangers": "your rules let only some visitors reach",
+}
 
 
 class UnknownRule(RuntimeError):
@@ -67,16 +74,22 @@ class Needs(NamedTuple):
             yield Packet("DNS queries of containers", 4, _VETH, protocol="udp")
 
     def _list_packets_at(self, version: int, uplink: str) -> Iterator[Packet]:
+        destinations = _list_addresses(version, uplink)
         for protocol, ports in (("tcp", self.tcp_ports), ("udp", self.udp_ports)):
             for port in filter(None, ports):
                 address = self.web_address if port in PORTS and self.web_address not in ALL_ADDRESSES else ""
                 if version == 4 or not address:
-                    yield Packet.to_port(version, uplink, protocol, port, address)
+                    yield Packet.to_port(version, uplink, protocol, port, address)._replace(destinations=destinations)
         if self.has_containers and (version == 4 or self.has_public_addresses):
             yield Packet("traffic from containers", version, _VETH, uplink)
             yield Packet(
                 "traffic to containers", version, uplink, _VETH, state="new" if version == 6 else "established"
             )
+
+
+def _list_addresses(version: int, interface: str) -> list[str]:
+    links = json.loads(ip(f"-{version} -json address show dev {interface} scope global") or "[]")
+    return [entry["local"] for link in links for entry in link.get("addr_info", ()) if "local" in entry]
 
 
 SERVER_NEEDS = Needs((*PORTS, DEFAULT_PORT), has_containers=False)
@@ -95,6 +108,11 @@ def _is_of_node(label: str) -> bool:
 
 def find_blockages(needs: Needs) -> list[Blockage]:
     """Return what the firewalls of this machine refuse. Raise `RuntimeError` if they cannot be read."""
+    return [blockage for blockage in find_possible_blockages(needs) if blockage.extent == "all"]
+
+
+def find_possible_blockages(needs: Needs) -> list[Blockage]:
+    """Do as `find_blockages` does, and add what they refuse only to strangers, or where the node cannot tell."""
     return _find_blockages(_read_tables(), list(needs.list_packets()))
 
 
@@ -107,9 +125,13 @@ def has_openings() -> bool:
 
 def describe_blockages(blockages: Sequence[Blockage]) -> str:
     """Return a sentence such as ``the firewall blocks TCP 80, TCP 443 (in iptables)``."""
-    labels = ", ".join(dict.fromkeys(blockage.label for blockage in blockages))
-    firewalls = ", ".join(dict.fromkeys(blockage.firewall for blockage in blockages))
-    return f"the firewall blocks {labels} (in {firewalls})"
+    sentences = []
+    for extent, beginning in _BEGINNINGS.items():
+        if found := [blockage for blockage in blockages if blockage.extent == extent]:
+            labels = ", ".join(dict.fromkeys(blockage.label for blockage in found))
+            firewalls = ", ".join(dict.fromkeys(blockage.firewall for blockage in found))
+            sentences.append(f"{beginning} {labels} (in {firewalls})")
+    return ", and ".join(sentences)
 
 
 class Openings:
@@ -170,6 +192,10 @@ def _read_tables() -> list[Table]:
     try:
         iptables = list(list_iptables())
         known = {table.key for table in iptables if not table.name.endswith("-legacy")}
-        return [*iptables, *(list_tables(known) if which("nft") else ())]
+        tables: list[Table] = [*iptables]
+        for table in list_tables(known) if which("nft") else ():
+            is_shared = table.key not in known and table.list_chains_of_iptables() and has_iptables_nft()
+            tables.append(SharedTable(table) if is_shared else table)
+        return tables
     except (ValueError, KeyError, TypeError) as error:
         raise UnknownRule(f"a rule has an unknown form: {error}") from error

@@ -17,7 +17,7 @@ from ....host import Check, State
 from ..._files import SINGLE_HOST
 from ..._session import Session
 from .._systemd import UNITS, has_systemd, is_active, run, systemctl
-from ..farmer._node_firewall import offer_to_open
+from ..farmer._node_firewall import offer_to_open, read_blockages
 from ..farmer._node_options import NodeOptions
 from ..farmer._node_run import as_root, is_behind_nat, node_address
 from ._server_files import SERVICE, unreachable_program
@@ -79,7 +79,7 @@ def prepare_machine(session: Session, host: str, typed: NodeOptions, *, yes: boo
             # What is still closed is her decision. Only the certificate cannot do without its ports.
             needs = needs._replace(tcp_ports=(80, 443))
         firewall = node.check_firewall(needs)
-        if firewall.state is State.warning:
+        if firewall.state is State.warning and read_blockages(session, needs):  # a doubt is only reported
             advice = f"{firewall.next}; --no-open-firewall goes on without that"
             failures.append(Check("firewall", State.wrong, firewall.sentence, advice))
     _refuse(failures)

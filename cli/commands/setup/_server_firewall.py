@@ -3,7 +3,8 @@
 import sys
 
 from ....errors import Unavailable, printable
-from ....node import SERVER_NEEDS, SERVER_UNIT, Needs, Openings, describe_blockages
+from ....host import State
+from ....node import SERVER_NEEDS, SERVER_UNIT, Needs, Openings, check_firewall, describe_blockages
 from ....private_files import replace_private_file
 from ..._session import Session
 from .._systemd import quote_value, systemctl
@@ -30,7 +31,10 @@ def open_server_ports(session: Session, *, choice: bool | None, yes: bool) -> st
         SERVER_UNIT.chmod(0o644)
         systemctl("enable", SERVER_UNIT.name)
         systemctl("restart", SERVER_UNIT.name)
-    blockages = [blockage for blockage in read_blockages(session, needs) if blockage.label != _RENEWAL_PORT]
+    found = read_blockages(session, needs)
+    if not found and (check := check_firewall(needs)).state is State.warning:
+        session.note(f"Warning: {check.sentence}; {check.next}")
+    blockages = [blockage for blockage in found if blockage.label != _RENEWAL_PORT]
     if not blockages:
         return ""
     advice = "; --open-firewall adds the rules" if all(blockage.command for blockage in blockages) else ""

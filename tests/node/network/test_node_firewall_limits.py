@@ -1,32 +1,14 @@
 """Nobody whom the owner of a machine keeps out gets in through the node's rules. Real connections show that."""
 
-import shutil
-import socket
-from contextlib import closing, suppress
-
 import pytest
-from support.machines.firewalls import start_firewall
-from support.machines.hosts import FAR, RANGES, Host, Internet
-from support.machines.joining import RentedServer
-from support.machines.node_grids import lacks
-from support.waiting import TIMEOUT
+from support.machines.firewalls import EVERYBODY, OFFICE, OFFICE_6, SSH, STRANGER, STRANGER_6, start_server
 
-from workloadmanager.node import Needs, Openings, check_firewall
+from workloadmanager.node import check_firewall
 
 pytestmark = pytest.mark.node
 
-SSH = Needs([2222], has_containers=False)
-OFFICE, STRANGER = f"{FAR}.5", f"{FAR}.9"
-OFFICE_6, STRANGER_6 = f"{RANGES[FAR]}5", f"{RANGES[FAR]}9"
-EVERYBODY = {OFFICE, STRANGER, OFFICE_6, STRANGER_6}
 PORT = "-p tcp --dport 2222"
 RELEASED_RULE = f"{PORT} -j ACCEPT -m comment --comment 'workloadmanager: TCP 2222'"
-CLOSED = {
-    "iptables": "for program in iptables ip6tables; do $program -P INPUT DROP; $program -N own; done;"
-    "ip6tables -A INPUT -p icmpv6 -j ACCEPT",
-    "nft": "nft 'table inet own { chain own { }; chain input { type filter hook input priority 0; policy drop;"
-    "meta l4proto ipv6-icmp accept; }; }'",
-}
 
 
 def iptables(*rules, program="iptables"):
@@ -108,38 +90,6 @@ BANS = {
 }
 
 
-class Server:
-    """A machine that listens at port 2222, with its visitors."""
-
-    def __init__(self, internet, firewall):
-        self.host = Host(internet, 2) if firewall in CLOSED else RentedServer(internet, 2)
-        self._visitors = Host(internet, 5, FAR)
-        self._visitors.ip(f"address add {STRANGER}/24 dev eth0", f"address add {STRANGER_6}/64 dev eth0 nodad")
-
-    def type(self, script):
-        if "ipset" in script and not shutil.which("ipset"):
-            lacks("this needs the package ipset")
-        self.host.run("sh", "-ec", script)
-
-    def open_ports(self):
-        """Do what a node does, and check that it then leaves the rules alone."""
-        with self.host.network():
-            Openings().sync(SSH)
-            rules = self.host.run("nft", "--stateless", "--handle", "list", "ruleset")
-            Openings().sync(SSH)
-        assert self.host.run("nft", "--stateless", "--handle", "list", "ruleset") == rules
-
-    def list_admitted(self, expected=()):
-        """Return the visitors who get a connection. Only the expected ones wait long for it."""
-        admitted = set()
-        for source in EVERYBODY:
-            target = self.host.address6 if ":" in source else self.host.address
-            with self._visitors.network(), suppress(OSError):
-                socket.create_connection((target, 2222), TIMEOUT if source in expected else 0.03, (source, 0)).close()
-                admitted.add(source)
-        return admitted
-
-
 @pytest.fixture
 def firewall():
     return "iptables"
@@ -147,20 +97,8 @@ def firewall():
 
 @pytest.fixture
 def server(podman, firewall, tmp_path, monkeypatch):  # noqa: ARG001 - it stands for root
-    with closing(Internet(tmp_path)) as internet:
-        for network in RANGES:  # with this address, the router finds its neighbours without a delay
-            internet.ip(f"address add fe80::254/64 dev {network} nodad")
-        server = Server(internet, firewall)
-        monkeypatch.setenv("DBUS_SYSTEM_BUS_ADDRESS", f"unix:path={server.host.path('/run/dbus/system_bus_socket')}")
-        with server.host.network():
-            listener = socket.create_server(("", 2222), family=socket.AF_INET6, dualstack_ipv6=True)
-        with listener:
-            assert server.list_admitted(EVERYBODY) == EVERYBODY
-            if firewall in CLOSED:
-                server.type(CLOSED[firewall])
-            else:
-                start_firewall(server.host, firewall)
-            yield server
+    with start_server(firewall, tmp_path, monkeypatch) as server:
+        yield server
 
 
 @pytest.mark.parametrize("is_later", [pytest.param(False, marks=pytest.mark.long), True])
