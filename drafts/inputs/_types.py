@@ -44,6 +44,9 @@ class _ExtraFields(HeadingFields, total=False):
     kept: dict[str, str]  # the customer's copies of sealed values
     resume: list[int]  # the containers that only a move has stopped
     awaits_data: bool
+    needs_snapshot: int  # the revision that must not go on without a snapshot
+    share: Sequence[str]  # as in `Sharing`. A revision that leaves out this field or the next keeps the current value.
+    missing_folders: Mapping[str, Mapping[str, str]]
 
 
 class SignedFields(DataFields, _ExtraFields):
