@@ -42,6 +42,7 @@ class Client:
         timeout: the seconds that each wait for a node may take; 0 for no limit.
         dry_run: whether it only makes plans. Then it builds nothing, and its plans cannot be applied.
         display: shows the waits for nodes in place of `Progress` events, as the command line does at a terminal.
+        interactive: whether somebody answers each `Question`. An update that gets no snapshot then asks first.
     """
 
     def __init__(
@@ -56,6 +57,7 @@ class Client:
         timeout: float = 0,
         dry_run: bool = False,
         display: Display | None = None,
+        interactive: bool = False,
     ) -> None:
         self._context = Context(
             manager=manager,
@@ -66,6 +68,7 @@ class Client:
             display=display,
             timeout=timeout,
             dry_run=dry_run,
+            interactive=interactive,
         )
 
     def get(self, app: AppRef) -> App:

@@ -53,6 +53,7 @@ class Context:
     display: Display | None
     timeout: float
     dry_run: bool
+    interactive: bool = False
     warned: list[str] = field(default_factory=list)
     cancel: Event = NOT_CANCELLED
 

@@ -30,8 +30,11 @@ class Notice(Event):
     """Something that the customer should know, like the `Plan.warnings`."""
 
 
+@dataclass(frozen=True)
 class Question(Event):
     """The operation is about to do something that its plan could not show. Raise an exception to stop it."""
+
+    refusal: str = "nothing is signed"  # how things stand if it is stopped
 
 
 @dataclass(frozen=True)

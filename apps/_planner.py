@@ -6,6 +6,7 @@ from functools import partial
 from typing import Literal
 
 from .. import drafts, rules
+from ..drafts.backups._ways_back import iter_way_back_remarks
 from ..drafts.revisions._data import add_data_plan
 from ..errors import Conflict, InputError
 from ..models.manager import Manager
@@ -65,7 +66,7 @@ class Planner:
         return ChangePlan(
             summary=_summarize(change, reason),
             reservation_id=base.id,
-            warnings=list(_iter_warnings(change)),
+            warnings=[*_iter_warnings(change), *iter_way_back_remarks(change, self.now)],
             prices=change.dry_run.prices if change.dry_run else (),
             text=change.text,
             needs_confirmation=bool(change.text or change.postponed or own_tasks),

@@ -3,9 +3,11 @@
 from collections.abc import Callable, Collection
 from contextlib import AbstractContextManager, nullcontext
 from functools import partial
+from time import time
 from typing import NamedTuple
 
 from .. import rules
+from ..drafts.backups._ways_back import describe_last_snapshot, lacks_snapshot
 from ..models.replies import ReservationWithStatus, StatusWorkload
 from ..rules.status._labels import AppLabel
 from ..rules.status._updates import advise_on_updates
@@ -43,7 +45,7 @@ class Tracker:
     Attributes:
         summary: that of the status.
         lines: one for each service, and for each other workload that its node is reporting on.
-        retries: why gateways do not serve names yet, and what the customer can do about late services.
+        retries: why gateways do not serve names yet, that an update has no snapshot, and advice on late services.
         is_watched: whether it is shown at a terminal, where somebody can end the wait.
     """
 
@@ -58,6 +60,7 @@ class Tracker:
         self._ended: dict[tuple[str, str], float] = {}
         self._reported: dict[tuple[str, str], tuple[str, float]] = {}  # the last text of each line, and its time
         self._reported_retries: list[str] = []
+        self._unsaved = ""  # the warning that an update has no snapshot
 
     @property
     def has_waited(self) -> bool:
@@ -87,6 +90,12 @@ class Tracker:
                 self.lines.append(Line(label, workload.node_id, status, message, seconds))
         reasons = dict.fromkeys(site.message for site in reply.status.sites if site.status == "error")
         self.retries = [f"The gateway retries: {reason}" for reason in reasons]
+        if not self._unsaved and self.has_waited and lacks_snapshot(reply):
+            self._unsaved = (
+                f"Warning: the update goes on without a snapshot. {describe_last_snapshot(reply, int(time()))}"
+            )
+        if self._unsaved:
+            self.retries.append(self._unsaved)
         late = [workload for workload in reply.status.workloads if refine_status(workload) == "late"]
         self.retries += advise_on_updates(reply.status.name, late, reply.reservation.results).lines
 
@@ -100,8 +109,10 @@ class Tracker:
         new = []
         for line in self.lines:
             key = (line.label, line.node_id)
-            text, time = self._reported.get(key, ("", 0.0))
-            is_too_soon = rules.parse_pull(text) and rules.parse_pull(line.text) and self._now - time < _BYTES_INTERVAL
+            text, reported = self._reported.get(key, ("", 0.0))
+            is_too_soon = (
+                rules.parse_pull(text) and rules.parse_pull(line.text) and self._now - reported < _BYTES_INTERVAL
+            )
             if line.text != text and not is_too_soon:
                 self._reported[key] = (line.text, self._now)
                 new.append(line)

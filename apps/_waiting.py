@@ -244,6 +244,8 @@ def _refuse_failures(
     if is_patient and all(failure.is_late for failure in failures):
         return
     if len(failures) == 1 and failures[0].is_backup:  # its services may well run
+        if status and not status.backup.unrestored and _list_awaited_nodes(status):
+            return
         message = f"a backup or restore of {label} has failed: {failures[0].message}"
         raise Conflict(message, next_step=f"ps {label.selection}")
     if failures:

@@ -156,6 +156,7 @@ class StatusBackup(Protocol):
     snapshots: list[StatusSnapshot]
     earlier: list[StatusRepository]
     unrestored: bool
+    damage: str
 
 class StatusRepository(Protocol):
     repository: str
@@ -170,6 +171,7 @@ class StatusSnapshot(Protocol):
     stopped: bool
     sizes: dict[str, Any]
     before: int
+    failed_update: int
 
 class StatusRenewal(Protocol):
     period: int

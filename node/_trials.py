@@ -1,11 +1,27 @@
-"""Decides what a new version of a container has to achieve (``docs/internals/node.md``, "Revisions")."""
+"""Decides whether an update can begin, and what a new version has to achieve (``docs/internals/node.md``)."""
+
+from collections.abc import Sequence
 
 from .backups._app import App
+from .backups._updates import Versions, is_update
 from .containers._watcher import SETTLE_TIME
-from .system._tasks import Trial
+from .system._disks import find_pool, is_pooled
+from .system._pool import MAKE_ROOM
+from .system._tasks import Tasks, Trial
 from .system._workload import LocalWorkload
 
 _AWAITED_TIME = 1.0  # seconds after a restore, for a container that others wait for while the app is down
+
+
+def refuse_full_pool(tasks: Tasks, changes: Sequence[Versions]) -> None:
+    """Refuse to update a service that runs in a full pool. Neither version may be able to start there."""
+    for earlier, workload in changes:
+        task = tasks.get(workload.name)
+        runs = task is not None and task.state == "ok" and not task.is_finished
+        if not runs or workload.options.stopped or not is_pooled(workload.folder / "disk"):
+            continue
+        if find_pool(workload.folder).is_full() and is_update((earlier, workload)):
+            raise RuntimeError(f"its update has not begun, as it would have no room; {MAKE_ROOM}")
 
 
 def plan_trial(app: App | None, earlier: LocalWorkload, workload: LocalWorkload, seconds: float) -> Trial:

@@ -15,8 +15,8 @@ from ...errors import Conflict, InputError, PermissionDenied, Unavailable
 from ...models.manager import Manager
 from ...models.replies import ReservationWithStatus, StatusSnapshot
 from ...rules.hosting._uploads import is_uploaded, list_uploaded_digests
-from ...rules.reservation._backups import REPAIRED
 from ...rules.status._labels import AppLabel
+from ...rules.status._phases import read_damage
 from .._app import App, as_app, describe_dead_node, has_cosigners, is_live, select_own_workloads
 from .._context import Context
 from .._events import Progress, Question, Step
@@ -319,7 +319,7 @@ def _refuse_failing(manager: Manager, app: ReservationWithStatus) -> None:
         message = f"{reasons}, so only the last backup of {label} can go elsewhere"
         raise Conflict(message, next_step=f"restore {label.argument} --node NODE")
     failure = app.status.backup.failure
-    if failure and REPAIRED not in failure:
+    if failure and read_damage(app.status.backup.damage, failure) != "repaired":
         message = f"the backup of {label} has failed: {failure}"
         error = Conflict(message, next_step=f"backup now {label.argument}")
         error.add_note("If its repository is full or gone, name another one with up --backup, and move it then.")

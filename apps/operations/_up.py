@@ -6,6 +6,7 @@ from functools import partial
 from typing import TypeVar
 
 from ... import drafts, rules
+from ...drafts.backups._ways_back import require_snapshot
 from ...drafts.building._key_files import KeyDetector, withhold_copied_keys
 from ...errors import Conflict, InputError, Unavailable
 from ...models.documents import Reservation
@@ -27,6 +28,7 @@ from ._edits import warn_of_edits
 from ._moving_in import await_images, can_take_over, find_old_project, move_in, plan_wait_for_start, warn_of_space
 from ._ordering import PlacementOptions, admit, check_placement, make_order_plan, review_backups
 from ._renewing import include_renewal, sign_included_renewal
+from ._updating import await_update
 from ._uploading import upload_images
 
 Placed = TypeVar("Placed")
@@ -210,6 +212,7 @@ class _Up:
             _refuse_other_services(change, self.project)
         self._check_start(context, change)
         planner = replace(make_planner(context, change.present, options.consent), uploading=built.names or ())
+        change = require_snapshot(change) if context.interactive else change
         plan = planner.plan(drafts.add_review(manager, change))
         plan.built = built.names
         if self.old:
@@ -229,8 +232,8 @@ class _Up:
             if self.old:
                 return self._move_in(context, app, self.old)
             if change.postponed:
-                return self._delete_volumes(context, app)
-            return context.wait(app)
+                return self._delete_volumes(context, app, plan.change)
+            return await_update(context, app, plan.change)
 
         return attach_steps(plan, context, carry_out)
 
@@ -257,11 +260,11 @@ class _Up:
         if self.project and self.project.named and (base.current.stopped or base.newest.stopped):
             drafts.check_sole_writer(context.manager, base)
 
-    def _delete_volumes(self, context: Context, app: App) -> App:
+    def _delete_volumes(self, context: Context, app: App, unmounting: drafts.Change) -> App:
         """Wait for the revision that unmounts some volumes, and then delete them by a second one."""
         if app.status.waiting:
             context.warn(["Once this revision runs, give the same command again, to delete the data."])
-        context.wait(app)
+        await_update(context, app, unmounting)
         change = self.draft.revise(
             context.customer, app.id, delete_data=self.options.consent.delete_data, take_over=self.options.take_over
         )

@@ -42,14 +42,14 @@ Renew = Annotated[bool, Option("--renew", help="Let it renew itself, by 30 days 
 Farm = Annotated[str, Option("--farm", metavar="ID|NAME", help="The farm of a new reservation.")]
 
 
-def confirm(session: Session, question: str, *, yes: bool) -> None:
+def confirm(session: Session, question: str, *, yes: bool, refusal: str = "nothing is signed") -> None:
     """Go on only if the user agrees: by ``--yes``, or at a terminal."""
     if yes:
         return
     if not session.can_ask:
         raise InputError("is needed to sign, as nobody can be asked here; --dry-run only shows the plan", path="--yes")
     if not typer.confirm(question, default=False, err=True):
-        raise Conflict("nothing is signed")
+        raise Conflict(refusal)
 
 
 def _choose_question(plan: apps.Plan[Result]) -> str:
@@ -97,6 +97,7 @@ class Run:
             timeout=self.timeout,
             dry_run=self.dry_run,
             display=choose_display(session),
+            interactive=session.can_ask and not self.yes,
         )
         try:
             with naming_node_options(), adding_advice(session):
@@ -147,7 +148,7 @@ class Run:
     def _show_event(self, event: apps.Event) -> None:
         match event:
             case apps.Question():
-                confirm(self.session, event.text, yes=self.yes)
+                confirm(self.session, event.text, yes=self.yes, refusal=event.refusal)
             case apps.Notice():
                 self.printer.warn([event.text])
             case apps.FurtherPlan():

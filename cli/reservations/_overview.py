@@ -85,7 +85,10 @@ def describe_app(reply: ReservationWithStatus) -> str:
         return describe_state(reply.reservation, reply)
     revision = f" as revision {reply.status.revision}" if 1 < reply.status.revision < NOT_SET else ""
     remarks = _shorten_summary(reply)
-    return f"{label.title} {choose_verb(reply.reservation, reply)}{revision}{remarks and f': {remarks}'}."
+    verb = choose_verb(reply.reservation, reply)
+    if verb == "runs" and any(workload.reverted for workload in reply.status.workloads):
+        verb = "does not run"  # as that revision
+    return f"{label.title} {verb}{revision}{remarks and f': {remarks}'}."
 
 
 def _shorten_summary(reply: ReservationWithStatus) -> str:

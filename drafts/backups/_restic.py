@@ -14,7 +14,7 @@ from ...errors import Conflict, Unavailable, printable
 from ...models.manager import Manager
 from ...models.replies import StatusSnapshot
 from ...rules import GOOD_TAG, MANIFEST_PATH, Manifest
-from ...rules.reservation._backups import BEFORE_TAG
+from ...rules.reservation._backups import BEFORE_TAG, FAILED_TAG
 from ._repository import Repository
 from ._snapshots import Point
 
@@ -34,10 +34,9 @@ class _Listed(msgspec.Struct):
     summary: _Summary = msgspec.field(default_factory=_Summary)
     tags: tuple[str, ...] = ()
 
-    @property
-    def before(self) -> int:
-        """The update that it was taken for; 0 for none."""
-        marks = (re.fullmatch(f"{BEFORE_TAG}([0-9]{{1,9}})", tag) for tag in self.tags)
+    def read_revision(self, prefix: str) -> int:
+        """Return the number in its tag with some prefix; 0 if it has no such tag."""
+        marks = (re.fullmatch(f"{prefix}([0-9]{{1,9}})", tag) for tag in self.tags)
         return next((int(mark[1]) for mark in marks if mark), 0)
 
 
@@ -57,7 +56,8 @@ def fetch_points(manager: Manager, repository: Repository, timeout: int = _READ_
     points = []
     for listed in _list_snapshots(repository, "--tag", GOOD_TAG, timeout=timeout):
         size = listed.summary.total_bytes_processed
-        fields = {"snapshot_id": listed.id, "time": int(listed.time.timestamp()), "size": size, "before": listed.before}
+        fields = {"snapshot_id": listed.id, "time": int(listed.time.timestamp()), "size": size}
+        fields |= {"before": listed.read_revision(BEFORE_TAG), "failed_update": listed.read_revision(FAILED_TAG)}
         snapshot: StatusSnapshot = model.convert(fields)
         points.append(Point(snapshot, repository.url, 0))
     return points

@@ -86,12 +86,21 @@ def _find_end_of_run(manager: Manager, reservation_id: int, revisions: Sequence[
 
 
 def choose_point(points: Sequence[Point], at: str, now: int) -> Point:
-    """Return the snapshot whose id begins with ``at``, or the last one up to that time; by default the latest."""
+    """Return the snapshot whose id begins with ``at``, or the last one up to that time.
+
+    By default, it is the latest whose data no failed update has touched.
+    """
     if not points:
         raise NotFound("there is no snapshot to restore; --from takes one of another app")
     at = at.strip().lower()
-    if at in ("", "latest"):
+    if at == "latest":
         return points[-1]
+    if not at:
+        sound = [point for point in points if not point.snapshot.failed_update]
+        if not sound:
+            message = "each snapshot has what a failed update has left; name one, or give latest"
+            raise NotFound(message, path="--at", next_step="backup list")
+        return sound[-1]
     if re.fullmatch("[0-9a-f]{8,64}", at):
         matching = [point for point in points if point.snapshot.snapshot_id.startswith(at)]
         if not matching:

@@ -40,8 +40,9 @@ class RestoreSource:
         cls, manager: Manager, tid: int, keys: Sequence[Key], repository: Repository, at: str, now: int
     ) -> Self:
         """Choose among the snapshots of a repository. ``at`` is as for `choose_point`."""
-        point = choose_point(fetch_points(manager, repository), at, now)
-        source = cls(manager, tid, keys, point, opened=repository)
+        points = fetch_points(manager, repository)
+        point = choose_point(points, at, now)
+        source = cls(manager, tid, keys, point, _explain_choice(points, point, at), opened=repository)
         source._add_sizes()
         return source
 
@@ -62,15 +63,14 @@ class RestoreSource:
             silent = repository
             warnings.append(f"The repository may have later snapshots than the server knows: {error.message}.")
         way_back = find_way_back(app.status.workloads, app.reservation.results)
-        if not at.strip() and any(point.snapshot.snapshot_id == way_back for point in points[:-1]):
-            at = way_back
-            warnings.append("Later snapshots have what its failed update has left; --at latest takes the last of them.")
+        is_listed = any(point.snapshot.snapshot_id == way_back for point in points)
         try:
-            point = choose_point(points, at, now)
+            point = choose_point(points, at.strip() or (way_back if is_listed else ""), now)
         except NotFound as error:
             for warning in warnings:
                 error.add_note(warning)
             raise
+        warnings += _explain_choice(points, point, at)
         if silent and point.url == silent.url:
             _refuse_ended_store(manager, tid, silent)
         if silent or repository is None or point.url != url:
@@ -123,6 +123,15 @@ class RestoreSource:
         age = time_left(now - snapshot.time)
         line = f"It gets snapshot {snapshot.snapshot_id[:8]} of {moment(snapshot.time)}, which lacks the last {age}."
         return [line, *self.warnings]
+
+
+def _explain_choice(points: Sequence[Point], chosen: Point, at: str) -> list[str]:
+    """Return why a snapshot is the default, although it is not the latest; or what is wrong with a named one."""
+    if chosen.snapshot.failed_update:
+        return [f"Warning: it has what the update to revision {chosen.snapshot.failed_update} has left unfinished."]
+    if at.strip() or chosen == points[-1]:
+        return []
+    return ["Later snapshots have what its failed update has left; --at latest takes the last of them."]
 
 
 def _list_known_points(

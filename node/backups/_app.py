@@ -10,7 +10,6 @@ from concurrent.futures import Future
 from contextlib import suppress
 from dataclasses import dataclass, field
 from pathlib import Path
-from typing import NamedTuple
 
 import msgspec
 from msgspec.structs import replace
@@ -28,7 +27,7 @@ from ...rules import (
     parse_gwid,
     workloads_of,
 )
-from ...rules.hosting._signed_text import read_awaits_data, read_name
+from ...rules.hosting._signed_text import read_awaits_data, read_name, read_needs_snapshot
 from ...rules.hosting._uploads import find_code_volume, list_uploaded_digests
 from ..system._tasks import Task, Tasks
 from ..system._workload import LocalWorkload
@@ -51,14 +50,18 @@ class Revision:
     published: frozenset[tuple[str, int]]  # each published port, after the global id of its container
     name: str  # of the app
     awaits_data: bool
+    needs_snapshot: int  # the revision that must not go on without one
     arrived: float = field(default_factory=time.monotonic)
 
 
-class Update(NamedTuple):
+@dataclass(slots=True, eq=False)
+class Update:
     """A revision with new images, which waits for a snapshot."""
 
     revision: int
-    gwids: frozenset[str]  # the services whose way back that becomes
+    revisions: Mapping[str, int]  # the one that brings the new version of each service, by global id
+    kept: frozenset[str]  # the services that keep their way back, as an earlier attempt may have spoilt the data
+    refusal: str = ""  # why it has got no snapshot, if it must not go on without one
 
 
 def read_revision(text: Text, case: Case) -> Revision:
@@ -75,7 +78,10 @@ def read_revision(text: Text, case: Case) -> Revision:
     uploads = list_uploaded_digests(data)
     name = read_name(text.json)
     awaits_data = bool(read_awaits_data(text.json))
-    return Revision(text, services, backup_id, backup.restore, code_id, uploads, published, name, awaits_data)
+    needs_snapshot = read_needs_snapshot(text.json)
+    return Revision(
+        text, services, backup_id, backup.restore, code_id, uploads, published, name, awaits_data, needs_snapshot
+    )
 
 
 def origin_of(workload: LocalWorkload) -> Origin:
@@ -146,7 +152,7 @@ class App:
     def waiting_update(self) -> Update | None:
         """The update that still waits for its snapshot."""
         update = self.update
-        return update if update and update.revision > self.state.saved_for else None
+        return update if update and update.revision > self.state.saved_for and not update.refusal else None
 
     @property
     def obstacle(self) -> str:
@@ -248,8 +254,13 @@ class App:
         history = self.get_history(url)
         if self._listed[0] is not history:
             self._listed = history, thin_out(history.list_restorable(), self.state.ways_back.values())
-        failure = self.state.undo_failure or history.failure or history.damage
-        return BackupReport(self.origin.reservation_id, url, self._listed[1], failure, self.state.restored)
+        state = self.state
+        failure = state.undo_failure or history.failure or history.damage
+        damage = history.finding if history.damage else ""
+        if failure != history.damage and damage != "yes":  # a later failure hides that of the check
+            damage = "no"
+        snapshots = self._listed[1]
+        return BackupReport(self.origin.reservation_id, url, snapshots, failure, state.restored, state.unsaved, damage)
 
 
 def is_quiet(task: Task) -> bool:

@@ -67,10 +67,19 @@ class ResticError(RuntimeError):
         for name, value in variables.items():
             if value and _SECRET.search(name):
                 text = text.replace(value, "***")
-        super().__init__(_explain(command, status, text))
+        cause, lines = _explain(command, status, text)
+        super().__init__(_quote(cause, lines))
+        self.is_damage = cause == DAMAGED
         self.status = status
         self.output = output
         self.errors = text
+
+
+def is_damage(error: BaseException | None) -> bool:
+    """Return whether an error, or one that has caused it, shows that a repository has lost data."""
+    if isinstance(error, ResticError):
+        return error.is_damage
+    return error is not None and is_damage(error.__cause__)
 
 
 def describe_error(error: Exception) -> str:
@@ -85,16 +94,17 @@ def _unwrap(line: str) -> str:
     return line
 
 
-def _explain(command: str, status: int | None, errors: str) -> str:
+def _explain(command: str, status: int | None, errors: str) -> tuple[str, list[str]]:
+    """Return the cause of a failure, and the lines of restic that show it."""
     lines = [line for line in errors.splitlines() if line.strip()]
     if status == INCOMPLETE and command in _LEFT_UNDONE:
-        return _quote(_LEFT_UNDONE[command], lines[:1])
+        return _LEFT_UNDONE[command], lines[:1]
     if status in _MEANINGS:
-        return _quote(_MEANINGS[status], lines[:1])
+        return _MEANINGS[status], lines[:1]
     for pattern, cause in _CAUSES.items():
         if found := [line for line in lines if re.search(pattern, line)]:
-            return _quote(cause, found)
-    return _quote("restic has failed", [line for line in lines if line.startswith("Fatal")] or lines)
+            return cause, found
+    return "restic has failed", [line for line in lines if line.startswith("Fatal")] or lines
 
 
 def _quote(cause: str, lines: list[str]) -> str:

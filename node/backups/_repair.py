@@ -35,7 +35,7 @@ def reindex(app: App, restic: Restic, watch: Watch) -> None:
     try:
         check_part(app, restic, watch)
     except ResticError as error:
-        if DAMAGED not in str(error):
+        if not error.is_damage:
             raise
         for findings in read_messages(error.output, _Findings):
             for pack in findings.broken_packs or ():
@@ -71,6 +71,7 @@ def survey(app: App, restic: Restic, watch: Watch) -> None:
             f"; {count(len(lost), 'earlier snapshot')} cannot be restored, unless its files are back by {deadline}"
         )
     damage = f"{CHECK_FAILED}: {DAMAGED}; {outcome}; find out why its storage has lost data"
+    app.record_history(url, finding="repaired")
     app.record_history(url, repair="", broken=broken, damage=damage, maintained=now, checks=history.checks + 1)
 
 

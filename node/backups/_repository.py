@@ -7,7 +7,7 @@ from typing import Annotated
 import msgspec
 
 from ...rules import GOOD_TAG
-from ...rules.reservation._backups import BEFORE_TAG, DAMAGED
+from ...rules.reservation._backups import BEFORE_TAG
 from ._app import App
 from ._failures import NO_REPOSITORY, ResticError
 from ._restic import Restic, Watch, read_message
@@ -63,9 +63,10 @@ def maintain(app: App, restic: Restic, keep_days: int, watch: Watch) -> None:
     url = restic.access.url
     if not app.get_history(url).is_append_only:
         restic.run("forget", "--quiet", "--tag", DRAFT_TAG, "--unsafe-allow-remove-all", watch=watch)
-        ways_back = {f"--keep-tag={BEFORE_TAG}{snapshot.before}" for snapshot in app.state.ways_back.values()}
-        policy = (*_build_policy(keep_days), *ways_back)
-        restic.run("forget", "--quiet", "--tag", GOOD_TAG, "--group-by", "host", *policy, watch=watch)
+        ways_back = {snapshot.before for snapshot in app.state.ways_back.values()}
+        if 0 not in ways_back:  # restic can keep a snapshot by its tag, but not by its id
+            policy = (*_build_policy(keep_days), *(f"--keep-tag={BEFORE_TAG}{before}" for before in ways_back))
+            restic.run("forget", "--quiet", "--tag", GOOD_TAG, "--group-by", "host", *policy, watch=watch)
         update_list(app, restic, watch)
         restic.run("prune", "--quiet", watch=watch)
     check_part(app, restic, watch)
@@ -79,7 +80,7 @@ def check_part(app: App, restic: Restic, watch: Watch) -> None:
     try:
         restic.run(*argv, watch=watch)
     except ResticError as error:
-        if DAMAGED not in str(error) or "operation successful after" not in error.errors:
+        if not error.is_damage or "operation successful after" not in error.errors:
             raise
         restic.run(*argv, watch=watch)  # restic 0.18.0 takes a download that it had to repeat for damage
 

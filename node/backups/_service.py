@@ -15,7 +15,7 @@ from ..system._tasks import Task
 from ._app import App, Update
 from ._apps import Apps
 from ._container import BackupContainer
-from ._failures import Interrupted, describe_error
+from ._failures import Interrupted, describe_error, is_damage
 from ._pausing import await_users
 from ._repair import CHECK_FAILED, reindex, survey
 from ._repository import ensure_repository, maintain, open_repository, update_list
@@ -24,7 +24,7 @@ from ._restoring import Restoring
 from ._schedule import MAX_UNPAID, Backoff, Schedule
 from ._snapshots import Snapshots, check_unchanged
 from ._state import History, read_access
-from ._updates import finish_update
+from ._updates import begin_update, skip_snapshot
 
 _CLOCK_INTERVAL = 2.0  # seconds between two looks at the clock
 _UPDATE_PATIENCE = 60.0  # seconds for which a repository that falls silent can hold up an update
@@ -147,7 +147,7 @@ class _Service:
             return self._refuse_request
         if update := self._app.waiting_update:
             if self._schedule.obstacle or self._workload.is_suspended:
-                return partial(finish_update, self._app, update, None)
+                return partial(skip_snapshot, self._app, update, self._schedule.obstacle or "it is suspended")
             return partial(self._back_up_before, update) if self._schedule.is_snapshot_due() else None
         if self._restoring.needs_undo and self._undo_backoff.is_over:
             return self._undo
@@ -200,9 +200,8 @@ class _Service:
         del app.requests[: len(requests)]
 
     def _back_up_before(self, update: Update) -> None:
-        """Take the snapshot that an update waits for. If that fails, the update goes on, and its customer is warned."""
+        """Take the snapshot that an update waits for. If that fails, its customer is told."""
         app = self._app
-        snapshot = None
         try:
             open_repository(app, self._restic)  # unlike a backup, this fails within seconds
             snapshot = self._take_before(update)
@@ -211,9 +210,13 @@ class _Service:
         except _FAILURES as error:
             self._task.raise_if_cancelled()
             self._schedule.note_failure(None, error)
-            failure = f"{describe_error(error)}; revision {update.revision} has gone on without a snapshot"
+            failure = describe_error(error)
+            if app.revision.needs_snapshot != update.revision:
+                failure += f"; revision {update.revision} has gone on without a snapshot"
             app.record_history(self._backup.to, failure=failure)
-        finish_update(app, update, snapshot)
+            skip_snapshot(app, update, describe_error(error))
+        else:
+            begin_update(app, update, snapshot)
 
     def _take_before(self, update: Update) -> Snapshot:
         app = self._app
@@ -263,12 +266,14 @@ class _Service:
                     maintain(self._app, self._restic, self._backup.keep_days, self._give_way)
         except _FAILURES as error:
             self._task.raise_if_cancelled()
-            self._note_failed_maintenance(describe_error(error))
+            self._note_failed_maintenance(error)
 
-    def _note_failed_maintenance(self, reason: str) -> None:
+    def _note_failed_maintenance(self, error: Exception) -> None:
         url = self._backup.to
         step = self._history.repair
-        if not step and DAMAGED in reason:
+        reason = describe_error(error)
+        self._app.record_history(url, finding="yes" if step or is_damage(error) else "no")
+        if not step and is_damage(error):
             self._app.record_history(url, damage=f"{CHECK_FAILED}: {reason}", repair="reindex")
             return
         if step:
@@ -280,7 +285,7 @@ class _Service:
 
     def _suspect_damage(self, error: Exception) -> None:
         """Bring the daily check forward if a backup or a restore has met with damage."""
-        if DAMAGED in describe_error(error):
+        if is_damage(error):
             self._app.record_history(self._backup.to, maintained=0)
 
     def _update_list(self) -> None:

@@ -28,6 +28,7 @@ class History(msgspec.Struct, frozen=True, omit_defaults=True):
     last: int = 0  # the time of the latest snapshot, even if the repository has lost it
     failure: str = ""  # of the latest backup
     damage: str = ""  # why the latest prune or check has failed
+    finding: Literal["no", "yes", "repaired", ""] = ""  # whether that is lost data; empty from version 0.20
     maintained: float = 0  # when they last passed, in Unix time
     checks: int = 0  # how many have passed
     settled: int = 0  # the latest revision that had settled at a snapshot
@@ -48,6 +49,14 @@ class Overwrite(msgspec.Struct, frozen=True):
     access: Access  # to the repository of that snapshot
 
 
+class BegunUpdate(msgspec.Struct, frozen=True):
+    """An update of a service that was allowed to begin."""
+
+    revision: int
+    time: int  # Unix time
+    is_saved: bool  # whether it has got a snapshot of its own
+
+
 class State(msgspec.Struct, frozen=True, omit_defaults=True):
     """The record of one app. It stays until its last workload is deleted."""
 
@@ -64,6 +73,8 @@ class State(msgspec.Struct, frozen=True, omit_defaults=True):
     undo_failure: str = ""  # why the volumes have not got back what they had
     saved_for: int = 0  # the latest update that has got its snapshot, or has gone on without one
     ways_back: Mapping[str, Snapshot] = {}  # from before the update of each service that has not run for long since
+    updates: Mapping[str, BegunUpdate] = {}  # of these services, and of those that had no snapshot to go back to
+    unsaved: int = 0  # the latest update, if that has gone on without a snapshot
 
 
 def read_access(workload: LocalWorkload, url: str, prefix: str = "") -> Access:

@@ -11,72 +11,139 @@ import msgspec
 
 from ...client import InProgress
 from ...rules import Snapshot
-from ...rules.status._updates import WayBack
+from ...rules.status._updates import UpdateReport, WayBack, list_writable_shares
 from ...words import HOUR
+from ..system._exits import load_runs
+from ..system._migrations import identify_program, load_migrations
 from ..system._tasks import Task
-from ..system._workload import LocalWorkload, Record
+from ..system._workload import LocalWorkload
 from ._app import App, Update
+from ._state import BegunUpdate
 
 Versions = tuple[LocalWorkload | None, LocalWorkload]
 """The version of a service that has run, if any, and its next one."""
 
 _PROVEN_AFTER = HOUR  # a service that has run for so long works with its data, and may have added to it
+_LASTING_RUN = 300  # seconds
+
+
+def is_update(versions: Versions) -> bool:
+    """Return whether a prepared version brings another program."""
+    earlier, workload = versions
+    return earlier is None or identify_program(earlier) != identify_program(workload)
 
 
 def await_snapshot(app: App, changes: Sequence[Versions], *, can_save: bool) -> None:
-    """Raise `InProgress` until there is a snapshot from before some prepared versions, or there cannot be one."""
+    """Raise `InProgress` until there is a snapshot from before some prepared versions, or there cannot be one.
+
+    Raises:
+        RuntimeError: there cannot be one, and their revision must not go on without it.
+    """
     revision = max(workload.revision for _, workload in changes)
     state = app.state
     is_restore = app.obstacle or state.restored >= revision  # that takes a snapshot itself
-    if is_restore or state.saved_for >= revision or not any(map(_has_new_image, changes)):
+    if is_restore or state.saved_for >= revision or not any(map(is_update, changes)):
         return
     if app.update is None or app.update.revision != revision:
-        gwids = {workload.gwid for _, workload in changes}
-        updated = [task for task in app.list_users() if task.workload.gwid in state.ways_back]
-        if any(task.state != "ok" for task in updated):  # an earlier attempt may have spoilt the present data
-            gwids -= state.ways_back.keys()
-        app.update = Update(revision, frozenset(gwids))
+        updated = [task for task in app.list_users() if _has_way_back(app, task.workload.gwid)]
+        is_spoilt = any(task.state != "ok" or _find_failed_update(app, task, forgiven=0) for task in updated)
+        kept = frozenset(task.workload.gwid for task in updated if is_spoilt)
+        app.update = Update(revision, {workload.gwid: workload.revision for _, workload in changes}, kept)
         app.notify()
-    if can_save:
+    update = app.update
+    if can_save and not update.refusal:
         raise InProgress("taking a snapshot before the update")
-    finish_update(app, app.update, None)
+    if not update.refusal:
+        skip_snapshot(app, update, "its backup container does not run")
+    if update.refusal:
+        advice = "mend its backups, or go on without a snapshot with up --yes"
+        raise RuntimeError(f"its update has not begun, as it has got no snapshot: {update.refusal}; {advice}")
 
 
-def finish_update(app: App, update: Update, snapshot: Snapshot | None) -> None:
-    """Let an update begin, with a snapshot or without one."""
-    ways_back = {gwid: earlier for gwid, earlier in app.state.ways_back.items() if gwid not in update.gwids}
-    if snapshot:
-        ways_back |= dict.fromkeys(update.gwids, snapshot)
-    app.record(saved_for=update.revision, ways_back=ways_back)
+def begin_update(app: App, update: Update, snapshot: Snapshot) -> None:
+    """Let an update begin, now that it has its snapshot."""
+    _record_update(app, update, snapshot, is_saved=True)
+
+
+def skip_snapshot(app: App, update: Update, reason: str) -> None:
+    """Refuse an update that has got no snapshot, if its text asks for that. Otherwise let it begin."""
+    if app.revision.needs_snapshot == update.revision:
+        update.refusal = reason
+        app.notify()
+        return
+    snapshots = [snapshot for history in app.state.histories.values() for snapshot in history.list_restorable()]
+    sound = [snapshot for snapshot in snapshots if not snapshot.failed_update]
+    _record_update(app, update, max(sound, key=lambda snapshot: snapshot.time, default=None), is_saved=False)
+
+
+def _record_update(app: App, update: Update, way_back: Snapshot | None, *, is_saved: bool) -> None:
+    revisions = {gwid: revision for gwid, revision in update.revisions.items() if gwid not in update.kept}
+    ways_back = {gwid: earlier for gwid, earlier in app.state.ways_back.items() if gwid not in revisions}
+    if way_back:
+        ways_back |= dict.fromkeys(revisions, way_back)
+    begun = {gwid: BegunUpdate(revision, int(time.time()), is_saved) for gwid, revision in revisions.items()}
+    unsaved = 0 if is_saved else update.revision
+    app.record(saved_for=update.revision, unsaved=unsaved, ways_back=ways_back, updates={**app.state.updates, **begun})
+
+
+def find_failed_update(app: App) -> int:
+    """Return the revision of an update that has run on the present data of an app without success; 0 if none has."""
+    return max((_find_failed_update(app, task) for task in app.list_users()), default=0)
+
+
+def _find_failed_update(app: App, task: Task, *, forgiven: int = 1) -> int:
+    """Return the revision of a service's failed update, or 0. A lasting run makes up for ``forgiven`` crashes."""
+    gwid = task.workload.gwid
+    if update := app.state.updates.get(gwid):
+        revision = update.revision
+        migrations = load_migrations(task.workload)
+        if migrations.started < revision:
+            return 0
+        crashes = [ended for ended in load_runs(task.workload).exits if ended.code and ended.revision == revision]
+        has_lasted = time.monotonic() - task.started > _LASTING_RUN
+        if migrations.unproven >= revision or len(crashes) > (forgiven if has_lasted else 0):
+            return revision
+    elif snapshot := app.state.ways_back.get(gwid):  # version 0.20 has begun it
+        revision = snapshot.before
+    else:
+        return 0
+    return revision if task.state == "failed" or task.workload.revision < revision else 0
 
 
 def report_way_back(app: App, task: Task) -> Mapping[str, object]:
-    """Return the result data that name the snapshot from before the update of a service, if that has gone wrong."""
-    snapshot = app.state.ways_back.get(task.workload.gwid)
-    if snapshot and (task.state == "failed" or task.workload.revision < snapshot.before):
-        return {"backup": msgspec.to_builtins(WayBack(snapshot.id, snapshot.time))}
-    return {}
+    """Return the result data about the update of a service, if that was refused or has gone wrong."""
+    gwid = task.workload.gwid
+    report = UpdateReport()
+    if app.update and app.update.refusal and gwid in app.update.revisions:
+        report.needs_snapshot = app.update.revision
+    if _find_failed_update(app, task):
+        update = app.state.updates.get(gwid)
+        report.is_unsaved = update is not None and not update.is_saved
+        if snapshot := app.state.ways_back.get(gwid):
+            lag = max(update.time - snapshot.time, 0) if update and report.is_unsaved else 0
+            versions = (task.workload.options, app.revision.services.get(gwid, task.workload.options))
+            report.backup = WayBack(snapshot.id, snapshot.time, lag, list_writable_shares(versions))
+    data: Mapping[str, object] = msgspec.to_builtins(report)
+    return data
 
 
 def drop_old_ways_back(app: App) -> None:
     """Forget the ways back of the services that have run well for long, or are removed."""
-    ways_back = app.state.ways_back
-    if not ways_back or app.changing:
+    state = app.state
+    if not (state.ways_back or state.updates) or app.changing:
         return
     old_tasks = [task for task in app.list_users() if time.monotonic() - task.started > _PROVEN_AFTER]
     unproven = app.revision.services.keys() - {task.workload.gwid for task in old_tasks if _runs_well(task)}
     with suppress(OSError):  # a full disk must not end the agent's round
-        app.record(ways_back={gwid: snapshot for gwid, snapshot in ways_back.items() if gwid in unproven})
+        app.record(
+            ways_back={gwid: snapshot for gwid, snapshot in state.ways_back.items() if gwid in unproven},
+            updates={gwid: update for gwid, update in state.updates.items() if gwid in unproven},
+        )
 
 
-def _has_new_image(versions: Versions) -> bool:
-    earlier, workload = versions
-    return earlier is None or _read_image_id(earlier) != _read_image_id(workload)
-
-
-def _read_image_id(workload: LocalWorkload) -> str:
-    image = (workload.load_record() or Record()).image
-    return image.id if image else ""
+def _has_way_back(app: App, gwid: str) -> bool:
+    """Return whether a service had an update lately. If that got no snapshot, its way back can be none at all."""
+    return gwid in app.state.ways_back or gwid in app.state.updates
 
 
 def _runs_well(task: Task) -> bool:

@@ -5,7 +5,7 @@ The models keep their md5, so newer fields travel only in the JSON text that the
 - ``name``, ``devices``, and the `Heading` of a revision
 - ``options``, whose entries `read_options` reads
 - ``publish``, whose entries `read_sites` reads
-- ``prices``, ``grace``, ``kept``, ``replaces``, ``resume`` and ``awaits_data``
+- ``prices``, ``grace``, ``kept``, ``replaces``, ``resume``, ``awaits_data`` and ``needs_snapshot``
 
 ``docs/reference/registration.md`` describes them.
 """
@@ -30,6 +30,7 @@ from ._sites import read_sites
 DIFFERS_FROM_JSON = "differs from the json text, which is signed; leave out json to order something else"
 MAX_DEVICE_NAME = 60
 AWAITS_DATA = "awaits_data"
+NEEDS_SNAPSHOT = "needs_snapshot"
 
 _LISTS: Mapping[str, Callable[[object], tuple[Any, list[Problem]]]] = {"options": read_options, "publish": read_sites}
 _IN_DATA = ("name", "grace", "replaces", *_LISTS)  # clients can send these in ``data_reservation``, too
@@ -152,6 +153,12 @@ def read_awaits_data(json: str) -> bool | None:
     """Return whether a text says that its app awaits its data, or has just got it; None if it says neither."""
     value = parse_json_object(json, "json").get(AWAITS_DATA) if AWAITS_DATA in json else None
     return value if isinstance(value, bool) else None
+
+
+def read_needs_snapshot(json: str) -> int:
+    """Return the revision that a text forbids to go on without a snapshot; 0 if it names none."""
+    value = parse_json_object(json, "json").get(NEEDS_SNAPSHOT) if NEEDS_SNAPSHOT in json else 0
+    return value if type(value) is int else 0
 
 
 def digest_of(json: str) -> str:

@@ -3,11 +3,12 @@
 The first lines of the docstrings of conditions and effects are printed on the page ``docs/reference/states.md``.
 """
 
-from ..reservation._backups import DAMAGED, BackupRecord, BackupReport, EarlierRepository, Snapshot
+from ..reservation._backups import BackupRecord, BackupReport, EarlierRepository, Snapshot
 from ..reservation._case import Case, Step, with_fields
 from ..reservation._enums import NextAction, ResultState
 from ..reservation._formats import format_gwid
 from ..reservation._reports import read_backup_report, report_of
+from ..status._phases import read_damage
 from . import _events as events
 
 _OVERDUE_PERIODS = 3
@@ -58,7 +59,8 @@ def is_backup_overdue(case: Case, now: int) -> bool:
 
 def is_repository_damaged(case: Case) -> bool:
     """Return whether the node of a reservation has found that its repository has lost data."""
-    return case.terms.backups is not None and DAMAGED in case.terms.backups.failure
+    record = case.terms.backups
+    return record is not None and read_damage(record.damage, record.failure) != "no"
 
 
 def describe_long_pause(case: Case) -> str:
@@ -86,7 +88,7 @@ def keep_report(case: Case, event: events.ResultReported, now: int) -> Case:
     signed_urls = (options.backup.to, record.repository or options.backup.to)
     if report is None or report.reservation_id != case.reservation.id or report.repository not in signed_urls:
         return case
-    record = with_fields(record, failure=report.failure)
+    record = with_fields(record, failure=report.failure, damage=read_damage(report.damage, report.failure))
     if record.restored < report.restored <= case.revision:
         record = with_fields(record, restored=report.restored)
     clock = event.epoch or now

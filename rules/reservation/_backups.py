@@ -28,13 +28,16 @@ GOOD_TAG = "good"
 BEFORE_TAG = "before-"
 """With `Snapshot.before`, it makes the second restic tag of a snapshot from before an update."""
 
+FAILED_TAG = "failed-"
+"""With `Snapshot.failed_update`, it makes a further restic tag."""
+
 SOURCE_PREFIX = "FROM_"
 """What precedes the variables of the repository to restore from, as in ``FROM_RESTIC_PASSWORD``."""
 
 DAMAGED = "the repository is damaged"
-"""The words in a `BackupReport.failure` by which nodes say that snapshots may not be restorable."""
+"""The words in a `BackupReport.failure` by which servers up to 0.20 know of `BackupReport.damage`."""
 REPAIRED = "it is repaired now"
-"""The words that they add once new snapshots are whole again."""
+"""The words that nodes add once new snapshots are whole again."""
 
 MAX_LISTED_SNAPSHOTS = 64
 
@@ -54,6 +57,7 @@ class Snapshot(msgspec.Struct, frozen=True, omit_defaults=True):
     stopped: bool = False  # whether all other containers were stopped, so that it has the last write
     sizes: dict[str, int] = {}  # the GiB for the volumes that have outgrown their sizes in a pool, by their folders
     before: int = 0  # the revision with new images that waited for it
+    failed_update: int = 0  # the revision whose update had run on its data, and had not succeeded
 
 
 class BackupReport(msgspec.Struct, frozen=True, omit_defaults=True):
@@ -64,6 +68,8 @@ class BackupReport(msgspec.Struct, frozen=True, omit_defaults=True):
     snapshots: tuple[Snapshot, ...] = ()  # the oldest first; thinned out to `MAX_LISTED_SNAPSHOTS`
     failure: str = ""  # why the latest backup or check has failed; it never has a password
     restored: int = 0  # the highest ``restore.number`` that has succeeded
+    unsaved: int = 0  # the latest update, if that has gone on without a snapshot
+    damage: str = ""  # whether the failure is about lost data: no, yes or repaired; empty from nodes up to 0.20
 
 
 class EarlierRepository(msgspec.Struct, frozen=True):
@@ -84,6 +90,7 @@ class BackupRecord(msgspec.Struct, frozen=True, array_like=True):
     failure: str = ""
     restored: int = 0
     earlier: tuple[EarlierRepository, ...] = ()  # the oldest first
+    damage: str = ""
 
 
 class EarlierText(msgspec.Struct, frozen=True):

@@ -242,6 +242,7 @@ def read_backup_report(result: Result) -> BackupReport | None:
 
 def _is_possible(snapshot: Snapshot) -> bool:
     has_amounts = 0 <= snapshot.size < _MAX_SIZE and 0 <= snapshot.pause <= DAY and 0 <= snapshot.before < 2**31
+    has_amounts = has_amounts and 0 <= snapshot.failed_update < 2**31
     if not all(0 < size <= _MAX_VOLUME_SIZE for size in snapshot.sizes.values()):
         return False
     return has_amounts and snapshot.time > 0 and snapshot.revision > 0 and bool(SNAPSHOT_ID.fullmatch(snapshot.id))
@@ -250,7 +251,7 @@ def _is_possible(snapshot: Snapshot) -> bool:
 def _hide_backups(case: Case) -> Case:
     """Return a case without the repository, the snapshots and the failure of its backups."""
     if case.terms.backups:
-        record = with_fields(case.terms.backups, repository="", snapshots=(), failure="", earlier=())
+        record = with_fields(case.terms.backups, repository="", snapshots=(), failure="", earlier=(), damage="")
         case = case.with_terms(backups=record)
     if shown := case.backup_options:
         hidden = with_fields(shown, backup=with_fields(shown.backup, to=""))

@@ -7,6 +7,7 @@ from ...words import time_left
 from ..lifecycle._backing_up import is_backup_overdue
 from ..reservation._backups import BackupRecord, EarlierRepository, Snapshot
 from ..reservation._case import Case, with_fields
+from ._phases import read_damage
 from ._workloads import WorkloadStatus
 
 _JUST_NOW = 120  # seconds
@@ -26,6 +27,7 @@ class BackupStatus(msgspec.Struct, frozen=True):
     snapshots: tuple[Snapshot, ...] = ()
     earlier: tuple[EarlierRepository, ...] = ()
     unrestored: bool = False
+    damage: str = ""
 
 
 def build_backup_status(case: Case, now: int) -> BackupStatus:
@@ -48,6 +50,7 @@ def build_backup_status(case: Case, now: int) -> BackupStatus:
         every=options.backup.every,
         overdue=is_backup_overdue(case, now),
         failure=record.failure,
+        damage=read_damage(record.damage, record.failure),
         preloading=case.is_preloading,
         unrestored=options.restore is not None and options.restore.number > record.restored,
     )

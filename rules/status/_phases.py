@@ -1,7 +1,7 @@
-"""The phase and the running revision of a workload (``docs/reference/lists.md``, "Phases").
+"""The phase and the running revision of a workload (``docs/reference/lists.md``), and the damage of its backups.
 
-Nodes and servers up to 0.20 send neither. For those, this module derives them from the words of a message, or from
-the history. No other module does that.
+Nodes and servers up to 0.20 send no such fields. For those, this module derives them from the words of a message, or
+from the history. No other module does that.
 """
 
 import re
@@ -11,6 +11,7 @@ from typing import Protocol
 from ...models.documents import Result
 from ...models.replies import Revision
 from ..hosting._uploads import AWAITS_UPLOAD
+from ..reservation._backups import DAMAGED, REPAIRED
 from ..reservation._case import Progress
 from ..reservation._formats import parse_gwid
 from ..reservation._options import ContainerReport
@@ -116,6 +117,15 @@ def _may_run_later_version(history: Sequence[Revision], service_id: int, number:
 def lacks_health_advice(workload: _Status) -> bool:
     """Return whether a node up to 0.20 has ended a new version for its health check. Later ones say what to do."""
     return workload.running_revision in (0, workload.revision) and workload.message.startswith(NOT_HEALTHY)
+
+
+def read_damage(reported: str, failure: str) -> str:
+    """Return whether the failure of some backups is about lost data: ``no``, ``yes`` or ``repaired``."""
+    if failure and reported in ("no", "yes", "repaired"):
+        return reported
+    if REPAIRED in failure:
+        return "repaired"
+    return "yes" if DAMAGED in failure else "no"
 
 
 def describe_lateness(message: str) -> str:

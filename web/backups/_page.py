@@ -51,7 +51,7 @@ def backups_page(page: PageRequest) -> PageData:
         "last_backup": rules.describe_last_backup(backup, page.now),
         "settings": _get_settings(case) if case.state <= NextAction.deploy else None,
         "snapshots": _list_snapshots(backup.snapshots),
-        "chosen": given.get("snapshot") or find_way_back(rules.statuses_of(case), case.reservation.results),
+        "chosen": given.get("snapshot") or _find_default(case, backup),
         "data_only": bool(given.get("data-only")),
         "discard_present": bool(given.get("discard-present")),
         "earlier": _describe_earlier(page, case, backup) if is_own else None,
@@ -66,6 +66,12 @@ def backups_page(page: PageRequest) -> PageData:
 def describe_refusal(error: WorkloadManagerError) -> str:
     """Return all problems of an error as sentences."""
     return " ".join(sentence_of(problem.message) for problem in error.problems)
+
+
+def _find_default(case: Case, backup: BackupStatus) -> str:
+    """Return the id of the snapshot that a bare ``restore`` takes."""
+    sound = [snapshot.id for snapshot in backup.snapshots if not snapshot.failed_update]
+    return find_way_back(rules.statuses_of(case), case.reservation.results) or (sound[-1] if sound else "")
 
 
 def _get_settings(case: Case) -> rules.Backup | None:

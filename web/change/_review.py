@@ -8,6 +8,7 @@ from markupsafe import Markup
 
 from ... import apps, drafts, rules
 from ...actors import sees_secrets
+from ...drafts.backups._ways_back import iter_way_back_remarks
 from ...errors import Conflict, WorkloadManagerError
 from ...rules import Answer, Case, Growth, NextAction, PaymentState, Proposal, Purpose, Resources, RevisionAnswered
 from ...rules.money._due import is_private
@@ -77,7 +78,7 @@ def own_review(
         **review,
         "question": f"{verb} {subject}?",
         "lead": f"From revision {case.revision} to revision {number}{like}. Nothing changes before all have signed.",
-        "remarks": [*_name_twin(page), *replaces, *remarks, *privacy],
+        "remarks": [*_name_twin(page), *replaces, *remarks, *iter_way_back_remarks(change, page.now), *privacy],
         "afterwards": list(_afterwards(case, proposal, is_rollback=bool(back_to))),
         "button": "Sign, and replace the data" if review["replacement"] else button,
         "typed": typed,

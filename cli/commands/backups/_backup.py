@@ -36,6 +36,7 @@ class Row(TypedDict):
     reservation_id: int | None
     repository: str
     before: int | None  # the revision with new images that waited for it
+    failed_update: int | None  # the revision whose update had run on its data without success
 
 
 COLUMNS: Sequence[Column[Row]] = (
@@ -45,7 +46,16 @@ COLUMNS: Sequence[Column[Row]] = (
     Column("pause", lambda row: "" if row["pause"] is None else f"{row['pause']:.1f} s", right=True),
 )
 _ID: Column[Row] = Column("reservation", lambda row: str(row["reservation_id"] or ""), right=True)
-_MARK: Column[Row] = Column("taken", lambda row: f"before revision {row['before']}" if row["before"] else "")
+
+
+def _describe_occasion(row: Row) -> str:
+    occasions = [f"before revision {row['before']}"] if row["before"] else []
+    if row["failed_update"]:
+        occasions.append(f"after unfinished update {row['failed_update']}")
+    return ", ".join(occasions)
+
+
+_MARK: Column[Row] = Column("taken", _describe_occasion)
 
 
 def name_app(owner: Owner, typed: str) -> str | apps.AppName:
@@ -89,13 +99,14 @@ def _say_points(session: Session, points: Sequence[drafts.Point], next_step: str
             reservation_id=reservation_id or None,
             repository=url,
             before=snapshot.before or None,
+            failed_update=snapshot.failed_update or None,
         )
         for snapshot, url, reservation_id in points
     ]
     columns = [*COLUMNS]
     if has_ids or "as_csv" in session.obj:
         columns.append(_ID)
-    if any(row["before"] for row in rows):
+    if any(map(_describe_occasion, rows)):
         columns.append(_MARK)
     session.rows({"snapshots": rows}, rows, columns=columns, empty="There is no snapshot.", next_step=next_step)
 

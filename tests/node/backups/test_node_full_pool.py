@@ -4,6 +4,7 @@ import json
 import shlex
 
 import pytest
+from support.machines.images import busybox
 from support.machines.node_grids import application
 from support.machines.real_node import pool_of
 from support.machines.releases import command_of_release
@@ -113,6 +114,20 @@ def test_a_restore_that_does_not_fit_leaves_the_data_alone_and_works_on_another_
     assert apps.read_rows() == later
     apps.type(f"restore notes --yes --at {snapshot} --node {apps.other.node_id}")
     assert apps.read_rows() == rows
+
+
+def test_an_update_in_a_full_pool_leaves_the_app_running_and_works_once_there_is_room(grid):
+    apps = Neighbours(grid(0))
+    apps.add_backups()
+    apps.grid.registry.push("example/notes:2", busybox({"/new": ""}))
+    apps.fill("bytes")
+    update = "up --yes --name notes --image web=example/notes:2"
+    printed = apps.type(update, 1)
+    assert ("delete something in the pool" in printed, "restore" in printed) == (True, False)
+    assert "new" not in apps.inside("ls /")
+    apps.type("down films --yes")
+    until(lambda: apps.grid.try_as_alice(update)[0] == 0, "the update")
+    assert "new" in apps.inside("ls /")
 
 
 def test_a_live_node_of_0_19_with_a_full_pool_backs_up_again_after_its_upgrade(grid, tmp_path):

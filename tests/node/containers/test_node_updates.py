@@ -2,6 +2,9 @@
 
 import json
 import re
+import subprocess
+import sys
+from contextlib import contextmanager
 from pathlib import Path
 
 import pytest
@@ -27,6 +30,23 @@ echo $VERSION > schema
 exec httpd -f
 """
 """Keeps a note in a volume. A later version migrates that until it is told the outcome."""
+PAGE = """#!/bin/sh -e
+cd /data
+httpd -h /tmp
+found=$(cat schema 2> /dev/null || echo $VERSION)
+if [ $found != $VERSION ]; then
+    [ $VERSION -gt $found ] || { echo the data is newer than this image; exit 1; }
+    echo $VERSION | tee schema >> migrations
+    until [ -e /tmp/outcome ]; do sleep 0.2; done
+    grep -q good /tmp/outcome || { rm note; exit 3; }
+fi
+echo $VERSION | tee schema > /tmp/$READY
+exec sleep 9999
+"""
+"""The same behind a maintenance page: it listens at once, and fails its health check until it has migrated."""
+IS_READY = {"test": "wget -qO- http://127.0.0.1/ready", "interval": "2s", "retries": 1}
+CARELESS = "[ $VERSION = 1 ] || { rm -f /data/note; exit 3; }; exec httpd -f"
+"""A later version destroys the note, and the first one runs without it."""
 SHOP = """#!/bin/sh -e
 sql() { psql --quiet --tuples-only --no-align --command "$1"; }
 found=$(sql "create table if not exists version as select $VERSION as number; table version")
@@ -58,6 +78,8 @@ def here(shared_grid):
     for version in (1, 2, 3):
         image = busybox({"/app": NOTES}, Cmd=["/app"], Env=["PATH=/bin", f"VERSION={version}"])
         grid.registry.push(f"example/notes:{version}", image)
+        page = image.but({"/app": PAGE}, Env=["PATH=/bin", f"VERSION={version}", "READY=ready"])
+        grid.registry.push(f"example/page:{version}", page)
     grid.wait_for_offers()
     manager = grid.world.manager
     manager.farms_edit(farm_id=manager.directory.find_farm(grid.farm).id, farmer_tid=grid.world.alice.tid)
@@ -74,11 +96,26 @@ class Project:
         self.grid, self.name, self.image, self.type = grid, name, image, grid.type_as_alice
         self.services = {"web": {"healthcheck": LISTENS, **web}, **others}
 
-    def up(self, version, options="", status=0):
+    def write(self, version):
         self.services["web"]["image"] = f"example/{self.image}:{version}"
         file = {"name": self.name, "services": self.services, "volumes": {"data": None}}
         (self.grid.laptop.home / "compose.yaml").write_text(yaml.safe_dump(file))
+
+    def up(self, version, options="", status=0):
+        self.write(version)
         return self.type(f"up --yes --no-access {options}", status)
+
+    def up_at_terminal(self, version, answers):
+        """Return the exit status of ``up`` at a real terminal, and what it has shown there."""
+        self.write(version)
+        spawn = "import os, pty, sys; sys.exit(os.waitstatus_to_exitcode(pty.spawn(sys.argv[1:])))"
+        pipes = {"stdin": subprocess.PIPE, "stdout": subprocess.PIPE, "text": True}
+        process = self.grid.laptop.start(sys.executable, "-c", spawn, "workloadmanager", "up", "--no-access", **pipes)
+        process.stdin.write("".join(f"{answer}\n" for answer in answers))
+        process.stdin.flush()
+        shown = process.stdout.read()
+        process.communicate()
+        return process.returncode, shown
 
     def up_with_backups(self):
         self.up(1, f"--backup {self.grid.store.url('alice')} --timeout 300")
@@ -176,11 +213,127 @@ def test_an_app_that_is_updated_while_stopped_has_the_same_way_back_after_a_rebo
 def test_an_update_goes_on_with_a_warning_if_the_repository_is_out_of_reach(here, notes):
     notes.services["web"]["environment"] = {"VERSION": "1"}
     notes.up_with_backups()
-    here.store.stop()
-    try:
+    with repository_away(here):
         assert "revision 2 has gone on without a snapshot" in notes.up(2)
+
+
+@contextmanager
+def repository_away(grid):
+    grid.store.stop()
+    try:
+        yield
     finally:
-        here.store.start()
+        grid.store.start()
+
+
+@pytest.mark.long
+def test_an_update_without_a_snapshot_says_so_at_once_and_its_way_back_is_the_last_good_one(here, notes):
+    notes.up_with_backups()
+    notes.inside("echo kept > /data/note")
+    good = json.loads(notes.type("backup now --json"))["snapshot_id"]
+    with repository_away(here):
+        printed = notes.up(2, status=1)
+        notes.fail_migration()
+    assert printed.index("the update goes on without a snapshot") < printed.index("web is late")
+    assert "the last good one was" in printed
+    assert f"--at {good[:8]}" in printed
+    notes.type("backup now")
+    notes.type("restore --yes")
+    assert notes.inside("cat /data/schema /data/note").split() == ["1", "kept"]
+
+
+@pytest.mark.long
+def test_at_a_terminal_an_update_without_a_snapshot_begins_only_if_she_agrees(here, notes):
+    notes.services["web"]["command"] = "httpd -f"
+    notes.up_with_backups()
+    notes.inside("touch /tmp/undisturbed")
+    with repository_away(here):
+        status, shown = notes.up_at_terminal(2, ["y", "n"])
+        assert (status, "Go on without a snapshot?" in shown, "is not applied" in shown) == (1, True, True), shown
+        assert notes.inside("echo $VERSION; ls /tmp").split() == ["1", "undisturbed"]
+        assert "may have changed" not in notes.type("ps")
+        status, shown = notes.up_at_terminal(2, ["y", "y"])
+        assert (status, "its backups fail, so the update may get no snapshot" in shown) == (0, True), shown
+    assert notes.inside("echo $VERSION") == "2"
+
+
+@pytest.mark.long
+def test_a_bare_restore_skips_what_a_failed_update_has_left_although_the_earlier_version_runs(here, notes):
+    notes.services["web"]["command"] = ["sh", "-c", CARELESS.replace("$", "$$")]
+    notes.up_with_backups()
+    notes.inside("echo kept > /data/note")
+    for _ in range(2):
+        assert "may have changed its data" in notes.up(2, status=1)
+    notes.type("rollback --yes")
+    notes.type("backup now")
+    listed = json.loads(notes.type("backup list --json"))["snapshots"]
+    assert listed[-1]["failed_update"] == 2
+    assert "after unfinished update 2" in notes.type(f"backup list {listed[0]['repository']}")
+    assert "--at latest" in notes.type(f"restore --from {listed[0]['repository']} --dry-run")
+    here.delete(notes.reservation)
+    assert "--at latest" in notes.type(f"restore {notes.name} --yes")
+    assert notes.inside("cat /data/note") == "kept"
+
+
+@pytest.mark.long
+def test_a_version_that_has_never_started_has_not_changed_any_data(notes):
+    notes.up_with_backups()
+    notes.services["web"]["command"] = "/missing"
+    printed = notes.up(2, status=1)
+    assert ("cannot start" in printed, "may have changed" in printed, "restore" in printed) == (True, False, False)
+
+
+@pytest.fixture
+def page(notes):
+    """The app with the image that shows a maintenance page."""
+    notes.image = "page"
+    notes.services["web"]["healthcheck"] = IS_READY
+    return notes
+
+
+@pytest.mark.long
+def test_a_new_image_that_listens_while_it_migrates_is_late_also_for_the_next_agent(here, page):
+    page.up(1)
+    assert "web is late: its health check has not passed after 6 seconds" in page.up(2, status=1)
+    here.nodes[0].restart_agent()
+    assert "web is late" in page.up(2, status=1)
+    page.end_migration("good")
+    page.up(2, "--timeout 300")
+    assert page.inside("cat /tmp/ready /data/migrations").split() == ["2", "2"]
+    assert (page.web.phase, page.web.running_revision) == ("ok", 2)
+
+
+@pytest.mark.long
+def test_a_failed_health_check_reverts_a_change_that_keeps_the_program_but_not_one_of_its_version(page):
+    page.up(1)
+    page.services["web"]["environment"] = {"READY": "never"}
+    assert "give its healthcheck a start_period" in page.up(1, status=1)
+    assert (page.web.reverted, page.web.running_revision) == (True, 1)
+    page.services["web"]["environment"] = {"VERSION": "2"}
+    assert "web is late" in page.up(1, status=1)
+
+
+@pytest.mark.long
+def test_a_failed_health_check_reverts_a_new_image_without_data(page):
+    page.services["web"] |= {"volumes": [], "tmpfs": ["/data"]}
+    page.up(1)
+    page.services["web"]["environment"] = {"READY": "never"}
+    assert "went back to its earlier version" in page.up(2, status=1)
+
+
+@pytest.mark.long
+def test_after_a_rollback_that_the_migrated_data_refuses_ps_still_names_the_way_back(page):
+    del page.services["web"]["healthcheck"]
+    page.up_with_backups()
+    page.inside("echo kept > /data/note")
+    page.up(2)
+    page.end_migration("bad")
+    until(lambda: page.web.status == "error", "the crash of the migration")
+    page.type("rollback --yes", status=1)
+    printed = page.type("ps")
+    assert " runs as revision" not in printed
+    page.follow(printed, "restore")
+    assert page.inside("cat /data/schema /data/note").split() == ["1", "kept"]
 
 
 @pytest.mark.long

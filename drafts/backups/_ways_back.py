@@ -1,0 +1,61 @@
+"""Tells a customer what her backups can undo, before she signs an update or a restore."""
+
+from collections.abc import Iterator
+from dataclasses import replace
+
+from ...models.replies import ReservationWithStatus
+from ...rules import options_of
+from ...rules.hosting._signed_text import NEEDS_SNAPSHOT, append_field
+from ...rules.reservation._reports import read_backup_report
+from ...rules.status._backups import is_failed_backup
+from ...rules.status._updates import describe_kept_shares, list_writable_shares
+from ...words import moment, time_left
+from ..revisions._propose import Change
+
+_UPDATED = {"flist", "pull"}
+
+
+def iter_way_back_remarks(change: Change, now: int) -> Iterator[str]:
+    """Yield what a restore will not bring back, if a revision is one, or is an update that may need one."""
+    present = change.present
+    options = options_of(change.text)
+    backup = next((entry for entry in options if entry.backup), None)
+    if change.dry_run is None or backup is None:
+        return
+    is_restore = backup.restore is not None and backup.restore.number == present.next
+    steps = [step for step in change.dry_run.plan if step.workload_id in present.current.services]
+    updated = {step.workload_id for step in steps if _UPDATED.intersection(step.fields)}
+    if shares := list_writable_shares(entry for entry in options if is_restore or entry.workload_id in updated):
+        yield describe_kept_shares(shares)
+    status = present.reply.status
+    if updated and not is_restore and (status.backup.failure or status.backup.overdue or _is_down(present.reply)):
+        way_back = describe_last_snapshot(present.reply, now)
+        yield f"Warning: its backups fail, so the update may get no snapshot. {way_back}"
+
+
+def require_snapshot(change: Change) -> Change:
+    """Return a revision that its node leaves unapplied if it is an update, and gets no snapshot."""
+    if not (change.text and change.present.current.backup):
+        return change
+    return replace(change, text=append_field(change.text, NEEDS_SNAPSHOT, change.present.next))
+
+
+def lacks_snapshot(app: ReservationWithStatus) -> bool:
+    """Return whether the node of an app has gone on with its current revision without a snapshot."""
+    if app.status.revision > 1 and _is_down(app):  # it reports nothing, and saves nothing
+        return any(0 < workload.running_revision < workload.revision for workload in app.status.workloads)
+    results = [result for result in app.reservation.results if result.workload_id == app.status.backup.workload_id]
+    return any(report and report.unsaved == app.status.revision for report in map(read_backup_report, results))
+
+
+def describe_last_snapshot(app: ReservationWithStatus, now: int) -> str:
+    """Return the sentence that names the way back of an update without a snapshot."""
+    sound = [snapshot for snapshot in app.status.backup.snapshots if not snapshot.failed_update]
+    if not sound:
+        return "There is no earlier one to go back to."
+    last = sound[-1].time
+    return f"The way back is then the snapshot of {moment(last)}, which is {time_left(now - last)} old."
+
+
+def _is_down(app: ReservationWithStatus) -> bool:
+    return any(is_failed_backup(workload, app.status.backup) for workload in app.status.workloads)
