@@ -20,6 +20,7 @@ from ..errors import NotFound, PermissionDenied
 from ..models.manager import Manager
 from ..models.node_lookup import look_up_node
 from ..rules import BACKUP_FEATURE, INVENTORY_FEATURE, RECOVERY_FEATURE
+from ..rules.hosting._data_layout import LOGS_FEATURE
 from ..rules.hosting._grants import LIVE_FEATURE
 from ..rules.hosting._traffic import MAIL_FEATURE, TRAFFIC_FEATURE
 from ..rules.hosting._uploads import UPLOAD_FEATURE
@@ -56,6 +57,7 @@ FEATURES = (
     BACKUP_FEATURE,
     INVENTORY_FEATURE,
     LIVE_FEATURE,
+    LOGS_FEATURE,
     RECOVERY_FEATURE,
     SINGLE_FILES_FEATURE,
     TRAFFIC_FEATURE,

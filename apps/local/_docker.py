@@ -25,6 +25,7 @@ _PROGRAMS = ("docker", "podman")
 _TIMEOUT = 120  # seconds for a command that moves no data
 _CHUNK = 2**20  # bytes
 _ANONYMOUS = re.compile("[0-9a-f]{64}")  # the name of a volume that has none in the file
+_NO_SUCH_FILE = re.compile("No such container:path|Could not find the file|could not be found on container")
 _LABEL = "com.docker.compose."
 _NEW = ("created", "configured")
 _AT_REST = (*_NEW, "exited", "stopped", "dead")
@@ -111,7 +112,7 @@ class Engine:
 
     def __init__(self, program: str) -> None:
         self.program = program
-        self._is_podman = self._ask("--version").startswith(b"podman")  # also under the name docker
+        self.is_podman = self._ask("--version").startswith(b"podman")  # also under the name docker
 
     def list_containers(self) -> list[Container]:
         """Return all its containers."""
@@ -127,7 +128,7 @@ class Engine:
 
     def describe_disabling(self, names: str) -> str:
         """Return how to keep some containers from starting at the next boot."""
-        if self._is_podman:
+        if self.is_podman:
             return f"Once the app runs, remove them: {self.program} rm {names}"
         return f"To prevent that, run: {self.program} update --restart no {names}"
 
@@ -140,13 +141,13 @@ class Engine:
 
     @cached_property
     def _is_local(self) -> bool:
-        if self._is_podman:
+        if self.is_podman:
             return self._tell("Host.ServiceIsRemote") != "true"
         return self._tell("Name") == socket.gethostname()
 
     @cached_property
     def _is_rootless(self) -> bool:
-        if self._is_podman:
+        if self.is_podman:
             return self._tell("Host.Security.Rootless") == "true"
         return "rootless" in self._tell("SecurityOptions")
 
@@ -168,7 +169,7 @@ class Engine:
 
     def build_reader(self, container: Container, mount: Mount, *, is_file: bool) -> list[str]:
         """Return the command that prints a mounted folder or file as tar, with the owners that its container sees."""
-        if not self._is_podman:
+        if not self.is_podman:
             self._require_folder(mount)
             source = f"{container.id}:{mount.destination}"
             return [self.program, "cp", *(("--follow-link", source) if is_file else (f"{source}/.",)), "-"]
@@ -186,6 +187,23 @@ class Engine:
         else:
             tar += [f"--directory={folder}", "."]
         return [self.program, "unshare", *tar] if self._is_rootless else tar
+
+    def build_file_reader(self, container: Container, path: str) -> list[str]:
+        """Return the command that prints any file of a container as tar. Only Docker tells its true owner."""
+        return [self.program, "cp", f"{container.id}:{path}", "-"]
+
+    def read_last_write(self, container: Container, path: str) -> float | None:
+        """Return when a file of a container was last written to; None unless it is a plain one with content."""
+        try:
+            with open_archive(self.build_file_reader(container, path)) as chunks:
+                member = next(iter_members(chunks), None)
+        except Unavailable as error:
+            if _NO_SUCH_FILE.search(error.message):
+                return None
+            raise
+        if member and member.name == posixpath.basename(path) and member.isfile() and member.size:
+            return member.mtime
+        return None
 
     def _require_folder(self, mount: Mount) -> None:
         """Refuse a mounted folder of this computer that is gone. Docker would create an empty one, and copy that."""

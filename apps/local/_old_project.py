@@ -8,7 +8,7 @@ from typing import NamedTuple
 from ... import drafts, rules
 from ...drafts.finishing._images import ask_about
 from ...errors import Conflict, NotFound, Unavailable, printable
-from ...rules.hosting._data_layout import is_within
+from ...rules.hosting._data_layout import LOG_SUFFIXES, is_within
 from ._docker import Container, Engine, Mount, list_programs
 from ._survey import MAX_OWNER, Survey, survey_mount
 
@@ -32,6 +32,16 @@ class Source(NamedTuple):
     def key(self) -> str:
         """The same for all mounts of one volume."""
         return self.volume or self.label
+
+
+class OldLogs(NamedTuple):
+    """The logs that SQLite has left beside a single file, in one container."""
+
+    service: str
+    path: str  # of the file there
+    commands: dict[str, list[str]]  # print them as tar, by their suffixes
+    has_owners: bool  # whether those archives do
+    last_write: float
 
 
 class OldProject:
@@ -149,6 +159,30 @@ class OldProject:
         self.lines.append(f"  {source.label} is filled from {origin}, {survey.describe()}")
         if source.volume and not mount.name and self._project.volumes[source.volume].written.startswith(("/", "~")):
             self.lines.append(f"    On the same server, --share {quote(mount.label)} leaves that in place.")
+
+    def find_logs(self, source: Source) -> OldLogs | None:
+        """Return the newest logs of a single file, if any container has some that no other source brings along."""
+        found = []
+        for container in self._containers:
+            mounts = [mount for mount in container.mounts if mount.source == source.mount.source and mount.is_writable]
+            paths = [mount.destination for mount in mounts if not self._has_outer(container, mount)]
+            found += [self._find_logs_in(container, path) for path in paths]
+        return max(filter(None, found), key=lambda logs: logs.last_write, default=None)
+
+    def _has_outer(self, container: Container, mount: Mount) -> bool:
+        """Return whether the folder of a mounted file is copied, too."""
+        outer = {other.destination: other.source for other in container.mounts if other is not mount}
+        mountpoint = rules.find_mountpoint(outer, mount.destination)
+        return any(source.mount.source == outer.get(mountpoint) for source in self.sources)
+
+    def _find_logs_in(self, container: Container, path: str) -> OldLogs | None:
+        engine = self._engine
+        times = {suffix: engine.read_last_write(container, path + suffix) for suffix in LOG_SUFFIXES}
+        present = {suffix: time for suffix, time in times.items() if time is not None}
+        if not present:
+            return None
+        commands = {suffix: engine.build_file_reader(container, path + suffix) for suffix in present}
+        return OldLogs(container.get_label("service"), path, commands, not engine.is_podman, max(present.values()))
 
     def check_owners(self) -> None:
         """Refuse a file whose owner no container can have."""

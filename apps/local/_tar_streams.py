@@ -3,7 +3,7 @@
 import io
 import stat
 import tarfile
-from collections.abc import Collection, Iterable, Iterator, Mapping
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
 from contextlib import nullcontext
 from pathlib import Path, PurePosixPath
 from typing import IO, Any
@@ -68,12 +68,19 @@ def leave_out(chunks: Iterator[bytes], paths: Collection[PurePosixPath]) -> Iter
     return _rewrite(chunks, _copy_other_members(chunks, paths)) if paths else chunks
 
 
-def rename_file(chunks: Iterator[bytes], name: str) -> Iterator[bytes]:
-    """Yield an archive of one file, with another name for that."""
-    return _rewrite(chunks, _copy_only_file(chunks, name))
+def copy_only_file(chunks: Iterator[bytes], edit: Callable[[tarfile.TarInfo], None]) -> Iterator[bytes]:
+    """Yield the one file in an archive as a part of another one, which needs its `TAR_END`. ``edit`` renames it."""
+    return _rewrite(chunks, _copy_only_file(chunks, edit), end=b"")
 
 
-def _rewrite(chunks: Iterator[bytes], pieces: Iterator[bytes]) -> Iterator[bytes]:
+def pack_bytes(name: str, content: bytes) -> Iterator[bytes]:
+    """Yield a file of root as a part of an archive."""
+    member = tarfile.TarInfo(name)
+    member.size = len(content)
+    return _write_member(member, io.BytesIO(content))
+
+
+def _rewrite(chunks: Iterator[bytes], pieces: Iterator[bytes], end: bytes = TAR_END) -> Iterator[bytes]:
     """Yield an archive of the members that ``pieces`` takes from another one, if that is whole."""
     pending = bytearray()  # each chunk costs a message to the node
     try:
@@ -87,7 +94,7 @@ def _rewrite(chunks: Iterator[bytes], pieces: Iterator[bytes]) -> Iterator[bytes
     for chunk in chunks:  # the source fails at its end, if it does
         if any(chunk):
             raise Unavailable("the archive is damaged")
-    yield bytes(pending) + TAR_END
+    yield bytes(pending) + end
 
 
 def iter_members(chunks: Iterator[bytes]) -> Iterator[tarfile.TarInfo]:
@@ -118,12 +125,12 @@ def _copy_other_members(chunks: Iterator[bytes], paths: Collection[PurePosixPath
             yield from _copy_member(archive, member)
 
 
-def _copy_only_file(chunks: Iterator[bytes], name: str) -> Iterator[bytes]:
+def _copy_only_file(chunks: Iterator[bytes], edit: Callable[[tarfile.TarInfo], None]) -> Iterator[bytes]:
     with tarfile.open(fileobj=_Stream(chunks), mode="r|") as archive:
         for number, member in enumerate(_read_members(archive)):
             if number or not member.isfile():
                 raise Conflict(f"{printable(member.name)} is no plain file any more")
-            member.name = name
+            edit(member)
             member.pax_headers = {}  # they can have its earlier name
             yield from _copy_member(archive, member)
 

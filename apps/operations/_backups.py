@@ -1,10 +1,14 @@
 """Orders backup stores, takes and lists snapshots, and deletes repositories."""
 
+from collections.abc import Iterator
+
 from ... import drafts, rules
 from ...amounts import size_in
 from ...drafts.backups._app_names import AppKey, AppName
 from ...errors import Conflict, InputError
+from ...models.replies import ReservationWithStatus
 from ...rules.status._labels import AppLabel
+from ...rules.validation._warnings import describe_files_beside
 from .._app import App
 from .._context import Context
 from .._guards import require_backups
@@ -69,8 +73,16 @@ def back_up(context: Context, app: App) -> rules.Snapshot:
     awaited = f"the report of snapshot {snapshot.id[:8]}, which is taken"
     for polled in poll_while_live(context.manager, app.id, _REPORT_TIMEOUT, awaited, context.cancel):
         if any(listed.snapshot_id == snapshot.id for listed in polled.status.backup.snapshots):
+            context.warn(_warn_of_files_beside(polled))
             break
     return snapshot
+
+
+def _warn_of_files_beside(app: ReservationWithStatus) -> Iterator[str]:
+    names = {workload.workload_id: workload.name for workload in app.status.workloads}
+    for result in app.reservation.results:
+        if files := rules.report_of(result).written_beside:
+            yield f"Warning: {describe_files_beside(names.get(result.workload_id) or result.workload_id, files)}."
 
 
 def find_repository(context: Context, app_or_url: AppOrUrl) -> drafts.Repository:

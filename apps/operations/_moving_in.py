@@ -19,7 +19,7 @@ from ...errors import Conflict, WorkloadManagerError, printable
 from ...models.documents import Reservation
 from ...models.manager import Manager
 from ...models.node_lookup import look_up_node
-from ...rules.hosting._data_layout import SINGLE_FILE
+from ...rules.hosting._data_layout import LOGS_FEATURE
 from ...rules.hosting._signed_text import read_awaits_data
 from ...words import format_bytes
 from .._app import App, has_cosigners, list_hosts, list_own_gwids
@@ -28,9 +28,10 @@ from .._errors import SignaturesNeeded
 from .._events import Progress, Step
 from .._plans import Plan, attach_steps
 from .._tools import run_tool
+from ..local._database_files import pack_database
 from ..local._docker import open_archive
-from ..local._old_project import OldProject, Source
-from ..local._tar_streams import leave_out, rename_file
+from ..local._old_project import OldLogs, OldProject, Source
+from ..local._tar_streams import leave_out
 from ._uploading import connect_when_ready
 
 _PROGRESS_INTERVAL = 3.0  # seconds
@@ -111,7 +112,10 @@ def move_in(context: Context, app: App, old: OldProject) -> App:
     try:
         old.check_at_rest()
         for source in old.sources:
-            _fill(context, base, source)
+            logs = old.find_logs(source) if source.is_file else None
+            if logs:
+                _require_node_for_logs(context.manager, app, source)
+            _fill(context, base, source, logs)
         old.check_at_rest()
     except WorkloadManagerError as error:
         error.add_note("The app stays stopped, and its old data is unchanged. The same command goes on.")
@@ -119,7 +123,15 @@ def move_in(context: Context, app: App, old: OldProject) -> App:
     return context.wait(context.sign_unseen(start_with_data(context.manager, base, context.now)))
 
 
-def _fill(context: Context, base: drafts.RevisionBase, source: Source) -> None:
+def _require_node_for_logs(manager: Manager, app: App, source: Source) -> None:
+    nodes = [look_up_node(manager, node_id) for node_id in list_hosts(app.reservation.data_reservation)]
+    if any(node and LOGS_FEATURE not in node.features for node in nodes):
+        error = Conflict(f"{source.label} has rows in a log beside it, which a node before version 0.21 would lose")
+        error.add_note("Upgrade the node, or empty the log in the old container, with PRAGMA wal_checkpoint(TRUNCATE).")
+        raise error
+
+
+def _fill(context: Context, base: drafts.RevisionBase, source: Source, logs: OldLogs | None) -> None:
     (workload_id,) = drafts.find_containers(base, [source.service])
     began = monotonic()
     sent = 0
@@ -141,7 +153,7 @@ def _fill(context: Context, base: drafts.RevisionBase, source: Source) -> None:
     request = ssh_protocol.Fill(os.fsencode(source.mount.destination), base.current.number)
     gwid = rules.format_gwid(base.id, workload_id)
     with connect_when_ready(context, gwid, report) as connection, open_archive(source.command) as chunks:
-        archive = rename_file(chunks, SINGLE_FILE) if source.is_file else leave_out(chunks, source.inner_mounts)
+        archive = pack_database(chunks, logs) if source.is_file else leave_out(chunks, source.inner_mounts)
         remarks = run_tool(connection, request, count(archive))
     context.warn(f"{source.label}: {printable(line)}" for line in remarks.decode(errors="replace").splitlines())
     context.on_event(Step(f"{source.label} has its {format_bytes(sent)}, after {monotonic() - began:.0f} s."))

@@ -1,6 +1,6 @@
 """What backups refuse, what they leave out, and what could take them down with their app."""
 
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from contextlib import suppress
 from pathlib import PurePosixPath
 
@@ -9,6 +9,7 @@ from ...models.documents import Reservation
 from ...models.manager import Manager
 from ...models.replies import ReservationWithStatus
 from ...rules import RECOVERY_FEATURE, VOLUMES_FOLDER, BuildRecord, parse_gwid, report_of
+from ...rules.hosting._data_layout import LOGS_FEATURE
 from ...rules.hosting._uploads import CODE_VOLUME
 from ...rules.validation._end_warnings import ends_too_early
 from ...words import date, duration
@@ -115,8 +116,10 @@ def warn_of_empty_folders(manager: Manager, copy: Version, original_id: int, sou
     The node of the original has reported these folders. For an app that is gone, only the registry knows them.
     """
     folders_by_service = {}
+    versions = [copy]
     if original_id:
         original = read_present(manager, original_id, None)
+        versions.append(original.current)
         folders_by_service = list_loose_folders(original.reply.reservation, original.current)
     images = ImageSettings(manager, sources.logins, asks=sources.asks_registries)
     for container in copy.services.values():
@@ -131,7 +134,24 @@ def warn_of_empty_folders(manager: Manager, copy: Version, original_id: int, sou
     ]
     for service, paths in list_code_folders(copy).items():
         warnings.append(f"Warning: what {service} has written beside its code in {paths} is in no snapshot.")
-    return warnings
+    return warnings + _warn_of_lost_logs(manager, versions)
+
+
+def _warn_of_lost_logs(manager: Manager, versions: Iterable[Version]) -> list[str]:
+    """Return a warning if a node of some versions has single files, and does not keep the logs of SQLite with them."""
+    paths = set[str]()
+    for version in versions:
+        for service in version.services.values():
+            files = service.options.get("single_files", ())
+            if files and LOGS_FEATURE not in features_of(manager, service.fields["node_id"]):
+                paths.update(files)
+    if not paths:
+        return []
+    files_text = printable(" and ".join(sorted(paths)))
+    loss = (
+        f"if SQLite has a -wal or a -journal beside {files_text}, the copy gets the file without it, and can lack rows"
+    )
+    return [f"Warning: {loss}. Both nodes need version 0.21 for that."]
 
 
 def warn_of_old_node(manager: Manager, version: Version) -> list[str]:

@@ -103,6 +103,11 @@ class Apps:
         app = self.find(workload)
         return app is not None and {each.stopped for each in app.revision.services.values()} == {True}
 
+    def awaits_data(self, workload: LocalWorkload) -> bool:
+        """Return whether the app of a workload is moving in."""
+        app = self.find(workload)
+        return app is not None and app.revision.awaits_data
+
     def hold_change(self, workload: LocalWorkload) -> None:
         """Raise `InProgress` while a new version waits for a restore, and `RuntimeError` if they fail together."""
         app = self.find(workload)

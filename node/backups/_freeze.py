@@ -1,19 +1,22 @@
 """Freezes the volumes of an app together, by means of `_freezer`.
 
-A folder in the pool cannot be frozen, so the containers of its app are paused instead.
+A folder in the pool cannot be frozen, so the containers of its app are paused instead. So are those of an app with
+single files, while their logs are copied into the volumes, and until the thaw.
 """
 
 import fcntl
 import json
 import math
+import os
 import subprocess
 import sys
 import time
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import suppress
 from pathlib import Path
 
 from ..containers._volume_populate import COPY_TIMEOUT, open_folder
+from ..files._loans import list_databases
 from ..system._cgroup import find_freezer
 from ..system._disks import is_pooled
 from ..system._process import run
@@ -39,26 +42,40 @@ class Freeze:
         self._note = container.task.workload.folder / _NOTE
         self.folders = [disk for disk in container.disks.values() if is_pooled(disk)]
         self._disks = [disk for disk in container.disks.values() if disk not in self.folders]
+        self.pauses = bool(self.folders) or any(list_databases(task.workload) for task in users)
         self._paused = math.inf  # since when its containers count as paused, by `time.monotonic`
         self._users = users
         self._limit = limit
         self._process: subprocess.Popen[bytes] | None = None
 
-    def begin(self) -> None:
-        """Return when no volume takes writes any more."""
+    def begin(self, complete_volumes: Callable[[], None]) -> None:
+        """Return when no volume takes writes any more. ``complete_volumes`` is the last that can write to them."""
         sync_disks(self._disks)  # so that the freeze has little to write
         argv = [sys.executable, "-I", "-S", _freezer.__file__, str(self._limit), *map(str, self._disks), "--"]
         for task in self._users:
+            task.is_paused = self.pauses
             task.thawed = math.inf
-        if self.folders:
+        freezers = []
+        if self.pauses:
             self._await_entries()
             self._paused = time.monotonic()
             freezers = list(map(str, self._find_freezers()))
             self._note.write_text("\n".join(freezers), "utf-8")
             argv += freezers
+        if not freezers:
+            complete_volumes()
         pipe = subprocess.PIPE
         process = subprocess.Popen(argv, stdin=pipe, stdout=pipe, stderr=pipe, cwd="/proc", start_new_session=True)  # noqa: S603
         self._process = process
+        self._await_line(process)
+        if freezers:
+            complete_volumes()
+        if freezers and self._disks and process.stdin:
+            with suppress(BrokenPipeError):  # its time is up
+                os.write(process.stdin.fileno(), b"\n")
+            self._await_line(process)
+
+    def _await_line(self, process: subprocess.Popen[bytes]) -> None:
         if not (process.stdout and process.stdout.readline()):
             reason = self.close()[1].decode(errors="replace").strip().rpartition("\n")[2]
             raise RuntimeError(f"the volumes cannot be frozen: {reason}")
@@ -82,7 +99,7 @@ class Freeze:
 
     def check(self) -> None:
         """Raise if the volumes have thawed, or if something has got past the pause."""
-        if self._process and self.folders and any(task.intervened >= self._paused for task in self._users):
+        if self._process and self.pauses and any(task.intervened >= self._paused for task in self._users):
             raise Interrupted
         if self._process and self._process.poll() is not None:
             self.end()

@@ -1,8 +1,9 @@
 """A program that freezes containers and file systems, and thaws them when its input ends or its time is up.
 
 Its arguments are the seconds, the mount points, ``--``, and the freezer files of cgroups. It prints a line when all are
-frozen. Only if they stayed so until its input ended, it then prints the seconds of the pause. It outlives the agent,
-and imports nothing of the package.
+frozen. Only if they stayed so until its input ended, it then prints the seconds of the pause. If it has both cgroups
+and mount points, it prints another line between the two, and waits for a byte. It outlives the agent, and imports
+nothing of the package.
 """
 
 import fcntl
@@ -49,6 +50,11 @@ def _pause(freezers: list[Path], deadline: float, thaws: ExitStack) -> None:
         running = [freezer for freezer in running if not _is_paused(freezer)]
 
 
+def _await_input(deadline: float) -> bool:
+    readable, _, _ = select.select([0], [], [], max(deadline - time.monotonic(), 0))
+    return bool(readable)
+
+
 def _hold(limit: float, mountpoints: list[str], freezers: list[Path]) -> None:
     for number in (signal.SIGTERM, signal.SIGINT, signal.SIGHUP):
         signal.signal(number, signal.SIG_IGN)
@@ -59,11 +65,15 @@ def _hold(limit: float, mountpoints: list[str], freezers: list[Path]) -> None:
     began = time.monotonic()
     with ExitStack() as thaws:
         _pause(freezers, began + limit, thaws)  # first, as a process that waits for a frozen disk does not pause
+        if freezers and disks:
+            os.write(1, b"paused\n")
+            if _await_input(began + limit):
+                os.read(0, 1)
         for disk in disks:
             fcntl.ioctl(disk, _FIFREEZE)
             thaws.callback(fcntl.ioctl, disk, FITHAW)
         os.write(1, b"frozen\n")
-        has_ended, _, _ = select.select([0], [], [], max(began + limit - time.monotonic(), 0))
+        has_ended = _await_input(began + limit)
         pause = time.monotonic() - began
         if not all(map(_is_paused, freezers)):
             sys.exit("a container did not stay paused")

@@ -69,6 +69,7 @@ class Restoring:
         written = {name: container.volume_ids[name] for name in folders}
         app.record(overwrite=msgspec.structs.replace(earlier, volumes={**written, **earlier.volumes}))
         task.set("pending", f"{progress}: writing the volumes")
+        self._discard_logs(folders)
         write_volumes(source, restore.snapshot, folders)
         self._write_back(earlier, [name for name, gwid in earlier.volumes.items() if gwid not in written.values()])
         is_new = app.state.is_new and restore.preload
@@ -129,12 +130,19 @@ class Restoring:
                 advice = "to restore without a way back, give --discard-present"
                 raise RuntimeError(f"the present data cannot be saved first: {error}; {advice}") from error
 
+    def _discard_logs(self, folders: Collection[str]) -> None:
+        """Remove the logs that containers have of the databases in some folders: they are of another time."""
+        container = self._own.container
+        volumes = {container.volume_ids[name]: container.disks[name] for name in folders}
+        container.lifecycle.database_logs.discard([task.workload for task in self._app.list_users()], volumes)
+
     def _write_back(self, overwrite: Overwrite, folders: Collection[str]) -> None:
         container = self._own.container
         mounted = [name for name in folders if overwrite.volumes[name] in container.volume_ids.values()]
         for name in mounted:
             if container.volume_ids.get(name) != overwrite.volumes[name]:
                 raise RuntimeError(f"volume {overwrite.volumes[name]} has to be mounted at {VOLUMES_FOLDER}/{name}")
+        self._discard_logs(mounted)
         if overwrite.way_back:
             is_own = overwrite.access.url == self._own.access.url  # whose login can be newer
             write_volumes(self._own if is_own else Restic(container, overwrite.access), overwrite.way_back, mounted)

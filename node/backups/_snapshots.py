@@ -7,7 +7,8 @@ A freeze cleans all pages, but a pause does not. So in a pool, the busy files ge
 
 import os
 import time
-from contextlib import closing
+from collections.abc import Callable
+from contextlib import AbstractContextManager, closing
 from dataclasses import dataclass
 from pathlib import Path
 
@@ -68,7 +69,9 @@ class Snapshots:
         manifest = replace(manifest, sizes=self._measure_outgrown())
         self._restic.container.write_manifest(manifest)
         moment = int(time.time())
-        summary = self._save(self._find_parent(), watch)
+        with self._open_log_copies() as copy_logs:
+            copy_logs()
+            summary = self._save(self._find_parent(), watch)
         watch()
         return self._approve(
             summary, Snapshot("", moment, manifest.listed_revision, stopped=True, sizes=manifest.sizes), watch
@@ -100,21 +103,27 @@ class Snapshots:
                 if (latch := container.open_latch()) is not None:
                     with os.fdopen(latch, "wb"):
                         if not moment:  # a repeated command finds the volumes frozen
-                            freeze.begin()
+                            freeze.begin(copy_logs)
                             moment = int(time.time())
                             self._check_whole()
             except Exception:
                 freeze.close()  # restic takes a moment to end
                 raise
 
-        with closing(freeze):
+        with self._open_log_copies() as copy_logs, closing(freeze):
             summary = self._save(parent, watch_final, "--exclude-file", LATCH)
-            if freeze.folders:
+            if freeze.pauses:
                 watch_final()
             pause = freeze.end()
         if freeze.folders and not any(_renew_times(freeze.folders, began, watch) for _ in range(_MAX_WALKS)):
             raise RuntimeError("the folders of its volumes have changed too fast to be listed")
         return self._approve(summary, Snapshot("", moment, manifest.listed_revision, pause=pause, sizes=sizes), watch)
+
+    def _open_log_copies(self) -> AbstractContextManager[Callable[[], None]]:
+        container = self._restic.container
+        users = [task.workload for task in self._app.list_users()]
+        volumes = {gwid: container.disks[name] for name, gwid in container.volume_ids.items()}
+        return container.lifecycle.database_logs.open_copies(users, volumes)
 
     def _measure_outgrown(self) -> dict[str, int]:
         """Return the GiB that each folder in the pool needs on another node, if its signed size is not enough."""

@@ -1,11 +1,11 @@
 """What a container waits for before it starts: its networks, its volumes, and the other services of its app."""
 
 import time
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Callable, Collection, Iterable, Iterator
 from dataclasses import dataclass
 from functools import partial
 from pathlib import Path
-from typing import TypeVar
+from typing import Protocol, TypeVar
 
 from ...rules import split_log_lines
 from ..network._namespace import Namespace
@@ -25,6 +25,12 @@ _WAITING = {
     "service_healthy": "waiting for {} to become healthy",
     "service_completed_successfully": "waiting for {} to complete",
 }
+
+
+class Gate(Protocol):
+    """Waits until no restore needs the volumes of a container. Only for one that ``runs`` nothing, it can give up."""
+
+    def __call__(self, task: Task, *, runs: bool) -> bool: ...
 
 
 class EarlyExit(RuntimeError):
@@ -67,8 +73,35 @@ class Dependencies:
             if gwid not in wanted and task.wait_until(partial(self._volume_task, customer, gwid), _ARRIVAL_TIMEOUT):
                 wanted.append(gwid)
         return {
-            gwid: self._wait_for(task, partial(self._volume, customer, gwid), missing_volume(gwid)) for gwid in wanted
+            gwid: self._wait_for(task, partial(self.find_volume, customer, gwid), missing_volume(gwid))
+            for gwid in wanted
         }
+
+    def find_volume(self, customer: str, gwid: str) -> Path | None:
+        """Return the host path of a volume if it is ready. This does not block."""
+        volume = self._volume_task(customer, gwid)
+        if volume is None or volume.state == "pending":
+            return None
+        disk = volume.workload.folder / "disk"  # one that failed to grow is still mounted
+        return disk if disk.is_mount() else None
+
+    def wait_for_volumes(self, task: Task, gwids: Collection[str]) -> None:
+        """Wait until a new agent knows some volumes, and none of them is being mounted or grown."""
+
+        def have_arrived() -> bool:
+            return {each.workload.gwid for each in self._tasks}.issuperset(gwids)
+
+        def is_settled(gwid: str) -> bool:
+            volume = self._volume_task(task.workload.customer, gwid)
+            return volume is None or volume.state != "pending"
+
+        task.wait_until(have_arrived, _ARRIVAL_TIMEOUT)
+        task.wait_until(lambda: all(map(is_settled, gwids)))
+
+    def list_other_containers(self, task: Task) -> list[Task]:
+        """Return the tasks of the customer's other containers. This does not block."""
+        own = [each for each in self._tasks if each.workload.customer == task.workload.customer]
+        return [each for each in own if each.workload.kind == "container" and each.workload.name != task.workload.name]
 
     def wait_for_containers(self, task: Task, *, has_run: bool, to_exist: bool = False) -> None:
         """Wait for the containers of ``depends_on``. There is no timeout, because failed ones are retried.
@@ -148,13 +181,6 @@ class Dependencies:
         own = (each for each in self._tasks if each.workload.customer == customer and not each.deletes)
         pending = (each for each in own if each.state == "pending" and not each.is_created)
         return any(each.workload.kind in ("network", "volume") for each in pending)
-
-    def _volume(self, customer: str, gwid: str) -> Path | None:
-        volume = self._volume_task(customer, gwid)
-        if volume is None or volume.state == "pending":
-            return None
-        disk = volume.workload.folder / "disk"  # one that failed to grow is still mounted
-        return disk if disk.is_mount() else None
 
     def _volume_task(self, customer: str, gwid: str) -> Task | None:
         volumes = (each for each in self._tasks if each.workload.kind == "volume" and not each.deletes)

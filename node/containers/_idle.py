@@ -35,11 +35,15 @@ def start_idle(lifecycle: ContainerLifecycle, task: Task) -> int:
     log_file = lifecycle.logs.create(namespaces[0].name if namespaces else "", workload.gwid)
     (workload.folder / IDLE_MARKER).touch()
     containers = lifecycle.containers
+    lifecycle.database_logs.await_volumes(task)
+    lifecycle.database_logs.collect_displaced(task)
     with task.intervening():
         created = containers.prepare(
             workload, options, record, record.image, disk=disk, volumes=volumes, log_file=log_file
         )
         pid = containers.initialize(workload, options, created, disk=disk, volumes=volumes).pid
         lifecycle.networks.attach(workload, namespaces, pid)
+    lifecycle.database_logs.lend(task, pid)
+    with task.intervening():
         containers.start(workload)
     return pid

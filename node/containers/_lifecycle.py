@@ -8,11 +8,11 @@ from collections.abc import Callable
 from dataclasses import dataclass, field
 from functools import partial
 from pathlib import Path
-from typing import Protocol
 
 import msgspec
 
 from ...rules import WorkloadOptions, append_log_lines, unseal_options
+from ..files._database_logs import DatabaseLogs
 from ..network._networks import NetworkManager
 from ..system._disks import mount_disk, remove_workload_folder
 from ..system._exits import is_shutting_down, record_exit, record_start, record_stop
@@ -33,7 +33,7 @@ from ._commands import (
     wait_for_exit,
 )
 from ._data_locations import adopt_homes, list_volumes_with_data
-from ._dependencies import Dependencies, EarlyExit
+from ._dependencies import Dependencies, EarlyExit, Gate
 from ._images import Images, image_name
 from ._legacy import LegacyContainers
 from ._probes import healthcheck_of
@@ -49,12 +49,6 @@ _EXIT_TIME = 1.0  # seconds that a process can take to end after it has lost its
 IDLE_MARKER = "idle"  # the file that says that podman's container is one of `_idle`
 
 
-class Gate(Protocol):
-    """Waits until no restore needs the volumes of a container. Only for one that ``runs`` nothing, it can give up."""
-
-    def __call__(self, task: Task, *, runs: bool) -> bool: ...
-
-
 @dataclass(slots=True)
 class ContainerLifecycle:
     """Runs and removes containers and 0-db."""
@@ -66,6 +60,7 @@ class ContainerLifecycle:
     versions: Versions
     networks: NetworkManager
     dependencies: Dependencies
+    database_logs: DatabaseLogs
     logs: Logs
     unseal: Callable[[str], str]
     root_size: int  # bytes
@@ -138,6 +133,7 @@ class ContainerLifecycle:
         is_early = task.state == "pending" and not on_trial
         state = task.repeat_while_podman_hangs(partial(self._state_after_end, workload, record))
         record_exit(workload, state, on_trial=on_trial)
+        self.database_logs.try_to_collect(task, only_volatile=True)
         update_report(task)
         if self._is_finished_job(workload, record, state):
             return self._finish_job(task, record)
@@ -180,6 +176,7 @@ class ContainerLifecycle:
             if not record.is_inherited:
                 self.images.hold_storage(workload)
             state = self.podman_of(record).state(workload.name)
+            self.database_logs.find(workload, state)
             self._end(task, state)
             with self._stops.take(workload.customer, task):
                 self._remove(workload, record, state)
@@ -207,6 +204,7 @@ class ContainerLifecycle:
     def _take_down(self, task: Task) -> None:
         self.dependencies.wait_for_dependents(task)
         self.stop(task)
+        self.database_logs.try_to_collect(task)
         self.networks.remove_public_address(task.workload.name)
         if not task.workload.spec.get("retried"):
             self.logs.remove(task.workload.gwid)
@@ -221,7 +219,9 @@ class ContainerLifecycle:
             if (workload.folder / IDLE_MARKER).exists():
                 self._remove(workload, record, self.podman_of(record).state(workload.name), is_replaced=True)
                 (workload.folder / IDLE_MARKER).unlink()
-            return record, self.podman_of(record).state(workload.name)
+            state = self.podman_of(record).state(workload.name)
+            self.database_logs.find(workload, state)
+            return record, state
 
     def _attach_running(self, task: Task, pid: int, pidfd: int | None) -> dict[str, str]:
         """Connect a container that was found running, and return its addresses; none if it has ended meanwhile."""
@@ -268,6 +268,7 @@ class ContainerLifecycle:
         record.is_prepared = True
         record.boot_id = BOOT_ID.read_text(encoding="ascii")
         workload.save_record(record)
+        self.database_logs.lend(task, state.pid)
         with rewording_program_errors(), task.intervening():
             self.containers.start(workload)
         return state, addresses
@@ -319,9 +320,11 @@ class ContainerLifecycle:
         namespaces = self.dependencies.networks(task)
         volumes = self.dependencies.volumes(task, list_volumes_with_data(workload))
         self._end(task, old)
+        self.database_logs.await_volumes(task)
         with self._starts.take(workload.customer, task):
             self._remove(workload, record, old, is_replaced=True)
             disk = mount_disk(workload.folder, self.root_size, workload.uid_base)
+            self.database_logs.collect_displaced(task)
             if record.is_inherited:
                 self.versions.convert(workload, record, disk, has_same_image=had_image)
             if not record.is_prepared or old.since != workload.since:
@@ -367,8 +370,8 @@ class ContainerLifecycle:
         workload.save_record(record)
         return True
 
-    @staticmethod
-    def _finish_job(task: Task, record: Record) -> None:
+    def _finish_job(self, task: Task, record: Record) -> None:
+        self.database_logs.try_to_collect(task)
         task.result_data = report_of(task.workload, record)
         task.has_started = True
         if record.failure:

@@ -15,6 +15,7 @@ import msgspec
 from ...private_files import replace_private_file, sync
 from ...rules import unseal_options
 from ..files._copies import describe_copies, has_record_of_copies, list_written_folders, save_copies
+from ..files._loans import adopt_loans, list_roots_with_logs
 from ..system._podman import Podman, PodmanHangs
 from ..system._process import run
 from ..system._tasks import Task
@@ -89,6 +90,7 @@ class Versions:
         if record.image:
             adopt_homes(earlier, record)
             self._adopt_copies(earlier, record)
+            adopt_loans(earlier)
             _remember_image(earlier, record.image)
         return record
 
@@ -151,6 +153,7 @@ class Versions:
         released = []
         for since, record in records.items():
             has_data = record.is_prepared and ((since < workload.since and not has_started) or not is_mounted)
+            has_data = has_data or since in list_roots_with_logs(workload)
             if since != workload.since and not has_data and not (state.status and state.since == since):
                 released.append(other := workload.at(since))
                 _remove_root(other)

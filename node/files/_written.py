@@ -47,7 +47,7 @@ def _walk(top: int, ignored: tuple[str, ...], wait: Callable[[float], object]) -
         parent = PurePosixPath(name)
         folders[:] = sorted(folder for folder in folders if not folder.endswith(ignored))
         paths = (parent / file for file in sorted(files) if not file.endswith(ignored))
-        written = (path for path in paths if _has_data(path_to(descriptor) / path.name))
+        written = (path for path in paths if has_data(path_to(descriptor) / path.name))
         if not parent.parts:
             yield from written
         elif parent.parts[0] in reported:
@@ -58,7 +58,7 @@ def _walk(top: int, ignored: tuple[str, ...], wait: Callable[[float], object]) -
             yield first or parent
 
 
-def _has_data(path: Path) -> bool:
+def has_data(path: Path) -> bool:
     """Return whether an entry has content of its own. A mount point is empty, and ``chown`` copies no content."""
     with suppress(FileNotFoundError):
         status = path.lstat()

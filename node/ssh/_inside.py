@@ -219,7 +219,7 @@ def entering(task: Task, wait: Callable[[float], object]) -> Iterator[None]:
     """Wait while a backup pauses a container, as nothing can enter it then. The next pause waits for the command."""
     while True:
         with task.entering():  # before the look, so that a backup which begins just now sees the command
-            if not (task.is_frozen and task.workload.is_on_pool_node):
+            if not (task.is_frozen and task.is_paused):
                 require_running(task)
                 yield
                 return

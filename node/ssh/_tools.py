@@ -15,6 +15,8 @@ from ...errors import Conflict, InputError, NotFound, PermissionDenied, Unavaila
 from ...rules import Snapshot, node_address
 from ...rules.validation._moving_in import NOT_FILLED
 from ..containers._arguments import normal_path
+from ..containers._watcher import update_report
+from ..files._loans import list_databases
 from ..files._written import list_written
 from ..system._logs import FOLLOW_INTERVAL, follow
 from ..system._process import enter_netns
@@ -136,6 +138,9 @@ class Tools:
         if app is None or not task.workload.options.backup:
             raise InputError(f"{self.gwid} is not a backup container")
         self._refuse_failed()
+        for user in app.list_users():  # so that the customer hears now what the snapshot lacks
+            if is_up(user) and list_databases(user.workload):
+                update_report(user)
         request = Future[Snapshot]()
         app.requests.append(request)
         app.notify()

@@ -35,6 +35,11 @@ def mount_disk(folder: Path, size: int, owner: int) -> Path:
     return disk
 
 
+def bypass_mount(disk: Path) -> Path:
+    """Return a path of a disk from which hard links lead to all other folders of the pool, if it is in the pool."""
+    return find_pool(disk.parent).mountpoint / disk.parent.name if is_pooled(disk) else disk
+
+
 def measure_disk(disk: Path) -> Fill:
     """Return how full a mounted disk is. For a folder, this walks all its files, and the limits are the pool's."""
     fill = measure_fill(disk)

@@ -80,6 +80,7 @@ class Task:
         self.is_copying = False  # whether the node is populating its volumes, or moving its data
         self.is_ending = False  # whether the node is waiting for its program to end
         self.thawed = 0.0  # when a backup last thawed its volumes, by `time.monotonic`; infinite during a freeze
+        self.is_paused = False  # whether that freeze pauses its container
         self.intervened = 0.0  # when `intervening` last ended, likewise
         self.entries: list[float] = []  # when each `entering` began that has not ended, likewise
         self._changed = changed

@@ -6,10 +6,26 @@ Nodes move data by this, and `_data_plan` words it for the customer.
 from collections.abc import Iterable, Iterator, Mapping
 from typing import NamedTuple
 
+import msgspec
+
 Layout = Mapping[str, str]
 """The home of each mount point: the id of a volume, or for a kept ``VOLUME`` folder the mount point itself."""
 SINGLE_FILE = "file"
-"""The name of the only file in a volume that is mounted with ``single_files``."""
+"""The name of the file in a volume that is mounted with ``single_files``."""
+LOG_SUFFIXES = ("-wal", "-journal")
+"""The ends of the names of SQLite's logs. Beside a `SINGLE_FILE`, they belong to it."""
+LOG_NOTE = "file-log.json"
+"""The name of the `LogNote` in the volume of a `SINGLE_FILE`."""
+LOGS_FEATURE = "database_logs"
+"""The feature of a node that gives those logs to the container of their file."""
+
+
+class LogNote(msgspec.Struct, frozen=True):
+    """Whose logs a volume has. Snapshots have it as JSON: do not rename its fields."""
+
+    service: str
+    path: str  # of the database in that service
+    modified: int  # the time of the database that the logs belong to, in Unix time
 
 
 class Place(NamedTuple):

@@ -151,6 +151,7 @@ class ContainerReport(msgspec.Struct, frozen=True, omit_defaults=True):
     written_copies: tuple[str, ...] | None = None  # the ``files`` that it has written to; None if that is not known
     written_folders: tuple[str, ...] = ()  # the copied folders in which it has made files of its own
     tls_ports: tuple[int, ...] = ()  # where TLS answered
+    written_beside: tuple[str, ...] = ()  # the files that it has made beside its single files, in its root
     since: int = 0  # the `Stamp.since` that the result answers
     phase: str = ""  # of a failed container, such as ``late``; empty from nodes up to 0.20
     running_revision: int = 0  # the one that brought the version that runs; 0 before any change, and up to 0.20

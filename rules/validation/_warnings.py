@@ -3,6 +3,7 @@
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from types import MappingProxyType
 
+from ...errors import printable
 from ...schema import brief
 from ...words import moment
 from ..hosting._data_copies import list_folders_without_volume, list_written_without_volume
@@ -199,6 +200,14 @@ def _warn_of_image_volumes(case: Case, wording: Wording) -> Iterator[str]:
                 f"{noun} {wording.label(case, placement.workload_id)} has written to {brief(', '.join(written), 200)}, "
                 f"which is a copy, and in no backup; if that is data, make its folder a {wording.noun('volume')}"
             )
+        if beside := report_of(result).written_beside:
+            yield describe_files_beside(f"{noun} {wording.label(case, placement.workload_id)}", beside)
+
+
+def describe_files_beside(who: str, files: Sequence[str]) -> str:
+    """Return the warning about the files that a container keeps beside its single files."""
+    listed = printable(brief(", ".join(files), 200))
+    return f"{who} keeps {listed} beside a mounted file, and in no backup; if that is data, mount its folder instead"
 
 
 def _warn_of_terminals(case: Case, nodes: Mapping[str, Availability], wording: Wording) -> Iterator[str]:

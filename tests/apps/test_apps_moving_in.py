@@ -25,7 +25,11 @@ DOCKER = """#!/bin/sh
 case $1 in
     ps) echo ids;;
     container) /bin/cat containers.json;;
-    cp) /bin/cat archive.tar;;
+    cp) case $* in
+        *.db*) for word; do [ "$word" = - ] || path=$word; done
+            /bin/cat "${path##*/}.tar" 2>/dev/null || { echo "Could not find the file" >&2; exit 1; };;
+        *) /bin/cat archive.tar;;
+    esac;;
     info) /bin/cat host-name;;
     image) echo '[{}]';;
 esac
@@ -52,9 +56,9 @@ class OldHost(AbstractContextManager):
         self.create("web", "/files", "/files/media", "/etc/web.conf")
         self.create("db", "/rows")
 
-    def pack(self, *names, owner=0):
+    def pack(self, *names, owner=0, archive_name="archive.tar"):
         """Give each mount some files of 2 KiB."""
-        with tarfile.open(self.folder / "archive.tar", "w") as archive:
+        with tarfile.open(self.folder / archive_name, "w") as archive:
             for name in names:
                 member = tarfile.TarInfo(name)
                 member.size = 2048
@@ -127,6 +131,21 @@ def test_data_that_can_change_or_is_missing_is_refused_by_the_plan(alice, old, c
     old.create(*container, **more)
     with pytest.raises(kind, match=words):
         alice.plan_up(from_docker=True)
+
+
+def test_a_database_file_brings_its_log_and_only_to_a_node_that_keeps_it(grid, alice, old):
+    (grid.folder / "compose.yaml").write_text('services: {db: {image: "notes:1", volumes: ["./app.db:/app.db"]}}')
+    old.containers.clear()
+    old.create("db", "/app.db")
+    for name in ("app.db", "app.db-wal"):
+        old.pack(name, archive_name=f"{name}.tar")
+    node = look_up_node(grid.manager, grid.north.key.node_id)
+    grid.north.offer([*node.features, "single_files"], ssh_port=node.ssh_port)
+    with pytest.raises(Conflict, match="has rows in a log beside it"):
+        alice.plan_up(from_docker=True).apply()
+    grid.north.offer([*node.features, "single_files", "database_logs"], ssh_port=node.ssh_port)
+    alice.plan_up(from_docker=True).apply()
+    assert old.filled == {"/app.db": ["file", "file-wal", "file-log.json"]}
 
 
 @pytest.mark.usefixtures("old")

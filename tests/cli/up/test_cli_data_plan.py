@@ -233,6 +233,14 @@ def copy_ledger(shop, **report):
     shop.up()
 
 
+def test_the_files_that_a_program_keeps_beside_a_mounted_file_are_named_as_in_no_backup(shop):
+    write_db(shop, image="notes")
+    shop.reports["db"] = {"written_beside": ["/app/app.db.key"]}
+    shop.up()
+    printed = " ".join(shop.run("ps --key alice").out.split())
+    assert "(db) keeps /app/app.db.key beside a mounted file, and in no backup" in printed
+
+
 def test_a_copied_folder_with_data_is_kept_from_a_redeploy_and_moves_to_a_volume(shop):
     copy_ledger(shop, written_copies=["/data/ledger"], written_folders=["/data"])
     assert "has written to /data, which is a copy, and in no backup" in " ".join(shop.run("ps --key alice").out.split())

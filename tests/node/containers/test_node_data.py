@@ -73,6 +73,14 @@ def test_data_moves_with_its_owners_links_and_holes_and_never_hides_other_data(h
     assert here.inside(reservation, 2, LOOK) == before
 
 
+def test_the_log_of_a_single_file_follows_it_to_another_path_in_the_next_version(here, order):
+    db = service(here, "db", volumes=mount("/srv/a.db"), single_files=["/srv/a.db"])
+    reservation = here.wait(order(volumes=[volume(here)], containers=[db]))
+    here.inside(reservation, 2, "echo pages > a.db; echo rows > a.db-wal; chown 1000:50 a.db-wal")
+    assert Revisions(here, reservation).run({2: {"volumes": mount("/b.db")}}, {2: {"single_files": ["/b.db"]}}) == "ok"
+    assert here.inside(reservation, 2, "cat /b.db*; stat -c %u:%g /b.db-wal").split() == ["pages", "rows", "1000:50"]
+
+
 def copies(**texts):
     """The option ``files`` with some files in /data/rows."""
     return {f"/data/rows/{name}": {"content": base64.b64encode(text.encode()).decode()} for name, text in texts.items()}

@@ -1,0 +1,308 @@
+"""Keeps SQLite's logs together with a database that is a single file (``docs/reference/containers.md``).
+
+    resting in the file's volume  →  `lend`, just before a program starts  →  beside the mount point
+                                  ←  `collect`, before that place goes     ←
+
+The logs are complete in their new place before a record says so, and leave the old one only after that. So each step
+can be repeated after a crash. A snapshot gets copies of the logs that are lent, and a restore discards those.
+"""
+
+import errno
+import logging
+import os
+import posixpath
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from contextlib import AbstractContextManager, ExitStack, contextmanager, nullcontext, suppress
+from dataclasses import dataclass, field, replace
+from pathlib import Path
+
+from ...rules.hosting._data_layout import SINGLE_FILE
+from ..containers._dependencies import Dependencies, missing_volume
+from ..containers._volume_populate import open_folder, path_to
+from ..system._disks import bypass_mount, is_pooled, mount_disk
+from ..system._podman import ContainerState
+from ..system._pool import MAKE_ROOM
+from ..system._tasks import Task
+from ..system._workload import LocalWorkload
+from ._loans import (
+    Loan,
+    LogPlace,
+    adopt_loans,
+    change_loans,
+    find_own_home,
+    list_databases,
+    load_loans,
+    locate_logs,
+    name_service,
+    resolve_path,
+)
+from ._log_files import OpenLogs, open_logs, remove_logs, rename_logs, write_logs
+from ._resting_logs import RestingLogs, open_resting_logs
+from ._shares import Shares
+
+logger = logging.getLogger(__name__)
+
+_COVERED = ".covered"  # follows the name of a database in those of its logs, while a single file covers it
+_MAX_IN_MEMORY = 2**28  # bytes of a log that the node copies into a tmpfs; no limit of the container counts them
+
+
+@dataclass(frozen=True, slots=True)
+class DatabaseLogs:
+    """The logs of all single files on a node. Methods that take a task run in its thread, while it has no program."""
+
+    _dependencies: Dependencies
+    _shares: Shares
+    _root_size: int  # bytes
+    _awaits_data: Callable[[LocalWorkload], bool]  # whether its app is moving in, so that its volumes can be refilled
+    _held: dict[tuple[str, LogPlace], int] = field(default_factory=dict)  # an open tmpfs outlives its container
+
+    def find(self, workload: LocalWorkload, state: ContainerState) -> None:
+        """Bring the logs of a container within reach, as a new agent or a new boot has to."""
+        pid = state.pid if state.status != "exited" and not state.has_stale_pids() else 0
+        try:
+            adopt_loans(workload, pid if state.since == workload.since else 0)
+            for target, loan in load_loans(workload).items():
+                mount_disk(workload.folder, self._root_size, workload.uid_base)
+                if pid and loan.place.kind == "tmpfs" and (workload.name, loan.place) not in self._held:
+                    with _open_beside(pid, target) as folder:
+                        self._held[workload.name, loan.place] = os.dup(folder)
+        except (RuntimeError, OSError) as error:  # it still has to stop, and to be deleted
+            logger.warning("the database logs of workload %s are out of reach: %s", workload.gwid, error)
+
+    def await_volumes(self, task: Task) -> None:
+        """Wait for the volumes that the logs of a container return to, or are on."""
+        loans = load_loans(task.workload).values()
+        outer = [loan.place.home for loan in loans if loan.place.kind == "volume"]
+        if loans:
+            self._dependencies.wait_for_volumes(task, [*(loan.volume for loan in loans), *outer])
+
+    def collect_displaced(self, task: Task) -> None:
+        """Collect the logs that this version of a container would not find where they are."""
+        workload = task.workload
+        databases = list_databases(workload)
+        if databases:
+            with change_loans(workload):  # from now on, it is not taken for a container of release 0.20
+                pass
+        for target, loan in load_loans(workload).items():
+            place = loan.place
+            is_same_root = place.kind == "root" and place.home == str(workload.since)
+            is_same_mount = place.kind != "tmpfs" and databases.get(target) == loan.volume
+            if not (is_same_root or (is_same_mount and locate_logs(workload, target) == place)):
+                self._collect(task, target, loan)
+
+    def try_to_collect(self, task: Task, *, only_volatile: bool = False) -> None:
+        """Collect the logs of a container that has ended: all, or those in a tmpfs. A failure is only logged."""
+        self.await_volumes(task)
+        for target, loan in load_loans(task.workload).items():
+            try:
+                if loan.place.kind == "tmpfs" or not only_volatile:
+                    self._collect(task, target, loan)
+            except RuntimeError as error:
+                logger.warning("workload %s: %s", task.workload.gwid, error)
+
+    def lend(self, task: Task, pid: int) -> None:
+        """Give a container the logs of its single files. Its first process has its mounts, and waits for its start."""
+        workload = task.workload
+        if self._awaits_data(workload):
+            return
+        for target, gwid in list_databases(workload).items():
+            place = locate_logs(workload, target, pid)
+            loan = load_loans(workload).get(target)
+            if loan and (loan.volume, loan.place) != (gwid, place):
+                self._collect(task, target, loan)
+            volume = self._dependencies.find_volume(workload.customer, gwid)
+            if volume is None:
+                raise RuntimeError(missing_volume(gwid))
+            with (
+                _explaining(workload, f"the log of {target} cannot be put beside it"),
+                task.copying(),
+                open_resting_logs(volume) as resting,
+                _open_beside(pid, target) as beside,
+            ):
+                self._lend(task, target, Loan(gwid, place, (name_service(workload), target)), resting, beside)
+
+    @contextmanager
+    def open_copies(self, users: Sequence[LocalWorkload], volumes: Mapping[str, Path]) -> Iterator[Callable[[], None]]:
+        """Yield what copies the logs of some containers into the ``volumes`` of a snapshot, for a ``with`` block.
+
+        No program may write while that runs.
+        """
+        used = set[Path]()
+
+        def copy_logs() -> None:
+            for workload in users:
+                adopt_loans(workload)
+                for target, loan in load_loans(workload).items():
+                    if volume := volumes.get(loan.volume):
+                        is_first = volume not in used
+                        used.add(volume)
+                        self._copy(workload, target, loan, volume, is_first=is_first)
+
+        try:
+            yield copy_logs
+        finally:
+            for volume in used:
+                with suppress(OSError), open_resting_logs(volume) as resting:
+                    resting.drop_copies()
+
+    def discard(self, users: Sequence[LocalWorkload], volumes: Mapping[str, Path]) -> None:
+        """Remove the logs that some stopped containers have of ``volumes``, before those get other data."""
+        for workload in users:
+            adopt_loans(workload)
+            for target, loan in load_loans(workload).items():
+                if loan.volume not in volumes:
+                    continue
+                with self._open_place(workload, loan.place) as folder:
+                    if folder is not None:
+                        remove_logs(folder, loan.place.name)
+                self._end_loan(workload, target, loan)
+        for volume in volumes.values():
+            with open_resting_logs(volume) as resting:
+                resting.drop_copies()
+
+    def _lend(self, task: Task, target: str, loan: Loan, resting: RestingLogs, beside: int) -> None:
+        workload = task.workload
+        place = loan.place
+        resting.drop_copies()
+        resting.set_outdated_aside()
+        if target not in load_loans(workload):
+            self._clear(task, loan, resting, beside)
+        owner = self._claim(task, loan, resting)
+        with open_logs(resting.folder if owner else None, SINGLE_FILE) as logs:
+            if logs:
+                self._put(workload, logs, place, beside)
+        if place.kind == "tmpfs" and (workload.name, place) not in self._held:
+            self._held[workload.name, place] = os.dup(beside)
+        with change_loans(workload) as loans:
+            loans[target] = Loan(loan.volume, place, owner or loan.owner)
+        if logs:
+            resting.make_copies()
+            resting.drop_copies()
+
+    def _clear(self, task: Task, loan: Loan, resting: RestingLogs, beside: int) -> None:
+        """Take the logs of another database out of a new place. Those on a volume come and go with this one."""
+        place = loan.place
+        if place.kind == "root":  # of the image, or of an earlier run
+            remove_logs(beside, place.name)
+        elif place.kind in ("kept", "volume") and resting.is_database_empty and not self._is_shared(task, loan):
+            with self._open_place(task.workload, place) as folder:
+                if folder is not None:
+                    rename_logs(folder, place.name, place.name + _COVERED)
+
+    def _put(self, workload: LocalWorkload, logs: OpenLogs, place: LogPlace, beside: int) -> None:
+        if place.kind == "tmpfs" and any(os.fstat(log).st_size > _MAX_IN_MEMORY for log in logs.values()):
+            raise RuntimeError(f"the log of {place.name} is too large for a tmpfs; mount the file in another folder")
+        write_logs(logs, beside, place.name, workload.uid_base)
+
+    def _claim(self, task: Task, loan: Loan, resting: RestingLogs) -> tuple[str, str] | None:
+        """Return whose logs a container takes from a volume; None if they wait for another mount of the file.
+
+        A service that never opens the database must not take them away. A job that their service waits for needs them.
+        """
+        note = resting.read_note()
+        if note is None or (note.service, note.path) == loan.owner:
+            return loan.owner
+        for other in (task, *self._dependencies.list_other_containers(task)):
+            workload = other.workload
+            if name_service(workload) != note.service or other.deletes or (other.result_data or {}).get("done"):
+                continue
+            targets = [target for target, gwid in list_databases(workload).items() if gwid == loan.volume]
+            if not targets or (other is task and note.path not in targets):
+                continue
+            if workload.options.depends_on.get(loan.owner[0]) == "service_completed_successfully":
+                return note.service, note.path
+            if not (loan.place.is_common and any(locate_logs(workload, path) == loan.place for path in targets)):
+                return None
+        return loan.owner
+
+    def _is_shared(self, task: Task, loan: Loan) -> bool:
+        """Return whether another container has the same logs in the same place."""
+        others = self._dependencies.list_other_containers(task) if loan.place.is_common else ()
+        loans = [each for other in others for each in load_loans(other.workload).values()]
+        return any((each.volume, each.place) == (loan.volume, loan.place) for each in loans)
+
+    def _collect(self, task: Task, target: str, loan: Loan) -> None:
+        """Move the logs of one file into its volume. Those of a volume that is deleted are only removed."""
+        workload = task.workload
+        name = loan.place.name
+        volume = self._dependencies.find_volume(workload.customer, loan.volume)
+        if volume is None and loan.volume in list_databases(workload).values() and not task.deletes:
+            raise RuntimeError(missing_volume(loan.volume))
+        with (
+            _explaining(workload, f"the log of {target} cannot be saved in its volume"),
+            task.copying(),
+            open_resting_logs(volume) if volume else nullcontext() as resting,
+            self._open_place(workload, loan.place) as folder,
+        ):
+            if folder is None or self._is_shared(task, loan):
+                self._end_loan(workload, target, loan)
+                return
+            if resting:
+                resting.drop_copies()
+                with open_logs(folder, name) as logs:
+                    if resting.store_copies(logs, loan.owner, workload.uid_base):
+                        resting.make_real()
+            remove_logs(folder, name)
+            self._end_loan(workload, target, loan)
+            if loan.place.kind in ("kept", "volume"):
+                rename_logs(folder, name + _COVERED, name)
+
+    def _copy(self, workload: LocalWorkload, target: str, loan: Loan, volume: Path, *, is_first: bool) -> None:
+        with (
+            _explaining(workload, f"the log of {target} cannot be copied into its volume"),
+            open_resting_logs(volume) as resting,
+            self._open_place(workload, loan.place) as folder,
+            open_logs(folder, loan.place.name) as logs,
+        ):
+            if is_first:
+                resting.drop_copies()
+            resting.store_copies(logs, loan.owner, workload.uid_base)
+
+    def _end_loan(self, workload: LocalWorkload, target: str, loan: Loan) -> None:
+        with change_loans(workload) as loans:
+            loans.pop(target, None)
+        if (folder := self._held.pop((workload.name, loan.place), None)) is not None:
+            os.close(folder)
+
+    @contextmanager
+    def _open_place(self, workload: LocalWorkload, place: LogPlace) -> Iterator[int | None]:
+        """Yield the folder of a place, without the help of its container; None if it is gone."""
+        with ExitStack() as stack:
+            folder = None
+            with suppress(FileNotFoundError, NotADirectoryError):
+                if home := self._open_home(workload, place, stack):
+                    folder = stack.enter_context(open_folder(home, "/" if place.kind == "tmpfs" else place.folder))
+            yield folder
+
+    def _open_home(self, workload: LocalWorkload, place: LogPlace, stack: ExitStack) -> Path | None:
+        if place.kind == "tmpfs":
+            held = self._held.get((workload.name, place))
+            return None if held is None else path_to(held)
+        if place.kind == "volume":
+            volume = self._dependencies.find_volume(workload.customer, place.home)
+            return bypass_mount(volume) if volume else None
+        if place.kind == "share":
+            sharing = replace(workload, spec={**workload.spec, "options": {"folders": {"/": place.home}}})
+            with suppress(RuntimeError):  # it is no longer shared
+                return path_to(stack.enter_context(self._shares.open_trees(sharing, sharing.options))["/"])
+            return None
+        disk = workload.folder / "disk"
+        if not (is_pooled(disk) or disk.is_mount()):
+            raise RuntimeError(f"the disk of {workload.gwid}, which has the log of {place.name}, is not mounted")
+        return bypass_mount(disk) / find_own_home(workload, place).relative_to(disk)
+
+
+def _open_beside(pid: int, target: str) -> AbstractContextManager[int]:
+    """Open the folder of a mount point as its container sees it."""
+    return open_folder(Path(f"/proc/{pid}/root"), posixpath.dirname(resolve_path(pid, target)))
+
+
+@contextmanager
+def _explaining(workload: LocalWorkload, failure: str) -> Iterator[None]:
+    try:
+        yield
+    except OSError as error:
+        advice = ""
+        if error.errno == errno.ENOSPC:
+            advice = f"; {MAKE_ROOM}" if workload.is_on_pool_node else "; --volume-size enlarges a volume"
+        raise RuntimeError(f"{failure}: {error.strerror}{advice}") from error

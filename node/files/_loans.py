@@ -1,0 +1,175 @@
+"""Where the logs of a container's single files are while it has them. ``loans.json`` beside its disk records that.
+
+SQLite keeps its log beside the mount point of its database. So the log is on whatever has the folder of that.
+"""
+
+import os
+import posixpath
+import threading
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager, suppress
+from functools import partial
+from itertools import islice
+from pathlib import Path
+from typing import Literal
+
+import msgspec
+
+from ...errors import printable
+from ...private_files import replace_private_file
+from ...rules import find_mountpoint
+from ...rules.hosting._data_layout import LOG_SUFFIXES
+from ..containers._arguments import list_single_files, normal_path
+from ..containers._volume_anonymous import path_of, unmounted_volumes
+from ..containers._volume_populate import open_folder, path_to
+from ..system._mounts import RESOLVE_IN_ROOT, RESOLVE_NO_MAGICLINKS, open_path
+from ..system._workload import LocalWorkload, Record
+from ._copies import load_copies
+from ._written import has_data
+
+_FILE = "loans.json"
+_MAX_NAME = 230  # bytes; a longer name leaves no room for a suffix
+_MAX_NAMED = 8  # other files beside one database
+_MAX_SEARCHED = 1000  # entries of its folder
+_NO_DATA = (*LOG_SUFFIXES, "-shm", ".pid", ".lock")
+_LOCK = threading.RLock()
+
+Kind = Literal["root", "kept", "volume", "share", "tmpfs"]
+
+
+class LogPlace(msgspec.Struct, frozen=True):
+    """The path of a mount point within its home."""
+
+    kind: Kind
+    home: str  # the `since` of a root file system, the id of a volume, the source of a share, or else the mount point
+    path: str
+
+    @property
+    def folder(self) -> str:
+        return posixpath.dirname(self.path)
+
+    @property
+    def name(self) -> str:
+        return posixpath.basename(self.path)
+
+    @property
+    def is_common(self) -> bool:
+        """Whether other containers can have the same place."""
+        return self.kind in ("volume", "share")
+
+
+class Loan(msgspec.Struct, frozen=True):
+    """The logs of one single file, which a container may have. It is stored as JSON: do not rename its fields."""
+
+    volume: str  # of the file
+    place: LogPlace
+    owner: tuple[str, str]  # the service and the path whose logs they are; a job only borrows those of a service
+
+
+def list_databases(workload: LocalWorkload) -> dict[str, str]:
+    """Return the volumes of the single files that a container can write to, by mount point."""
+    options = workload.options
+    writable = list_single_files(options) - set(map(normal_path, options.read_only))
+    mounts = {normal_path(each["mountpoint"]): each["volume_id"] for each in workload.spec.get("volumes", ())}
+    return {path: gwid for path, gwid in mounts.items() if path in writable and _has_short_name(path)}
+
+
+def _has_short_name(path: str) -> bool:
+    return len(os.fsencode(posixpath.basename(path))) <= _MAX_NAME
+
+
+def name_service(workload: LocalWorkload) -> str:
+    """Return what a container is called in a copy of its app, too."""
+    return workload.options.name or workload.gwid.partition("-")[2]
+
+
+def locate_logs(workload: LocalWorkload, target: str, pid: int = 0) -> LogPlace:
+    """Return the place of the logs of a single file. Only with the ``pid`` of its container, symlinks are followed."""
+    resolve: Callable[[str], str] = partial(resolve_path, pid) if pid else normal_path
+    options = workload.options
+    image = (workload.load_record() or Record()).image
+    homes: dict[str, tuple[Kind, str]] = {"/": ("root", str(workload.since)), "/dev": ("tmpfs", "/dev")}
+    for path in unmounted_volumes(workload, image) if image else ():
+        homes[resolve(path)] = "kept", path
+    for text in options.tmpfs:
+        path = resolve(text.partition(":")[0])
+        homes[path] = "tmpfs", path
+    for mount in workload.spec["volumes"]:
+        homes[resolve(mount["mountpoint"])] = "volume", mount["volume_id"]
+    for path, source in options.folders.items():
+        homes[resolve(path)] = "share", source
+    file = resolve(target)
+    mountpoint = find_mountpoint(homes, posixpath.dirname(file))
+    return LogPlace(*homes[mountpoint], normal_path(file.removeprefix(mountpoint)))
+
+
+def resolve_path(pid: int, path: str) -> str:
+    """Return where a path leads in the container of a process."""
+    with suppress(OSError), open_folder(Path(f"/proc/{pid}/root"), "/") as root:
+        opened = open_path(root, path, os.O_PATH, RESOLVE_IN_ROOT | RESOLVE_NO_MAGICLINKS)
+        try:
+            return normal_path(str(path_to(opened).readlink()))
+        finally:
+            os.close(opened)
+    return normal_path(path)
+
+
+def find_own_home(workload: LocalWorkload, place: LogPlace) -> Path:
+    """Return the host path of a root file system, or of a kept folder."""
+    if place.kind == "kept":
+        return path_of(workload.folder / "disk", place.home)
+    return workload.at(int(place.home)).root_folders["UpperDir"]
+
+
+def load_loans(workload: LocalWorkload) -> dict[str, Loan]:
+    """Return the loans of a container, by the mount points of their files."""
+    try:
+        return msgspec.json.decode((workload.folder / _FILE).read_bytes(), type=dict[str, Loan])
+    except FileNotFoundError:
+        return {}
+
+
+@contextmanager
+def change_loans(workload: LocalWorkload) -> Iterator[dict[str, Loan]]:
+    """Yield the loans of a container, and save what a ``with`` block has made of them."""
+    file = workload.folder / _FILE
+    with _LOCK:
+        before = load_loans(workload)
+        loans = dict(before)
+        yield loans
+        if loans != before or not file.exists():
+            replace_private_file(file, msgspec.json.encode(loans))
+
+
+def adopt_loans(workload: LocalWorkload, pid: int = 0) -> None:
+    """Record the logs of a container that release 0.20 has created, from the version that it created last."""
+    databases = list_databases(workload)
+    if not databases:
+        return
+    with _LOCK:
+        is_prepared = (workload.load_record() or Record()).is_prepared
+        if (workload.folder / _FILE).exists() or not is_prepared or load_copies(workload).since != workload.since:
+            return
+        with change_loans(workload) as loans:
+            for target, gwid in databases.items():
+                loans[target] = Loan(gwid, locate_logs(workload, target, pid), (name_service(workload), target))
+
+
+def list_roots_with_logs(workload: LocalWorkload) -> set[int]:
+    """Return the versions of a container whose root file systems may have logs."""
+    return {int(loan.place.home) for loan in load_loans(workload).values() if loan.place.kind == "root"}
+
+
+def list_files_beside(workload: LocalWorkload) -> list[str]:
+    """Return the other files that a container has written beside its single files, to its root file system."""
+    found = set[str]()
+    for loan in load_loans(workload).values():
+        place = loan.place
+        if place.kind != "root":
+            continue
+        with suppress(OSError), open_folder(find_own_home(workload, place), place.folder) as folder:
+            with os.scandir(folder) as entries:
+                names = [entry.name for entry in islice(entries, _MAX_SEARCHED) if not entry.name.endswith(_NO_DATA)]
+            written = sorted(name for name in names if has_data(path_to(folder) / name))
+            found.update(posixpath.join(place.folder, name) for name in written[:_MAX_NAMED])
+    return sorted(printable(path) for path in found)

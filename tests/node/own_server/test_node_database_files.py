@@ -1,0 +1,274 @@
+"""A real SQLite writes all the time to a mounted file, and keeps its log beside that: on real nodes."""
+
+import os
+import re
+import shlex
+import tarfile
+
+import pytest
+from support.machines.images import entry, folder
+from support.machines.node_grids import application
+from support.machines.nodes import COMMAND
+from support.machines.old_host import OldHost
+from support.machines.real_node import pool_of
+from support.machines.releases import command_of_release
+from support.machines.repositories import LOGIN, RestServer
+from support.waiting import until
+
+pytestmark = [pytest.mark.node, pytest.mark.long]
+
+DISKS = ("--root-size", "1GiB", "--image-space", "1GiB", "--cpu", "4", "--memory", "16GiB", "--ssd", "40GiB")
+POOL = pool_of("1GiB")
+SERVICE = "  {name}: {{image: example/{image}, command: {command}, user: '1000', volumes: {mounts}{more}}}\n"
+
+
+class Notes:
+    """Alice's app. Each of its writers has a database of its own.
+
+    Attributes:
+        paths: where each writer has its database.
+        acknowledged: the rows that each has committed, and that no restore has taken back.
+    """
+
+    def __init__(self, grid, sizes=POOL, *options, program=COMMAND):
+        self.grid = grid
+        self.type = grid.type_as_alice
+        self.home = grid.laptop.home
+        self.name = "choir"
+        self.paths = {}
+        self.acknowledged = {}
+        self._services = {}
+        self.node = grid.add_node("--trial-time", "1", *options, sizes=sizes)
+        self.node.program = program
+        self.node.start_agent()
+        grid.accept_alice()
+        grid.wait_for_offers()
+        grid.give_laptop_to_alice()
+        image = application("sqlite")
+        for tag in ("1", "2"):
+            grid.registry.push(f"example/rows:{tag}", image.but({"/version": tag}))
+        grid.registry.push("restic/restic:0.18.0", application("restic"))
+        self.backup = f"--backup {RestServer(grid.add_host(9)).url('bucket')}"
+        grid.laptop.environment |= LOGIN
+
+    def describe(self, name, mode="wal", path="/app/app.db", *, image="rows:1", mounts=(), more="", command=""):
+        """Add a writer to her file, or change it."""
+        self.paths[name] = path
+        self.acknowledged.setdefault(name, set())
+        self.describe_other(name, command or f"rows write {path} {mode}", [f"./{name}.db:{path}", *mounts], image, more)
+
+    def describe_other(self, name, command, mounts, image="rows:1", more=""):
+        (self.home / f"{name}.db").touch()
+        self._services[name] = SERVICE.format(name=name, image=image, command=command, mounts=mounts, more=more)
+        services = "".join(self._services.values())
+        (self.home / "compose.yaml").write_text(f"name: choir\nservices:\n{services}volumes: {{files: }}\n")
+
+    def inside(self, name, *command):
+        return self.type(f"exec {self.name}/{name} -- {shlex.join(command)}")
+
+    def list_rows(self, name):
+        """The rows that SQLite's own client sees. It fails if the database is damaged."""
+
+        def ask():
+            status, printed = self.grid.try_as_alice(f"exec {self.name}/{name} -- rows list {self.paths[name]}")
+            assert not re.search("malformed|half a transaction|in database main|missing from index", printed), printed
+            return status == 0 and set(printed.split())
+
+        return until(ask, f"the rows of {name}")
+
+    def check(self):
+        """Assert that no row is lost, also none of those that a writer has printed until its end."""
+        for name, acknowledged in self.acknowledged.items():
+            rows = self.list_rows(name)
+            assert acknowledged - rows == set(), name
+            acknowledged |= rows
+
+    def check_printed(self):
+        for name, acknowledged in self.acknowledged.items():
+            acknowledged.update(
+                re.findall(r"\b[0-9a-f]{8}\.[0-9]+\b", self.type(f"logs {self.name}/{name} --tail 9999"))
+            )
+        self.check()
+
+    def back_up(self):
+        """Take a snapshot. Return its id, and the rows of each writer from before it and from after it."""
+        self.check()
+        before = {name: set(rows) for name, rows in self.acknowledged.items()}
+        snapshot = re.search("Snapshot ([0-9a-f]+)", self.type(f"backup now {self.name}"))[1]
+        after = {}
+        for name in before:
+            so_far = self.list_rows(name)
+            after[name] = until(lambda name=name, so_far=so_far: self.list_rows(name) - so_far, "later rows")
+        return snapshot, before, after
+
+    def check_restored(self, before, after):
+        self.acknowledged = {name: set(rows) for name, rows in before.items()}
+        self.check()
+        for name, rows in self.acknowledged.items():
+            assert rows & after[name] == set(), name
+
+    def kill_writers(self):
+        """Kill the first process of each writer's container, and wait until the node has started it again."""
+        lives = {name: self._list_lives(name) for name in self.paths}
+        for pid in self.node.podman("ps", "--format", "{{.Pid}}").split():
+            if "rows" in self.node.run("cat", f"/proc/{pid}/cmdline"):
+                self.node.run("kill", "-KILL", pid)
+        for name, earlier in lives.items():
+            until(lambda name=name, earlier=earlier: self._list_lives(name) - earlier, "the restart")
+
+    def _list_lives(self, name):
+        return {row.partition(".")[0] for row in self.list_rows(name)}
+
+
+def start_old_app(notes, program):
+    """Let both kinds of writer run under Docker or podman, and kill them. The journal is hot by then."""
+    old = OldHost(notes.grid, program)
+    for name, mode in {"wal": "wal", "journal": "delete"}.items():
+        notes.describe(name, mode)
+        os.chown(notes.home / f"{name}.db", 1000, 1000)
+        options = ("--user=1000", f"-v{notes.home}/{name}.db:/app/app.db")
+        old.start(name, "example/rows:1", *options, command=("rows", "write", "/app/app.db", mode))
+        until(lambda name=name: len(old.run("logs", name).split()) > 3, "the first rows")
+    freeze = "pid=$(pidof sqlite3); kill -STOP $pid; sleep 0.1; [ -s app.db-journal ] && echo hot || kill -CONT $pid"
+    until(lambda: old.inside("journal", freeze), "a hot journal")
+    old.kill()
+    for name, acknowledged in notes.acknowledged.items():
+        acknowledged.update(old.run("logs", name).split())
+
+
+def test_no_row_is_lost_by_moving_in_an_update_a_rollback_a_kill_a_move_or_any_kind_of_restore(grid):
+    notes = Notes(grid(0))
+    start_old_app(notes, "docker")
+    notes.type(f"up --from-docker --yes {notes.backup}")
+    notes.check_printed()
+    notes.describe("wal", image="rows:2")
+    notes.describe("journal", "delete", image="rows:2")
+    notes.type("up --yes")
+    notes.check_printed()
+    notes.type("rollback --yes")
+    notes.check_printed()
+    notes.kill_writers()
+    notes.check_printed()
+
+    snapshot, before, after = notes.back_up()
+    notes.type(f"restore choir --yes --at {snapshot}")
+    notes.check_restored(before, after)
+
+    other = notes.grid.add_node("--trial-time", "1", sizes=DISKS).start_agent()
+    notes.grid.wait_for_offers()
+    notes.check()
+    notes.type(f"move choir --yes --node {other.node_id}")
+    notes.check()
+    snapshot, before, after = notes.back_up()
+    notes.type(f"restore choir --yes --at {snapshot} --data-only")
+    notes.check_restored(before, after)
+    notes.type(f"restore choir --yes --at {snapshot} --name copy --node {notes.node.node_id}")
+    notes.type("start copy --yes")
+    notes.name = "copy"
+    notes.check_restored(before, after)
+    notes.type("down copy --yes")
+
+    other.destroy()
+    notes.name = "choir"
+    notes.type(f"restore choir --yes --at {snapshot} --node {notes.node.node_id}")
+    notes.check_restored(before, after)
+
+
+def test_the_logs_of_podman_move_in(grid):
+    notes = Notes(grid(0))
+    start_old_app(notes, "podman")
+    notes.type("up --from-docker --yes")
+    notes.check_printed()
+
+
+@pytest.mark.parametrize("sizes", [POOL, DISKS], ids=["pool", "disks"])
+def test_a_log_in_any_place_is_restored_and_follows_its_file_to_another_path(grid, sizes):
+    here = grid(0)
+    share = here.folder / "media"
+    share.mkdir()
+    os.chown(share, 1000, 1000)
+    manager = here.world.manager
+    manager.farms_edit(farm_id=manager.directory.find_farm(here.farm).id, farmer_tid=here.world.alice.tid)
+    notes = Notes(here, sizes, "--owner-id", here.world.alice.tid, "--share", share)
+    link = entry(type=tarfile.SYMTYPE, linkname="/app")
+    here.registry.push("example/kept:1", application("sqlite").but(Volumes={"/app": {}}))
+    here.registry.push("example/linked:1", application("sqlite").but({"/data": link, "/app": folder(mode=0o777)}))
+    notes.describe("memory", path="/run/db/app.db", more=", tmpfs: ['/run/db:uid=1000']")
+    notes.describe("volume", path="/data/app.db", mounts=["files:/data"])
+    notes.describe("kept", image="kept:1")
+    notes.describe("linked", path="/data/app.db", image="linked:1")
+    notes.describe("shared", path="/data/app.db", mounts=[f"{share}:/data"])
+    notes.type(f"up --yes --share {share} {notes.backup}")
+    notes.node.restart_agent()
+    snapshot, before, after = notes.back_up()
+    notes.kill_writers()
+    notes.check_printed()
+    notes.type(f"restore choir --yes --at {snapshot}")
+    notes.check_restored(before, after)
+    for name in notes.paths:
+        notes.describe(name, path="/tmp/moved.db")  # noqa: S108 - in a container
+    notes.type("up --yes " + " ".join(f"--hide-data {name}" for name in notes.paths))
+    notes.check()
+    assert list(share.glob("*-wal")) == []
+
+
+def test_a_log_survives_a_failed_update_a_stop_and_a_power_cut_and_neither_an_image_nor_a_neighbour_gets_between(grid):
+    notes = Notes(grid(0), DISKS)
+    notes.describe("web", more=", depends_on: [idle]")
+    notes.describe_other("idle", "sleep 9999", ["./web.db:/app/app.db"], more=", init: true")
+    notes.type(f"up --yes {notes.backup}")
+    notes.check()
+    notes.describe("web", command="sh -c 'timeout 0.5 rows write /app/app.db; exit 3'")
+    notes.type("up --yes", 1)
+    notes.check_printed()
+    notes.describe("web", more=", depends_on: [idle]")
+    notes.type("up --yes")
+    notes.node.reboot().start_agent()
+    notes.check()
+
+    notes.type("stop choir --yes")
+    snapshot = re.search("Snapshot ([0-9a-f]+)", notes.type("backup now"))[1]
+    assert notes.acknowledged["web"] <= set(notes.type("run --entrypoint rows web list /app/app.db").split())
+    before = {"web": set(notes.acknowledged["web"])}
+    notes.type("start choir --yes")
+    notes.check_printed()
+    notes.type(f"restore choir --yes --at {snapshot} --data-only")
+    notes.check_restored(before, {"web": set()})
+
+    notes.grid.registry.push("example/stale:1", application("sqlite").but({"/app/app.db-journal": "old"}))
+    notes.describe("web", image="stale:1", command="sleep 9999", more=", init: true")
+    notes.type("up --yes")
+    assert "app.db-journal" not in notes.inside("web", "ls", "/app")
+    assert "app.db-wal" in notes.inside("web", "ls", "/app")
+
+
+def test_the_logs_of_containers_that_0_20_has_started_or_stopped_count_after_its_upgrade(grid, tmp_path):
+    notes = Notes(grid(0), program=command_of_release("4c489b43", tmp_path))
+    notes.describe("runs")
+    notes.describe("rests")
+    notes.type(f"up --yes {notes.backup}")
+    old_snapshot, _, later = notes.back_up()
+    notes.type("stop choir/rests --yes")
+    notes.node.program = COMMAND
+    notes.node.restart_agent()
+    notes.type("start choir/rests --yes")
+    snapshot, before, after = notes.back_up()
+    notes.type(f"restore choir --yes --at {old_snapshot} --data-only")
+    notes.check_restored({"runs": set(), "rests": set()}, later)
+    notes.type(f"restore choir --yes --at {snapshot} --data-only")
+    notes.check_restored(before, after)
+
+
+def test_a_link_in_the_place_of_a_log_leads_to_nothing_of_the_node_and_other_files_are_named(grid):
+    notes = Notes(grid(0))
+    secret = notes.grid.folder / "secret"
+    secret.write_text("secret")
+    notes.describe("web", command="sleep 9999", more=", init: true")
+    notes.type(f"up --yes {notes.backup}")
+    notes.inside("web", "sh", "-c", f"echo a > app.db; ln -s {secret} app.db-wal; mkfifo app.db-journal; echo b > key")
+    assert "/app/key" in notes.type("backup now")
+    assert "/app/key" in notes.type("ps")
+    notes.type("restore choir --yes")
+    notes.type("up --yes --force-recreate")
+    assert notes.inside("web", "ls", "/app").split() == ["app.db"]
+    assert secret.read_text() == "secret"
