@@ -1,11 +1,11 @@
 """Finds the containers whose programs do not run. It does not ask podman, which may be slow, or hang."""
 
 import math
-import os
 import time
 from contextlib import suppress
 from pathlib import Path
 
+from .system._proc import is_alive
 from .system._tasks import Task
 from .system._workload import Record
 
@@ -42,11 +42,6 @@ def fail_if_dead(task: Task) -> None:
     delay = _SERVICE_DELAY if task.workload.options.restart == "always" else _JOB_DELAY
     if now - task.found_dead >= delay:
         task.fail_if_ok("its program has ended, and podman has not said why yet", "ended")
-
-
-def is_alive(pid: int) -> bool:
-    """Return whether a process exists, and is no zombie."""
-    return os.access(f"/proc/{pid}/ns/net", os.F_OK)
 
 
 def _find_monitors() -> dict[str, int]:

@@ -8,7 +8,6 @@ import threading
 import time
 from collections import Counter
 from contextlib import suppress
-from pathlib import Path
 from typing import NamedTuple
 
 from ..errors import in_words
@@ -19,6 +18,7 @@ from .ssh._inside import runs
 from .system._cgroup import container_memory, find_cgroups, read_held_memory
 from .system._loop_disks import Fill, measure_fill
 from .system._pool import Pool
+from .system._proc import find_proc_folder
 from .system._tasks import Tasks
 
 logger = logging.getLogger(__name__)
@@ -92,7 +92,7 @@ class PoolMeter:
         memory = Counter[int]()
         for task in filter(runs, self._tasks):
             with suppress(OSError):  # it has just ended
-                memory[task.workload.reservation_id] += read_held_memory(find_cgroups(Path(f"/proc/{task.pid}")))
+                memory[task.workload.reservation_id] += read_held_memory(find_cgroups(find_proc_folder(task.pid)))
         return memory
 
     def _list_apps(self, memory: Counter[int], fill: Fill) -> tuple[reports.PoolApp, ...]:

@@ -4,13 +4,13 @@ import time
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager, suppress
 from functools import partial
-from pathlib import Path
 
 from ...errors import InputError
 from ...rules import Backup, Snapshot
 from ...rules.reservation._backups import DAMAGED
 from ..containers._lifecycle import ContainerLifecycle
 from ..system._podman import PodmanHangs
+from ..system._proc import is_alive
 from ..system._tasks import Task
 from ._app import App, Update
 from ._apps import Apps
@@ -139,7 +139,7 @@ class _Service:
         return True
 
     def _check_container(self) -> None:
-        if not (self._workload.is_suspended or Path(f"/proc/{self._task.pid}/ns/net").exists()):
+        if not (self._workload.is_suspended or is_alive(self._task.pid)):
             raise RuntimeError("its container has ended")
 
     def _find_work(self) -> Callable[[], None] | None:

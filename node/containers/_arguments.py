@@ -123,13 +123,17 @@ def mount_arguments(mounts: Mapping[str, Path], read_only: Collection[str] = ())
 
 
 def build_argv(workload: LocalWorkload, options: WorkloadOptions, image: Image) -> list[str]:
-    """Return the container's argv. As under Docker, overriding the entry point also clears the image's command."""
+    """Return the container's argv. As under Docker, overriding the entry point also clears the image's command.
+
+    An entry point of one empty word is none. If nothing is left then, the image's command runs.
+    """
     try:
         entrypoint = shlex.split(workload.spec["entrypoint"]) or options.entrypoint
     except ValueError as error:
         raise RuntimeError(f"its entry point is not a command: {error}") from error
     command = options.command if options.command is not None else image.command if entrypoint is None else ()
-    argv = [*(image.entrypoint if entrypoint is None else entrypoint), *command]
+    program = list(image.entrypoint if entrypoint is None else entrypoint)
+    argv = [*([] if program == [""] else program), *command] or list(image.command)
     if not argv:
         raise RuntimeError("its image names no program; give it a command")
     return argv

@@ -6,7 +6,6 @@ disk: it holds the upper layer of the overlay, and so also limits the size of th
 
 import os
 import re
-import select
 import shutil
 import signal
 from collections.abc import Callable, Iterator, Mapping, Sequence
@@ -23,6 +22,7 @@ from ..files._single_files import open_single_files
 from ..files._stages import Stages
 from ..system._cgroup import prepare_parent_cgroup
 from ..system._podman import SINCE_LABEL, ContainerState, Podman, PodmanHangs
+from ..system._proc import wait_for_exit
 from ..system._process import short_hash
 from ..system._workload import Image, LocalWorkload, Record
 from . import _volume_anonymous as anonymous
@@ -337,13 +337,6 @@ def pidfd_of(pid: int) -> Iterator[int | None]:
         yield pidfd
     finally:
         os.close(pidfd)
-
-
-def wait_for_exit(pidfd: int, seconds: float) -> bool:
-    """Return whether a process exits within some seconds."""
-    poll = select.poll()
-    poll.register(pidfd, select.POLLIN)
-    return bool(poll.poll(seconds * 1000))
 
 
 def remove_container(podman: Podman, name: str, state: ContainerState, *, is_replaced: bool = False) -> None:

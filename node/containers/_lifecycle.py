@@ -19,6 +19,7 @@ from ..system._exits import is_shutting_down, record_exit, record_start, record_
 from ..system._logs import Logs
 from ..system._loop_disks import unmount_below
 from ..system._podman import ContainerState, Podman
+from ..system._proc import find_proc_folder, wait_for_exit
 from ..system._process import BOOT_ID
 from ..system._tasks import KeyedSemaphore, Task
 from ..system._workload import Image, LocalWorkload, Record
@@ -30,7 +31,6 @@ from ._commands import (
     remove_container,
     remove_secrets,
     rewording_program_errors,
-    wait_for_exit,
 )
 from ._data_locations import adopt_homes, list_volumes_with_data
 from ._dependencies import Dependencies, EarlyExit, Gate
@@ -145,7 +145,7 @@ class ContainerLifecycle:
         workload = task.workload
         record, state = self._look_up(task)
         netns = self.dependencies.any_network(task)
-        is_there = state.is_running and Path(netns.path).samefile(f"/proc/{state.pid}/ns/net")
+        is_there = state.is_running and Path(netns.path).samefile(find_proc_folder(state.pid) / "ns/net")
         if not (is_there and is_configured(workload)):
             self.images.hold_storage(workload)
             image = self.images.provide(task, workload, record, image_name)

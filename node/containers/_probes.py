@@ -9,7 +9,6 @@ import sys
 from collections.abc import Iterator
 from contextlib import suppress
 from ipaddress import IPv6Address, ip_address
-from pathlib import Path
 from secrets import token_hex
 from typing import Literal
 
@@ -19,6 +18,7 @@ from ...rules import Healthcheck
 from ...words import count_seconds
 from ..system._exec_processes import ExecTimer, kill_marked
 from ..system._podman import Podman
+from ..system._proc import NO_MAIN_THREAD, find_proc_folder, lacks_main_thread
 from ..system._process import enter_netns, spawn
 from ..system._tasks import Task
 
@@ -48,6 +48,8 @@ def healthcheck_of(requested: Healthcheck | None, of_image: Healthcheck) -> Heal
 
 def run_healthcheck(podman: Podman, task: Task, pid: int, check: Healthcheck) -> str:
     """Run a health check in a task's container, whose init process is ``pid``. Return why it fails, or ""."""
+    if lacks_main_thread(pid):
+        return NO_MAIN_THREAD
     argv = check.test[1:] if check.test[0] == "CMD" else ("/bin/sh", "-c", check.test[1])
     marker = f"WORKLOADMANAGER_HEALTHCHECK={token_hex(8)}"
     timer = ExecTimer(pid, marker, check.timeout + _GRACE_PERIOD)
@@ -101,7 +103,7 @@ def is_listening(pid: int) -> bool:
 
 def _listening(pid: int) -> Iterator[int]:
     for table in ("tcp", "tcp6"):
-        with suppress(OSError), Path(f"/proc/{pid}/net/{table}").open(encoding="ascii") as lines:
+        with suppress(OSError), (find_proc_folder(pid) / "net" / table).open(encoding="ascii") as lines:
             next(lines, "")
             for _, local, _, state, *_ in map(str.split, lines):
                 if state != "0A":  # sockets that listen come first

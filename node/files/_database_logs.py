@@ -22,6 +22,7 @@ from ..containers._volume_populate import open_folder, path_to
 from ..system._disks import bypass_mount, is_pooled, mount_disk
 from ..system._podman import ContainerState
 from ..system._pool import MAKE_ROOM
+from ..system._proc import find_proc_folder
 from ..system._tasks import Task
 from ..system._workload import LocalWorkload
 from ._loans import (
@@ -294,7 +295,7 @@ class DatabaseLogs:
 
 def _open_beside(pid: int, target: str) -> AbstractContextManager[int]:
     """Open the folder of a mount point as its container sees it."""
-    return open_folder(Path(f"/proc/{pid}/root"), posixpath.dirname(resolve_path(pid, target)))
+    return open_folder(find_proc_folder(pid) / "root", posixpath.dirname(resolve_path(pid, target)))
 
 
 @contextmanager

@@ -23,6 +23,7 @@ from ..containers._arguments import list_single_files, normal_path
 from ..containers._volume_anonymous import path_of, unmounted_volumes
 from ..containers._volume_populate import open_folder, path_to
 from ..system._mounts import RESOLVE_IN_ROOT, RESOLVE_NO_MAGICLINKS, open_path
+from ..system._proc import find_proc_folder
 from ..system._workload import LocalWorkload, Record
 from ._copies import load_copies
 from ._written import has_data
@@ -105,7 +106,7 @@ def locate_logs(workload: LocalWorkload, target: str, pid: int = 0) -> LogPlace:
 
 def resolve_path(pid: int, path: str) -> str:
     """Return where a path leads in the container of a process."""
-    with suppress(OSError), open_folder(Path(f"/proc/{pid}/root"), "/") as root:
+    with suppress(OSError), open_folder(find_proc_folder(pid) / "root", "/") as root:
         opened = open_path(root, path, os.O_PATH, RESOLVE_IN_ROOT | RESOLVE_NO_MAGICLINKS)
         try:
             return normal_path(str(path_to(opened).readlink()))

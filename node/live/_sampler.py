@@ -9,12 +9,12 @@ import threading
 import time
 from collections.abc import Iterable
 from contextlib import suppress
-from pathlib import Path
 
 from ...rules import container_resources
 from ..ssh._inside import runs
 from ..ssh._usage import find_memory_file, read_memory, read_processor_seconds
 from ..system._cgroup import find_cgroups
+from ..system._proc import find_proc_folder
 from ..system._tasks import Task
 from ._samples import Sample, append_sample
 
@@ -30,7 +30,7 @@ class _Meter:
         self.pid = task.pid
         self._folder = task.workload.folder
         self._step = container_resources(task.workload.spec["capacity"]).memory * 2**20 * _STEP
-        self._groups = find_cgroups(Path(f"/proc/{self.pid}"))
+        self._groups = find_cgroups(find_proc_folder(self.pid))
         self._sampled = time.monotonic()
         self._seconds = read_processor_seconds(self._groups)
         self._charged: int | None = None  # the bytes at the last sample, including the cache

@@ -15,12 +15,14 @@ from ...errors import Conflict
 from ...rules import unseal_options
 from ..backups._apps import Apps
 from ..containers._arguments import build_argv, normal_path, read_only_mounts
+from ..containers._commands import pidfd_of
 from ..containers._idle import start_idle
 from ..containers._lifecycle import ContainerLifecycle
 from ..containers._volume_anonymous import is_populated, path_of
 from ..network._networks import NetworkManager
 from ..system._logs import Logs
 from ..system._podman import Podman
+from ..system._proc import NO_MAIN_THREAD, find_proc_folder, lacks_main_thread, wait_for_exit
 from ..system._tasks import Task, Tasks
 from ..system._workload import Image, LocalWorkload, Record
 from ..trust._store import Origin
@@ -221,6 +223,8 @@ def entering(task: Task, wait: Callable[[float], object]) -> Iterator[None]:
         with task.entering():  # before the look, so that a backup which begins just now sees the command
             if not (task.is_frozen and task.is_paused):
                 require_running(task)
+                if lacks_main_thread(task.pid):
+                    raise Conflict(f"{task.workload.gwid} runs, but {NO_MAIN_THREAD}")
                 yield
                 return
         wait(POLL_INTERVAL)
@@ -230,10 +234,10 @@ def entering(task: Task, wait: Callable[[float], object]) -> Iterator[None]:
 def process_of(task: Task) -> Iterator[tuple[Path, Callable[[], bool]]]:
     """Yield the /proc folder of a container's program, safe from PID reuse, and a test whether it still runs."""
     require_running(task)
-    descriptor = os.open(f"/proc/{task.pid}", os.O_DIRECTORY | os.O_CLOEXEC)
-    try:
-        require_running(task)
-        folder = Path(f"/proc/self/fd/{descriptor}")
-        yield folder, lambda: os.access(folder / "ns/net", os.F_OK)
-    finally:
-        os.close(descriptor)
+    with pidfd_of(task.pid) as pidfd:
+        descriptor = os.open(find_proc_folder(task.pid), os.O_DIRECTORY | os.O_CLOEXEC)
+        try:
+            require_running(task)
+            yield Path(f"/proc/self/fd/{descriptor}"), lambda: pidfd is not None and not wait_for_exit(pidfd, 0)
+        finally:
+            os.close(descriptor)

@@ -130,7 +130,8 @@ def _processes() -> tuple[dict[int, int], dict[int, int]]:
         with suppress(OSError, ValueError):  # it has ended
             state, parent, _, session, *_ = (folder / "stat").read_bytes().rpartition(b")")[2].split()
             parents[int(folder.name)] = int(parent)
-            if state != b"Z" and (folder / "ns/pid").readlink() != own:
+            has_ended = state == b"Z" and len(list((folder / "task").iterdir())) == 1  # other threads can go on
+            if not has_ended and (folder / "ns/pid").readlink() != own:
                 inside[int(folder.name)] = int(session)
     return parents, inside
 

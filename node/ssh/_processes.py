@@ -5,6 +5,7 @@ from contextlib import suppress
 from pathlib import Path
 
 from ...client import ssh_protocol as protocol
+from ..system._proc import find_proc_folder
 from ..system._tasks import Task
 from ._inside import process_of, runs
 
@@ -30,14 +31,15 @@ def _read_process(folder: Path, namespace: os.stat_result, uid_base: int) -> pro
         held = Path(f"/proc/self/fd/{descriptor}")
         if not os.path.samestat((held / "ns/pid").stat(), namespace):
             return None
-        lines = [line.partition(b":") for line in (held / "status").read_bytes().split(b"\n")]
-        with (held / "cmdline").open("rb") as file:
+        thread = held / find_proc_folder(int(folder.name)).relative_to(folder)
+        lines = [line.partition(b":") for line in (thread / "status").read_bytes().split(b"\n")]
+        with (thread / "cmdline").open("rb") as file:
             command = file.read(_MAX_COMMAND).replace(b"\0", b" ").strip()
     finally:
         os.close(descriptor)
     status = {name: value.split() for name, _, value in lines}
     return protocol.Process(
-        pid=int(status[b"NSpid"][-1]),
+        pid=int(status[b"NStgid"][-1]),
         uid=int(status[b"Uid"][1]) - uid_base,
         memory=int(status.get(b"VmRSS", [b"0"])[0]) * 1024,
         command=(command or b" ".join(status[b"Name"])).decode(errors="replace"),

@@ -8,6 +8,7 @@ from pathlib import Path
 from ...client import ssh_protocol as protocol
 from ..system._cgroup import container_memory, find_cgroups, read_counter
 from ..system._disks import is_pooled, measure_disk
+from ..system._proc import find_proc_folder
 from ..system._tasks import Task
 from ._inside import runs
 
@@ -20,7 +21,7 @@ def usage_of(task: Task, volumes: Mapping[str, Path], wait: Callable[[float], ob
     cores = 0.0
     memory = 0
     if is_running := runs(task):
-        groups = find_cgroups(Path(f"/proc/{task.pid}"))
+        groups = find_cgroups(find_proc_folder(task.pid))
         started = time.monotonic()
         before = read_processor_seconds(groups)
         wait(_SAMPLE_TIME)

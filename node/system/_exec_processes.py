@@ -8,6 +8,7 @@ from contextlib import suppress
 from pathlib import Path
 
 from ._cgroup import read_counter
+from ._proc import find_proc_folder
 
 _NOISE = 512  # bytes between two looks that are no progress, such as keep-alives
 _LOOK_INTERVAL = 1.0  # seconds
@@ -93,5 +94,5 @@ def _find_marked(pid: int, marker: str) -> Iterator[int]:
     for process in Path("/proc").glob("[0-9]*"):
         with suppress(OSError):
             is_inside = (process / "ns/pid").samefile(f"/proc/{pid}/ns/pid")
-            if is_inside and marker.encode() in (process / "environ").read_bytes():
+            if is_inside and marker.encode() in (find_proc_folder(int(process.name)) / "environ").read_bytes():
                 yield int(process.name)

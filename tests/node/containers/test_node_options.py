@@ -21,16 +21,21 @@ def file(text, **more):
 def test_a_command_goes_to_the_entry_point_of_the_image_and_an_entry_point_replaces_both(here, order, container):
     programs = busybox({"/bin/own": SAY, "/bin/other": SAY}, Entrypoint=["own"], Cmd=["default"])
     image = here.registry.push("example/say:1", programs)
+    plain = here.registry.push("example/say:2", programs.but(Entrypoint=[""], Cmd=["other", "of the image"]))
     expected = [
         ({}, "own: [default]"),
         ({"options": {"command": ["-c", "two words", "$HOME"]}}, "own: [-c][two words][$HOME]"),
         ({"options": {"entrypoint": ["other", "a b"]}}, "other: [a b]"),
         ({"options": {"entrypoint": ["other"], "command": ["--help"]}}, "other: [--help]"),
         ({"options": {"entrypoint": [], "command": ["other", "c"]}}, "other: [c]"),
+        ({"options": {"entrypoint": [""], "command": ["other", "d"]}}, "other: [d]"),
+        ({"flist": plain}, "other: [of the image]"),
+        ({"flist": plain, "options": {"command": ["own", "e"]}}, "own: [e]"),
+        ({"flist": plain, "options": {"entrypoint": []}}, "other: [of the image]"),
         ({"options": sealed(here.nodes[0], command=["--password", "word"])}, "own: [--password][word]"),
         ({"entrypoint": "other 'as released'"}, "other: [as released]"),
     ]
-    reservation = here.wait(order(containers=[container(flist=image, **changes) for changes, _ in expected]))
+    reservation = here.wait(order(containers=[container(**{"flist": image, **changes}) for changes, _ in expected]))
     printed = [here.output(reservation, number) for number in range(1, len(expected) + 1)]
     assert printed == [line for _, line in expected]
 
