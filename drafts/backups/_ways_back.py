@@ -1,18 +1,18 @@
 """Tells a customer what her backups can undo, before she signs an update or a restore."""
 
+import json
 from collections.abc import Iterator
 from dataclasses import replace
 
 from ...models.replies import ReservationWithStatus
-from ...rules import options_of
+from ...rules import options_of, parse_gwid
 from ...rules.hosting._signed_text import NEEDS_SNAPSHOT, append_field
 from ...rules.reservation._reports import read_backup_report
 from ...rules.status._backups import is_failed_backup
-from ...rules.status._updates import describe_kept_shares, list_writable_shares
+from ...rules.status._updates import describe_kept_shares, list_writable_shares, select_versions
+from ...rules.status._workloads import runs_earlier_version
 from ...words import moment, time_left
 from ..revisions._propose import Change
-
-_UPDATED = {"flist", "pull"}
 
 
 def iter_way_back_remarks(change: Change, now: int) -> Iterator[str]:
@@ -20,17 +20,31 @@ def iter_way_back_remarks(change: Change, now: int) -> Iterator[str]:
     present = change.present
     options = options_of(change.text)
     backup = next((entry for entry in options if entry.backup), None)
-    if change.dry_run is None or backup is None:
+    if backup is None:
         return
     is_restore = backup.restore is not None and backup.restore.number == present.next
-    steps = [step for step in change.dry_run.plan if step.workload_id in present.current.services]
-    updated = {step.workload_id for step in steps if _UPDATED.intersection(step.fields)}
+    updated = set(_iter_updated(change))
     if shares := list_writable_shares(entry for entry in options if is_restore or entry.workload_id in updated):
         yield describe_kept_shares(shares)
     status = present.reply.status
     if updated and not is_restore and (status.backup.failure or status.backup.overdue or _is_down(present.reply)):
         way_back = describe_last_snapshot(present.reply, now)
         yield f"Warning: its backups fail, so the update may get no snapshot. {way_back}"
+
+
+def _iter_updated(change: Change) -> Iterator[int]:
+    """Yield the ids of the services that may get another program than the one that they run."""
+    services = change.present.current.services
+    statuses = filter(runs_earlier_version, change.present.reply.status.workloads)
+    behind = {parse_gwid(status.workload_id).workload_id for status in statuses}
+    new = {container["workload_id"]: container for container in json.loads(change.text).get("containers", ())}
+    for step in change.dry_run.plan if change.dry_run else ():
+        number = step.workload_id
+        if number not in services or number not in new:
+            continue
+        has_new_version = select_versions(services[number].fields) != select_versions(new[number])
+        if has_new_version or number in behind or {"flist", "pull"}.intersection(step.fields):
+            yield number
 
 
 def require_snapshot(change: Change) -> Change:
@@ -52,7 +66,7 @@ def describe_last_snapshot(app: ReservationWithStatus, now: int) -> str:
     """Return the sentence that names the way back of an update without a snapshot."""
     sound = [snapshot for snapshot in app.status.backup.snapshots if not snapshot.failed_update]
     if not sound:
-        return "There is no earlier one to go back to."
+        return "There is no earlier snapshot to go back to."
     last = sound[-1].time
     return f"The way back is then the snapshot of {moment(last)}, which is {time_left(now - last)} old."
 

@@ -37,9 +37,11 @@ _CAUSES = {
     r"dial tcp|connection reset|i/o timeout|\(50[234]\)": UNREACHABLE,
     f" {SPARE_CACHE}/.*no space left": "the pool and restic's cache are full; up --backup-memory enlarges the cache",
     r"no space left on device": "there is not enough space",
-    r"verification failed|invalid data|contains errors|not found in|<data/.*not exist": DAMAGED,
-    r"missing in repo|index is not complete": DAMAGED,
 }
+_DAMAGE = re.compile(
+    r"verification failed|invalid data|contains errors|not found in|<data/.*not exist"
+    r"|missing in repo|index is not complete"
+)
 _SECRET = re.compile("PASSWORD|SECRET|TOKEN|KEY")
 _NOISE = re.compile(r"Fatal: | returned error, retrying after [^:]*|(?<=://)[^/@\s]*@")
 _MAX_QUOTED = 300  # characters
@@ -67,9 +69,14 @@ class ResticError(RuntimeError):
         for name, value in variables.items():
             if value and _SECRET.search(name):
                 text = text.replace(value, "***")
-        cause, lines = _explain(command, status, text)
-        super().__init__(_quote(cause, lines))
-        self.is_damage = cause == DAMAGED
+        lines = [line for line in text.splitlines() if line.strip()]
+        explanation = _explain(command, status, lines)
+        damage = list(filter(_DAMAGE.search, lines))
+        self.is_damage = bool(damage) and not explanation
+        if self.is_damage:
+            explanation = _quote(DAMAGED, damage)
+        fatal = [line for line in lines if line.startswith("Fatal")]
+        super().__init__(explanation or _quote("restic has failed", fatal or lines))
         self.status = status
         self.output = output
         self.errors = text
@@ -94,17 +101,16 @@ def _unwrap(line: str) -> str:
     return line
 
 
-def _explain(command: str, status: int | None, errors: str) -> tuple[str, list[str]]:
-    """Return the cause of a failure, and the lines of restic that show it."""
-    lines = [line for line in errors.splitlines() if line.strip()]
+def _explain(command: str, status: int | None, lines: list[str]) -> str:
+    """Return a known cause of a failure, other than damage; otherwise an empty string."""
     if status == INCOMPLETE and command in _LEFT_UNDONE:
-        return _LEFT_UNDONE[command], lines[:1]
+        return _quote(_LEFT_UNDONE[command], lines[:1])
     if status in _MEANINGS:
-        return _MEANINGS[status], lines[:1]
+        return _quote(_MEANINGS[status], lines[:1])
     for pattern, cause in _CAUSES.items():
         if found := [line for line in lines if re.search(pattern, line)]:
-            return cause, found
-    return "restic has failed", [line for line in lines if line.startswith("Fatal")] or lines
+            return _quote(cause, found)
+    return ""
 
 
 def _quote(cause: str, lines: list[str]) -> str:

@@ -56,8 +56,6 @@ class Progress(NamedTuple):
     workload_id: int  # the id within the reservation
     node_id: str
     message: str
-    phase: str = ""
-    running_revision: int = 0
 
 
 class WorkloadRef(msgspec.Struct, frozen=True):

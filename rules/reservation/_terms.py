@@ -173,6 +173,13 @@ class Renewal(msgspec.Struct, frozen=True, array_like=True):
     not_before: int = 0  # the earliest time of the next attempt
 
 
+class Stage(NamedTuple):
+    """What a node has sent with its progress message for a workload."""
+
+    phase: str = ""
+    running_revision: int = 0
+
+
 class Terms(msgspec.Struct, frozen=True, array_like=True):
     """What changed about a reservation after its registration. It is empty for most."""
 
@@ -214,6 +221,8 @@ class Terms(msgspec.Struct, frozen=True, array_like=True):
     pauses: Mapping[str, Pause] = {}  # by node
     renewal: Renewal | None = None  # None until somebody signs for renewals
     refusing: tuple[str, ...] = ()  # its nodes whose farms refuse its customer
+    # By node and workload. They count only beside a `Progress`, and stand here so that earlier versions skip them.
+    stages: Mapping[tuple[str, int], Stage] = {}
 
     def find_suspension(self, farmer: int) -> Suspension | None:
         """Return the suspension of a farmer's part that was not resumed, also if it has led to the deletion."""

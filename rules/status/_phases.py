@@ -12,9 +12,9 @@ from ...models.documents import Result
 from ...models.replies import Revision
 from ..hosting._uploads import AWAITS_UPLOAD
 from ..reservation._backups import DAMAGED, REPAIRED
-from ..reservation._case import Progress
 from ..reservation._formats import parse_gwid
 from ..reservation._options import ContainerReport
+from ..reservation._terms import Stage
 
 # Clients up to 0.20 match these words, so nodes go on writing them.
 LATE = "it is late: "
@@ -47,14 +47,14 @@ class _Status(Protocol):
 
 
 def decide_run(
-    status: str, message: str, revision: int, result: Result | None, report: ContainerReport, progress: Progress | None
+    status: str, message: str, revision: int, result: Result | None, report: ContainerReport, stage: Stage | None
 ) -> tuple[str, int]:
     """Return the phase and the running revision of a workload that some ``revision`` has last changed.
 
-    ``report`` is that of the ``result``. The running revision is 0 if it is not known.
+    ``report`` is that of the ``result``, and ``stage`` that of its progress. The revision is 0 if it is not known.
     """
-    if status == "pending" and progress:
-        phase, running = progress.phase, progress.running_revision
+    if status == "pending" and stage:
+        phase, running = stage
     elif status == "pending":
         phase = ""
         running = report.running_revision or (1 if result and not report.since else 0)

@@ -55,7 +55,7 @@ class Advice(NamedTuple):
 
 def select_versions(container: Mapping[str, Any]) -> dict[str, str]:
     """Return the variables of a container that name a version. Some images download that version at their start."""
-    variables = {**container["environment"], **container["secret_environment"]}
+    variables = {**(container.get("environment") or {}), **(container.get("secret_environment") or {})}
     return {name: value for name, value in variables.items() if name.rpartition("_")[2] == "VERSION"}
 
 

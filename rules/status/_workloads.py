@@ -20,9 +20,11 @@ from ..reservation._formats import format_gwid, parse_gwid
 from ..reservation._partial_ends import has_ended_on
 from ..reservation._reports import full_volumes, read_reported_address, report_of
 from ..reservation._suspensions import is_wholly_suspended, list_expired_farmers
+from ..reservation._terms import Stage
 from ._phases import decide_run, read_phase
 
 _CHANGING = (Purpose.change, Purpose.change_paid)
+_NO_STAGE = Stage()
 
 
 class WorkloadStatus(msgspec.Struct, frozen=True):
@@ -55,20 +57,20 @@ def statuses_of(case: Case, offline: Collection[str] = ()) -> tuple[WorkloadStat
     """
     statuses = []
     addresses = collect_addresses(case.reservation.data_reservation)
-    progresses = {(entry.workload_id, entry.node_id): entry for entry in case.progress}
+    progress = {(workload_id, node_id): message for workload_id, node_id, message in case.progress}
     names = {options.workload_id: options.name for options in case.options}
     for placement, result in case.reports():
         workload_id, _, node_id = placement
         status = _decide_status(case, placement, result)
         is_ok = status == "ok"
         stamp = case.stamp_of(node_id, workload_id)
-        progress = progresses.get((workload_id, node_id))
-        message = progress.message if progress else ""
+        message = progress.get((workload_id, node_id), "")
+        stage = case.terms.stages.get((node_id, workload_id), _NO_STAGE) if message else None
         if not message and result and not stamp.is_pending:
             message = result.message
         reported = read_reported_address(result) if is_ok and result else ""
         report = report_of(result)
-        phase, running_revision = decide_run(status, message, stamp.number, result, report, progress)
+        phase, running_revision = decide_run(status, message, stamp.number, result, report, stage)
         statuses.append(
             WorkloadStatus(
                 workload_id=format_gwid(case.reservation.id, workload_id),
@@ -166,22 +168,25 @@ def outcome_of(case: Case) -> str:
     return "ok"
 
 
-def with_progress(case: Case, progress: Progress) -> Case:
+def with_progress(case: Case, progress: Progress, stage: Stage = _NO_STAGE) -> Case:
     """Return a case with a node's progress message for a pending workload; the same case if it has it already.
 
     Raises:
         Conflict: the node has nothing to do for this workload.
     """
-    if progress in case.progress:
-        return case
     row = (progress.node_id, progress.workload_id)
+    if progress in case.progress and case.terms.stages.get(row, _NO_STAGE) == stage:
+        return case
     gwid = format_gwid(case.reservation.id, progress.workload_id)
     pending = [placement.row for placement, result in case.reports() if case.is_pending(placement, result)]
     if row not in pending:
         message = f"workload {gwid} is not pending on node {progress.node_id!r}, so there is no progress to report"
         raise Conflict(message)
     others = [entry for entry in case.progress if (entry.node_id, entry.workload_id) != row]
-    return with_fields(case, progress=(*others, progress))
+    stages = {other: known for other, known in case.terms.stages.items() if other != row and other in pending}
+    if stage != _NO_STAGE:
+        stages[row] = stage
+    return with_fields(case, progress=(*others, progress)).with_terms(stages=stages)
 
 
 def collect_addresses(data: Data) -> dict[int, str]:

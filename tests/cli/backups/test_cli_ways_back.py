@@ -42,6 +42,8 @@ def test_the_plans_of_an_update_and_of_a_restore_name_the_shares_that_can_be_wri
     assert sentence not in grid.ask("up --dry-run")
     grid.edit("nginx:1.27", "nginx:1.28")
     assert sentence in grid.ask("up --dry-run")
+    grid.edit("nginx:1.28", "nginx:1.27\n    environment: {APP_VERSION: 2}")
+    assert sentence in grid.ask("up --dry-run")
 
 
 def test_the_plan_of_an_update_names_the_last_snapshot_if_backups_fail(choir):

@@ -110,7 +110,8 @@ class Project:
         self.write(version)
         spawn = "import os, pty, sys; sys.exit(os.waitstatus_to_exitcode(pty.spawn(sys.argv[1:])))"
         pipes = {"stdin": subprocess.PIPE, "stdout": subprocess.PIPE, "text": True}
-        process = self.grid.laptop.start(sys.executable, "-c", spawn, "workloadmanager", "up", "--no-access", **pipes)
+        command = ("workloadmanager", "up", "--no-access", "--key", "./alice.seed")
+        process = self.grid.laptop.start(sys.executable, "-c", spawn, *command, **pipes)
         process.stdin.write("".join(f"{answer}\n" for answer in answers))
         process.stdin.flush()
         shown = process.stdout.read()
