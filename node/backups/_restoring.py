@@ -73,7 +73,7 @@ class Restoring:
         write_volumes(source, restore.snapshot, folders)
         self._write_back(earlier, [name for name, gwid in earlier.volumes.items() if gwid not in written.values()])
         is_new = app.state.is_new and restore.preload
-        app.record(ways_back={})
+        app.record(ways_back={}, updates={})
         app.record(restored=restore.number, is_new=is_new, overwrite=None, undo_failure="", before=None, rest=None)
 
     @property

@@ -16,7 +16,7 @@ import msgspec
 from msgspec.structs import replace
 
 from ...rules import GOOD_TAG, MANIFEST_PATH, VOLUMES_FOLDER, Manifest, Snapshot
-from ...rules.reservation._backups import BEFORE_TAG
+from ...rules.reservation._backups import BEFORE_TAG, FAILED_TAG
 from ..containers._data_locations import is_half_moved
 from ..containers._volume_populate import COPY_TIMEOUT, STAGING, is_half_populated
 from ..system._disks import is_pooled, measure_disk
@@ -28,6 +28,7 @@ from ._failures import CRASHED, INCOMPLETE, Interrupted, ResticError
 from ._freeze import Freeze, sync_disks
 from ._repository import DRAFT_TAG, Id, update_list
 from ._restic import Restic, Watch, read_message, read_messages
+from ._updates import find_failed_update
 
 _CLOCK_MARGIN = 0.1  # seconds by which the times of files can lag
 _MAX_RECORDED = 4096  # more than the snapshots of two days
@@ -174,20 +175,22 @@ class Snapshots:
             raise
 
     def _approve(self, summary: _Summary, facts: Snapshot, watch: Watch) -> Snapshot:
-        snapshot_id = self._tag_as_good(summary.snapshot_id, watch)
-        snapshot = replace(facts, id=snapshot_id, size=summary.total_bytes_processed, before=self._before)
+        facts = replace(facts, before=self._before, failed_update=find_failed_update(self._app))
+        snapshot_id = self._tag_as_good(summary.snapshot_id, facts, watch)
+        snapshot = replace(facts, id=snapshot_id, size=summary.total_bytes_processed)
         url = self._restic.access.url
         snapshots = (*self._app.get_history(url).snapshots, snapshot)
         self._app.record_history(url, snapshots=snapshots[-_MAX_RECORDED:], last=snapshot.time, failure="")
         return snapshot
 
-    def _tag_as_good(self, draft_id: str, watch: Watch) -> str:
-        """Return the id that a draft has with its new tag.
+    def _tag_as_good(self, draft_id: str, facts: Snapshot, watch: Watch) -> str:
+        """Return the id that a draft has with its new tags.
 
         restic saves a copy, and deletes the draft. If an append-only server refuses that, restic names no copy.
         """
         restic = self._restic
-        tags = f"{GOOD_TAG},{BEFORE_TAG}{self._before}" if self._before else GOOD_TAG
+        marks = {BEFORE_TAG: facts.before, FAILED_TAG: facts.failed_update}
+        tags = ",".join([GOOD_TAG, *(f"{prefix}{revision}" for prefix, revision in marks.items() if revision)])
         output = restic.run("tag", "--json", "--set", tags, draft_id, watch=watch)
         if tagged := read_messages(output, _Tagged):
             self._app.record_history(restic.access.url, is_append_only=False)

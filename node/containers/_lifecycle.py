@@ -18,6 +18,7 @@ from ..system._disks import mount_disk, remove_workload_folder
 from ..system._exits import is_shutting_down, record_exit, record_start, record_stop
 from ..system._logs import Logs
 from ..system._loop_disks import unmount_below
+from ..system._migrations import note_success
 from ..system._podman import ContainerState, Podman
 from ..system._proc import find_proc_folder, wait_for_exit
 from ..system._process import BOOT_ID
@@ -376,6 +377,7 @@ class ContainerLifecycle:
         task.has_started = True
         if record.failure:
             raise RuntimeError(record.failure)
+        note_success(task.workload)
 
     def _why_it_ended(self, workload: LocalWorkload, record: Record, state: ContainerState) -> str:
         return self._with_last_logs(describe_end(workload, state), workload, record)
