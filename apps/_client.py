@@ -159,10 +159,13 @@ class Client:
         """Plan to stop some services, or all if none is named. Files, addresses and price stay."""
         return _services.plan_stop_or_start(self._begin(), "stop", self._find_id(app), read_names(services, "services"))
 
-    def plan_start(self, app: AppRef, services: Names = ()) -> Plan[App]:
-        """Plan to start some services and those that they depend on, or all if none is named."""
+    def plan_start(self, app: AppRef, services: Names = (), *, share: Names = ()) -> Plan[App]:
+        """Plan to start some services and those that they depend on, or all if none is named.
+
+        A moved or restored app that lacks folders of its old server needs ``share``: those folders, or ``"none"``.
+        """
         return _services.plan_stop_or_start(
-            self._begin(), "start", self._find_id(app), read_names(services, "services")
+            self._begin(), "start", self._find_id(app), read_names(services, "services"), read_names(share, "share")
         )
 
     def plan_rollback(self, app: AppRef, *, to: int = 0, hide_data: Names = (), delete_data: Names = ()) -> Plan[App]:

@@ -17,6 +17,7 @@ from ._earnings import Earnings as Earnings
 from ._finding import NodeCapacity, capacity_of_nodes, total_capacity
 from ._finding import NodeQuery as NodeQuery
 from ._finding import NodeSnapshot as NodeSnapshot
+from ._finding import add_shares_for as add_shares_for
 from ._finding import find_nodes as find_nodes
 from ._finding import fit_pools_to as fit_pools_to
 from ._phonebook import Phonebook

@@ -166,6 +166,11 @@ class NodeSnapshot:
         return list(farms.values())
 
     @cached_property
+    def owned(self) -> dict[str, Availability]:
+        """The offers of the nodes that name an owner, by node id."""
+        return {node.node_id: node.availability for node in self.nodes if node.availability.owner_id > 0}
+
+    @cached_property
     def _farm_names(self) -> dict[int, str]:
         if len(self.nodes) == 1:
             with suppress(NotFound):  # the farm was removed meanwhile
@@ -245,6 +250,18 @@ def fit_pools_to(caller: Caller, directory: Directory, nodes: list[FoundNode]) -
         return with_fields(node, pool=with_fields(node.pool, apps=[]), refuses=node.refuses or is_closed)
 
     return list(map(fit, nodes))
+
+
+def add_shares_for(caller: Caller, snapshot: NodeSnapshot, nodes: list[FoundNode]) -> list[FoundNode]:
+    """Add their shared folders to the nodes that a caller owns. The program of the server itself gets all."""
+
+    def add(node: FoundNode) -> FoundNode:
+        offer = snapshot.owned.get(node.node_id)
+        if offer and (caller.role is Role.host or caller.tid == offer.owner_id):
+            return with_fields(node, owner_id=offer.owner_id, shares=list(offer.shares))
+        return node
+
+    return list(map(add, nodes))
 
 
 def _clamp(number: int) -> int:

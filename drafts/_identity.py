@@ -113,6 +113,7 @@ def read_deployed(version: Version) -> Deployed:
         name: {mount["mountpoint"]: volumes.get(mount["volume_id"], "") for mount in container.fields["volumes"]}
         for name, container in services.items()
     }
+    folders = {name: container.options.get("folders", {}) for name, container in services.items()}
     return Deployed(
         volumes=frozenset(volumes.values()),
         files=files,
@@ -121,7 +122,8 @@ def read_deployed(version: Version) -> Deployed:
         fixed_code=fixed_code,
         mounts=mounts,
         single_files={name: container.options.get("single_files", ()) for name, container in services.items()},
-        folders={name: container.options.get("folders", {}) for name, container in services.items()},
+        folders=folders | dict(version.sharing.missing_folders),
+        share=version.sharing.share,
     )
 
 

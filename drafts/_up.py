@@ -15,7 +15,7 @@ from ..rules import GRACE_FEATURE, LIVE, OPTION_FEATURES, check_name, read_optio
 from ..rules.status._labels import AppLabel
 from ..schema import to_dict
 from ..words import date
-from ._carrying import carry_over_options, keep_secrets, record_builds
+from ._carrying import carry_over_options, finish_text, keep_secrets, record_builds, record_sharing
 from ._identity import Listing, describe_mismatch, list_reservations, make_outline, outline_reservation
 from ._new_order import DryRunWithoutStatus, NewOrder
 from ._plan import Plan, Running, plan, refuse_old_server
@@ -26,7 +26,7 @@ from .building._choice import UPLOAD_FEATURES, Host, expects_uploads
 from .building._code_volume import MIN_CODE_SIZE, add_code_volume
 from .building._saved import SavedImage
 from .compose import Project, read_project_spec, reservation_name
-from .finishing._kept import append_copies, make_copies
+from .finishing._kept import make_copies
 from .finishing._node_support import advise_of_old_server
 from .finishing._secret_digests import Entry
 from .finishing._sources import Sources
@@ -254,7 +254,7 @@ class App:
         if Version.read(manager, texts[0]).orders() != Version.read(manager, texts[1]).orders():
             raise Conflict("the server answers with a reservation that differs from the file; nothing is signed")
         remarks += self._listing.check_new_names((site.name for site in sites_of(texts[0])), take_over)
-        dry_run.reservation.json = append_copies(texts[0], make_copies(customer.key.public_key, made.plaintexts))
+        dry_run.reservation.json = finish_text(manager, customer, made, texts[0])
         return NewOrder(dry_run, remarks, spec.metadata)
 
     first = plan_order  # a released name, which goes on working
@@ -348,6 +348,7 @@ class App:
             )
             carry_over_options(made, present, self._project or Project(), pull=pull, recreate=recreate)
             record_builds(made, present, self._project)
+            record_sharing(made, present)
             data = made.as_revision()
             data["zdbs"] = present.current.data["zdbs"]
             data["kubernetes"] = present.current.data["kubernetes"]

@@ -363,6 +363,8 @@ class CallMethods(Protocol):
         boot_id: str | None = ...,
         warnings: Sequence[str] | None = ...,
         pool: replies.Pool | Mapping[str, object] | None = ...,
+        owner_id: int | None = ...,
+        shares: Sequence[str] | None = ...,
     ) -> replies.NodeUpdate: ...
     def nodes_set_public_iface(
         self, *, node_id: str, public: documents.PublicInterface | Mapping[str, object]

@@ -412,6 +412,8 @@ class FoundNode(Protocol):
     bandwidth: int
     warnings: list[str]
     pool: Pool
+    owner_id: int
+    shares: list[str]
 
 class JoinedNode(Protocol):
     node_id: str

@@ -53,6 +53,7 @@ if TYPE_CHECKING:
     from .doctor._single_host import check_ssh_port as check_ssh_port
     from .doctor._single_host import find_public_address as find_public_address
     from .files._shares import check_share as check_share
+    from .files._shares import describe_owners as describe_owners
     from .firewalls._openings import SERVER_NEEDS as SERVER_NEEDS
     from .firewalls._openings import SERVER_UNIT as SERVER_UNIT
     from .firewalls._openings import Needs as Needs
@@ -91,7 +92,7 @@ else:
             "check_ssh_port",
             "find_public_address",
         ],
-        ".files._shares": ["check_share"],
+        ".files._shares": ["check_share", "describe_owners"],
         ".firewalls._openings": [
             "Needs",
             "Openings",

@@ -16,7 +16,7 @@ import msgspec
 
 from .. import signing
 from ..client import Changes, NodeAgent, Round, Workload, ssh_protocol
-from ..errors import NotFound, PermissionDenied
+from ..errors import NotFound, PermissionDenied, printable
 from ..models.manager import Manager
 from ..models.node_lookup import look_up_node
 from ..rules import BACKUP_FEATURE, INVENTORY_FEATURE, RECOVERY_FEATURE
@@ -280,6 +280,8 @@ class Node(NodeAgent):
             bandwidth=options.bandwidth,
             boot_id=self._boot_id,
             warnings=warnings,
+            owner_id=options.owner_id,
+            shares=[printable(str(share)) for share in options.shares],
         )
         self._pool_reading = reading
 

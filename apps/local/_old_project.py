@@ -9,6 +9,7 @@ from ... import drafts, rules
 from ...drafts.finishing._images import ask_about
 from ...errors import Conflict, NotFound, Unavailable, printable
 from ...rules.hosting._data_layout import LOG_SUFFIXES, is_within
+from ...rules.validation._folders import describe_danger
 from ._docker import Container, Engine, Mount, list_programs
 from ._survey import MAX_OWNER, Survey, survey_mount
 
@@ -157,7 +158,8 @@ class OldProject:
         self.surveys[source.key] = survey
         origin = "a volume without a name" if mount.is_anonymous else mount.label
         self.lines.append(f"  {source.label} is filled from {origin}, {survey.describe()}")
-        if source.volume and not mount.name and self._project.volumes[source.volume].written.startswith(("/", "~")):
+        is_outside = source.volume and self._project.volumes[source.volume].written.startswith(("/", "~"))
+        if is_outside and not mount.name and not describe_danger(mount.label):
             self.lines.append(f"    On the same server, --share {quote(mount.label)} leaves that in place.")
 
     def find_logs(self, source: Source) -> OldLogs | None:

@@ -1,6 +1,6 @@
 """Stops, starts and restarts the services of an app, and rolls them back to an earlier revision."""
 
-from collections.abc import Collection, Mapping
+from collections.abc import Collection, Mapping, Sequence
 from graphlib import TopologicalSorter
 from pathlib import Path
 from typing import Literal
@@ -21,12 +21,19 @@ from ..local._sources import make_sources
 
 
 def plan_stop_or_start(
-    context: Context, action: Literal["stop", "start"], reservation_id: int, services: Collection[str]
+    context: Context,
+    action: Literal["stop", "start"],
+    reservation_id: int,
+    services: Collection[str],
+    share: Sequence[str] = (),
 ) -> Plan[App]:
     """Plan to stop or start some services, and to wait for them. How the others are doing does not count."""
     planner = make_planner(context, context.read_base(reservation_id))
     workload_ids = planner.find_services(action, services)
-    plan = planner.plan_action(action, workload_ids)
+    if share:
+        plan = planner.plan(drafts.start_containers(context.manager, planner.base, workload_ids, context.now, share))
+    else:
+        plan = planner.plan_action(action, workload_ids)
     gwids = {rules.format_gwid(reservation_id, workload_id) for workload_id in workload_ids}
 
     def carry_out(context: Context) -> App:

@@ -7,7 +7,7 @@ from contextlib import contextmanager
 from enum import StrEnum
 from typing import TYPE_CHECKING
 
-from ...errors import InputError, WorkloadManagerError
+from ...errors import InputError, PermissionDenied, WorkloadManagerError
 from ...words import as_sentence
 from .._lazy import apps
 from .._session import Session
@@ -59,7 +59,7 @@ def say_that_it_runs(session: Session, reply: ReservationWithStatus) -> None:
     session.note(f"{label.title} {choose_verb(reply.reservation, reply)}{revision}.")
     stopped = [workload for workload in reply.status.workloads if workload.stopped and not workload.done]
     if stopped and not reply.status.expired:
-        start = session.command_line(f"start {label.selection}")
+        start = session.command_line(f"start {label.selection} {_find_share_flags(session, reply)}".strip())
         names = [label.name_workload(apps.label_workload(workload)) for workload in stopped]
         session.note(f"Stopped: {', '.join(names)}. To run again: {start}", "")
     say_end(session, reply)
@@ -67,6 +67,18 @@ def say_that_it_runs(session: Session, reply: ReservationWithStatus) -> None:
     say_warnings(session, reply)
     if not reply.status.expired:
         say_how_to_reach(session, reply)
+
+
+def _find_share_flags(session: Session, reply: ReservationWithStatus) -> str:
+    """Return the flags that a moved or restored app needs for its start; empty if it lacks no folders."""
+    from ...drafts.revisions._sharing import write_share_flags
+    from ...rules.hosting._signed_text import read_sharing
+
+    try:
+        current = session.manager.reservation_revisions(reservation_id=reply.reservation.id, current=True)
+    except PermissionDenied:  # a caller who cannot read the revision cannot start the app either
+        return ""
+    return write_share_flags(read_sharing(current.revisions[0].json))
 
 
 def poll_history(session: Session, reservation_id: int, *, needs_status: bool) -> Iterator[ReservationWithHistory]:

@@ -8,7 +8,7 @@ from ...models.documents import NodeEntry
 from ...models.replies import FoundNode
 from ...rules import with_fields
 from .._checks import MAX_NODE_ID_LENGTH
-from .._finding import NodeQuery, NodeSnapshot, find_nodes, fit_pools_to, is_located
+from .._finding import NodeQuery, NodeSnapshot, add_shares_for, find_nodes, fit_pools_to, is_located
 from .._terms import TERMS
 from ._base import EntryCall
 
@@ -170,9 +170,8 @@ class NodesFind(EntryCall):
         for node in page.filled_from(iter(find_nodes(snapshot, query))):
             chosen.append(node)
             page.take(1, _NODE_BYTES)
-        return self._output.type(
-            nodes=fit_pools_to(self._caller, self._directory, self._mark_refusing(snapshot.describe(chosen)))
-        )
+        described = add_shares_for(self._caller, snapshot, snapshot.describe(chosen))
+        return self._output.type(nodes=fit_pools_to(self._caller, self._directory, self._mark_refusing(described)))
 
     def _mark_refusing(self, nodes: list[FoundNode]) -> list[FoundNode]:
         """Mark the nodes that would refuse the caller, so that her orders are placed elsewhere."""

@@ -255,6 +255,8 @@ class NodesOffer(_NodeCall):
     boot_id = (S)        # new at each start of the node; if an earlier one returns, the node is paused as a clone
     warnings = (LS)      # what is wrong with its machine: disk, firewall, pool, memory
     pool = (O) !tfgrid.directory.node.pool.1   # with one, it is free, and only for its farmer and whom she accepts
+    owner_id = (I)       # the user whose apps can mount its shared folders
+    shares = (LS)        # those folders; only that user is told them, and only if none has over 255 characters
     ```
     """
 
@@ -276,6 +278,8 @@ class NodesOffer(_NodeCall):
         boot_id: str = "",
         warnings: list[str] | None = None,
         pool: replies.Pool | None = None,
+        owner_id: int = 0,
+        shares: list[str] | None = None,
     ) -> Future[object]:
         node_id = acting_node(self._caller, node_id)
         images = images or []
@@ -290,6 +294,9 @@ class NodesOffer(_NodeCall):
         offer: dict[str, object] = {name: tuple(dict.fromkeys(listed)) for name, listed in lists.items()}
         offer |= {"public_ip6": public_ip6, "root_size": root_size, "architecture": architecture}
         offer |= {"gateway": gateway, "name_price": name_price, "ssh_port": ssh_port, "bandwidth": bandwidth}
+        if any(value_problems("shares", shares, "shares")):  # a path that is too long must not cost a node its offer
+            owner_id = 0
+        offer |= {"owner_id": owner_id, "shares": tuple(shares or ()) if owner_id else ()}
         offer["pool"] = msgspec.convert(pool, Pool, from_attributes=True) if pool and pool.disk else None
 
         def change(transaction: Transaction) -> NodeEntry:

@@ -14,6 +14,7 @@ from ...models.fields import MountFields, OptionFields, WrittenContainer, Writte
 from ...models.manager import Manager
 from ...models.replies import FoundNode
 from ...rules import SOURCE_PREFIX, RegistryLogin, Restore, Site, is_below
+from ...rules.hosting._signed_text import Sharing
 from ..finishing._secret_digests import move_digests
 from ..inputs._options import WrittenOptions
 from ..inputs._site_syntax import Publication
@@ -24,6 +25,7 @@ from ..revisions._base import Version
 from ..revisions._entries import ContainerEntry, VolumeEntry
 from ..revisions._matching import FIXED_KINDS
 from ..revisions._running import pin_image
+from ..revisions._sharing import index_services, write_share_flags
 from ._container import Backups, write_login
 from ._originals import Original
 from ._repository import Repository
@@ -54,10 +56,10 @@ class Copy:
             remarks.append(f"Its jobs run again there: {', '.join(jobs)}.")
         if self.sizes:
             remarks.append(f"These volumes get the size that their data needs: {printable(', '.join(self.sizes))}.")
-        if folders := list_shared_folders(version):
+        if folders := self.sharing.list_missing():
             remarks.append(
                 f"Warning: it does not get {printable(', '.join(folders))} from its old server, so it stays stopped. "
-                "Give it its folders with up --share, and then start it."
+                f"Bring the files to its new one, and then start it with {write_share_flags(self.sharing)}."
             )
         if version.devices:
             remarks.append("Its network is new, so your devices need new files.")
@@ -67,7 +69,7 @@ class Copy:
                 terms[request] = deepcopy(version.data[request])
         elif any(version.data[request]["signers"] for request in SIGNERS):
             remarks.append("Warning: it gets no co-signers, as this server does not know the original.")
-        return Spec(workloads=[*containers, *volumes], terms=dict(terms), remarks=remarks)
+        return Spec(workloads=[*containers, *volumes], terms=dict(terms), sharing=self.sharing, remarks=remarks)
 
     def make_backup(self, backups: Backups, restore: Restore, source: Repository) -> ContainerEntry:
         """Return its backup container, which has the settings and the folders of the original's."""
@@ -84,6 +86,11 @@ class Copy:
         container.options["restore"] = msgspec.to_builtins(restore)
         write_login(container, source, str, SOURCE_PREFIX)
         return container
+
+    @cached_property
+    def sharing(self) -> Sharing:
+        """The folders that it lacks, as they stay on the server of its original."""
+        return find_missing_folders(self.original.version)
 
     @cached_property
     def _ids(self) -> dict[int, int]:
@@ -144,7 +151,7 @@ class Copy:
         options.pop("stopped", None)
         options.pop("folders", None)
         options["secrets"] = move_digests(service)
-        if service.id in self.stopped or list_shared_folders(self.original.version):
+        if service.id in self.stopped or self.sharing.missing_folders:
             options["stopped"] = True
         return options
 
@@ -159,10 +166,14 @@ class Copy:
         return options
 
 
-def list_shared_folders(version: Version) -> list[str]:
-    """Return the folders of its node that an app mounts. A copy lacks them, and could take that for a loss."""
-    services = version.services.values()
-    return sorted({folder for service in services for folder in service.options.get("folders", {}).values()})
+def find_missing_folders(version: Version) -> Sharing:
+    """Return the folders that a copy of an app lacks: those of its node, and those that the app lacks already."""
+    new_ids = renumber(version)
+    missing = {}
+    for name, service in index_services(version).items():
+        if folders := {**version.sharing.missing_folders.get(name, {}), **service.options.get("folders", {})}:
+            missing[service.name or str(new_ids[service.id])] = folders
+    return Sharing(version.sharing.share, missing) if missing else Sharing()
 
 
 def renumber(version: Version) -> dict[int, int]:

@@ -7,6 +7,7 @@ import msgspec
 from ...errors import Conflict, InputError
 from ...models.manager import Manager
 from ...rules import Restore, read_resumed
+from .._carrying import record_sharing
 from .._plan import Plan, Running, plan
 from ..finishing._kept import make_copies, open_copy
 from ..finishing._sources import Sources
@@ -19,7 +20,7 @@ from ..revisions._matching import FIXED_KINDS
 from ..revisions._propose import Change, label_of, propose
 from ._checks import list_code_folders, list_loose_folders
 from ._container import add_to_revision, carry_over
-from ._copy import Copy, list_shared_folders, renumber
+from ._copy import Copy, find_missing_folders, renumber
 from ._repository import Repository
 from ._revisions import retry_services, write_restore
 from ._sizes import Sizes, grow_volumes
@@ -93,6 +94,7 @@ def align_copy(
     unpublished = [site.name for site in new.latest_sites() if site.name not in names]
     made = plan(manager, copy.make_spec(), customer.tid, Sources(), now, Running(new, unpublished))
     InputError.raise_if_any(made.problems)
+    record_sharing(made, new)
     data = made.as_revision()
     grow_volumes(data, new.current, {})  # an earlier snapshot can have needed more
     _reuse_boxes(data, made, new, customer)
@@ -161,7 +163,7 @@ def cut_over(
     idle_labels = {old.current.services[old_id].name or new_ids[old_id] for old_id in idle_ids}
     services = new.current.services.values()
     starting = [service.id for service in services if (service.name or service.id) not in idle_labels]
-    if list_shared_folders(old.current):
+    if find_missing_folders(old.current).missing_folders:
         starting = []
     restore = Restore(snapshot, new.next, source.url)
     data = write_restore(manager, new, customer, _run_only(new, starting), restore, source)

@@ -61,6 +61,8 @@ class Deployed:
     mounts: Mapping[str, Mapping[str, str]] = field(default_factory=dict)  # as `Service.volumes`, by service
     folders: Mapping[str, Mapping[str, str]] = field(default_factory=dict)  # likewise, those of its node
     single_files: Mapping[str, Collection[str]] = field(default_factory=dict)  # as in `Service`, by service
+    share: Collection[str] = ()  # the folders that its customer has shared
+    keeps_folders: bool = False  # whether a mount keeps its folder if the file names one that is not shared
 
 
 @dataclass(frozen=True)
@@ -221,6 +223,7 @@ class Project:
     named: set[str] = field(default_factory=set)  # `Choices.services`, in lower case
     selected: set[str] = field(default_factory=set)  # those, and what they depend on
     from_docker: bool = False  # as in `Choices`
+    share: tuple[str, ...] | None = None  # the folders that the flags or the file share; None if they say nothing
 
     def is_selected(self, service: str) -> bool:
         """Return whether a service may change. Unless some are named, all may."""

@@ -1,5 +1,6 @@
 """Makes the `Spec` of a Compose project, which names no customer, expiry, node or network."""
 
+from ...rules.hosting._signed_text import Sharing
 from ..inputs._options import WrittenOptions
 from ..inputs._spec import Need, Spec, WorkloadSpec, describe_sealed
 from ._project import Project, Reading, Service, Volume
@@ -12,6 +13,7 @@ def read_project_spec(project: Project) -> Spec:
     return Spec(
         workloads=[*containers, *volumes],
         name=project.name,
+        sharing=None if project.share is None else Sharing(project.share),
         sealed=describe_sealed(project.shell_variables, project.files),
         locate=project.located,
     )

@@ -7,6 +7,7 @@ from typing import NamedTuple
 
 from ...errors import InputError, Problem
 from ...models.documents import Data
+from ...rules.hosting._signed_text import Sharing
 from ...schema import Registry
 from ._defaults import DATA, fill_defaults
 from ._options import WrittenOptions
@@ -74,6 +75,7 @@ class Spec:
         name: that of the reservation; empty if she gave none.
         customer_tid: the customer that it names; 0 if it names none.
         replaces: the id of the reservation whose name it shares, after a move or a restore.
+        sharing: the folders of her own server that she shares; None if she has not named any, nor said ``none``.
         listed_options: the list ``options``, if she wrote one in the API's form.
         omits_unsealable: whether secrets for a node without a known key are left out, and not refused.
         problems: the errors that its reader found. The invalid fields are left out.
@@ -88,6 +90,7 @@ class Spec:
     customer_tid: int = 0
     metadata: str = ""
     replaces: int = 0
+    sharing: Sharing | None = None
     listed_options: Sequence[object] = ()
     omits_unsealable: bool = False
     problems: Sequence[Problem] = ()

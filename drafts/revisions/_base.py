@@ -24,7 +24,7 @@ from ...rules import (
     parse_gwid,
     read_kept,
 )
-from ...rules.hosting._signed_text import read_awaits_data
+from ...rules.hosting._signed_text import Sharing, read_awaits_data, read_sharing
 from ...rules.reservation._reports import list_pooled_ids
 from ...rules.status._labels import AppLabel
 from ...rules.status._workloads import refine_status
@@ -144,6 +144,11 @@ class Version:
     def kept(self) -> dict[str, str]:
         """The customer's copies of its sealed values."""
         return read_kept(self.text)
+
+    @cached_property
+    def sharing(self) -> Sharing:
+        """The folders of the customer's server that she shares, and those that it lacks."""
+        return read_sharing(self.text)
 
     def orders(self) -> dict[int, object]:
         """Return a form to compare with another version: the workloads by id, and all other fields under 0."""

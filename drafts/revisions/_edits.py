@@ -50,6 +50,7 @@ class Edit:
     pulls_again: bool = False  # its node looks up the tag of its image again
     moved_mounts: dict[str, str] = field(default_factory=dict)  # new mount points, by the present ones
     new_volumes: dict[str, int] = field(default_factory=dict)  # GiB, by mount point
+    folders: Mapping[str, str] = field(default_factory=dict)  # further folders of its node, by mount point
 
 
 @dataclass
@@ -59,6 +60,7 @@ class Edits:
     containers: dict[int, Edit] = field(default_factory=dict)
     sizes: dict[int, int] = field(default_factory=dict)  # of volumes, in GiB
     kept: Kept = field(default_factory=dict)  # from `make_copies`, for the secrets that are new
+    share: Sequence[str] | None = None  # replaces the list of shared folders; the app then lacks none
 
 
 def edit(manager: Manager, present: RevisionBase, edits: Edits, now: int) -> Change:
@@ -80,6 +82,9 @@ def edit(manager: Manager, present: RevisionBase, edits: Edits, now: int) -> Cha
         for mountpoint, size in changes.new_volumes.items():
             add_volume(manager, present, data, fields, mountpoint, size)
     data["kept"] = edits.kept
+    if edits.share is not None:
+        data["share"] = edits.share
+        data["missing_folders"] = {}
     if sites := _edit_sites(manager, present, edits):
         data["publish"] = sites
     change = propose(manager, present, data, (), now)
@@ -151,7 +156,7 @@ def _set_millicores(container: ContainerEntry, millicores: int) -> None:
 
 
 def _edit_options(options: OptionFields, changes: Edit) -> None:
-    """Change the command and the state of a container. An option that gets its default is removed."""
+    """Change the command, the folders and the state of a container. An option that gets its default is removed."""
     if changes.command:
         options["command"] = list(changes.command)
     elif changes.command is not None:
@@ -160,6 +165,8 @@ def _edit_options(options: OptionFields, changes: Edit) -> None:
         options["stopped"] = True
     elif changes.stopped is not None:
         options.pop("stopped", None)
+    if changes.folders:
+        options["folders"] = {**options.get("folders", {}), **changes.folders}
     if changes.is_new_attempt:
         options["attempt"] = options.get("attempt", 0) + 1
     if changes.pulls_again:

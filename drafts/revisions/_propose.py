@@ -24,6 +24,7 @@ from ..inputs._types import PriceFields, RevisionFields, SignedFields
 from ._base import Customer, RevisionBase, Version
 from ._devices import copy_peer, remove_peer
 from ._entries import VolumeEntry, list_revisable_ids
+from ._sharing import check_folders, describe_sharing, refuse_start_without_folders
 
 DELETE_DATA = "--delete-data"
 NOT_OWN = (
@@ -184,6 +185,10 @@ def _write_text(present: RevisionBase, data: RevisionFields, deleted: Collection
     listed_options = text.pop("options", [])
     devices = text.pop("devices", [])
     new_copies = text.pop("kept", {})
+    if share := text.pop("share", present.current.sharing.share):
+        text["share"] = share
+    if missing_folders := text.pop("missing_folders", present.current.sharing.missing_folders):
+        text["missing_folders"] = missing_folders
     for volume in _find_omitted_volumes(present, data).values():
         if volume.id not in deleted:
             text["volumes"].append(volume.fields)
@@ -218,8 +223,11 @@ def _orders_the_same(manager: Manager, text: SignedFields, version: Version) -> 
 def _dry_run(manager: Manager, present: RevisionBase, text: SignedFields, remarks: list[str]) -> Change:
     """Try a revision unsigned. With a signature, the server could apply it before the customer agrees."""
     new_copies = text.get("kept", {}).keys() - present.newest.kept.keys()
-    if _orders_the_same(manager, text, present.newest) and not new_copies:
+    new = Version.read(manager, json_of(text))
+    shares_anew = present.runs and new.sharing != present.newest.sharing
+    if new.orders() == present.newest.orders() and not (new_copies or shares_anew):
         return Change(present, remarks=remarks)
+    refuse_start_without_folders(present, new)
     if not present.runs:
         message = f"{present.label} differs from the file, and can only change once it runs"
         error = Conflict(f"{message}: it {present.reply.status.summary}", next_step=present.label.status_command)
@@ -234,6 +242,8 @@ def _dry_run(manager: Manager, present: RevisionBase, text: SignedFields, remark
             refusal.add_note(f"Put that folder on a volume first. To delete its data for good, give {flags}")
         advise_of_old_server(refusal)
         raise refusal from error
+    remarks = [*remarks, *describe_sharing(present.current, new)]
+    remarks += check_folders(manager, present.reply.reservation.customer_tid, new, present.current)
     prices = [
         PriceFields(farm=price.farm_id, amount=price.amount, currency=price.currency, account=price.account)
         for price in dry_run.prices

@@ -92,6 +92,7 @@ def roll_back_data(
     sites = [site for service in services for site in current.sites if site.workload_id == service.id]
     if sites:
         data["publish"] = sites
+    data["share"] = sorted({*current.sharing.share, *target.version.sharing.share})
     data["kept"] = drop_known(target.kept, current.kept)
     data = add_to_revision(manager, present, data, carry_over(present), now)
     if present.is_own and not target.is_own:

@@ -3,18 +3,21 @@
 See ``docs/reference/revisions.md``, "Stopping and starting".
 """
 
-from collections.abc import Collection, Iterable
+from collections.abc import Collection, Iterable, Sequence
 from copy import deepcopy
+from dataclasses import replace
 
-from ...errors import Conflict, NotFound, printable
+from ...errors import Conflict, InputError, NotFound, printable
 from ...models.manager import Manager
 from ...rules import image_form, parse_gwid
 from ..backups._lineage import check_sole_writer
+from ..inputs._share_syntax import SHARE, is_shared, read_share
 from ._base import RevisionBase
 from ._edits import Edit, Edits, copy_current, edit
 from ._entries import ContainerEntry, ensure_options
 from ._propose import Change, label_of, propose
 from ._running import add_running, pin_image
+from ._sharing import index_services
 
 
 def find_containers(present: RevisionBase, names: Iterable[str], *, with_dependencies: bool = False) -> set[int]:
@@ -96,11 +99,15 @@ def _is_same(signed: ContainerEntry, running: ContainerEntry | None, digest: str
     return signed.orders() in (running.orders(), pinned.orders())
 
 
-def start_containers(manager: Manager, present: RevisionBase, numbers: Collection[int], now: int) -> Change:
+def start_containers(
+    manager: Manager, present: RevisionBase, numbers: Collection[int], now: int, share: Sequence[str] = ()
+) -> Change:
     """Build the revision that starts some containers. One whose last start has failed gets a new attempt.
 
+    ``share`` has the values of ``--share``. They give a moved or restored app the folders that it lacks.
+
     Raises:
-        Conflict: another reservation of the same app is not stopped.
+        Conflict: another reservation of the same app is not stopped; or it lacks folders, and ``share`` is empty.
     """
     check_sole_writer(manager, present)
     edits = {number: Edit(stopped=False) for number in _list_differing(present, numbers, stopped=False)}
@@ -108,7 +115,30 @@ def start_containers(manager: Manager, present: RevisionBase, numbers: Collectio
         number = parse_gwid(workload.workload_id).workload_id
         if number in numbers and workload.stopped:
             edits.setdefault(number, Edit(is_new_attempt=True))
-    return _propose_edits(manager, present, edits, now)
+    if not share:
+        return _propose_edits(manager, present, edits, now)
+    shares = sorted({read_share(text, is_alone=len(share) == 1, path=SHARE) for text in share} - {""})
+    if not present.current.sharing.missing_folders:
+        change = _propose_edits(manager, present, edits, now)
+        return replace(change, remarks=[*change.remarks, f"It lacks no folders, so {SHARE} is ignored; up takes it."])
+    for number, folders in _select_missing(present, shares).items():
+        edits.setdefault(number, Edit()).folders = folders
+    return _propose_edits(manager, present, edits, now, shares)
+
+
+def _select_missing(present: RevisionBase, shares: Sequence[str]) -> dict[int, dict[str, str]]:
+    """Return the missing folders of each service that lie in some shares. Refuse a share that has none of them."""
+    sharing = present.current.sharing
+    missing = sharing.list_missing()
+    for share in shares:
+        if not any(is_shared(folder, [share]) for folder in missing):
+            problem = printable(f"{share} has none of the folders that it lacks: {', '.join(missing)}")
+            raise InputError(f"{problem}; for another path, change the file, and run up {SHARE}", path=SHARE)
+    selected = {}
+    for name, service in index_services(present.current).items():
+        folders = sharing.missing_folders.get(name, {})
+        selected[service.id] = {target: folder for target, folder in folders.items() if is_shared(folder, shares)}
+    return selected
 
 
 def start_with_data(manager: Manager, present: RevisionBase, now: int) -> Change:
@@ -135,10 +165,12 @@ def _list_differing(present: RevisionBase, numbers: Iterable[int], *, stopped: b
     return [number for number in numbers if any((number in version) != stopped for version in versions)]
 
 
-def _propose_edits(manager: Manager, present: RevisionBase, edits: dict[int, Edit], now: int) -> Change:
+def _propose_edits(
+    manager: Manager, present: RevisionBase, edits: dict[int, Edit], now: int, share: Sequence[str] | None = None
+) -> Change:
     if not present.runs:
         message = f"{present.label} is not deployed: it {present.reply.status.summary}"
         raise Conflict(message, next_step=present.label.status_command)
     if not edits:  # an empty revision would take back the one that waits
         return Change(present)
-    return edit(manager, present, Edits(edits), now)
+    return edit(manager, present, Edits(edits, share=share), now)

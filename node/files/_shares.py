@@ -9,18 +9,20 @@ import stat
 import sys
 import threading
 from collections.abc import Collection, Iterator, Mapping
-from contextlib import ExitStack, contextmanager, suppress
+from contextlib import AbstractContextManager, ExitStack, contextmanager, suppress
 from pathlib import Path
 
 from ...errors import InputError, printable
 from ...private_files import replace_private_file
 from ...rules import WorkloadOptions
+from ...rules.validation._folders import describe_danger
 from ..containers._arguments import normal_path
 from ..system._mounts import (
     AT_FDCWD,
     RESOLVE_BENEATH,
     RESOLVE_NO_MAGICLINKS,
     RESOLVE_NO_SYMLINKS,
+    IdRange,
     clone_mounts,
     open_path,
     open_user_namespace,
@@ -29,10 +31,11 @@ from ..system._mounts import (
 from ..system._workload import UIDS_PER_CUSTOMER, LocalWorkload
 
 _DISKS_FILE = "shared-disks"  # in the node's folder: the mount points on which shared folders have been
-_OF_THE_SYSTEM = (
-    *("/bin", "/boot", "/dev", "/etc", "/lib", "/lib32", "/lib64", "/proc", "/run", "/sbin", "/snap", "/sys", "/usr"),
-    *("/var/backups", "/var/cache", "/var/lib", "/var/log", "/var/spool", "/opt/pipx", sys.prefix),
-)
+
+# A container has only the groups up to 65,535. The groups that people make on a Synology NAS begin just above, and
+# not even root can write to a file whose group is not mapped. So those take the place of some that no system uses.
+_HIGH_GROUPS = range(65_536, 65_636)
+_HIGH_GROUPS_INSIDE = range(60_536, 60_636)
 
 
 def check_share(share: Path, node_folder: Path) -> None:
@@ -40,20 +43,22 @@ def check_share(share: Path, node_folder: Path) -> None:
     label = printable(str(share))
     if not share.is_absolute() or ".." in share.parts or share.root != "/":
         raise InputError(f'"{label}" is not a plain absolute path, such as /srv/media', path="--share")
-    for closed in (node_folder.resolve(), *map(Path, _OF_THE_SYSTEM)):
-        if share.is_relative_to(closed) or closed.is_relative_to(share):
-            raise InputError(f"{label} would let apps into {closed}; share a folder of data", path="--share")
-    if _has_logins(share):
-        raise InputError(f"{label} would let apps log in as its user; share a folder of data", path="--share")
+    if danger := describe_danger(str(share), (str(node_folder.resolve()), sys.prefix)):
+        raise InputError(f"{label} {danger}; share a folder of data", path="--share")
 
 
-def _has_logins(share: Path) -> bool:
-    """Return whether a path is a home folder, or a hidden part of one. Those have keys and start-up files."""
-    top, *below = share.parts[1:]
-    if top not in ("home", "root"):
-        return False
-    in_home = below[1:] if top == "home" else below
-    return not in_home or in_home[0].startswith(".")
+def describe_owners(path: Path) -> str:
+    """Return what a container does not get of the user or the group of a file; empty if it gets both as they are."""
+    status = path.lstat()
+    advice = "no app can write there until you change that"
+    if status.st_uid >= UIDS_PER_CUSTOMER:
+        return f"belongs to user {status.st_uid}, which no container has; {advice} with chown"
+    if status.st_gid in _HIGH_GROUPS:
+        inside = _HIGH_GROUPS_INSIDE[_HIGH_GROUPS.index(status.st_gid)]
+        return f"belongs to group {status.st_gid}, which is {inside} in containers; give that as their group or PGID"
+    if status.st_gid >= UIDS_PER_CUSTOMER or status.st_gid in _HIGH_GROUPS_INSIDE:
+        return f"belongs to group {status.st_gid}, which no container has; {advice} with chgrp"
+    return ""
 
 
 class Shares:
@@ -90,7 +95,7 @@ class Shares:
         read_only = set(map(normal_path, options.read_only))
         sources = {normal_path(target): Path(source) for target, source in options.folders.items()}
         with ExitStack() as stack:
-            users = stack.enter_context(open_user_namespace(workload.uid_base, UIDS_PER_CUSTOMER))
+            users = stack.enter_context(_open_mapping(workload.uid_base))
             trees = {}
             for target, source in sources.items():
                 trees[target] = self._clone(source)
@@ -146,6 +151,17 @@ class Shares:
             return {Path(os.fsdecode(line)) for line in self._disks_file.read_bytes().splitlines()}
         except FileNotFoundError:
             return set()
+
+
+def _open_mapping(first_id: int) -> AbstractContextManager[int]:
+    """Open the user namespace that maps the owners of shared files to the ids of a customer, from ``first_id`` on."""
+    inside = _HIGH_GROUPS_INSIDE
+    groups = [
+        IdRange(0, first_id, inside.start),
+        IdRange(_HIGH_GROUPS.start, first_id + inside.start, len(inside)),
+        IdRange(inside.stop, first_id + inside.stop, UIDS_PER_CUSTOMER - inside.stop),
+    ]
+    return open_user_namespace([IdRange(0, first_id, UIDS_PER_CUSTOMER)], groups)
 
 
 @contextmanager

@@ -2,9 +2,10 @@
 
 import ctypes
 import os
-from collections.abc import Iterator
-from contextlib import contextmanager
+from collections.abc import Iterable, Iterator
+from contextlib import contextmanager, suppress
 from pathlib import Path
+from typing import NamedTuple
 
 from ._process import LIBC, spawn
 
@@ -31,12 +32,26 @@ _MOUNT_ATTR_IDMAP = 0x100000
 _MS_PRIVATE = 0x40000
 _MNT_DETACH = 0x02
 
+_OPEN_RETRIES = 1000
+
+
+class IdRange(NamedTuple):
+    """A line of the ``uid_map`` or ``gid_map`` of a user namespace."""
+
+    inside: int
+    outside: int
+    length: int
+
 
 def open_path(start: int, path: str, flags: int, resolve: int) -> int:
     """Open a path from the folder ``start``, and return its descriptor. ``resolve`` says where symlinks may lead."""
     how = (ctypes.c_uint64 * 3)(flags | os.O_CLOEXEC, 0, resolve)
+    arguments = (_OPENAT2, start, os.fsencode(path), how, ctypes.c_size_t(ctypes.sizeof(how)))
     try:
-        return _call(_OPENAT2, start, os.fsencode(path), how, ctypes.c_size_t(ctypes.sizeof(how)))
+        for _ in range(_OPEN_RETRIES):
+            with suppress(BlockingIOError):  # EAGAIN: something on the machine was renamed while it resolved a ".."
+                return _call(*arguments)
+        return _call(*arguments)
     except OSError as error:
         error.filename = path
         raise
@@ -74,13 +89,14 @@ def detach_mounts(mountpoint: Path) -> None:
 
 
 @contextmanager
-def open_user_namespace(first_id: int, count: int) -> Iterator[int]:
-    """Yield the descriptor of a user namespace whose users and groups begin at an id of this machine."""
+def open_user_namespace(users: Iterable[IdRange], groups: Iterable[IdRange]) -> Iterator[int]:
+    """Yield the descriptor of a user namespace that maps some users and groups."""
     with spawn(["unshare", "--user", "sh", "-c", "echo; read _"]) as holder:
         if not (holder.stdout and holder.stdout.readline()):
             raise RuntimeError("this node cannot create a user namespace")
-        for name in ("uid_map", "gid_map"):
-            Path(f"/proc/{holder.pid}/{name}").write_text(f"0 {first_id} {count}", "ascii")
+        for name, ranges in (("uid_map", users), ("gid_map", groups)):
+            lines = "".join(f"{inside} {outside} {length}\n" for inside, outside, length in ranges)
+            Path(f"/proc/{holder.pid}/{name}").write_text(lines, "ascii")
         with Path(f"/proc/{holder.pid}/ns/user").open("rb") as namespace:
             yield namespace.fileno()
 

@@ -43,6 +43,8 @@ class Availability(msgspec.Struct, frozen=True, omit_defaults=True):
     reason: str = ""  # why it is paused, for its customers
     retires: int = 0  # from when nothing runs on it, in Unix time; 0 for never
     pool: Pool | None = None
+    owner_id: int = 0  # the user who gets its shared folders, and who alone may learn of them; 0 if it does not say
+    shares: tuple[str, ...] = ()  # those folders
 
     @property
     def offer(self) -> str:

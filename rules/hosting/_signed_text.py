@@ -5,6 +5,7 @@ The models keep their md5, so newer fields travel only in the JSON text that the
 - ``name``, ``devices``, and the `Heading` of a revision
 - ``options``, whose entries `read_options` reads
 - ``publish``, whose entries `read_sites` reads
+- ``share`` and ``missing_folders``, which are a `Sharing`
 - ``prices``, ``grace``, ``kept``, ``replaces``, ``resume``, ``awaits_data`` and ``needs_snapshot``
 
 ``docs/reference/registration.md`` describes them.
@@ -64,6 +65,21 @@ class Extras(msgspec.Struct, frozen=True):
     heading: Heading | None = None  # only `parse_extras` sets it, and only for a revision
     grace: bool = False  # whether the customer asks for a grace period
     replaces: int = 0  # the reservation that this one is moved or restored from
+
+
+class Sharing(msgspec.Struct, frozen=True):
+    """What a text says about the folders of its customer's own server."""
+
+    share: tuple[str, ...] = ()  # those that she has shared; a later mount in one of them is shared, too
+    missing_folders: Mapping[str, Mapping[str, str]] = {}  # those left on an earlier server, by service and mount point
+
+    def list_missing(self) -> list[str]:
+        """Return the folders that the app lacks since its move or its restore."""
+        return sorted({folder for folders in self.missing_folders.values() for folder in folders.values()})
+
+    def as_fields(self) -> dict[str, object]:
+        """Return it as fields of a text."""
+        return msgspec.structs.asdict(self)
 
 
 # A text that was registered
@@ -159,6 +175,16 @@ def read_needs_snapshot(json: str) -> int:
     """Return the revision that a text forbids to go on without a snapshot; 0 if it names none."""
     value = parse_json_object(json, "json").get(NEEDS_SNAPSHOT) if NEEDS_SNAPSHOT in json else 0
     return value if type(value) is int else 0
+
+
+def read_sharing(json: str) -> Sharing:
+    """Return the shared and the missing folders of a signed text. Fields of another form can be a client's own."""
+    try:
+        sharing = msgspec.convert(parse_json_object(json or "{}", "json"), Sharing)
+    except msgspec.ValidationError:
+        return Sharing()
+    is_absolute = all(folder.startswith("/") for folder in (*sharing.share, *sharing.list_missing()))
+    return sharing if is_absolute else Sharing()
 
 
 def digest_of(json: str) -> str:

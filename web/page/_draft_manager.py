@@ -11,7 +11,7 @@ from typing import cast
 
 import msgspec
 
-from ...directory import Directory, NodeQuery, NodeSnapshot, find_nodes, fit_pools_to
+from ...directory import Directory, NodeQuery, NodeSnapshot, add_shares_for, find_nodes, fit_pools_to
 from ...models.manager import CallProxy, DirectoryMethods, Manager, PhonebookMethods
 from ...models.replies import FoundNode
 from ._site import PageRequest
@@ -63,6 +63,6 @@ class _DraftManager(CallProxy):
         query = msgspec.convert(given, NodeQuery)
         if query not in self._found:
             snapshot = self._choose_snapshot(query)
-            nodes = snapshot.describe(find_nodes(snapshot, query))
+            nodes = add_shares_for(self._page.caller, snapshot, snapshot.describe(find_nodes(snapshot, query)))
             self._found[query] = _FoundNodes(fit_pools_to(self._page.caller, cast("Directory", self.directory), nodes))
         return self._found[query]

@@ -2,12 +2,19 @@
 
 from __future__ import annotations
 
+from typing import Annotated
+
+from typer import Option
+
 from ..._command import Timeout, command
 from ..._session import Session
 from ...reservations._changing import DryRun, Run, Yes
 from ...reservations._customer import OwnKey, find_customer_of
 from ._services import Services, select_services
 from ._up_files import Name, Owner
+
+SHARE = "Give a moved or restored app the folders that it lacks in this one; can be repeated."
+Share = Annotated[list[str] | None, Option(metavar="DIR|none", help=SHARE)]
 
 
 @command("stop", "", "db --yes", "choir", "choir/web choir/db")
@@ -31,11 +38,12 @@ def stop(
         run.carry_out(client.plan_stop(selection.reservation_id, selection.services))
 
 
-@command("start", "", "db --yes", "choir")
+@command("start", "", "db --yes", "choir", "choir --share /srv/media")
 def start(
     session: Session,
     services: Services = None,
     *,
+    share: Share = None,
     yes: Yes = False,
     dry_run: DryRun = False,
     key: OwnKey = "",
@@ -49,4 +57,4 @@ def start(
     selection = select_services(Owner(session, key), services or (), name)
     run = Run(session, find_customer_of(session, key, selection.reservation_id), yes, dry_run, timeout)
     with run.open_client() as client:
-        run.carry_out(client.plan_start(selection.reservation_id, selection.services))
+        run.carry_out(client.plan_start(selection.reservation_id, selection.services, share=share or ()))

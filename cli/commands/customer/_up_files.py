@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import os
 from collections.abc import Iterable, Mapping, Sequence
+from dataclasses import replace
 from pathlib import Path
 from time import time
 from typing import TYPE_CHECKING, Annotated
@@ -55,9 +56,10 @@ class Owner:
         return self.find_customer(_draft_file(self.session, file, None, "app").customer_tid)
 
     def find_deployed(self, name: str) -> drafts.Deployed:
-        """Return what her reservation with some name has."""
+        """Return what her reservation with some name has. Only the plan of ``up`` refuses a change of its folders."""
         tid = self.find_customer().tid
-        return drafts.find_deployed(self.session.manager, tid, name, self.list_reservations(tid))
+        deployed = drafts.find_deployed(self.session.manager, tid, name, self.list_reservations(tid))
+        return replace(deployed, keeps_folders=True)
 
     def read_project(self, file: apps.File, choices: drafts.Choices) -> drafts.Project | None:
         """Return what a Compose file says, with what her reservation has already; None for an order file."""

@@ -65,7 +65,7 @@ def join_farm(
     typed.gateway()  # invalid options are reported before problems of the machine
     require_owner(typed.share, typed.owner_id)
     _refuse(problems(as_root=as_root()))
-    require_shares(typed.share)
+    require_shares(session, typed.share)
     options, _ = typed.checked()
     key = key_in(options.folder)
     if has_systemd():

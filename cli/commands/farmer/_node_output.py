@@ -44,6 +44,7 @@ def print_node(session: Session, node: NodeEntry) -> None:
         "warnings": found.warnings,
         "reason": found.reason,
         "retires": found.retires,
+        "shares": found.shares,
         "pool": schema.to_dict(found.pool) if found.pool.disk else None,
     }
     session.result({"name": found.name, **schema.to_dict(node), **offer, "paused": found.paused}, text)
@@ -58,8 +59,7 @@ def print_node(session: Session, node: NodeEntry) -> None:
         )
     if root_size:
         session.note(f"The root of each container takes {root_size} GiB of its disk.")
-    if found.registries:
-        session.note(f"Beside public registries, it pulls from {', '.join(found.registries)}.")
+    _note_sources(session, found)
     if found.pool.disk:
         _note_pool(session, found.pool)
     _note_traffic_and_warnings(session, found)
@@ -74,6 +74,14 @@ def print_node(session: Session, node: NodeEntry) -> None:
         return
     if session.may_act_as(f"user:{manager.directory.get_farm(node.farm_id).threebot_id}"):
         session.next_step(f"node {'resume' if found.approved else 'approve'} {quote(found.name or node.node_id)}")
+
+
+def _note_sources(session: Session, found: FoundNode) -> None:
+    """Say where containers can get images and files from, beside the usual places."""
+    if found.registries:
+        session.note(f"Beside public registries, it pulls from {', '.join(found.registries)}.")
+    if found.shares:
+        session.note(f"It shares {', '.join(found.shares)} with the apps of its owner.")
 
 
 def _note_pool(session: Session, pool: Pool) -> None:

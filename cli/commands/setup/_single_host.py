@@ -49,7 +49,7 @@ def set_up(session: Session, grid: SingleHost, owner: str, node_options: dict[st
     """Install a single host, or bring it up to date, and print the invitation of its owner."""
     typed = grid.choose_node_options(node_options)
     read_shares(typed.share, typed.data_dir)  # before anything changes
-    require_shares(node_options.get("share"))
+    require_shares(session, node_options.get("share"))
     opens_firewall = prepare_machine(session, grid.host, typed, yes=yes)
     if opens_firewall:
         typed = grid.choose_node_options({"open_firewall": True})

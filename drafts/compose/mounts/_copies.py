@@ -11,6 +11,7 @@ from .._folder import joined
 from .._project import Reading, Service
 from .._reader import Reader
 from .._tree import Part
+from ._shares import advise_sharing
 
 _OCTAL = re.compile(r"0o?[0-7]{1,4}|1?[4-7][04-7]{2}|[67][0-7]{2}")  # other numbers are what YAML makes of these
 _MAX_FILES = 128
@@ -52,7 +53,7 @@ class Copies:
         """Record a file that this computer lacks. That is an error, unless the service has it already."""
         advice = "put it there, or end it with / if it is a folder" if ".volumes[" in part.path else "put it there"
         if ".volumes[" in part.path and written.startswith("/"):
-            advice += "; for a file of your own server, give --share"
+            advice += advise_sharing(self._reader, written, "a file")
         refusal = part.problem(f"the file {brief(written)} is not in the project's folder; {advice}")
         self._reader.lacks(Reading(service.name, "files", target, written, unset=(written,)), refusal)
         service.copies[target] = written

@@ -18,12 +18,11 @@ from .._reader import Reader
 from .._tree import Part
 from ._copies import CannotCopy, Copies, is_external, read_mode
 from ._names import CLOCK_PATH, SYSTEM_PATH, is_data, is_database, is_file_name, is_only_read, may_be_folder
-from ._shares import Shares
+from ._shares import Shares, advise_sharing
 from ._volumes import Volumes
 
 _SHORT = re.compile(r"(?:((?:[A-Za-z]:(?=[\\/].*:/))?[^:]*):)?([^:]*)(?::([\w, ]*))?", re.DOTALL)
 _WINDOWS = re.compile(r"[A-Za-z]:[\\/]|\.{1,2}\\")
-_SHARE_ADVICE = "; for the real folder of your own server, give --share"
 _DEPENDENCIES = ("node_modules", ".venv", "venv", "vendor", ".next", ".nuxt", "__pycache__")
 """Files for development mount volumes at these folders of the code. After an update, they would have old content."""
 
@@ -316,7 +315,9 @@ class Mounts:
         else:
             self._volumes.add_folder(service, part, written, target)
             note = f"{brief(written)} becomes the volume {service.volumes[target]}; nothing is copied"
-            self._note_empty(part, note if name else note + (advise_on_code(service, written) or _SHARE_ADVICE))
+            if not name:
+                note += advise_on_code(service, written) or advise_sharing(self._reader, written, "the real folder")
+            self._note_empty(part, note)
 
     def _describe_volume(self, service: Service, written: str, target: str) -> str:
         name = service.volumes[target]

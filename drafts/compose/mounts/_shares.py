@@ -1,12 +1,13 @@
 """Decides which mounts get the real files and folders of the customer's own server (``docs/shared-folders.md``)."""
 
-import posixpath
 import re
 from collections.abc import Sequence
 
 from ....errors import InputError
 from ....rules.hosting._data_layout import is_within
+from ....rules.validation._folders import describe_danger
 from ....schema import brief
+from ...inputs._share_syntax import is_shared, read_share
 from .._project import Service
 from .._reader import Reader
 from .._tree import Part
@@ -27,17 +28,17 @@ class Shares:
         else:
             with reader.at(key):
                 self._read(key.items())
-        deployed = [folder for folders in reader.deployed.folders.values() for folder in folders.values()]
-        self._shares = deployed if key.content is None and not flags else list(self._listed)
+        if flags or key.content is not None:
+            self._shares = reader.project.share = tuple(sorted(self._listed))
+        else:  # an app of an earlier version has no list, only its mounts
+            mounted = [folder for folders in reader.deployed.folders.values() for folder in folders.values()]
+            self._shares = (*reader.deployed.share, *mounted)
 
     def _read(self, parts: Sequence[Part]) -> None:
         for part in parts:
             with self._reader.at(part):
-                text = self._reader.text(part).strip()
-                if text.startswith("/"):
-                    self._listed[posixpath.normpath(f"/{text.lstrip('/')}")] = part
-                elif text.lower() != "none" or len(parts) > 1:
-                    raise InputError("must be an absolute path on your server, such as /srv/media, or only none")
+                if share := read_share(self._reader.text(part), is_alone=len(parts) == 1):
+                    self._listed[share] = part
 
     def look_at(self, service: Service, target: str, written: str, *, has_variable: bool) -> None:
         """Decide whether a mount is shared. One that is keeps its folder, from whichever computer she deploys."""
@@ -48,14 +49,14 @@ class Shares:
             self._folders[service.name, target] = present
         elif self._is_shared(place):
             self._folders[service.name, target] = place
-        elif is_kept and has_variable:
+        elif is_kept and (has_variable or self._reader.deployed.keeps_folders):
             self._folders[service.name, target] = present
         elif is_kept:
             advice = "name all folders that are shared now with --share, or give --share none"
             raise InputError(f"{brief(written)} is not shared, and would replace {brief(present)}; {advice}")
 
     def _is_shared(self, path: str) -> bool:
-        return path.startswith("/") and any(is_within(path, share) for share in self._shares)
+        return is_shared(path, self._shares)
 
     def has(self, service: Service, target: str) -> bool:
         """Return whether `look_at` has found a mount to be shared."""
@@ -72,6 +73,14 @@ class Shares:
         for share, part in self._listed.items():
             if not any(is_within(folder, share) for folder in self._folders.values()):
                 self._reader.note(part, f"{brief(share)} is ignored: no service mounts it, or anything in it")
+
+
+def advise_sharing(reader: Reader, written: str, what: str) -> str:
+    """Return the advice to share a source, as the end of a message; empty if no node would share it."""
+    place = find_place(reader, written)
+    if place.startswith("/") and describe_danger(place):
+        return ""
+    return f"; for {what} of your own server, give --share"
 
 
 def _may_mean(written: str, folder: str) -> bool:

@@ -9,6 +9,7 @@ from support.composing import problems_of, project_of
 from workloadmanager.drafts import Choices, Deployed, folder_at
 
 from ..apps import shop_in
+from ..conftest import NODE, TIDS
 
 FEATURES = ("options", "change", "stop", "mounts", "hostname", "grace")
 MEDIA = """\
@@ -35,6 +36,74 @@ def test_each_mount_in_a_share_gets_the_folder_of_the_server_and_keeps_it_withou
     assert [mount["mountpoint"] for mount in shop.runs["web"]["volumes"]] == ["/other"]
     assert shop.options("tv").folders == TV
     assert "Nothing differs" in shop.up().out
+
+
+def test_a_new_mount_below_the_list_is_shared_after_any_other_revision(shop):
+    shop.write("services: {web: {image: 'nginx:1.27', volumes: ['/srv/media/tv:/tv']}}")
+    shop.up("--share /srv/media")
+    shop.edit("nginx:1.27", "nginx:1.28")
+    shop.up()
+    for command in ("stop", "start", "rollback"):
+        shop.run(f"{command} --yes --key alice")
+    shop.edit(":/tv'", ":/tv', '/srv/media/films:/films'")
+    shop.up()
+    assert shop.options("web").folders == {"/tv": "/srv/media/tv", "/films": "/srv/media/films"}
+
+
+def test_a_new_list_is_signed_although_no_mount_changes(shop):
+    shop.write("services: {web: {image: 'nginx:1.27', volumes: ['/srv/media/tv:/tv']}}")
+    shop.up("--share /srv/media/tv")
+    assert "From now on, it shares /srv/media of its server." in shop.up("--share /srv/media").out
+    assert (shop.text()["share"], shop.did) == (["/srv/media"], [])
+    assert "Nothing differs" in shop.up("--share /srv/media/").out
+    shop.up("--share none")
+    assert "share" not in shop.text()
+
+
+@pytest.mark.parametrize("path", ["/srv/media/typo", "/srv/other"])
+def test_after_a_failed_change_of_a_path_the_earlier_file_still_finds_its_app(shop, path):
+    earlier = "services: {web: {image: 'nginx:1.27', volumes: ['/srv/media/tv:/tv']}}"
+    shop.write(earlier)
+    shop.up("--share /srv/media")
+    shop.write(earlier.replace("/srv/media/tv", path).replace("nginx", "broken"))
+    shop.up("--share /srv/other" if path == "/srv/other" else "", 1)
+    shop.write(earlier)
+    assert "web" in shop.cli("ps", "--key", "alice").out
+    shop.up("--share /srv/media" if path == "/srv/other" else "")
+    assert shop.text()["options"][0]["folders"] == {"/tv": "/srv/media/tv"}
+
+
+def offer_shares(shop, *shares):
+    features = [*FEATURES, "folders"]
+    offer = {"kinds": ["container", "volume", "network"], "images": ["docker"], "features": features}
+    shop.manager.nodes_offer(node_id=NODE.node_id, owner_id=TIDS["alice"], shares=list(shares), **offer)
+
+
+def test_a_dry_run_finds_a_folder_that_the_node_does_not_share(shop):
+    login = f"--role user:{TIDS['alice']} --login alice"
+    offer_shares(shop, "/srv/media")
+    for _ in ("a new app", "a change"):
+        refusal = shop.up(f"--share /srv/media --share /srv/other --dry-run {login}", 1).err
+        assert "its server does not share /srv/other, only /srv/media" in refusal
+        shop.up("--share /srv/media")
+    offer_shares(shop)
+    shop.run("stop --yes --key alice")
+    plan = shop.run(f"start --dry-run --key alice {login}").out
+    assert "web cannot start, as its server does not share /srv/media;" in plan
+
+
+@pytest.mark.parametrize("source", ["/etc/ssl/certs", "/var/lib/app/app.conf", "/home/alice/.ssh", "~/.config/app"])
+def test_what_no_node_shares_gets_no_advice_to_share_it(shop, monkeypatch, source):
+    monkeypatch.setenv("HOME", "/home/alice")
+    text = "services: {web: {image: 'nginx:1.27', volumes: ['%s:/data']}}"
+    said = {}
+    for path in (source, f"/srv/{source.rpartition('/')[2]}"):
+        shop.write(text % path)
+        checked = shop.cli("up", "--check")
+        said[path] = checked.out + checked.err
+    assert ["--share" in words for words in said.values()] == [False, True]
+    shop.write(text % source)
+    assert "no server shares" in shop.up("--share /etc --share /var --share /home --dry-run", 1).err
 
 
 def test_the_key_names_the_shares_unless_the_flags_do(shop):

@@ -2,6 +2,7 @@
 
 import os
 import shlex
+import threading
 
 import pytest
 from support.machines.forks import COMMAND
@@ -13,7 +14,8 @@ from support.machines.repositories import LOGIN, RestServer
 from support.waiting import TIMEOUT, until
 
 from workloadmanager.errors import InputError
-from workloadmanager.node import check_share
+from workloadmanager.node import check_share, describe_owners
+from workloadmanager.node.system._mounts import RESOLVE_BENEATH, open_path
 
 SERVICE = '  {name}: {{image: "busybox:1", command: sleep 9999, init: true, user: "{user}", volumes: {mounts}}}\n'
 
@@ -122,6 +124,23 @@ def test_a_folder_that_is_missing_or_not_shared_leaves_the_app_as_it_ran(server)
 
 @pytest.mark.node
 @pytest.mark.long
+def test_root_and_the_members_of_a_synology_group_can_write_and_a_dry_run_knows_the_shares(server):
+    shows = server.media / "tv"
+    os.chown(shows, 1026, 65538)
+    shows.chmod(0o2770)
+    for name, user in {"root": 0, "member": "1027:60538"}.items():
+        server.write(user, web=["@/tv:/tv"])
+        server.up()
+        server.inside("web", f"echo new > /tv/{name}")
+        assert (shows / name).stat().st_gid == 65538
+    server.write(web=["/srv/private:/tv"])
+    login = f"--role user:{server.grid.world.alice.tid} --login alice.seed"
+    refusal = server.up(f"--share /srv/private --dry-run {login}", 1)
+    assert f"does not share /srv/private, only {server.media}" in refusal
+
+
+@pytest.mark.node
+@pytest.mark.long
 def test_the_node_refuses_a_friend_whom_the_server_takes_for_its_owner(server):
     grid = server.grid
     bob = grid.world.bob
@@ -221,6 +240,7 @@ def test_restores_rollbacks_suspensions_and_a_move_leave_the_shared_tree_unchang
     server.await_text("web", "/files/media/later", "later")
     assert "stays stopped" in server.type(f"move choir --yes --node {other.node_id}")
     assert server.inside("web", "cat /files/letter", 1)
+    assert "lacks" in server.type("start choir --yes", 1)
     server.type("down 1 --yes")
     until(lambda: not list(server.node.folder.glob("workloads/*")), "the deletion")
     assert server.list_tree() == before
@@ -281,3 +301,37 @@ def test_a_folder_that_gives_away_the_machine_cannot_be_shared(tmp_path, share):
 def test_the_folder_of_the_node_cannot_be_shared(tmp_path, share):
     with pytest.raises(InputError, match="would let apps into"):
         check_share(tmp_path / share, tmp_path / "node")
+
+
+@pytest.mark.skipif(os.geteuid() != 0, reason="only root can give a folder away")
+@pytest.mark.parametrize(
+    ("user", "group", "words"),
+    [(1000, 65534, ""), (1026, 65538, "is 60538 in"), (0, 70000, "chgrp"), (0, 60538, "chgrp"), (70000, 0, "chown")],
+)
+def test_owners_that_containers_do_not_get_as_they_are_have_a_warning(tmp_path, user, group, words):
+    os.chown(tmp_path, user, group)
+    warning = describe_owners(tmp_path)
+    assert words in warning if words else warning == ""
+
+
+def test_a_path_with_two_dots_opens_while_something_else_is_renamed(tmp_path):
+    (tmp_path / "a").mkdir()
+    (tmp_path / "old").touch()
+    is_done = threading.Event()
+
+    def rename():
+        while not is_done.is_set():
+            (tmp_path / "old").rename(tmp_path / "new").rename(tmp_path / "old")
+
+    renaming = threading.Thread(target=rename)
+    renaming.start()
+    folder = os.open(tmp_path, os.O_PATH)
+    try:
+        for _ in range(2000):
+            opened = open_path(folder, "a/../" * 20 + "a", os.O_PATH, RESOLVE_BENEATH)
+            assert os.path.samestat(os.fstat(opened), (tmp_path / "a").stat())
+            os.close(opened)
+    finally:
+        is_done.set()
+        renaming.join()
+        os.close(folder)

@@ -1,0 +1,29 @@
+"""Which folders of its machine a node can share (``docs/shared-folders.md``)."""
+
+from collections.abc import Iterable
+from pathlib import PurePosixPath
+
+_OF_THE_SYSTEM = (
+    *("/bin", "/boot", "/dev", "/etc", "/lib", "/lib32", "/lib64", "/proc", "/run", "/sbin", "/snap", "/sys", "/usr"),
+    *("/var/backups", "/var/cache", "/var/lib", "/var/log", "/var/spool", "/opt/pipx"),
+)
+
+
+def describe_danger(folder: str, also_closed: Iterable[str] = ()) -> str:
+    """Return why no node shares an absolute path, as the end of a sentence; empty if a node can."""
+    path = PurePosixPath(folder)
+    for closed in map(PurePosixPath, (*also_closed, *_OF_THE_SYSTEM)):
+        if path.is_relative_to(closed) or closed.is_relative_to(path):
+            return f"would let apps into {closed}"
+    if _has_logins(path):
+        return "would let apps log in as its user"
+    return ""
+
+
+def _has_logins(path: PurePosixPath) -> bool:
+    """Return whether a path is a home folder, or a hidden part of one. Those have keys and start-up files."""
+    top, *below = path.parts[1:] or ("",)
+    if top not in ("home", "root"):
+        return False
+    in_home = below[1:] if top == "home" else below
+    return not in_home or in_home[0].startswith(".")
