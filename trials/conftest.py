@@ -5,7 +5,9 @@ import time
 
 import pytest
 
-pytest.register_assert_rewrite("data.compose", "data.customer", "data.mishaps", "data.server", "machine.own_server")
+pytest.register_assert_rewrite(
+    "data.compose", "data.customer", "data.database", "data.mishaps", "data.server", "machine.own_server"
+)
 
 AMOUNTS = {
     "kills": (40, "how often a writing process is killed"),

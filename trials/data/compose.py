@@ -6,6 +6,8 @@ from dataclasses import dataclass, replace
 
 import yaml
 from data.customer import FILES, PATIENCE, ROWS, SIGNED, Customer
+from data.database import FILE as DATABASE
+from data.database import Database
 from support.machines.hosts import FAR
 
 WHOLE = ("/data", ROWS)
@@ -14,7 +16,7 @@ MOUNTPOINTS = (*WHOLE, f"{ROWS}/part")
 BUILT = "built"
 """In place of a tag, it stands for the image of her own Dockerfile."""
 REGISTRY = f"{FAR}.5:5000/alice"
-MOUNTED = ("notes.db", "pictures")
+MOUNTED = {"notes.db": DATABASE, "pictures": "/pictures"}
 _FLAG = re.compile(r"(--hide-data|--delete-data) ([a-z0-9-]+)")
 _LOSS = re.compile(r"The data of \S+ in (\S+) .*(?:out of sight:|deleted for good)")
 
@@ -32,6 +34,7 @@ class Project:
     copied: str = ""  # a folder of hers that is mounted in place of the volume
     has_worker: bool = False  # a second service, with her own image
     home: str = ""  # her folder, if the writer mounts a file and a folder of that by their absolute paths
+    journal: str = ""  # the journal mode of the database in that file
     share: str = ""  # a folder of the node that the writer mounts
 
     def as_compose(self, witness):
@@ -43,7 +46,7 @@ class Project:
         if self.image == BUILT:
             del service["image"]
             service["build"] = "code"
-        if self.mode == "slow-migration":  # a node waits for six times its trial time
+        if self.mode in ("slow-migration", "listening-migration"):  # a node waits for six times its trial time
             service["healthcheck"] = {"test": "test -e /tmp/ready", "interval": "2s", "retries": 1}
         if self.has_worker:
             file["services"]["worker"] = {"build": "code", "command": "httpd -f", "mem_limit": "64m"}
@@ -54,7 +57,8 @@ class Project:
             file["volumes"] = {"rows": None}
             settings["volume_size"] = {"rows": f"{self.size}GiB"}
         if self.home:
-            service.setdefault("volumes", []).extend(f"{self.home}/{name}:/{name}" for name in MOUNTED)
+            variables["JOURNAL"] = self.journal
+            service.setdefault("volumes", []).extend(f"{self.home}/{name}:{path}" for name, path in MOUNTED.items())
             settings.setdefault("volume_size", {})["pictures.folder"] = "1GiB"
         if self.share:
             service.setdefault("volumes", []).append(f"{self.share}:/shared")
@@ -73,9 +77,10 @@ class ComposeCustomer(Customer):
     def order(self):
         assert self.up(self.project)
 
-    def mount_her_files(self):
-        """Let her first order have a single file, and a folder, which are compared after each step."""
-        self.project = replace(self.project, home=str(self.grid.laptop.home))
+    def mount_her_files(self, journal="wal"):
+        """Let her first order have a database in a single file, and a folder, which are compared after each step."""
+        self.project = replace(self.project, home=str(self.grid.laptop.home), journal=journal)
+        self.database = Database(self.run_beside_records, self.witness, PATIENCE)
 
     def begin(self):
         super().begin()
@@ -85,13 +90,13 @@ class ComposeCustomer(Customer):
     def check_data(self):
         super().check_data()
         if self.project.home:
-            found = self.run_beside_records("cat /notes.db /pictures/latest; stat -c %u:%a /notes.db").split()
-            assert found == [self._note, self._note, "1234:600"], "a mounted file or folder has lost its data"
+            found = self.run_beside_records(f"cat /pictures/latest; stat -c %u:%a {DATABASE}").split()
+            assert found == [self._note, "1234:600"], "a mounted file or folder has lost its data"
 
     def _write_mounted(self):
         self._note = f"note-{self.random.randrange(10**6)}"
-        write = f"echo {self._note} | tee /notes.db /pictures/latest; chown 1234 /notes.db; chmod 600 /notes.db"
-        self.run_beside_records(f"{write}; sync /notes.db /pictures/latest")
+        write = f"echo {self._note} > /pictures/latest; chown 1234 {DATABASE}; chmod 600 {DATABASE}"
+        self.run_beside_records(f"{write}; sync {DATABASE} /pictures/latest")
 
     def set_backups(self, url):
         assert self.up(self.project, "--backup", url or "none")
@@ -161,7 +166,7 @@ class ComposeCustomer(Customer):
         if self.back_up_all():
             self._write_mounted()
             with self._going_back() as snapshot:
-                self.run_beside_records("echo later | tee /notes.db /pictures/latest")
+                self.run_beside_records("echo later > /pictures/latest")
                 self.sign("restore", self.app, "--at", snapshot)
 
     def step_restore_and_reboot_with_a_shared_folder(self):
@@ -173,6 +178,33 @@ class ComposeCustomer(Customer):
         self.wait_for_writer()
         assert self.run_beside_records("cat /shared/tree/small") == "small"
         assert self.up(replace(self.project, share=""), "--share", "none")
+
+    def step_take_a_shared_folder_to_another_node(self):
+        """The app that a move or a restore makes there must not run until she has said what becomes of its share."""
+        if not self.back_up_all():
+            return
+        folder = self.share.folder
+        assert self.up(replace(self.project, share=str(folder)), "--share", folder)
+        app = self.app
+        old = self._reservation()
+        is_move = self.random.random() < 0.5
+        if not is_move:
+            self._back_up_and_delete()
+        self._go_to_other_node("move" if is_move else "restore", app)
+        for command in self.random.sample([("start", app, *SIGNED), self.prepare_up(self.project)], 2):
+            status, printed = self.run(command)
+            assert status, f"{command[0]} lets the app go on without its share"
+            assert "--share" in printed
+        self._check_lives(running=0)
+        assert self.up(self.project, "--share", folder)
+        if self.get_writer().stopped:
+            self.sign("start", app)
+        if is_move:
+            self._delete(old)
+        self.check()
+        assert self.run_beside_records("cat /shared/tree/small") == "small"
+        assert self.up(replace(self.project, share=""), "--share", "none")
+        self.forget_revisions()
 
     def step_rebuild_and_push(self):
         self._rebuild(REGISTRY)

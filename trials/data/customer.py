@@ -8,12 +8,13 @@ import time
 from collections import Counter
 from contextlib import contextmanager
 from pathlib import Path
+from typing import NamedTuple
 
 from data.server import Neighbour, Operator
 from data.tree import Tree
 from support.machines.forks import Fork, can_fork
-from support.machines.images import busybox
 from support.machines.node_faults import Programs
+from support.machines.node_grids import application
 from support.machines.repositories import LOGIN, RestServer, install_restic, push_restic_images
 from support.waiting import until
 
@@ -50,8 +51,19 @@ class Witness:
             host.start("busybox", "httpd", "-f", "-vv", "-p", "80", stderr=log)
 
     def heard(self, what):
-        """The lives that have ``began``, ``ended`` or met a ``second`` writer, or the records that one ``wrote``."""
+        """The lives that have ``began``, ``ended`` or met a ``second`` writer, or the records that one ``wrote``.
+
+        Of a database, it hears the rows that were ``committed``, and the lives that have found it ``damaged``.
+        """
         return re.findall(rf"url:/{what}/([0-9a-f.-]+)\n", self._log.read_text())
+
+
+class Saved(NamedTuple):
+    """What a snapshot has to have, if it begins afterwards."""
+
+    records: set
+    rows: set
+    tree: set
 
 
 class Customer:
@@ -60,6 +72,7 @@ class Customer:
     def __init__(self, grid, random):
         self.grid = grid
         self.share = None  # a `SharedTree` of her nodes, if they have one
+        self.database = None  # a `Database`, if her app has one
         self.node = grid.nodes[0]  # where her app is
         self.repositories = RestServer(grid.add_host(9))
         self.random = random
@@ -87,7 +100,9 @@ class Customer:
     def _push_images(self):
         push_restic_images(self.grid.registry)
         script = Path(__file__).with_name("writer.sh").read_text()
-        writer = busybox({"/writer": script}, Cmd=["/writer"], StopSignal="SIGTERM", Volumes={ROWS: {}})
+        writer = application("sqlite").but(
+            {"/writer": script}, Cmd=["/writer"], StopSignal="SIGTERM", Volumes={ROWS: {}}
+        )
         for tag in ("1", "2"):
             self.grid.registry.push(f"example/writer:{tag}", writer.but({"/version": tag}))
         crashing = script.replace("left=-1", "left=1") + "exit 3\n"  # it writes before it fails
@@ -317,23 +332,31 @@ class Customer:
     @contextmanager
     def _going_back(self):
         """Yield a new snapshot for the block to restore. Only what was written after the backup has begun can go."""
-        saved_records = set(self.witness.heard("wrote"))
-        saved_tree = self.tree.expected
+        saved = self.note_saved()
         snapshot = self.take_snapshot()
         self.tree.change(self.random)
+        with self.returning_to(saved):
+            yield snapshot
+
+    def note_saved(self):
+        rows = self.database.list_acknowledged() if self.database else set()
+        return Saved(set(self.witness.heard("wrote")), rows, self.tree.expected)
+
+    @contextmanager
+    def returning_to(self, saved):
+        """Excuse the loss of what a snapshot cannot have, which the block restores. What comes now has to go."""
+        list_later_rows = self.database.watch_later_rows() if self.database else None
         self.wait_for_records()
         later = self.witness.heard("wrote")[-1]
-        yield snapshot
-        self.expect_restored(saved_records, saved_tree, later)
-
-    def expect_restored(self, saved_records, saved_tree, later):
-        """Excuse the loss of what a snapshot cannot have. The record ``later`` has to be gone."""
+        yield
         self.wait_for_writer()
-        self.tree.expected = saved_tree
+        self.tree.expected = saved.tree
         for file in FILES:
-            gone = self._list_lost_records(file) - saved_records
+            gone = self._list_lost_records(file) - saved.records
             assert later in gone, "the restore has changed nothing"
             self._excused[file] |= gone
+        if self.database:
+            self.database.expect_restored(saved.rows, list_later_rows())
 
     def _back_up_and_delete(self):
         self.sign("stop", self.app)
@@ -358,11 +381,13 @@ class Customer:
         self.check_data()
 
     def check_data(self):
-        """One writer runs, all before it have had their time, and each acknowledged record and the tree are in view."""
+        """One writer runs, all before it have had their time, and the tree and all acknowledged data are in view."""
         self._check_lives(running=1)
         for file in FILES:
             lost = self._list_lost_records(file)
             assert not lost, f"{len(lost)} acknowledged records are out of sight in {file}, such as {min(lost)}"
+        if self.database:
+            self.database.check()
         self.tree.check()
         if self.share:
             self.share.check()

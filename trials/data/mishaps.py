@@ -30,6 +30,7 @@ def list_mishaps(customer):
         mishaps += [deploy_a_typo, fail_to_pull]
     if isinstance(customer, ComposeCustomer):
         mishaps += [cut_an_upload, make_a_volume_of_a_copied_folder, migrate_slowly, fail_to_migrate]
+        mishaps += [migrate_behind_a_maintenance_page, update_while_the_repository_is_away]
     return mishaps
 
 
@@ -54,7 +55,16 @@ def deploy_a_typo(alice):
 
 def migrate_slowly(alice):
     """The new version takes longer than its health check allows, and meanwhile has the records in another file."""
-    status, printed = alice.run(_prepare_update(alice, "slow-migration"))
+    _migrate_late(alice, "slow-migration")
+
+
+def migrate_behind_a_maintenance_page(alice):
+    """As `migrate_slowly`, but it listens from the start, as Jellyfin does."""
+    _migrate_late(alice, "listening-migration")
+
+
+def _migrate_late(alice, mode):
+    status, printed = alice.run(_prepare_update(alice, mode))
     alice.check()
     assert (status, "it is late" in printed) == (0, True), printed
 
@@ -64,15 +74,38 @@ def fail_to_migrate(alice):
     if not alice.back_up_all():
         return
     alice.wait_for_records()
-    saved_records = set(alice.witness.heard("wrote"))
+    saved = alice.note_saved()
     with _keeping_its_version(alice):
+        way_back = _find_way_back(alice.fail(*_prepare_update(alice, "failing-migration")))
+        with alice.returning_to(saved):
+            alice.sign(*way_back)
+
+
+def update_while_the_repository_is_away(alice):
+    """Such a migration gets no snapshot. Back at work, the repository first gets one of the damaged data.
+
+    She types the command that the failure names, or a bare ``restore``. Both have to bring the last good snapshot.
+    """
+    if not alice.back_up_all():
+        return
+    saved = alice.note_saved()
+    alice.take_snapshot()
+    with _keeping_its_version(alice):
+        alice.repositories.stop()
         printed = alice.fail(*_prepare_update(alice, "failing-migration"))
-        advice = re.search("workloadmanager (restore .*)", printed)
-        assert advice, f"it names no way back: {printed}"
+        alice.repositories.start()
+        assert re.search("(?i)(without a|no) snapshot", printed), f"it does not say that it has no snapshot: {printed}"
+        way_back = _find_way_back(printed)
         alice.wait_for_records()
-        later = alice.witness.heard("wrote")[-1]
-        alice.sign(*advice[1].split())
-        alice.expect_restored(saved_records, alice.tree.expected, later)
+        alice.take_snapshot()
+        with alice.returning_to(saved):
+            alice.sign(*alice.random.choice([way_back, ("restore", alice.app)]))
+
+
+def _find_way_back(printed):
+    advice = re.search("workloadmanager (restore .*)", printed)
+    assert advice, f"it names no way back: {printed}"
+    return advice[1].split()
 
 
 def _prepare_update(alice, mode):

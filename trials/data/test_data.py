@@ -20,6 +20,8 @@ CUSTOMERS = (ComposeCustomer, OrderFileCustomer, FormCustomer, ProgramCustomer, 
 """They take turns. The one with a Compose file has the most kinds of steps."""
 POOLS = (1, 2, 1, 0, 2)
 """How many of an app's two nodes have a pool, by turns."""
+JOURNALS = ("wal", "wal", "wal", "wal", "wal", "delete")
+"""The journal mode of each one's SQLite, if she has a Compose file."""
 STEPS_OF_AN_APP = 25
 """More steps take more apps, each on its own two nodes: a volume neither shrinks nor becomes new again."""
 LOST_GRIDS = 0.3
@@ -43,7 +45,7 @@ def test_every_acknowledged_record_stays_in_view_through_random_steps(grid, amou
     alice = customer_class(here, random)
     alice.share = share
     if isinstance(alice, ComposeCustomer):
-        alice.mount_her_files()
+        alice.mount_her_files(JOURNALS[first_step // STEPS_OF_AN_APP % len(JOURNALS)])
     ordinary = [getattr(customer_class, name) for name in dir(customer_class) if name.startswith("step_")]
     steps = mishaps.list_mishaps(alice) + ordinary
     alice.begin()
@@ -202,3 +204,40 @@ def test_the_trial_finds_what_the_rollbacks_of_release_0_19_break(grid, tmp_path
     alice.begin()
     with pytest.raises(AssertionError, match=finding):
         step(alice)
+
+
+@pytest.mark.long
+@pytest.mark.node
+@pytest.mark.parametrize(
+    ("step", "finding"),
+    [
+        (ComposeCustomer.step_move, "acknowledged rows are not in the database"),
+        (ComposeCustomer.step_back_up_and_restore, "from after the snapshot|damaged|malformed|rows are not in"),
+        (mishaps.update_while_the_repository_is_away, "it does not say that it has no snapshot"),
+        (mishaps.migrate_behind_a_maintenance_page, "acknowledged records are out of sight"),
+        (ComposeCustomer.step_take_a_shared_folder_to_another_node, "lets the app go on without its share"),
+    ],
+)
+def test_the_trial_finds_the_holes_in_the_safety_net_of_release_0_20(grid, tmp_path, step, finding):
+    here = grid(0)
+    released = command_of_release("4c489b43", tmp_path)
+    share = SharedTree(here.folder / "shared")
+    for _ in range(2):
+        node = here.add_node(*NODE, "--owner-id", here.world.alice.tid, "--share", share.folder)
+        node.program = released
+        node.start_agent()
+    here.laptop.environment["PYTHONPATH"] = str(tmp_path)  # her commands are those of the release, too
+    alice = ComposeCustomer(here, chance("release"))
+    alice.share = share
+    alice.project = Project(mountpoint=ROWS)
+    if "rows" in finding:
+        alice.mount_her_files()
+    alice.begin()
+    alice.check()
+
+    def take_step():
+        step(alice)
+        alice.check()
+
+    with pytest.raises(AssertionError, match=finding):
+        take_step()
