@@ -228,6 +228,12 @@ def test_a_port_that_she_has_limited_does_not_stop_the_setup_and_gets_no_rule(ar
 
 
 @pytest.mark.long
+def test_a_rule_that_the_node_cannot_evaluate_is_reported_and_does_not_stop_the_setup(around, server):
+    server.run("iptables", "-A", "INPUT", "-p", "tcp", "--dport", "443", "-m", "mark", "--mark", "7", "-j", "DROP")
+    assert "not clear from its rules whether the firewall blocks TCP 443" in set_up(around, server, "--yes")
+
+
+@pytest.mark.long
 def test_a_grid_gets_another_domain_as_the_manual_says(around, server):
     alice = around.alice
     alice.type("login", link_in(set_up(around, server, "--title", "Choir")), "--no-passphrase")
