@@ -173,7 +173,9 @@ class ComposeCustomer(Customer):
         if not self.back_up_all():
             return
         assert self.up(replace(self.project, share=str(self.share.folder)), "--share", self.share.folder)
-        self.step_back_up_and_restore()
+        with self._going_back() as snapshot:
+            printed = self.sign("restore", self.app, "--at", snapshot)
+        assert str(self.share.folder) in printed, "it does not name the share, which does not go back"
         self.step_reboot()
         self.wait_for_writer()
         assert self.run_beside_records("cat /shared/tree/small") == "small"
