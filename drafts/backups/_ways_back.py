@@ -12,6 +12,7 @@ from ...rules.status._backups import is_failed_backup
 from ...rules.status._updates import describe_kept_shares, list_writable_shares, select_versions
 from ...rules.status._workloads import runs_earlier_version
 from ...words import moment, time_left
+from ..inputs._types import as_signed
 from ..revisions._propose import Change
 
 
@@ -37,7 +38,7 @@ def _iter_updated(change: Change) -> Iterator[int]:
     services = change.present.current.services
     statuses = filter(runs_earlier_version, change.present.reply.status.workloads)
     behind = {parse_gwid(status.workload_id).workload_id for status in statuses}
-    new = {container["workload_id"]: container for container in json.loads(change.text).get("containers", ())}
+    new = {container["workload_id"]: container for container in as_signed(json.loads(change.text))["containers"]}
     for step in change.dry_run.plan if change.dry_run else ():
         number = step.workload_id
         if number not in services or number not in new:
