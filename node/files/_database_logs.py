@@ -44,7 +44,9 @@ from ._shares import Shares
 logger = logging.getLogger(__name__)
 
 _COVERED = ".covered"  # follows the name of a database in those of its logs, while a single file covers it
-_MAX_IN_MEMORY = 2**28  # bytes of a log that the node copies into a tmpfs; no limit of the container counts them
+_MAX_IN_MEMORY = (
+    256  # MiB of logs that the node copies into the tmpfs of one container, whose limit does not count them
+)
 
 
 @dataclass(frozen=True, slots=True)
@@ -100,6 +102,8 @@ class DatabaseLogs:
                     self._collect(task, target, loan)
             except RuntimeError as error:
                 logger.warning("workload %s: %s", task.workload.gwid, error)
+                if task.deletes:
+                    self._release(task.workload, loan.place)
 
     def lend(self, task: Task, pid: int) -> None:
         """Give a container the logs of its single files. Its first process has its mounts, and waits for its start."""
@@ -170,8 +174,10 @@ class DatabaseLogs:
             self._clear(task, loan, resting, beside)
         owner = self._claim(task, loan, resting)
         with open_logs(resting.folder if owner else None, SINGLE_FILE) as logs:
+            if logs and place.kind == "tmpfs":
+                _check_memory(workload, target, logs)
             if logs:
-                self._put(workload, logs, place, beside)
+                write_logs(logs, beside, place.name, workload.uid_base)
         if place.kind == "tmpfs" and (workload.name, place) not in self._held:
             self._held[workload.name, place] = os.dup(beside)
         with change_loans(workload) as loans:
@@ -189,11 +195,6 @@ class DatabaseLogs:
             with self._open_place(task.workload, place) as folder:
                 if folder is not None:
                     rename_logs(folder, place.name, place.name + _COVERED)
-
-    def _put(self, workload: LocalWorkload, logs: OpenLogs, place: LogPlace, beside: int) -> None:
-        if place.kind == "tmpfs" and any(os.fstat(log).st_size > _MAX_IN_MEMORY for log in logs.values()):
-            raise RuntimeError(f"the log of {place.name} is too large for a tmpfs; mount the file in another folder")
-        write_logs(logs, beside, place.name, workload.uid_base)
 
     def _claim(self, task: Task, loan: Loan, resting: RestingLogs) -> tuple[str, str] | None:
         """Return whose logs a container takes from a volume; None if they wait for another mount of the file.
@@ -262,7 +263,10 @@ class DatabaseLogs:
     def _end_loan(self, workload: LocalWorkload, target: str, loan: Loan) -> None:
         with change_loans(workload) as loans:
             loans.pop(target, None)
-        if (folder := self._held.pop((workload.name, loan.place), None)) is not None:
+        self._release(workload, loan.place)
+
+    def _release(self, workload: LocalWorkload, place: LogPlace) -> None:
+        if (folder := self._held.pop((workload.name, place), None)) is not None:
             os.close(folder)
 
     @contextmanager
@@ -291,6 +295,13 @@ class DatabaseLogs:
         if not (is_pooled(disk) or disk.is_mount()):
             raise RuntimeError(f"the disk of {workload.gwid}, which has the log of {place.name}, is not mounted")
         return bypass_mount(disk) / find_own_home(workload, place).relative_to(disk)
+
+
+def _check_memory(workload: LocalWorkload, target: str, logs: OpenLogs) -> None:
+    """Refuse the logs of a file that would take more than their share of the memory for all logs of a container."""
+    allowed = min(workload.limits.memory // 2 or _MAX_IN_MEMORY, _MAX_IN_MEMORY) * 2**20
+    if sum(os.fstat(log).st_size for log in logs.values()) > allowed // len(list_databases(workload)):
+        raise RuntimeError(f"the log of {target} is too large for a tmpfs; mount the file in another folder")
 
 
 def _open_beside(pid: int, target: str) -> AbstractContextManager[int]:

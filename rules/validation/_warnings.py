@@ -207,7 +207,7 @@ def _warn_of_image_volumes(case: Case, wording: Wording) -> Iterator[str]:
 def describe_files_beside(who: str, files: Sequence[str]) -> str:
     """Return the warning about the files that a container keeps beside its single files."""
     listed = printable(brief(", ".join(files), 200))
-    return f"{who} keeps {listed} beside a mounted file, and in no backup; if that is data, mount its folder instead"
+    return f"{who} keeps {listed} beside a mounted file, and in no backup; if that is data, put it on a volume"
 
 
 def _warn_of_terminals(case: Case, nodes: Mapping[str, Availability], wording: Wording) -> Iterator[str]:

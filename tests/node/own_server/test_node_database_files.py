@@ -7,6 +7,7 @@ import tarfile
 
 import pytest
 from support.machines.images import entry, folder
+from support.machines.node_faults import Programs
 from support.machines.node_grids import application
 from support.machines.nodes import COMMAND
 from support.machines.old_host import OldHost
@@ -58,7 +59,6 @@ class Notes:
         self.describe_other(name, command or f"rows write {path} {mode}", [f"./{name}.db:{path}", *mounts], image, more)
 
     def describe_other(self, name, command, mounts, image="rows:1", more=""):
-        (self.home / f"{name}.db").touch()
         self._services[name] = SERVICE.format(name=name, image=image, command=command, mounts=mounts, more=more)
         services = "".join(self._services.values())
         (self.home / "compose.yaml").write_text(f"name: choir\nservices:\n{services}volumes: {{files: }}\n")
@@ -125,6 +125,7 @@ def start_old_app(notes, program):
     old = OldHost(notes.grid, program)
     for name, mode in {"wal": "wal", "journal": "delete"}.items():
         notes.describe(name, mode)
+        (notes.home / f"{name}.db").touch()
         os.chown(notes.home / f"{name}.db", 1000, 1000)
         options = ("--user=1000", f"-v{notes.home}/{name}.db:/app/app.db")
         old.start(name, "example/rows:1", *options, command=("rows", "write", "/app/app.db", mode))
@@ -213,7 +214,7 @@ def test_a_log_in_any_place_is_restored_and_follows_its_file_to_another_path(gri
 
 
 def test_a_log_survives_a_failed_update_a_stop_and_a_power_cut_and_neither_an_image_nor_a_neighbour_gets_between(grid):
-    notes = Notes(grid(0), DISKS)
+    notes = Notes(grid(0), DISKS, "--trial-time", "5")
     notes.describe("web", more=", depends_on: [idle]")
     notes.describe_other("idle", "sleep 9999", ["./web.db:/app/app.db"], more=", init: true")
     notes.type(f"up --yes {notes.backup}")
@@ -240,6 +241,71 @@ def test_a_log_survives_a_failed_update_a_stop_and_a_power_cut_and_neither_an_im
     notes.type("up --yes")
     assert "app.db-journal" not in notes.inside("web", "ls", "/app")
     assert "app.db-wal" in notes.inside("web", "ls", "/app")
+
+
+def test_no_row_is_lost_if_the_agent_is_killed_throughout_an_update_and_a_restore(grid):
+    notes = Notes(grid(0), DISKS)
+    programs = Programs(notes.node)
+    notes.node.restart_agent()
+    notes.describe("web")
+    notes.type(f"up --yes {notes.backup}")
+
+    def type_with_crashes(line):
+        programs.kill_agent_at_each(3)
+        command = notes.grid.start_as_alice(line)
+
+        def has_ended():
+            if notes.node.process.poll() is not None:
+                notes.node.start_agent()
+            return command.poll() is not None
+
+        until(has_ended, line, timeout=600)
+        programs.repair()
+        notes.node.restart_agent()
+        assert command.returncode == 0, command.stdout.read()
+        notes.list_rows("web")
+
+    notes.check()
+    notes.describe("web", image="rows:2")
+    type_with_crashes("up --yes")
+    notes.check_printed()
+    snapshot, before, after = notes.back_up()
+    type_with_crashes(f"restore choir --yes --at {snapshot}")
+    notes.check_restored(before, after)
+
+
+def test_a_file_and_a_folder_that_take_turns_at_one_path_each_keep_their_own_log(grid):
+    notes = Notes(grid(0))
+    histories = {"folder": set(), "file": set()}
+    for kind in ("folder", "file", "folder", "file"):
+        notes.describe("web", path="/data/app.db", mounts=["files:/data"])
+        if kind == "folder":
+            notes.describe_other("web", "rows write /data/app.db", ["files:/data"])
+        notes.type("up --yes --hide-data web" if any(histories.values()) else "up --yes")
+        notes.acknowledged["web"] = histories[kind]
+        notes.check()
+        assert histories["folder"].isdisjoint(histories["file"])
+
+
+def test_a_job_that_a_service_waits_for_sees_its_rows_and_a_full_pool_still_lets_them_into_a_snapshot(grid):
+    notes = Notes(grid(0))
+    count = "sh -c '! test -s app.db || rows list app.db'"
+    notes.describe_other("migrate", count, ["./web.db:/app/app.db"], more=", restart: 'no'")
+    notes.describe("web", more=", depends_on: {migrate: {condition: service_completed_successfully}}")
+    notes.type(f"up --yes {notes.backup}")
+    snapshot, before, _ = notes.back_up()
+    notes.type(f"restore choir --yes --at {snapshot} --name copy")
+    notes.type("start copy --yes")
+    assert before["web"] <= set(notes.type("logs copy/migrate --tail 9999").split())
+    notes.type("down copy --yes")
+
+    notes.check()
+    fill = "for size in 128M 4M 128K 4K; do while fallocate -l $size /tmp/$((count += 1)); do :; done; done"
+    notes.inside("web", "sh", "-c", f"kill -STOP $(pidof sqlite3); {fill}")
+    snapshot = re.search("Snapshot ([0-9a-f]+)", notes.type("backup now"))[1]
+    notes.inside("web", "sh", "-c", "rm /tmp/*")
+    notes.type(f"restore choir --yes --at {snapshot}")
+    notes.check()
 
 
 def test_the_logs_of_containers_that_0_20_has_started_or_stopped_count_after_its_upgrade(grid, tmp_path):
