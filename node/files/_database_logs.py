@@ -141,7 +141,7 @@ class DatabaseLogs:
                     if volume := volumes.get(loan.volume):
                         is_first = volume not in used
                         used.add(volume)
-                        self._copy(workload, target, loan, volume, is_first=is_first)
+                        self._copy(workload, target, loan, volumes, is_first=is_first)
 
         try:
             yield copy_logs
@@ -249,16 +249,24 @@ class DatabaseLogs:
             if loan.place.kind in ("kept", "volume"):
                 rename_logs(folder, name + _COVERED, name)
 
-    def _copy(self, workload: LocalWorkload, target: str, loan: Loan, volume: Path, *, is_first: bool) -> None:
+    def _copy(
+        self, workload: LocalWorkload, target: str, loan: Loan, volumes: Mapping[str, Path], *, is_first: bool
+    ) -> None:
+        """Copy the logs of one file for a snapshot. Those on another of its ``volumes`` need not fit a second time."""
         with (
             _explaining(workload, f"the log of {target} cannot be copied into its volume"),
-            open_resting_logs(volume) as resting,
+            open_resting_logs(volumes[loan.volume]) as resting,
             self._open_place(workload, loan.place) as folder,
             open_logs(folder, loan.place.name) as logs,
         ):
             if is_first:
                 resting.drop_copies()
-            resting.store_copies(logs, loan.owner, workload.uid_base)
+            try:
+                resting.store_copies(logs, loan.owner, workload.uid_base)
+            except OSError as error:
+                if error.errno != errno.ENOSPC or loan.place.kind != "volume" or loan.place.home not in volumes:
+                    raise
+                resting.drop_copies()
 
     def _end_loan(self, workload: LocalWorkload, target: str, loan: Loan) -> None:
         with change_loans(workload) as loans:
@@ -283,9 +291,8 @@ class DatabaseLogs:
         if place.kind == "tmpfs":
             held = self._held.get((workload.name, place))
             return None if held is None else path_to(held)
-        if place.kind == "volume":
-            volume = self._dependencies.find_volume(workload.customer, place.home)
-            return bypass_mount(volume) if volume else None
+        if place.kind == "volume":  # through its mount, as restic could not restore a hard link between two volumes
+            return self._dependencies.find_volume(workload.customer, place.home)
         if place.kind == "share":
             sharing = replace(workload, spec={**workload.spec, "options": {"folders": {"/": place.home}}})
             with suppress(RuntimeError):  # it is no longer shared
