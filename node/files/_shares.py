@@ -10,6 +10,7 @@ import sys
 import threading
 from collections.abc import Collection, Iterator, Mapping
 from contextlib import AbstractContextManager, ExitStack, contextmanager, suppress
+from itertools import islice
 from pathlib import Path
 
 from ...errors import InputError, printable
@@ -33,9 +34,10 @@ from ..system._workload import UIDS_PER_CUSTOMER, LocalWorkload
 _DISKS_FILE = "shared-disks"  # in the node's folder: the mount points on which shared folders have been
 
 # A container has only the groups up to 65,535. The groups that people make on a Synology NAS begin just above, and
-# not even root can write to a file whose group is not mapped. So those take the place of some that no system uses.
+# not even root can write to a file whose group is not mapped. So in a mount that has them, they replace rare ones.
 _HIGH_GROUPS = range(65_536, 65_636)
 _HIGH_GROUPS_INSIDE = range(60_536, 60_636)
+_MAX_EXAMINED = 1000  # entries of a mounted folder
 
 
 def check_share(share: Path, node_folder: Path) -> None:
@@ -56,7 +58,7 @@ def describe_owners(path: Path) -> str:
     if status.st_gid in _HIGH_GROUPS:
         inside = _HIGH_GROUPS_INSIDE[_HIGH_GROUPS.index(status.st_gid)]
         return f"belongs to group {status.st_gid}, which is {inside} in containers; give that as their group or PGID"
-    if status.st_gid >= UIDS_PER_CUSTOMER or status.st_gid in _HIGH_GROUPS_INSIDE:
+    if status.st_gid >= UIDS_PER_CUSTOMER:
         return f"belongs to group {status.st_gid}, which no container has; {advice} with chgrp"
     return ""
 
@@ -95,12 +97,15 @@ class Shares:
         read_only = set(map(normal_path, options.read_only))
         sources = {normal_path(target): Path(source) for target, source in options.folders.items()}
         with ExitStack() as stack:
-            users = stack.enter_context(_open_mapping(workload.uid_base))
+            namespaces = dict[bool, int]()  # by whether they map the high groups
             trees = {}
             for target, source in sources.items():
                 trees[target] = self._clone(source)
                 stack.callback(os.close, trees[target])
-                _map_users(trees[target], users, source, is_read_only=target in read_only)
+                is_high = _needs_high_groups(trees[target])
+                if is_high not in namespaces:
+                    namespaces[is_high] = stack.enter_context(_open_mapping(workload.uid_base, is_high=is_high))
+                _map_users(trees[target], namespaces[is_high], source, is_read_only=target in read_only)
             yield trees
 
     def _find_share(self, source: Path) -> Path | None:
@@ -153,15 +158,30 @@ class Shares:
             return set()
 
 
-def _open_mapping(first_id: int) -> AbstractContextManager[int]:
+def _needs_high_groups(tree: int) -> bool:
+    """Return whether a mount or its first level has one of the high groups, and none of those that they replace."""
+    groups = {os.fstat(tree).st_gid}
+    with ExitStack() as stack, suppress(OSError):  # it is a file, or root cannot read it, as on NFS
+        folder = os.open(".", os.O_RDONLY | os.O_DIRECTORY | os.O_CLOEXEC, dir_fd=tree)
+        stack.callback(os.close, folder)
+        for entry in islice(stack.enter_context(os.scandir(folder)), _MAX_EXAMINED):
+            with suppress(OSError):  # an app has just removed it
+                groups.add(entry.stat(follow_symlinks=False).st_gid)
+    return groups.isdisjoint(_HIGH_GROUPS_INSIDE) and not groups.isdisjoint(_HIGH_GROUPS)
+
+
+def _open_mapping(first_id: int, *, is_high: bool) -> AbstractContextManager[int]:
     """Open the user namespace that maps the owners of shared files to the ids of a customer, from ``first_id`` on."""
+    plain = [IdRange(0, first_id, UIDS_PER_CUSTOMER)]
+    if not is_high:
+        return open_user_namespace(plain, plain)
     inside = _HIGH_GROUPS_INSIDE
     groups = [
         IdRange(0, first_id, inside.start),
         IdRange(_HIGH_GROUPS.start, first_id + inside.start, len(inside)),
         IdRange(inside.stop, first_id + inside.stop, UIDS_PER_CUSTOMER - inside.stop),
     ]
-    return open_user_namespace([IdRange(0, first_id, UIDS_PER_CUSTOMER)], groups)
+    return open_user_namespace(plain, groups)
 
 
 @contextmanager

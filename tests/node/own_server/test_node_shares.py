@@ -133,6 +133,16 @@ def test_root_and_the_members_of_a_synology_group_can_write_and_a_dry_run_knows_
         server.up()
         server.inside("web", f"echo new > /tv/{name}")
         assert (shows / name).stat().st_gid == 65538
+    os.chown(server.media / "films", 0, 60538)
+    server.write(web=["@/films:/films", "@/tv:/tv"])
+    server.up()
+    assert server.inside("web", "touch /films/new /tv/new; stat -c %g /films /tv").split() == ["60538", "60538"]
+    (server.media / "films/high").mkdir()
+    os.chown(server.media / "films", 0, 0)
+    os.chown(server.media / "films/high", 1026, 65538)
+    server.write(web=["@/films:/films"])
+    server.up()
+    server.inside("web", "touch /films/high/new")
     server.write(web=["/srv/private:/tv"])
     login = f"--role user:{server.grid.world.alice.tid} --login alice.seed"
     refusal = server.up(f"--share /srv/private --dry-run {login}", 1)
@@ -306,7 +316,7 @@ def test_the_folder_of_the_node_cannot_be_shared(tmp_path, share):
 @pytest.mark.skipif(os.geteuid() != 0, reason="only root can give a folder away")
 @pytest.mark.parametrize(
     ("user", "group", "words"),
-    [(1000, 65534, ""), (1026, 65538, "is 60538 in"), (0, 70000, "chgrp"), (0, 60538, "chgrp"), (70000, 0, "chown")],
+    [(1000, 65534, ""), (1026, 65538, "is 60538 in"), (0, 70000, "chgrp"), (0, 60538, ""), (70000, 0, "chown")],
 )
 def test_owners_that_containers_do_not_get_as_they_are_have_a_warning(tmp_path, user, group, words):
     os.chown(tmp_path, user, group)
