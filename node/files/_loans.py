@@ -9,16 +9,13 @@ import threading
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager, suppress
 from functools import partial
-from itertools import islice
 from pathlib import Path
 from typing import Literal
 
 import msgspec
 
-from ...errors import printable
 from ...private_files import replace_private_file
 from ...rules import find_mountpoint
-from ...rules.hosting._data_layout import LOG_SUFFIXES
 from ..containers._arguments import list_single_files, normal_path
 from ..containers._volume_anonymous import path_of, unmounted_volumes
 from ..containers._volume_populate import open_folder, path_to
@@ -26,13 +23,9 @@ from ..system._mounts import RESOLVE_IN_ROOT, RESOLVE_NO_MAGICLINKS, open_path
 from ..system._proc import find_proc_folder
 from ..system._workload import LocalWorkload, Record
 from ._copies import load_copies
-from ._written import has_data
 
 _FILE = "loans.json"
 _MAX_NAME = 230  # bytes; a longer name leaves no room for a suffix
-_MAX_NAMED = 8  # other files beside one database
-_MAX_SEARCHED = 1000  # entries of its folder
-_NO_DATA = (*LOG_SUFFIXES, "-shm", ".pid", ".lock")
 _LOCK = threading.RLock()
 
 Kind = Literal["root", "kept", "volume", "share", "tmpfs"]
@@ -159,18 +152,3 @@ def adopt_loans(workload: LocalWorkload, pid: int = 0) -> None:
 def list_roots_with_logs(workload: LocalWorkload) -> set[int]:
     """Return the versions of a container whose root file systems may have logs."""
     return {int(loan.place.home) for loan in load_loans(workload).values() if loan.place.kind == "root"}
-
-
-def list_files_beside(workload: LocalWorkload) -> list[str]:
-    """Return the other files that a container has written beside its single files, to its root file system."""
-    found = set[str]()
-    for loan in load_loans(workload).values():
-        place = loan.place
-        if place.kind != "root":
-            continue
-        with suppress(OSError), open_folder(find_own_home(workload, place), place.folder) as folder:
-            with os.scandir(folder) as entries:
-                names = [entry.name for entry in islice(entries, _MAX_SEARCHED) if not entry.name.endswith(_NO_DATA)]
-            written = sorted(name for name in names if has_data(path_to(folder) / name))
-            found.update(posixpath.join(place.folder, name) for name in written[:_MAX_NAMED])
-    return sorted(printable(path) for path in found)

@@ -16,6 +16,7 @@ from ...rules import Snapshot, node_address
 from ...rules.validation._moving_in import NOT_FILLED
 from ..containers._arguments import normal_path
 from ..containers._watcher import update_report
+from ..files._files_beside import forget_files_beside
 from ..files._loans import list_databases
 from ..files._written import list_written
 from ..system._logs import FOLLOW_INTERVAL, follow
@@ -140,6 +141,7 @@ class Tools:
         self._refuse_failed()
         for user in app.list_users():  # so that the customer hears now what the snapshot lacks
             if is_up(user) and list_databases(user.workload):
+                forget_files_beside(user.workload)
                 update_report(user)
         request = Future[Snapshot]()
         app.requests.append(request)

@@ -1,0 +1,62 @@
+"""Finds the other files that a program keeps beside its single files. They are in no backup."""
+
+import os
+import posixpath
+import threading
+from contextlib import suppress
+from itertools import islice
+from pathlib import Path
+
+from ...errors import printable
+from ...rules.hosting._data_layout import LOG_SUFFIXES
+from ..containers._volume_populate import open_folder, path_to
+from ..system._workload import LocalWorkload
+from ._loans import find_own_home, load_loans
+from ._written import has_data
+
+_MAX_NAMED = 8  # other files beside one database
+_MAX_SEARCHED = 1000  # entries of its folder
+_NO_DATA = (*LOG_SUFFIXES, "-shm", ".pid", ".lock")
+_HOLD_TIME = 3600.0  # seconds
+
+_held: dict[tuple[Path, int], tuple[float, list[str]]] = {}  # each list after its end, by container and version
+_lock = threading.Lock()
+
+
+def list_files_beside(workload: LocalWorkload, now: float) -> list[str]:
+    """Return such files of a container. ``now`` is by `time.monotonic`.
+
+    Once there are some, the list stays for an hour: each other one is a new result, and an entry in the history.
+    """
+    key = workload.folder, workload.since
+    with _lock:
+        for ended in [each for each, (end, _) in _held.items() if end <= now]:
+            del _held[ended]
+        if key in _held:
+            return _held[key][1]
+    files = _search(workload)
+    if files:
+        with _lock:
+            _held[key] = now + _HOLD_TIME, files
+    return files
+
+
+def forget_files_beside(workload: LocalWorkload) -> None:
+    """Let the next list be up to date."""
+    with _lock:
+        _held.pop((workload.folder, workload.since), None)
+
+
+def _search(workload: LocalWorkload) -> list[str]:
+    """Return those that a container has written to its root file system."""
+    found = set[str]()
+    for loan in load_loans(workload).values():
+        place = loan.place
+        if place.kind != "root":
+            continue
+        with suppress(OSError), open_folder(find_own_home(workload, place), place.folder) as folder:
+            with os.scandir(folder) as entries:
+                names = [entry.name for entry in islice(entries, _MAX_SEARCHED) if not entry.name.endswith(_NO_DATA)]
+            written = sorted(name for name in names if has_data(path_to(folder) / name))
+            found.update(posixpath.join(place.folder, name) for name in written[:_MAX_NAMED])
+    return sorted(printable(path) for path in found)
