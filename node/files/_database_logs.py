@@ -44,9 +44,7 @@ from ._shares import Shares
 logger = logging.getLogger(__name__)
 
 _COVERED = ".covered"  # follows the name of a database in those of its logs, while a single file covers it
-_MAX_IN_MEMORY = (
-    256  # MiB of logs that the node copies into the tmpfs of one container, whose limit does not count them
-)
+_MAX_IN_MEMORY = 256  # MiB of logs that the node copies into a container's tmpfs; its limit does not count them
 
 
 @dataclass(frozen=True, slots=True)
