@@ -1,6 +1,8 @@
 """The backup container. It has no program and no variables: `_restic` runs each command in it."""
 
 import os
+import secrets
+from contextlib import suppress
 from dataclasses import replace
 from pathlib import Path, PurePosixPath
 
@@ -13,6 +15,7 @@ from ..containers._idle import PAUSE
 from ..containers._images import image_name
 from ..containers._lifecycle import ContainerLifecycle
 from ..containers._watcher import report_of
+from ..system._process import run
 from ..system._tasks import Task
 from ..system._workload import Record
 from ._scratch import Scratch
@@ -20,6 +23,7 @@ from ._scratch import Scratch
 _MANIFEST = PurePosixPath(MANIFEST_PATH)
 LATCH = _MANIFEST.with_name("latch")
 """A named pipe. restic reads it as a list of exclusions: after it has opened the repository, and before any file."""
+_FIRST_PROCESS_IDS = range(1000, 30_000)
 
 
 class BackupContainer:
@@ -71,6 +75,7 @@ class BackupContainer:
         record.is_prepared = True
         record.keeps_folders = True
         workload.save_record(record)
+        _scatter_process_ids(state.pid)
         containers.start(workload)
         task.pid = state.pid
         task.stop_signal = state.stop_signal
@@ -114,3 +119,13 @@ class BackupContainer:
     def _hand_over(self, path: Path) -> None:
         owner = self.task.workload.uid_base
         os.chown(path, owner, owner, follow_symlinks=False)
+
+
+def _scatter_process_ids(pid: int) -> None:
+    """Let the ids in the container of a process begin at random.
+
+    restic removes the lock of a killed command only if no process has its id. Otherwise it waits half an hour.
+    """
+    script = f"echo {secrets.choice(_FIRST_PROCESS_IDS)} > /proc/sys/kernel/ns_last_pid"
+    with suppress(RuntimeError):  # not every kernel has that file
+        run("nsenter", f"--target={pid}", "--pid", "sh", "-c", script)

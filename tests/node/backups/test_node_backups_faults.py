@@ -246,6 +246,20 @@ def test_backups_go_on_after_a_stale_lock_and_after_the_last_snapshot_was_delete
     until(lambda: snapshot in app.snapshots() and app.first not in app.snapshots(), "the new list")
 
 
+def test_no_process_of_a_new_backup_container_has_an_id_that_a_stale_lock_can_name(app):
+    """restic takes a lock for alive while any process has its id. The idle program would keep it so."""
+
+    def list_ids():
+        entries = app.grid.inside(app.reservation, BACKUP, "ls /proc").split()
+        return sorted(int(entry) for entry in entries if entry.isdecimal() and entry != "1")
+
+    idle_ids = {list_ids()[0]}
+    for attempt in (1, 2):
+        app.run(options={BACKUP: {"attempt": attempt}})
+        idle_ids.add(list_ids()[0])
+    assert max(idle_ids) - min(idle_ids) > 10, idle_ids
+
+
 def test_the_lock_of_her_own_restic_stays_and_backups_go_on_after_it(app):
     store = app.grid.store
     command = ("restic", "--no-cache", "--repo", store.folder / app.name, "backup", "--stdin")
