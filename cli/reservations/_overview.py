@@ -83,12 +83,8 @@ def describe_app(reply: ReservationWithStatus) -> str:
     label = apps.AppLabel.of(reply)
     if not label.is_app:
         return describe_state(reply.reservation, reply)
-    revision = f" as revision {reply.status.revision}" if 1 < reply.status.revision < NOT_SET else ""
     remarks = _shorten_summary(reply)
-    verb = choose_verb(reply.reservation, reply)
-    if verb == "runs" and any(workload.reverted for workload in reply.status.workloads):
-        verb = "does not run"  # as that revision
-    return f"{label.title} {verb}{revision}{remarks and f': {remarks}'}."
+    return f"{label.title} {_describe_revision(reply.reservation, reply, '')}{remarks and f': {remarks}'}."
 
 
 def _shorten_summary(reply: ReservationWithStatus) -> str:
@@ -101,8 +97,17 @@ def describe_state(reservation: Reservation, reply: ReservationWithStatus | None
     """Return a sentence with the state of a reservation, and what it waits for if that is known."""
     waits = f": {printable(reply.status.summary)}" if reply else ""
     name = f" ({printable(reply.status.name)})" if reply and reply.status.name else ""
-    revision = f", as revision {reply.status.revision}" if reply and 1 < reply.status.revision < NOT_SET else ""
-    return f"Reservation {reservation.id}{name} {choose_verb(reservation, reply)}{revision}{waits}."
+    return f"Reservation {reservation.id}{name} {_describe_revision(reservation, reply, ',')}{waits}."
+
+
+def _describe_revision(reservation: Reservation, reply: ReservationWithStatus | None, comma: str) -> str:
+    """Return the verb for a reservation, with its revision unless that is the first."""
+    verb = choose_verb(reservation, reply)
+    if not (reply and 1 < reply.status.revision < NOT_SET):
+        return verb
+    if verb == "runs" and any(workload.reverted for workload in reply.status.workloads):
+        return f"does not run as revision {reply.status.revision}"
+    return f"{verb}{comma} as revision {reply.status.revision}"
 
 
 def choose_verb(reservation: Reservation, reply: ReservationWithStatus | None) -> str:

@@ -59,6 +59,7 @@ def test_after_an_automatic_rollback_ps_shows_the_image_that_runs(shop):
     shop.edit("nginx:1.27", "broken:2")
     shop.up(status=1)
     assert shop.run("ps web").out.splitlines()[1].split()[1:3] == ["reverted", "docker.io/library/nginx:1.27"]
+    assert "does not run as revision 2" in shop.run("ps").out
 
 
 def test_up_and_ps_say_the_same_of_a_late_service_and_up_does_not_restart_it(shop):

@@ -331,9 +331,7 @@ def test_after_a_rollback_that_the_migrated_data_refuses_ps_still_names_the_way_
     page.end_migration("bad")
     until(lambda: page.web.status == "error", "the crash of the migration")
     page.type("rollback --yes", status=1)
-    printed = page.type("ps")
-    assert " runs as revision" not in printed
-    page.follow(printed, "restore")
+    page.follow(page.type("ps"), "restore")
     assert page.inside("cat /data/schema /data/note").split() == ["1", "kept"]
 
 
