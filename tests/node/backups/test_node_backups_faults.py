@@ -247,7 +247,7 @@ def test_backups_go_on_after_a_stale_lock_and_after_the_last_snapshot_was_delete
 
 
 def test_no_process_of_a_new_backup_container_has_an_id_that_a_stale_lock_can_name(app):
-    """restic takes a lock for alive while any process has its id. The idle program would keep it so."""
+    """To restic, a lock is alive while any process has its id. The idle program would keep it so."""
 
     def list_ids():
         entries = app.grid.inside(app.reservation, BACKUP, "ls /proc").split()
