@@ -7,8 +7,7 @@ from functools import cache
 from ..models.manager import Manager
 from ..models.replies import Revision, StatusWorkload
 from ..rules import WorkloadStatus, parse_gwid
-from ..rules.status._phases import list_earlier_revisions
-from ..rules.status._workloads import runs_earlier_version
+from ..rules.status._earlier_versions import list_earlier_revisions, runs_earlier_version
 
 
 def find_earlier_images(

@@ -10,7 +10,7 @@ from ..drafts.backups._ways_back import iter_way_back_remarks
 from ..drafts.revisions._data import add_data_plan
 from ..errors import Conflict, InputError
 from ..models.manager import Manager
-from ..rules.status._phases import read_phase
+from ..rules.status._workloads import read_phase
 from ._app import find_absent_nodes, is_live, select_own_workloads
 from ._context import Context, list_own_tasks
 from ._guards import find_suspension, refuse_expired, refuse_restore_on_dead_node, require_uploads, warn_of_takeovers

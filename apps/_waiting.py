@@ -13,9 +13,8 @@ from ..models.documents import Data, Reservation
 from ..models.manager import Manager
 from ..models.replies import ReservationWithHistory, ReservationWithStatus, Status, StatusSite, StatusWorkload
 from ..rules.status._labels import AppLabel
-from ..rules.status._phases import read_phase
 from ..rules.status._updates import advise_on_updates
-from ..rules.status._workloads import refine_status
+from ..rules.status._workloads import read_phase, refine_status
 from ..words import as_sentence, is_in
 from ._app import App, describe_absent_nodes, find_absent_nodes, is_live, label_workload, read_app
 from ._errors import Cancelled, Failure, NotServed, WorkloadsFailed

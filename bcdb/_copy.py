@@ -30,11 +30,11 @@ from .tables._archive import (
     entries_of,
     store_entry,
 )
-from .tables._lineage import CopyMark, count_changes, empty_tables, read_copy_mark, write_copy_mark
 from .tables._reader import TablesReader
-from .tables._records import DERIVED_COLLECTIONS, Progress, counted
+from .tables._records import DERIVED_COLLECTIONS, Progress, counted, encode
+from .tables._store_id import empty_tables
 from .tables._transaction import Transaction, fixed_fields
-from .tables._view import COUNTERS, View
+from .tables._view import COUNTERS, View, WritableView
 
 _BATCH_SIZE = 200  # how many differences are written in one change
 _encode_sorted = msgspec.msgpack.Encoder(order="deterministic").encode
@@ -45,6 +45,14 @@ class Copy(NamedTuple):
 
     entries: int
     changed: int
+
+
+class _CopyMark(msgspec.Struct, array_like=True, frozen=True):
+    """What the last copy has left in its target. It is an internal counter, so it is neither exported nor copied."""
+
+    source: bytes = b""  # identifies the store that was copied
+    source_changes: int = 0  # `_count_changes` of that store
+    checksum: int = 0  # of the target's entries; it no longer matches once something else has changed one
 
 
 class _Pair(NamedTuple):
@@ -77,7 +85,7 @@ def copy_store(source: Store, target: Store, progress: Progress | None = None, *
             this source have written the target, or if the source is a copy of what the target still holds.
     """
     with source._view() as ours:
-        origin = CopyMark(_identify(source, ours), count_changes(ours))
+        origin = _CopyMark(_identify(source, ours), _count_changes(ours))
         total = count_entries(ours)
         with target._view() as theirs:
             comparison = _compare(ours, theirs, progress)
@@ -91,6 +99,20 @@ def copy_store(source: Store, target: Store, progress: Progress | None = None, *
                 pass  # the differences cannot be written one after another
         _rewrite(target, ours, origin, progress, replace=replace)
         return Copy(total, total)
+
+
+def _read_copy_mark(view: View) -> _CopyMark:
+    stored = view.get(COUNTERS, keys.COPY_MARK)
+    return _CopyMark() if stored is None else msgspec.msgpack.decode(stored, type=_CopyMark)
+
+
+def _write_copy_mark(view: WritableView, mark: _CopyMark) -> None:
+    view.put(COUNTERS, keys.COPY_MARK, encode(mark))
+
+
+def _count_changes(view: View) -> int:
+    """Return a number that rises with each change of a document."""
+    return sum(keys.number(version) for _, version in view.scan(COUNTERS, *keys.VERSIONS))
 
 
 def _identify(store: Store, view: View) -> bytes:
@@ -150,7 +172,7 @@ def _can_become(found: Entry, wanted: Entry | None) -> bool:
     return isinstance(found, PendingEntry | DocumentEntry)
 
 
-def _find_loss(comparison: _Comparison, origin: CopyMark, ours: View, theirs: View) -> str:
+def _find_loss(comparison: _Comparison, origin: _CopyMark, ours: View, theirs: View) -> str:
     """Return the refusal of a copy that would erase data of the target, or "" if it would erase none."""
     if not comparison.overwritten:
         return ""
@@ -167,15 +189,15 @@ def _find_loss(comparison: _Comparison, origin: CopyMark, ours: View, theirs: Vi
     return f"{cause}; {advice}, which erases or overwrites {entries}"
 
 
-def _is_earlier_state(checksum: int, origin: CopyMark, ours: View, theirs: View) -> bool:
+def _is_earlier_state(checksum: int, origin: _CopyMark, ours: View, theirs: View) -> bool:
     """Return whether the source once held what the target holds now, so that only the source has changed since."""
-    if read_copy_mark(ours).checksum == checksum:  # the way back: the source began as a copy of the target
+    if _read_copy_mark(ours).checksum == checksum:  # the way back: the source began as a copy of the target
         return True
-    mark = read_copy_mark(theirs)
+    mark = _read_copy_mark(theirs)
     return mark.checksum == checksum and mark.source == origin.source and mark.source_changes <= origin.source_changes
 
 
-def _write_differences(target: Store, pairs: Iterator[_Pair], origin: CopyMark, checksum: int, *, is_own: bool) -> int:
+def _write_differences(target: Store, pairs: Iterator[_Pair], origin: _CopyMark, checksum: int, *, is_own: bool) -> int:
     """Write what differs in batches, and return how much that was.
 
     ``is_own`` says that all entries of the target come from the source. Then each batch leaves a mark, so that an
@@ -186,15 +208,15 @@ def _write_differences(target: Store, pairs: Iterator[_Pair], origin: CopyMark, 
     while batch := list(islice(differences, _BATCH_SIZE)):
         for key, wanted, found in batch:
             checksum ^= _hash_entry(key, found) ^ _hash_entry(key, wanted)
-        mark = msgspec.structs.replace(origin, checksum=checksum) if is_own else CopyMark()
+        mark = msgspec.structs.replace(origin, checksum=checksum) if is_own else _CopyMark()
         target.write(partial(_write_batch, batch, mark))
         changed += len(batch)
     last_mark = msgspec.structs.replace(origin, checksum=checksum)
-    target.write(lambda transaction: write_copy_mark(transaction._view, last_mark))
+    target.write(lambda transaction: _write_copy_mark(transaction._view, last_mark))
     return changed
 
 
-def _write_batch(batch: Sequence[_Pair], mark: CopyMark, transaction: Transaction) -> None:
+def _write_batch(batch: Sequence[_Pair], mark: _CopyMark, transaction: Transaction) -> None:
     """Write differences. Raises `Conflict` if the target has other data, or a unique value moved between batches."""
     transaction.note_derived(0)  # the source may lack derived documents
     for _, wanted, found in batch:  # delete first, which can free unique values
@@ -215,7 +237,7 @@ def _write_batch(batch: Sequence[_Pair], mark: CopyMark, transaction: Transactio
                 store_entry(transaction, wanted)
             case _:
                 raise Conflict("the target has data that the source never had")
-    write_copy_mark(transaction._view, mark)
+    _write_copy_mark(transaction._view, mark)
 
 
 def _refuse_changed(transaction: Transaction, wanted: Entry | None, found: Entry | None) -> None:
@@ -230,7 +252,7 @@ def _refuse_changed(transaction: Transaction, wanted: Entry | None, found: Entry
         raise Conflict("the target was changed during the copy")
 
 
-def _rewrite(target: Store, ours: View, origin: CopyMark, progress: Progress | None, *, replace: bool) -> None:
+def _rewrite(target: Store, ours: View, origin: _CopyMark, progress: Progress | None, *, replace: bool) -> None:
     """Replace everything in the target in one transaction. It is compared again first, while nobody can write it."""
     with target._writing() as theirs:
         if not replace and (refusal := _find_loss(_compare(ours, theirs, progress), origin, ours, theirs)):
@@ -241,4 +263,4 @@ def _rewrite(target: Store, ours: View, origin: CopyMark, progress: Progress | N
         for key, entry in counted(entries_of(ours), progress, count_entries(ours)):
             store_entry(transaction, entry)
             checksum ^= _hash_entry(key, entry)
-        write_copy_mark(theirs, msgspec.structs.replace(origin, checksum=checksum))
+        _write_copy_mark(theirs, msgspec.structs.replace(origin, checksum=checksum))

@@ -18,8 +18,8 @@ from ..errors import Conflict, InputError, NotFound, Unavailable, WorkloadManage
 from . import _files as files
 from ._lmdb import LmdbTables, LmdbView, refuse_open, translated
 from .tables import _keys as keys
-from .tables._lineage import new_store_id
 from .tables._records import Progress
+from .tables._store_id import new_store_id
 from .tables._transaction import TablesTransaction
 from .tables._view import COUNTERS, PENDING
 from .tables._writer import wait_for_closing

@@ -10,7 +10,7 @@ from psycopg import errors
 
 from ...errors import InputError, NotFound
 from ..tables._keys import STORE_ID
-from ..tables._lineage import new_store_id
+from ..tables._store_id import new_store_id
 from ._connections import SCAN_TIMEOUT, Connection, Connections, translated
 
 LAYOUT = 13  # the version of the tables

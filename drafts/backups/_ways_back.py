@@ -9,8 +9,8 @@ from ...rules import options_of, parse_gwid
 from ...rules.hosting._signed_text import NEEDS_SNAPSHOT, append_field
 from ...rules.reservation._reports import read_backup_report
 from ...rules.status._backups import is_failed_backup
+from ...rules.status._earlier_versions import runs_earlier_version
 from ...rules.status._updates import describe_kept_shares, list_writable_shares, select_versions
-from ...rules.status._workloads import runs_earlier_version
 from ...words import moment, time_left
 from ..inputs._types import as_signed
 from ..revisions._propose import Change

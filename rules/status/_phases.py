@@ -1,18 +1,14 @@
 """The phase and the running revision of a workload (``docs/reference/lists.md``), and the damage of its backups.
 
-Nodes and servers up to 0.20 send no such fields. For those, this module derives them from the words of a message, or
-from the history. No other module does that.
+Nodes and servers up to 0.20 send no such fields. For those, this module derives them from the words of a message.
+No other module does that.
 """
 
 import re
-from collections.abc import Sequence
-from typing import Protocol
 
 from ...models.documents import Result
-from ...models.replies import Revision
 from ..hosting._uploads import AWAITS_UPLOAD
 from ..reservation._backups import DAMAGED, REPAIRED
-from ..reservation._formats import parse_gwid
 from ..reservation._options import ContainerReport
 from ..reservation._terms import Stage
 
@@ -27,23 +23,6 @@ _OWN_WORDS = re.compile(
     r"it ran out of memory|it ended with code [0-9]{1,3}|its health check (fails|did not pass|has not passed)"
     r"|it does not listen on (its published port [0-9]{1,5}|any port)|its program has ended"
 )
-
-
-class _Status(Protocol):
-    """The status of a workload, on the server or in a reply."""
-
-    @property
-    def workload_id(self) -> str: ...
-    @property
-    def status(self) -> str: ...
-    @property
-    def message(self) -> str: ...
-    @property
-    def phase(self) -> str: ...
-    @property
-    def revision(self) -> int: ...
-    @property
-    def running_revision(self) -> int: ...
 
 
 def decide_run(
@@ -79,44 +58,9 @@ def decide_phase(status: str, reported: str, message: str) -> str:
     return status
 
 
-def read_phase(workload: _Status) -> str:
-    """Return the phase of a workload, from a server of any version."""
-    return workload.phase or decide_phase(workload.status, "", workload.message)
-
-
-def list_earlier_revisions(workload: _Status, history: Sequence[Revision]) -> list[int]:
-    """Return the revisions that have the earlier version which a service runs. The list is empty if none is certain.
-
-    The first is the one that its node names. The last is the latest in which the service ran, whose signature can be
-    that of a newer key.
-    """
-    numbers = [past.number for past in history if past.number == workload.running_revision]
-    service_id = parse_gwid(workload.workload_id).workload_id
-    last_run = find_last_run(history, service_id)
-    if not workload.running_revision and _may_run_later_version(history, service_id, last_run):
-        return []
-    if last_run and last_run > workload.running_revision:
-        numbers.append(last_run)
-    return numbers
-
-
-def find_last_run(history: Sequence[Revision], service_id: int) -> int:
-    """Return the latest revision in which a service has run as it was signed; 0 if there is none."""
-    prefix = f"{service_id}="
-    good = [past for past in history if past.outcome == "ok" or any(image.startswith(prefix) for image in past.images)]
-    return max((past.number for past in good), default=0)
-
-
-def _may_run_later_version(history: Sequence[Revision], service_id: int, number: int) -> bool:
-    """Return whether a version after some revision can have passed its trial, and crashed before the next one came."""
-    later = [revision for revision in history if revision.number > number and revision.since]
-    changes = [revision for revision in later if any(step.workload_id == service_id for step in revision.plan)]
-    return any(revision.outcome == "failed" for revision in changes[:-1])
-
-
-def lacks_health_advice(workload: _Status) -> bool:
+def tells_of_failed_health_check(message: str) -> bool:
     """Return whether a node up to 0.20 has ended a new version for its health check. Later ones say what to do."""
-    return workload.running_revision in (0, workload.revision) and workload.message.startswith(NOT_HEALTHY)
+    return message.startswith(NOT_HEALTHY)
 
 
 def read_damage(reported: str, failure: str) -> str:

@@ -13,7 +13,7 @@ from ...schema import brief
 from ...words import moment, time_left
 from ..reservation._formats import parse_gwid
 from ..reservation._options import WorkloadOptions
-from ._phases import lacks_health_advice
+from ._phases import tells_of_failed_health_check
 from ._workloads import WorkloadStatus, refine_status
 
 ON_TRIAL = "on_trial"
@@ -92,7 +92,7 @@ def advise_on_updates(
                 commands[f"rollback {app}"] = "To run the earlier version on the data as it is now"
         elif update.backup or update.is_unsaved:
             sentences.append(f"The update of {service} may have changed its data.")
-        if lacks_health_advice(status):
+        if status.running_revision in (0, status.revision) and tells_of_failed_health_check(status.message):
             sentences.append(f"If {service} needs longer, as for a migration, give its healthcheck a start_period.")
         sentences += _describe_gaps(update)
         if update.backup:

@@ -21,7 +21,7 @@ from ..reservation._partial_ends import has_ended_on
 from ..reservation._reports import full_volumes, read_reported_address, report_of
 from ..reservation._suspensions import is_wholly_suspended, list_expired_farmers
 from ..reservation._terms import Stage
-from ._phases import decide_run, read_phase
+from ._phases import decide_phase, decide_run
 
 _CHANGING = (Purpose.change, Purpose.change_paid)
 _NO_STAGE = Stage()
@@ -114,17 +114,17 @@ def list_ended_nodes(workloads: Sequence[StatusWorkload]) -> set[str]:
     return {workload.node_id for workload in workloads if workload.ended or workload.status == "deleted"}
 
 
+def read_phase(workload: WorkloadStatus | StatusWorkload) -> str:
+    """Return the phase of a workload, from a server of any version."""
+    return workload.phase or decide_phase(workload.status, "", workload.message)
+
+
 def refine_status(workload: WorkloadStatus | StatusWorkload) -> str:
     """Return the status of a workload, but ``late`` or ``pending`` for an error that may pass by itself."""
     phase = read_phase(workload)
     if phase == "late":
         return "late"
     return "pending" if phase == "restarting" else workload.status
-
-
-def runs_earlier_version(workload: WorkloadStatus | StatusWorkload) -> bool:
-    """Return whether the signed version of a workload has failed or has not begun, so that an earlier one stays."""
-    return workload.reverted or 0 < workload.running_revision < workload.revision
 
 
 def summarize_workload(workload: StatusWorkload) -> str:

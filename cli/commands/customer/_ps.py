@@ -168,7 +168,7 @@ def _say_exits(session: Session, name: str, uptime: Uptime, *, show_all: bool) -
 
 def _find_images(session: Session, reply: ReservationWithStatus, services: Sequence[Service]) -> dict[str, str]:
     """Return the image of each service by its global id: the one that its node runs, if that is known."""
-    from ....rules.status._workloads import runs_earlier_version  # slow to load
+    from ....rules.status._earlier_versions import runs_earlier_version  # slow to load
 
     behind = [service.status for service in services if runs_earlier_version(service.status)]
     images = {each.status.workload_id: each.container.flist for each in services if each.status not in behind}
