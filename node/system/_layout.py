@@ -1,5 +1,6 @@
 """The version of a node's folder. A folder without one is of layout 1, which releases up to 0.10 wrote."""
 
+import threading
 from pathlib import Path
 
 from ...errors import Conflict
@@ -15,16 +16,18 @@ _WITH_POOL = 4
 """Only a node with a pool gets this one. An earlier version would give its volumes empty disks."""
 _WITH_NEW_MOUNTS = 5
 """Only for a node with an owner, or with the file of a volume mounted. An earlier version cannot read such mounts."""
+_LOCK = threading.Lock()  # containers start side by side
 
 
 def claim_layout(folder: Path, *, has_pool: bool = False, has_new_mounts: bool = False) -> None:
     """Mark a node's folder as one of this layout, or raise `Conflict` if a later release has written it."""
     file = make_traversable(folder) / "layout"
-    found = file.read_text("ascii", "replace").strip() if file.exists() else "1"
-    if not found.isdecimal() or int(found) > _WITH_NEW_MOUNTS:
-        raise Conflict(f"{folder} is the folder of a later version of the node; install that version again")
     layout = _WITH_POOL if has_pool else LAYOUT
     if has_new_mounts:
         layout = _WITH_NEW_MOUNTS
-    if int(found) < layout:
-        replace_private_file(file, f"{layout}\n".encode())
+    with _LOCK:
+        found = file.read_text("ascii", "replace").strip() if file.exists() else "1"
+        if not found.isdecimal() or int(found) > _WITH_NEW_MOUNTS:
+            raise Conflict(f"{folder} is the folder of a later version of the node; install that version again")
+        if int(found) < layout:
+            replace_private_file(file, f"{layout}\n".encode())
