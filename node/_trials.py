@@ -20,7 +20,7 @@ def refuse_full_pool(tasks: Tasks, changes: Sequence[Versions]) -> None:
         runs = task is not None and task.state == "ok" and not task.is_finished
         if not runs or workload.options.stopped or not is_pooled(workload.folder / "disk"):
             continue
-        if find_pool(workload.folder).is_full() and is_update((earlier, workload)):
+        if is_update((earlier, workload)) and not find_pool(workload.folder).has_room_for_start(workload.folder.name):
             raise RuntimeError(f"its update has not begun, as it would have no room; {MAKE_ROOM}")
 
 

@@ -27,6 +27,7 @@ _SPARE_INODES = 2000  # ext4 reserves none for root
 _INODES_FOR_A_START = 30
 _FEW_BYTES = 64 * 2**20
 _FEW_INODES = 2000
+_BYTES_FOR_A_START = 2**20
 _REMOVE_TIMEOUT = 3600.0  # seconds
 MAKE_ROOM = "delete something in the pool of its node, or enlarge that with --pool"
 
@@ -53,6 +54,13 @@ class Pool:
         """Return whether apps have hardly any bytes or inodes left in it."""
         status = os.statvfs(self.mountpoint)
         return status.f_bavail * status.f_frsize < _FEW_BYTES or status.f_ffree < _FEW_INODES
+
+    def has_room_for_start(self, name: str) -> bool:
+        """Return whether a program could write at its start. A new root may free what its folder takes."""
+        status = os.statvfs(self.mountpoint)
+        if status.f_bavail * status.f_frsize >= _BYTES_FOR_A_START and status.f_ffree >= _INODES_FOR_A_START:
+            return True
+        return self.count_bytes([name])[name] >= _FEW_BYTES or self.count_files([name])[name] >= _FEW_INODES
 
     def open(self, size: int) -> None:
         """Mount it, after creating it or growing it to ``size`` bytes. With 0, only one that exists is mounted."""

@@ -4,6 +4,7 @@ import os
 import shlex
 
 import pytest
+from support.machines.images import busybox
 from support.machines.real_node import pool_of
 from support.waiting import TIMEOUT, until
 
@@ -90,6 +91,14 @@ def test_a_deploy_works_while_a_log_outside_of_any_volume_fills_the_pool_and_fre
     alice.type("up --yes")
     alice.await_letter()
     until(lambda: not alice.find_node().warnings, "the end of the warning")
+
+
+def test_an_update_works_while_the_files_of_its_own_container_fill_the_pool(alice):
+    assert "No space left" in alice.inside(f"cd /tmp; {FILL}")
+    alice.grid.registry.push("example/other:2", busybox({"/new": ""}))
+    alice.write("compose.yaml", COMPOSE.replace("busybox:1", "example/other:2"))
+    alice.type("up --yes")
+    alice.await_letter()
 
 
 def test_many_deploys_of_her_code_fill_neither_the_pool_nor_the_space_for_images(alice):
