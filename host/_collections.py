@@ -23,9 +23,7 @@ _UNPREFIXED = (
 )
 """The host's collections without `HOST_PREFIX`. Add none: a released package can have any other name."""
 
-_CLAIMABLE = {"public_names": str, "user_keys": int}
-"""The host's collections that a released package can have claimed, too, with the type of the host's keys."""
-
+_NAME_DIGEST = re.compile(r"[0-9a-f]{32}")
 _DAILY_SUBJECT = re.compile(r"newcomers|deposits of \d+")
 _TIME = re.compile(rb"\d{10}")
 
@@ -41,11 +39,18 @@ def guard_collection(name: str, key: Key) -> None:
     A package can also run our code with its context, as in a subclass of one of our actors. So the module that has
     called the transaction decides. This prevents accidents; a package can do all that its process can.
     """
-    if not is_host_collection(name) and not isinstance(key, _CLAIMABLE.get(name, ())):
+    if not is_host_collection(name) and not _is_host_key(name, key):
         return
     module = sys._getframe(2).f_globals.get("__name__", "")  # noqa: SLF001 - documented, in spite of its name
     if not module.startswith("workloadmanager."):
         raise PermissionDenied(f'the collection "{name}" belongs to the host; use context.model, or another name')
+
+
+def _is_host_key(collection: str, key: Key) -> bool:
+    """Return whether a key can be the host's, in the two of its collections that a released package can have, too."""
+    if isinstance(key, str):
+        return collection == "public_names" and bool(_NAME_DIGEST.fullmatch(key))
+    return collection == "user_keys"
 
 
 def vacate_collections(store: Store, claimed: Container[str] = ()) -> None:
