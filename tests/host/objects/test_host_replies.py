@@ -1,0 +1,98 @@
+"""No reply of a package has a stored field that the block ``out`` of its call does not declare."""
+
+import msgspec
+import pytest
+
+import workloadmanager
+from workloadmanager.errors import Internal
+
+MODELS = """\
+@url = tfgrid.club.account.1
+email = (email)
+password_ = (S)
+role = "guest,member" (E)
+card = (O) !tfgrid.club.card.1
+
+@url = tfgrid.club.card.1
+bank = (S)
+number = (S)
+
+@url = tfgrid.club.profile.1
+email = (email)
+
+@url = tfgrid.club.bank.1
+bank = (S)
+"""
+ACTOR = '''\
+from dataclasses import make_dataclass
+from msgspec.structs import replace
+from workloadmanager.actors import Access, CallActor
+from workloadmanager.schema import to_dict
+
+class ClubShow(CallActor):
+    """Show an account.
+
+    ```in
+    ```
+
+    ```out
+    {out}
+    ```
+    """
+    _access = Access.session
+
+    def club_show(self):
+        accounts = self._context.model("tfgrid.club.account.1")
+        ann = accounts.new(email="ann@example.org", password_="secret", role="member", card={{"bank": "Hill"}})
+        ann.card.number = "4711"
+        accounts.save(ann).result()
+        return {reply}
+'''
+PROFILE = {"email": "ann@example.org"}
+PROFILES = "members = (LO) !tfgrid.club.profile.1"
+
+
+@pytest.fixture
+def open_club(start, write_package):
+    def open_one(out, reply, **options):
+        files = {"models/club.toml": MODELS, "actors/show.py": ACTOR.format(out=out, reply=reply)}
+        return start(packages=[write_package("club", files)], **options)
+
+    return open_one
+
+
+@pytest.mark.parametrize(
+    ("out", "reply", "expected"),
+    [
+        ("", "accounts.delete(1)", {}),
+        ("email = (S)", "accounts.save(ann)", PROFILE),
+        ("email = (S)", "accounts.find()", [PROFILE]),
+        ("email = (I)", "ann", PROFILE),
+        ("!tfgrid.club.profile.1", "ann", {**PROFILE, "id": 1}),
+        ("!tfgrid.club.profile.1", "to_dict(ann)", {**PROFILE, "id": 1}),
+        ('role = "member,guest" (E)', "ann", {"role": 0}),
+        ("card = (O) !tfgrid.club.bank.1", "ann", {"card": {"bank": "Hill"}}),
+        (PROFILES, "{'members': [ann], 'first': ann}", {"members": [{**PROFILE, "id": 1}], "first": {}}),
+        (PROFILES, "replace(self._output.new(), members=[ann])", {"members": [{**PROFILE, "id": 1}]}),
+        (PROFILES, "make_dataclass('Page', ['members'])([ann])", {"members": [{**PROFILE, "id": 1}]}),
+        ("card = (dict)", "ann", {"card": {"bank": "Hill", "number": "4711"}}),
+        ("", "{'done': True}", {"done": True}),
+        ("", "None", None),
+    ],
+)
+def test_a_reply_is_cut_down_to_what_its_call_declares(open_club, out, reply, expected):
+    assert msgspec.to_builtins(open_club(out, reply).club_show()) == expected
+
+
+def test_a_client_and_a_proxy_get_no_more_than_the_handle(open_club):
+    manager = open_club("email = (S)", "accounts.delete(ann.id)", gedis="tcp://127.0.0.1:0")
+    with workloadmanager.connect(manager.addresses[0]) as client:
+        assert client.call("tfgrid.club.club_show") == PROFILE
+    assert msgspec.to_builtins(manager.actors["club_show"].proxy().club_show().get()) == PROFILE
+
+
+def test_a_reply_that_contains_itself_is_an_error_and_the_actor_goes_on(open_club):
+    manager = open_club("", "(loop := []).append(loop) or loop")
+    for _ in range(2):
+        with pytest.raises(Internal):
+            manager.club_show()
