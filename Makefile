@@ -190,7 +190,8 @@ LIBRARY_TESTS := tests/schema tests/rules tests/actors tests/bcdb/test_bcdb_arch
 	tests/cli/keys/test_cli_keys.py tests/cli/customer/test_cli_order_files.py tests/cli/operator/test_cli_shell.py \
 	tests/client/test_client_calls.py tests/server/test_notifications.py tests/web/test_web_person.py
 GEVENT_TESTS := $(foreach name,at_once calls_life calls_register lists runtime,tests/actors/test_$(name).py) \
-	$(foreach name,embedding handle models python_values subscriptions,tests/host/test_host_$(name).py) \
+	$(foreach name,embedding handle python_values subscriptions,tests/host/test_host_$(name).py) \
+	tests/host/objects/test_host_models.py \
 	$(foreach name,limits login server server_tls,tests/server/gedis/test_gedis_$(name).py) \
 	tests/server/test_service_http.py tests/server/test_waiting_polls.py tests/server/http/test_http_events.py \
 	tests/client/test_client_calls.py tests/client/test_client_node_agent.py tests/bcdb/test_bcdb_upgrade.py

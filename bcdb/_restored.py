@@ -6,6 +6,7 @@ Such a store has forgotten ids that nodes, services and bank transfers still use
 import secrets
 
 from .tables._reader import Reader
+from .tables._records import MODEL_VERSIONS
 from .tables._transaction import Transaction
 
 _RESTORED = "restored_up_to"  # a counter: the last reservation id that the latest restore has skipped
@@ -22,12 +23,14 @@ _SKIPPED_USERS = range(1_000, 3_000)
 
 
 def mark_restored(transaction: Transaction) -> None:
-    """Move the ids of users, farms and reservations ahead, and note that the operator has to confirm the restore."""
+    """Move the ids of users, farms, reservations and objects ahead, and note that the operator has to confirm this."""
     skips = {
         "user": secrets.choice(_SKIPPED_CYCLES) * _UID_CYCLE + secrets.choice(_SKIPPED_USERS),
         "farm": secrets.choice(_SKIPPED_IDS),
         "reservation": secrets.choice(_SKIPPED_IDS),
     }
+    for collection, _ in transaction.documents(MODEL_VERSIONS):
+        skips[str(collection)] = secrets.choice(_SKIPPED_IDS)
     for counter, skip in skips.items():
         transaction.raise_number(counter, transaction.number(counter) + skip)
     transaction.raise_number(_RESTORED, transaction.number("reservation"))

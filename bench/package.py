@@ -6,6 +6,7 @@ import json
 import random
 import subprocess
 import sys
+import tracemalloc
 from collections.abc import Iterator
 from functools import partial
 from pathlib import Path
@@ -50,6 +51,14 @@ def measure_package(folder: Path, rounds: int, stored: int) -> Iterator[Row]:
         for field, what in (("name", "one object by a unique field"), ("shelf", "ten objects by an indexed field")):
             found = take_turns(rounds, partial(_search, large, stored, field), partial(_search, small, SMALL, field))
             yield compared(f"`find` {what}: {stored:,} stored, beside {SMALL:,}", found, "≤ 1.5", table="growth")
+        found = take_turns(
+            rounds, partial(_join, large, stored, ("state", "shelf")), partial(_join, large, stored, ("shelf", "state"))
+        )
+        what = f"`find` by a common and a rare value, beside the other order: {stored:,} stored"
+        yield compared(what, found, "≤ 2", table="growth")
+        found = [(_trace_count(large, stored), _trace_count(small, SMALL)) for _ in range(rounds)]
+        what = f"memory of `count`: {stored:,} stored, beside {SMALL:,}"
+        yield compared(what, found, "≤ 1.5", unit="{:,.0f} bytes".format, table="growth")
     usual, longest = zip(*(_run_host(folder / f"host{number}") for number in range(rounds)), strict=True)
     yield without_budget("gevent: all greenlets stand still for a registration", usual)
     yield without_budget("the longest of 200", longest)
@@ -57,12 +66,12 @@ def measure_package(folder: Path, rounds: int, stored: int) -> Iterator[Row]:
 
 def _make_fields(number: int, size: int) -> dict[str, object]:
     """The objects of one shelf are spread over the whole store."""
-    return {"name": f"item {number}", "shelf": number % (size // SHELF_SIZE), "note": "x" * 200}
+    return {"name": f"item {number}", "shelf": number % (size // SHELF_SIZE), "state": "new", "note": "x" * 200}
 
 
 def _fill(store: Store, size: int) -> Model:
     registry = Registry()
-    registry.add_text(f"@url = {URL}\n&name = (S)\nshelf** = (I)\nnote = (S)")
+    registry.add_text(f'@url = {URL}\n&name = (S)\nshelf** = (I)\nstate** = "new,sold" (E)\nnote = (S)')
     items = Model(store, registry, URL, package="shop")
 
     def save_from(first: int, transaction: Transaction) -> None:
@@ -80,6 +89,22 @@ def _search(items: Model, size: int, field: str) -> float:
 
     values = [_make_fields(random.randrange(size), size)[field] for _ in range(SEARCHES)]
     return timed(1, values, find)[0]
+
+
+def _join(items: Model, size: int, names: tuple[str, ...]) -> float:
+    def find(fields: dict[str, object]) -> None:
+        assert len(items.find({name: fields[name] for name in names})) == SHELF_SIZE
+
+    return timed(1, [_make_fields(random.randrange(size), size) for _ in range(SEARCHES)], find)[0]
+
+
+def _trace_count(items: Model, size: int) -> float:
+    """Return the most bytes that Python holds while it counts all objects, with and without an index."""
+    tracemalloc.start()
+    assert items.count() == items.count(state="new") == size
+    _, peak = tracemalloc.get_traced_memory()
+    tracemalloc.stop()
+    return peak
 
 
 def _run_host(store: Path) -> list[float]:

@@ -64,6 +64,18 @@ class Records(dict[str, PackageRecord]):
     def __repr__(self) -> str:
         return f"<packages: {'; '.join(map(str, self.values()))}>"
 
+    def describe_failures(self, *, has_reasons: bool = True) -> str:
+        """Return a clause for each package that has failed, to follow the message that a call is unknown.
+
+        Reasons can have paths and data, so they are not for clients.
+        """
+        clauses = []
+        for record in list(self.values()):
+            if record.status is PackageStatus.FAILED:
+                reason = record.reason if has_reasons else "the log of the server says why"
+                clauses.append(f"; the package {record.name} has failed to start: {reason}")
+        return "".join(clauses)
+
     def keep(self, record: PackageRecord) -> None:
         """Add a record. It replaces an earlier one of the same package."""
         is_taken = record.name in self and self[record.name].root != record.root

@@ -251,6 +251,10 @@ def normalized_amount(value: object) -> str:
     """Return the normal spelling of an amount or a number."""
     if isinstance(value, str):
         return str(_parse_amount(checked_text(value)))
+    if isinstance(value, Decimal):
+        if not value.is_finite() or abs(value.adjusted()) > _MAX_DIGITS:
+            raise Refusal(f"must be a number of at most {_MAX_DIGITS} digits")
+        return str(_parse_amount(str(Numeric(value))))
     number = finite(value)
     digits = format(Decimal(value if isinstance(value, int) else repr(number)), "f")
     if len(digits) > _MAX_DIGITS:

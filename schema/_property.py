@@ -228,6 +228,17 @@ def read_lines(draft: Draft, objects_of: ObjectsOf, problems: list[Problem]) -> 
     return tuple(found.values()), "\n".join(text)
 
 
+def read_property(name: str, expression: str) -> Property:
+    """Return the property with a valid expression, outside of any registry. It cannot convert nested objects."""
+
+    def objects_of(url: str) -> Kind:
+        kind = Kind("O", object)
+        kind.url = url
+        return kind
+
+    return _read_property(Entry(name, expression, "", 0), name, "", objects_of)
+
+
 def _split_key(key: str) -> tuple[int | None, str, str]:
     """Split the key of a property into its number, its name and its index marker."""
     match = _KEY.fullmatch(key)

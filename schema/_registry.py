@@ -300,6 +300,8 @@ class Registry:
         registered = []
         for schema in schemas:
             schema.has_id = all_ids or (documents and schema.url not in embedded)
+            schema.is_storable = all_ids
+            schema.is_part = all_ids and schema.url in embedded
             known = self._by_md5.setdefault(schema.md5, schema)
             before = self._by_url.get(schema.url, known)
             self._by_url[schema.url] = known

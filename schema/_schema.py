@@ -5,7 +5,6 @@ from __future__ import annotations
 import json
 import threading
 from collections.abc import Callable, Mapping
-from copy import deepcopy
 from dataclasses import dataclass, field
 from functools import cached_property
 from typing import Any, Literal, TypeVar
@@ -18,7 +17,7 @@ from ..released import with_released
 from ._conversion import MAXIMUM_DEPTH, Conversion, Refusal, Value, check_size, closest_field, field_name, shown
 from ._kinds import ID, Kind, run_hook, show_unchanged
 from ._property import Property
-from ._structs import StructType, is_secret, make_struct
+from ._structs import StructType, is_secret, make_struct, read_origin, set_origin
 
 _ENCODER = msgspec.msgpack.Encoder()
 _JSON = json.JSONEncoder(ensure_ascii=False, allow_nan=False)
@@ -45,6 +44,8 @@ class Schema:
     source: str  # the name of the file or text it comes from
     line: int = 0  # the line of its url there, from 1; 0 if there is none
     has_id: bool = field(default=False, init=False)  # whether its objects are documents, which can have an ``id``
+    is_storable: bool = field(default=False, init=False)  # whether it is a model of a package
+    is_part: bool = field(default=False, init=False)  # whether it is such a model, and another one refers to it
     maker: StructMaker
     clock: Callable[[], int] | None
 
@@ -113,7 +114,7 @@ class Schema:
         if not parsed:
             check_size(value, path=path)
         own = self.maker.of(self)
-        if own.is_plain:  # msgspec is fast, and most data is valid
+        if own.is_plain and not (own.has_parts and unknown == "ignore"):  # msgspec is fast, and most data is valid
             try:
                 plain = self._without_unknown(value) if unknown == "ignore" else value
                 return own.convert(msgpack.packb(plain, strict_types=True))
@@ -136,6 +137,8 @@ class Schema:
     def read_object(self, value: object, conversion: Conversion, place: str) -> Value:
         """Create an object within a conversion, which records the errors of its fields under the path ``place``."""
         fields = self._fields_of(value)
+        if self.is_part and conversion.unknown == "ignore" and isinstance(value, Mapping):
+            fields = _drop_foreign_id(fields, is_nested=conversion.depth > 0)
         if conversion.depth >= MAXIMUM_DEPTH:
             raise Refusal(f"must not be nested more than {MAXIMUM_DEPTH} deep")
         conversion.depth += 1
@@ -152,7 +155,10 @@ class Schema:
                 values[str(name)] = converted
         conversion.quotes = quotes
         conversion.depth -= 1
-        return self.type(**values)
+        made = self.type(**values)
+        if self.is_storable:
+            set_origin(made, read_origin(value))
+        return made
 
     def _fields_of(self, value: Value) -> Mapping[Any, object]:
         schema = getattr(type(value), "__schema__", None)
@@ -256,6 +262,10 @@ class Schema:
         elif name == "id":
             reason = "another schema refers to it, or it belongs to a call"
             raise AttributeError(f"{self.url} has no id, as {reason}; declare a property for the number")
+        elif self.is_storable:  # its objects have a ``__dict__`` for their origin
+            raise AttributeError(f"'{type(obj).__name__}' object has no attribute '{name}'")
+        if name == "id":
+            set_origin(obj, "")
         msgspec.Struct.__setattr__(obj, name, value)
 
 
@@ -285,6 +295,7 @@ class CompiledType:
 
     type: StructType
     is_plain: bool = False  # whether msgspec can convert to it: no random defaults, and no loops
+    has_parts: bool = False  # whether `Schema.is_part` is true of it, or of a type in it
 
     @cached_property
     def decode(self) -> Callable[[bytes], Any]:
@@ -333,17 +344,26 @@ class StructMaker:
             "__doc__": schema.help or None,
             "__setattr__": lambda made, name, value: schema.assign(made, name, value),
             "__reduce__": lambda made: self._reduce(made),
-            "__deepcopy__": lambda made, memo: type(made)(**deepcopy(msgspec.structs.asdict(made), memo)),
         }
         made = new[schema.md5] = CompiledType(
-            make_struct(schema.url, schema.properties, names, members, has_id=schema.has_id)
+            make_struct(
+                schema.url, schema.properties, names, members, has_id=schema.has_id, has_origin=schema.is_storable
+            )
         )
         parts = {names[name]: self._make(target, new) for name, target in targets.items()}
         for name, part in parts.items():
             setattr(made.type, name, part.type)
         is_drawn = any(member.kind.draws for member in schema.properties)
         made.is_plain = not is_drawn and all(part.is_plain for part in parts.values())
+        made.has_parts = schema.is_part or any(part.has_parts for part in parts.values())
         return made
+
+
+def _drop_foreign_id(fields: Mapping[Any, object], *, is_nested: bool) -> Mapping[Any, object]:
+    """Return the data of a part without an id of another service. Only a number at the top can be one of ours."""
+    if not is_nested and str(fields.get("id")).isdecimal():
+        return fields
+    return {name: value for name, value in fields.items() if name != "id"}
 
 
 def _json_text(obj: Value) -> str:

@@ -23,7 +23,13 @@ MASK = "********"
 
 
 def make_struct(
-    url: str, properties: Iterable[Property], names: dict[str, str], members: Mapping[str, object], *, has_id: bool
+    url: str,
+    properties: Iterable[Property],
+    names: dict[str, str],
+    members: Mapping[str, object],
+    *,
+    has_id: bool,
+    has_origin: bool,
 ) -> StructType:
     """Create a type with more ``members``. ``names`` has the names of the types of nested objects, by property."""
 
@@ -53,12 +59,35 @@ def make_struct(
         name if name.isidentifier() else f"Schema{name}",
         fields,
         module="workloadmanager.schema",
-        namespace={**members, "__repr__": _describe, "__rich_repr__": _fields_without_secrets},
+        namespace={**members, **_COPYING, "__repr__": _describe, "__rich_repr__": _fields_without_secrets},
         kw_only=True,
+        dict=has_origin,
         forbid_unknown_fields=True,
         repr_omit_defaults=not is_call,
     )
     return struct
+
+
+def read_origin(obj: object) -> str:
+    """Return the package that has given an object its id, or "". Packages can share a type, but not their ids."""
+    return getattr(obj, "__origin_package__", "")
+
+
+def set_origin(obj: object, package: str) -> None:
+    """Note which package has given an object its id. Only the objects of packages' models can hold that."""
+    if hasattr(obj, "__dict__"):
+        vars(obj)["__origin_package__"] = package
+
+
+def _copy_object(made: msgspec.Struct, memo: dict[int, object] | None = None) -> msgspec.Struct:
+    """Return a copy with the same origin. With the ``memo`` of `copy.deepcopy`, it is a deep one."""
+    fields = msgspec.structs.asdict(made)
+    twin = type(made)(**(fields if memo is None else copy.deepcopy(fields, memo)))
+    set_origin(twin, read_origin(made))
+    return twin
+
+
+_COPYING = {"__copy__": _copy_object, "__deepcopy__": _copy_object}
 
 
 class _Placeholder(str):

@@ -22,6 +22,9 @@ Progress = Callable[[int, int], None]
 HOST_PREFIX = "workloadmanager:"
 """Begins the name of each new collection or counter of the host. No package can claim such a name."""
 
+MODEL_VERSIONS = f"{HOST_PREFIX}model_version"
+"""The collection that has, for each collection of a package's objects, the version of their model."""
+
 DERIVED_COLLECTIONS = (
     "customer_borrower",
     "customer_free",

@@ -80,19 +80,22 @@ def names_at_hand() -> dict[str, Any]:
     return names | {"package": package, "j": j, "errors": errors, "signing": signing, "fields": fields}
 
 
-def run(session: Session, code: str) -> int:
+def run(session: Session, code: str, packages: Sequence[str]) -> int:
     """Run code, or stdin, or a prompt if stdin is a terminal; return the exit status.
 
-    ``wm`` is a client of the session's server. Without a server, it is a workload manager that starts here if a store
-    or settings are given.
+    ``wm`` is a client of the session's server. Without a server, it is a workload manager that starts here if a store,
+    settings or the folders of packages are given.
     """
     names = names_at_hand()
     with ExitStack() as stack:
         stack.callback(package.stop)
         if session.server is not None:
+            if packages:
+                raise Misuse("--packages runs packages here, and not in a server; name its store with --store")
             names["wm"] = session.manager
-        elif session.option("store") is not None or session.configuration or session.settings():
-            names["wm"] = package.workloadmanager.start(session.option("store"), **session.settings())
+        elif session.option("store") is not None or session.configuration or session.settings() or packages:
+            store = session.option("store")
+            names["wm"] = package.workloadmanager.start(store, packages=packages, **session.settings())
         if code:
             return _run(code, names, "<command>", show_last=True)
         if not sys.stdin.isatty():

@@ -95,6 +95,8 @@ COLUMNS: Sequence[Column[AttentionActor]] = (
 )
 Full = Annotated[bool, Option("--full", help="Check the whole store, even a large one.")]
 Code = Annotated[str, Option("-c", metavar="CODE", help="Run this code, print its value, and exit.")]
+PACKAGES = "Also run the package in this folder. Can be repeated."
+Packages = Annotated[list[str] | None, Option("--packages", metavar="FOLDER", help=PACKAGES)]
 CALL_TIMEOUT = "The timeout of each call."
 CallTimeout = Annotated[float, Option("--timeout", "--patience", metavar="SECONDS", min=1, help=CALL_TIMEOUT)]
 Shell = StrEnum("Shell", ["bash", "zsh", "fish"])
@@ -196,15 +198,15 @@ def doctor(session: Session, *, full: Full = False) -> None:
     "< script.py",
     shared=NO_JSON,
 )
-def shell(session: Session, *, code: Code = "") -> None:
+def shell(session: Session, *, code: Code = "", packages: Packages = None) -> None:
     """Open a Python prompt with package, j, errors, signing and the models.
 
-    With --store, --config or --set, wm is a workload manager that starts here; with --connect, wm is a client of that
-    server. Without a terminal, the code on stdin runs. Leaving the shell stops everything that it started.
+    With --store, --config, --set or --packages, wm is a workload manager that starts here; with --connect, wm is a
+    client of that server. Without a terminal, the code on stdin runs. Leaving the shell stops all that it started.
     """
     from ._shell import run
 
-    raise typer.Exit(run(session, code))
+    raise typer.Exit(run(session, code, packages or ()))
 
 
 @command(

@@ -225,3 +225,16 @@ def test_a_terminal_gets_a_prompt(on_a_terminal, grid):
     answers = [("fields(Reservation)", "wm.phonebook.find('carol')"), ("pubkey", "exit")]
     status, seen = on_a_terminal("shell", "--store", str(grid / "store"), answers=answers)
     assert (status, "Traceback" in seen) == (0, False)
+
+
+def test_the_shell_shows_the_objects_of_a_package(cli, tmp_path):
+    folder = str(tmp_path / "shop")
+    assert cli("package", "new", "shop", "--folder", folder).status == 0
+    shell = ("shell", "--store", str(tmp_path / "store"), "--packages", folder, "-c")
+    assert cli(*shell, "wm.shop_add_item(name='tea')").status == 0
+    assert cli(*shell, "wm.model('tfgrid.shop.item.1').find()").out.split()[:4] == ["item", "1", "name", "tea"]
+
+
+def test_the_shell_cannot_add_a_package_to_a_server(cli):
+    finished = cli("shell", "--connect", "tcp://127.0.0.1:1", "--packages", "shop", "-c", "1")
+    assert (finished.status, "name its store with --store" in finished.err) == (2, True)

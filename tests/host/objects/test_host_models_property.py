@@ -2,6 +2,7 @@
 
 import io
 import itertools
+import re
 import subprocess
 import sys
 
@@ -13,7 +14,7 @@ import workloadmanager
 from workloadmanager.bcdb import is_folder, open_store, restore_store
 from workloadmanager.errors import Conflict, NotFound
 
-from .shops import ITEM, list_files, write_model
+from .shops import ITEM, list_files, save, write_model
 
 SAVER = f"""
 import itertools, sys
@@ -141,6 +142,10 @@ class Shop:
             restore_store(backup, self.path)
             self.restart()
             self.compare()
+            first_id = self.items.save({}).result().id
+            assert first_id > self.last_id + 10_000
+            self.items.delete(first_id).result()
+            self.last_id = first_id
         archive = io.BytesIO()
         self.manager.store.export(archive)
         archive.seek(0)
@@ -158,6 +163,7 @@ class Shop:
             ids = [number for number, fields in self.expected.items() if wanted.items() <= fields.items()]
             assert items.find(**wanted, limit=2) == [items.get(number) for number in ids[:2]]
             assert [item.id for item in items.find(**wanted, after=ids[0] if ids else 0)] == ids[1:]
+            assert items.count(**wanted) == len(ids)
         assert self.manager.store.check() == []
 
 
@@ -188,3 +194,59 @@ def test_a_model_holds_what_a_dictionary_would(new_path, write_package, rounds):
                 shop.compare()
     finally:
         shop.manager.stop()
+
+
+NAMES = st.lists(st.sampled_from(["new", "paid", "sent"]), min_size=1, unique=True)
+ENUMERATIONS = st.dictionaries(st.sampled_from(["state", "status"]), NAMES, min_size=1)
+SAVES = st.lists(st.tuples(st.integers(1, 3), st.integers(0, 2)), max_size=2)
+
+
+@pytest.mark.process
+@pytest.mark.parametrize("new_path", ["disk", "postgres"], indirect=True)
+@settings(max_examples=settings.default.max_examples // 4)
+@given(versions=st.lists(st.tuples(ENUMERATIONS, st.sampled_from(["{}", "{}**"]), SAVES), min_size=3, max_size=6))
+@example(
+    versions=[
+        ({"state": ["new", "paid"]}, "{}", [(1, 1)]),
+        ({"status": ["new", "paid"]}, "{}**", [(2, 1)]),
+        ({"state": ["paid", "new"]}, "{}", []),
+        ({"state": ["new", "paid", "sent"]}, "{}**", []),
+    ]
+)
+def test_no_changed_enumeration_or_renamed_field_changes_an_object_unannounced(
+    new_path, write_package, caplog, versions
+):
+    path = new_path()
+    saved = {}  # the names with which each object was saved
+    known = {}  # the last list of each field, from the first object on
+    for fields, marker, saves in versions:
+        caplog.clear()
+        lines = [f'{marker.format(field)} = "{",".join(names)}" (E)' for field, names in fields.items()]
+        expected = {
+            number: {field: values.get(field, known.get(field, names)[0]) for field, names in fields.items()}
+            for number, values in saved.items()
+        }
+        with workloadmanager.start(path, packages=[write_package("shop", list_files(lines))]) as manager:
+            if any(moves_a_name(values, known, fields) for values in expected.values()):
+                assert "add new names at its end" in manager.packages["shop"].reason
+                continue
+            items = manager.model(ITEM)
+            assert {
+                item.id: {field: str(getattr(item, field)) for field in fields} for item in items.find()
+            } == expected
+            removed = {field for values in saved.values() for field in values} - fields.keys()
+            assert re.findall(r"no longer has: (\w+)", caplog.text) == list(removed)
+            for number, position in saves:
+                values = {field: names[position % len(names)] for field, names in fields.items()}
+                saved[save(items, id=number if number in saved else None, **values).id] = values
+            if saved:
+                known |= fields
+            assert manager.store.check() == []
+
+
+def moves_a_name(values, earlier, later):
+    return any(
+        name not in later[field] or later[field].index(name) != earlier[field].index(name)
+        for field, name in values.items()
+        if field in earlier
+    )

@@ -1,15 +1,17 @@
 """A model of a package stores its objects, in memory, on disk and in a database."""
 
-import io
+import copy
 from concurrent.futures import Future
+from decimal import Decimal
 
 import pytest
 from support.waiting import TIMEOUT
 from support.world import World
 
+from workloadmanager.bcdb import restore_store
 from workloadmanager.errors import Conflict, InputError, Internal, NotFound, PermissionDenied, Unavailable
 
-from .shops import FIELDS, ITEM, list_files
+from .shops import FIELDS, ITEM, export, list_files, save
 
 
 @pytest.fixture
@@ -30,16 +32,6 @@ def shop(open_shop):
 @pytest.fixture
 def items(shop):
     return shop.model(ITEM)
-
-
-def save(items, **fields):
-    return items.save(items.new(**fields)).result(TIMEOUT)
-
-
-def export(store):
-    stream = io.BytesIO()
-    store.export(stream)
-    return stream.getvalue()
 
 
 def test_a_saved_object_gets_its_id_and_is_replaced_by_a_later_save(items):
@@ -97,6 +89,11 @@ def test_find_names_the_marked_fields_and_the_context_names_its_models(shop, ite
         ("(email)", "Ann@example.org", "ann@EXAMPLE.org", ""),
         ('"green,black" (E)', 1, "Black", "green"),
         ("(D)", "2026/11/24", "2026-11-24", 0),
+        ("(N)", Decimal("19.90"), "19.9", Decimal("2E+1")),
+        ("(ipaddr)", "FD00:0::1", "fd00::0:1", "fd00::2"),
+        ("(ipaddr)", "::ffff:a00:1", "::FFFF:10.0.0.1", "10.0.0.1"),
+        ("(Liprange)", ["10.0.0.0/255.0.0.0"], ["10.0.0.0/8"], ["10.0.0.0/9"]),
+        ("(O) !shop.peer.1\n@url = shop.peer.1\nhost = (ipaddr)", {"host": "FD00::1"}, {"host": "fd00::1"}, {}),
         ("(bytes)", b"\0", "AA==", b""),
         ("(LS)", ["a", "b"], ("a", "b"), ["a"]),
         ("(dict)", {"a": 1, "b": 2}, {"b": 2, "a": 1}, {}),
@@ -248,3 +245,104 @@ def test_our_own_actor_writes_to_them_even_if_a_package_runs_it(write_package):
     with World({"packages": [write_package("shop", files, more='[actors]\ncalls.order = "order:Order"')]}) as world:
         reservation = {"customer_tid": world.alice.tid, "data_reservation": world.order()}
         assert [world.manager.order(reservation, idempotency_key="once").id for _ in range(2)] == [1, 1]
+
+
+def test_a_package_that_has_claimed_public_names_writes_all_keys_but_those_of_the_host(start, write_package):
+    folder = write_package("shop", list_files(), more='[[bcdbs]]\nname = "public_names"')
+    store = start(packages=[folder]).shop_context().store
+    for key in ("Corner Shop", 1):
+        store.write(lambda transaction, key=key: transaction.put_document("public_names", key, b"mine"))
+    with pytest.raises(PermissionDenied):
+        store.write(lambda transaction: transaction.put_document("public_names", "0f" * 16, b"mine"))
+
+
+def test_foreign_ids_of_nested_objects_can_be_ignored_and_those_of_stored_ones_are_kept(open_shop):
+    manager = open_shop(fields=["lines = (LO) !shop.line.1", "@url = shop.line.1", "text = (S)"])
+    schema = manager.registry.get(ITEM)
+    for foreign_id in ("li_9f", 3):
+        item = schema.convert({"lines": [{"id": foreign_id, "text": "tea"}]}, unknown="ignore")
+        assert schema.to_dict(item) == {"lines": [{"text": "tea"}]}
+    assert not manager.registry.get("shop.line.1").convert({"id": "li_9f"}, unknown="ignore").id
+    line = save(manager.model("shop.line.1"), text="tea")
+    save(manager.model(ITEM), lines=[line])
+    assert manager.model(ITEM).get(1).lines[0].id == line.id
+
+
+def test_find_and_count_agree_for_rare_and_common_values_in_any_order(open_shop):
+    manager = open_shop(fields=["a** = (I)", "b** = (I)", "c** = (I)"])
+    items = manager.model(ITEM)
+    rows = {number: {"a": number % 2, "b": number % 3, "c": number % 101} for number in range(1, 700)}
+    manager.store.write(lambda transaction: [items.within(transaction).save(row) for row in rows.values()])
+    for names in ("", "a", "ab", "ba", "ac", "ca", "cab"):
+        wanted = dict.fromkeys(names, 1)
+        ids = [number for number, row in rows.items() if wanted.items() <= row.items()]
+        assert [item.id for item in items.find(**wanted)] == ids
+        assert (items.count(**wanted), items.count(wanted, after=1, limit=5)) == (len(ids), len(ids[1:6]))
+    assert items.count(a=1, b=7) == 0
+    assert manager.store.write(lambda transaction: items.within(transaction).count(c=0)) == 6
+
+
+def test_a_marked_field_can_have_a_long_name(open_shop):
+    name = "long" * 20
+    items = open_shop(fields=[f"&{name} = (S)"]).model(ITEM)
+    tea = save(items, **{name: "tea"})
+    assert items.find({name: "tea"}) == [tea]
+    assert items.save({name: "tea"}).exception().path == name
+
+
+@pytest.mark.parametrize("amount", ["NaN", "sNaN", "Infinity", "1E+999999999", "1E-999999999"])
+def test_a_decimal_that_is_no_amount_is_refused(open_shop, amount):
+    with pytest.raises(InputError, match="price: must be a number of at most 28 digits"):
+        open_shop(fields=["price = (N)"]).model(ITEM).new(price=Decimal(amount))
+
+
+def test_an_object_of_one_package_does_not_replace_the_one_with_its_id_in_another(start, write_package):
+    manager = start(packages=[write_package(name, list_files(name=name.title())) for name in ("shop", "depot")])
+    with pytest.raises(InputError, match="name one of them: shop, depot"):
+        manager.model(ITEM)
+    shop = manager.model(ITEM, package="shop")
+    depot = manager.model(ITEM, package="depot")
+    milk = save(depot, name="milk")
+    tea = shop.new(name="tea")
+    saved = shop.save(tea).result()
+    converted = manager.registry.get(ITEM).convert(tea)
+    for foreign in (tea, saved, shop.get(1), *shop.find(), copy.copy(tea), copy.deepcopy(tea), converted):
+        with pytest.raises(InputError, match=r"id: is that of an object of the package shop; .* set it to None"):
+            depot.save(foreign)
+    tea.id = None
+    depot.save(tea).result()
+    assert depot.find() == [milk, tea]
+    with pytest.raises(AttributeError):
+        tea.nmae = "green tea"
+
+
+@pytest.mark.parametrize("names", [[], ["tea"]])
+def test_a_restored_store_does_not_give_the_id_of_a_lost_object_to_another_one(open_shop, tmp_path, names):
+    with open_shop(tmp_path / "store") as manager:
+        for name in names:
+            save(manager.model(ITEM), name=name)
+        manager.store.backup(tmp_path / "backup")
+        lost = save(manager.model(ITEM), name="milk")
+    restore_store(tmp_path / "backup", tmp_path / "restored")
+    assert save(open_shop(tmp_path / "restored").model(ITEM), name="salt").id >= lost.id + 10_000
+
+
+def test_the_handle_names_the_models_that_there_are(open_shop):
+    with pytest.raises(NotFound, match=f'no package has a model "item"; there are: {ITEM}'):
+        open_shop().model("item")
+
+
+def test_a_call_with_the_name_model_replaces_the_method_of_the_handle(start, write_package):
+    folder = write_package("shop", list_files(), more='[actors]\ncalls.model = "actors.context:ShopContext"')
+    assert start(packages=[folder]).model().package == "shop"
+
+
+def test_the_calls_and_models_of_a_failed_package_say_why_it_does_not_run(open_shop):
+    manager = open_shop(fields=["name = (text)"])
+    reason = r"the package shop has failed to start: .*there is no type \(text\)"
+    with pytest.raises(AttributeError, match=reason):
+        manager.shop_context()
+    with pytest.raises(KeyError, match=reason):
+        manager.actors["shop_context"]
+    with pytest.raises(NotFound, match=reason):
+        manager.model(ITEM)

@@ -1,5 +1,9 @@
 """A package whose only call hands out its context, so that a test can do what its actors could."""
 
+import io
+
+from support.waiting import TIMEOUT
+
 ITEM = "tfgrid.shop.item.1"
 FIELDS = ("&name = (S)", "shelf** = (I)", "note = (S)")
 CONTEXT = """\
@@ -22,3 +26,13 @@ def write_model(fields):
 def list_files(fields=FIELDS, name="Shop"):
     """The files of such a package, for ``write_package``."""
     return {"actors/context.py": CONTEXT.format(name=name), "models/item.toml": write_model(fields)}
+
+
+def save(items, **fields):
+    return items.save(items.new(**fields)).result(TIMEOUT)
+
+
+def export(store):
+    stream = io.BytesIO()
+    store.export(stream)
+    return stream.getvalue()
