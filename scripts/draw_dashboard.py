@@ -5,14 +5,19 @@ Run it after a change of the pages. It needs Chromium::
     python scripts/draw_dashboard.py
 """
 
+import json
 import shutil
+import time
 from base64 import b64encode
 from collections.abc import Iterator
+from datetime import UTC, datetime
 from pathlib import Path
 
 from playwright.sync_api import Browser, Page, sync_playwright
 
 from workloadmanager.cli.demo._grid import DemoGrid
+from workloadmanager.node.live._answers import encrypt_answer
+from workloadmanager.rules.hosting._grants import LIVE_FEATURE, answer_message, read_grant
 
 FOLDER = Path(__file__).parent.parent / "docs" / "pictures"
 DESK = (1280, 1000)
@@ -24,9 +29,48 @@ PHONES = """<style>
   figure { margin: 0; flex: 1 }
   img { display: block; width: 100%; margin-top: 10px; border-radius: 18px; outline: 1px solid #b1b0a9 }
 </style>"""
+VISITED = ("/", "/style.css", "/concerts", "/concerts/spring", "/scores/alto.pdf", "/rehearsals")
 
 
-def first_order(page: Page, grid: DemoGrid) -> Iterator[str]:
+class GridWithLogs(DemoGrid):
+    """The demo's grid, whose simulated nodes also answer with a made-up log and usage."""
+
+    def offer_logs(self) -> None:
+        """Add the feature ``live`` to the offer of each node."""
+        for node in self.manager.nodes_find().nodes:
+            features = [*node.features, LIVE_FEATURE]
+            self.manager.nodes_offer(
+                node_id=node.node_id, kinds=node.kinds, images=node.images, features=features, gateway=node.gateway
+            )
+
+    def answer_page(self, page: Page) -> None:
+        """Wait until the page of an app asks for its log, and answer as its node."""
+        key, _ = self._nodes[page.locator(".log").get_attribute("data-node")]
+        deadline = time.monotonic() + 30
+        while not (questions := self.manager.tools_poll(node_id=key.node_id).questions):
+            if time.monotonic() > deadline:
+                raise TimeoutError("the page has not asked for its log")
+            page.wait_for_timeout(100)
+        for question in questions:
+            answer = encrypt_answer(read_grant(question.grant).key, make_up_answer(int(time.time())))
+            signature = key.sign_bytes(answer_message(question.grant, answer)).hex()
+            self.manager.tools_answer(
+                question_id=question.question_id, node_id=key.node_id, answer=answer, signature=signature
+            )
+
+
+def make_up_answer(now: int) -> bytes:
+    """Return the log and the usage of a web server's first minute, in the JSON of a node."""
+    lines = [
+        (datetime.fromtimestamp(now - 50 + 9 * number, UTC).isoformat(), f'"GET {path} HTTP/1.1" 200')
+        for number, path in enumerate(VISITED)
+    ]
+    samples = [(now - 60 + 3 * step, min(40 + 25 * step, 180 + step) * 1024, 40 + step**3 % 170) for step in range(21)]
+    log = {"version": "1", "lines": lines, "is_cut": False}
+    return json.dumps({"now": now, "log": log, "samples": samples, "memory": 1024**2, "millicores": 1000}).encode()
+
+
+def first_order(page: Page, grid: GridWithLogs) -> Iterator[str]:
     """Join and order, and yield each step while the page shows it."""
     page.goto("/")
     page.get_by_label("New here?").fill("Nadia")
@@ -47,9 +91,14 @@ def first_order(page: Page, grid: DemoGrid) -> Iterator[str]:
     yield "Read the price, and sign"
     page.get_by_role("button", name="Sign the order").click()
     page.wait_for_url("**/reservations/*")
+    app = page.url
+    page.goto("about:blank")  # so that no earlier page asks for the log
     grid.serve_visitors()
-    page.reload()
+    grid.offer_logs()
+    page.goto(app)
     page.get_by_role("heading", name="Running").wait_for()
+    grid.answer_page(page)
+    page.get_by_role("log").wait_for()
     yield "Pay, and it runs"
 
 
@@ -60,7 +109,7 @@ def take(page: Page, size: tuple[int, int], name: str = "") -> bytes:
     return page.screenshot(path=FOLDER / f"{name}.png", scale="css") if name else page.screenshot()
 
 
-def draw(browser: Browser, grid: DemoGrid) -> None:
+def draw(browser: Browser, grid: GridWithLogs) -> None:
     """Take the pictures of a first order, at a desk and on a phone, and that of Now."""
     page = browser.new_page(base_url=grid.manager.addresses[0], device_scale_factor=2)
     figures = []
@@ -78,7 +127,7 @@ def draw(browser: Browser, grid: DemoGrid) -> None:
 
 def main() -> None:
     """Take all screenshots."""
-    grid = DemoGrid("127.0.0.1:0")
+    grid = GridWithLogs("127.0.0.1:0")
     with grid.manager, sync_playwright() as playwright:
         browser = playwright.chromium.launch(executable_path=shutil.which("chromium-headless-shell"), args=ONLY_HERE)
         draw(browser, grid)
