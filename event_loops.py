@@ -25,10 +25,11 @@ def make_loop(factory: Callable[[], asyncio.AbstractEventLoop] = asyncio.new_eve
     if not is_patched():
         return factory()
     process_id = os.getpid()
+    base: Any = import_module("gevent.selectors").GeventSelector  # the host may have left `selectors` unpatched
 
-    class Selector(selectors.DefaultSelector):  # that of gevent, even if it has patched after this import
+    class Selector(base):  # type: ignore[misc]  # gevent has no annotations
         def select(self, timeout: float | None = None) -> list[tuple[selectors.SelectorKey, int]]:
-            ready = super().select(timeout)
+            ready: list[tuple[selectors.SelectorKey, int]] = super().select(timeout)
             if os.getpid() != process_id:
                 self.close()  # else the parent's sockets would wake this process again and again
             halt_if_forked(process_id)

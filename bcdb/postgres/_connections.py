@@ -13,7 +13,7 @@ from psycopg.pq import TransactionStatus
 from psycopg_pool import ConnectionPool
 
 from ...errors import InputError, Unavailable
-from ...greenlets import halt_if_forked
+from ...greenlets import halt_if_forked, run_shielded
 from ..tables._records import T
 
 Row = tuple[Any, ...]
@@ -197,7 +197,8 @@ class Connections:
         while True:
             connection = None
             try:
-                connection = self.pool.getconn()
+                # The pool would hand a connection to a greenlet that no longer waits, and never get it back.
+                connection = run_shielded(self.pool.getconn, undo=self.pool.putconn)
                 self.refuse_replaced(connection)
                 connection.timeout = FIRST_QUERY_TIMEOUT
                 answer = query(connection)
@@ -211,7 +212,6 @@ class Connections:
                     self._backoff.wait(error)
             except BaseException:  # such as a timeout of gevent, which must not cost the pool a connection
                 if connection is not None:
-                    connection.close()
                     self.release(connection)
                 raise
             else:
@@ -220,10 +220,18 @@ class Connections:
                 return connection, answer
 
     def release(self, connection: Connection) -> None:
-        """Return a connection to the pool. It is committed, as psycopg drops prepared statements at a rollback."""
+        """Return a connection to the pool, even if the caller is interrupted meanwhile."""
+        run_shielded(lambda: self._put_back(connection))
+
+    def _put_back(self, connection: Connection) -> None:
         try:
-            if connection.info.transaction_status != TransactionStatus.IDLE:
-                connection.commit()
+            status = connection.info.transaction_status
+            if status == TransactionStatus.ACTIVE:  # its reader was interrupted
+                if psycopg.capabilities.has_cancel_safe():  # a query that waits for a lock outlives its connection
+                    connection.cancel_safe(timeout=_CHECKOUT_TIMEOUT)
+                connection.close()
+            elif status != TransactionStatus.IDLE:
+                connection.commit()  # psycopg drops prepared statements at a rollback
         except psycopg.Error:
             connection.close()
         finally:

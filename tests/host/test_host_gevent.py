@@ -5,6 +5,8 @@ import subprocess
 import sys
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager
+from importlib.metadata import version
+from pathlib import Path
 
 import httpx
 import pytest
@@ -15,6 +17,11 @@ import workloadmanager
 pytestmark = pytest.mark.process
 
 PATCH = "from gevent import monkey; monkey.patch_all()"
+OLD_QUEUES = (  # what gevent puts in their place before 25.4
+    "import queue, gevent.queue; "
+    "monkey.patch_queue = lambda: monkey.patch_module(queue, gevent.queue, ['SimpleQueue']); "
+    "gevent.queue.SimpleQueue = queue._PySimpleQueue"
+)
 APP = """
 from workloadmanager import package, signing
 from workloadmanager.errors import Unavailable
@@ -88,7 +95,12 @@ def test_a_worker_that_patches_after_the_preload_is_told_the_line_that_works(tmp
             "after workloadmanager",
         ),
         ("monkey.patch_all(queue=False)", "workloadmanager.start(':memory:')", "both threads and queues"),
-        ("monkey.patch_all(thread=False)", "workloadmanager.start(':memory:')", "both threads and queues"),
+        pytest.param(
+            "monkey.patch_all(thread=False)",
+            "workloadmanager.start(':memory:')",
+            "both threads and queues",
+            marks=pytest.mark.skipif(version("gevent").startswith("24."), reason="with this gevent, the patch works"),
+        ),
     ],
 )
 def test_a_patch_with_which_calls_would_hang_is_refused(before, step, words):
@@ -163,3 +175,27 @@ with workloadmanager.start(":memory:", gedis="tcp://127.0.0.1:0") as wm:
     print(workloadmanager.connect(wm.addresses[0]).reservation_list().reservations)
 """
     assert subprocess.check_output([sys.executable, "-c", code], text=True, timeout=TIMEOUT) == "[]\n"
+
+
+@pytest.mark.parametrize(
+    "patch",
+    [
+        "monkey.patch_all(select=False)",
+        pytest.param("monkey.patch_all(aggressive=False)", marks=pytest.mark.long),
+        f"{OLD_QUEUES}; monkey.patch_all(thread=False, select=False)",
+    ],
+    ids=["without select", "not aggressive", "without threads"],
+)
+def test_a_host_with_a_partial_patch_serves_its_clients(patch):
+    code = f"""
+from gevent import monkey; {patch}
+import workloadmanager
+with workloadmanager.start(":memory:", gedis="tcp://127.0.0.1:0", packages=None) as wm:
+    print(workloadmanager.connect(wm.addresses[0]).reservation_list().reservations)
+"""
+    assert run(code) == "[]\n"
+
+
+def test_a_thousand_timeouts_and_kills_of_readers_and_writers_leave_the_pool_whole(new_database):
+    program = (Path(__file__).parent / "programs" / "interrupted_greenlets.py").read_text()
+    assert run(f"{PATCH}\n{program}", new_database()) == "1000 interruptions, 16 readers at once\n"
