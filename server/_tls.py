@@ -30,6 +30,7 @@ class TlsLayer(asyncio.Protocol, asyncio.Transport):
         self._failure = "the client has left during the TLS handshake"
         self._is_established = False
         self._has_sent_eof = False
+        self._has_received_eof = False
 
     async def wait_for_handshake(self, timeout: float) -> None:
         """Wait until the protocol is connected. Otherwise abort the connection, and raise `OSError`."""
@@ -48,7 +49,7 @@ class TlsLayer(asyncio.Protocol, asyncio.Transport):
         self._transport = cast("asyncio.Transport", transport)
 
     def data_received(self, data: bytes) -> None:
-        if self._has_sent_eof:
+        if self._has_sent_eof or self._has_received_eof:
             return
         texts: list[bytes] = []
         has_eof = False
@@ -68,10 +69,13 @@ class TlsLayer(asyncio.Protocol, asyncio.Transport):
         if has_eof:
             self.eof_received()
 
-    def eof_received(self) -> None:
-        if self._is_established:
-            self._protocol.eof_received()
+    def eof_received(self) -> bool:
+        """Return whether the protocol goes on writing, as ``close_notify`` ends only one direction."""
+        self._has_received_eof = True
+        if self._is_established and self._protocol.eof_received():
+            return True
         self.close()
+        return False
 
     def connection_lost(self, error: Exception | None) -> None:
         self._handshake_ended.set()

@@ -1,7 +1,9 @@
 """TLS: the server at ``tls://`` addresses, and certificates that it cannot use."""
 
+import socket
 import ssl
 import threading
+from contextlib import suppress
 from datetime import UTC, datetime
 from pathlib import Path
 
@@ -10,7 +12,7 @@ import pytest
 from workloadmanager.errors import InputError
 from workloadmanager.server import Configuration, Gedis, Limits, check
 
-from ..hosting import PING, TCP, command, say, word_of
+from ..hosting import PING, TCP, Gate, command, say, word_of
 
 CERTIFICATES = Path(__file__).parents[1] / "certificates"
 OPTIONS = {
@@ -50,6 +52,39 @@ def test_calls_are_answered_encrypted(serve, connect, tmp_path, version):
     assert [word_of(client.reply())[:3] for _ in range(300)] == [f"{number:03}" for number in range(300)]
     assert (client.reply(), client.is_closed()) == (b"OK", True)
     assert connect(plain).ask(PING) == b"PONG"
+
+
+@pytest.mark.parametrize("ends", [["tls"], ["tcp"], ["tls", "tcp"]], ids=" and ".join)
+def test_a_client_that_ends_its_side_still_gets_its_encrypted_replies(host, connect, ends):
+    manager = host(gedis=Gedis(**OPTIONS))
+    gate = Gate(manager)
+    client = connect(manager)
+    incoming = ssl.MemoryBIO()
+    outgoing = ssl.MemoryBIO()
+    context = ssl.create_default_context(cafile=CERTIFICATES / "certificate.pem")
+    tls = context.wrap_bio(incoming, outgoing, server_hostname="localhost")
+    while not tls.version():
+        try:
+            tls.do_handshake()
+        except ssl.SSLWantReadError:
+            client.send(outgoing.read())
+            incoming.write(client.socket.recv(65536))
+    tls.write(say("wait") * 100)
+    if "tls" in ends:
+        with suppress(ssl.SSLWantReadError):
+            tls.unwrap()
+    client.send(outgoing.read())
+    if "tcp" in ends:
+        client.socket.shutdown(socket.SHUT_WR)
+    assert encrypted(connect(manager)).ask(PING) == b"PONG"  # by now, the server has seen the end
+    gate.open()
+    while data := client.socket.recv(65536):
+        incoming.write(data)
+    replies = b""
+    with suppress(ssl.SSLZeroReturnError):
+        while text := tls.read():
+            replies += text
+    assert replies.count(b"wait") == 100
 
 
 @pytest.mark.parametrize(
