@@ -43,6 +43,7 @@ class Slot:
     address: str = ""  # empty while it is not counted
     size: int = 0  # the bytes that are counted
     since: float = 0.0
+    is_sending: bool = False  # a reply is under way, so no error could follow it at once
 
     @property
     def is_counted(self) -> bool:
@@ -104,13 +105,28 @@ class StrangerBudget:
         self._resize(slot, slot.overhead + size)
         while excess := self._find_excess(slot):
             oldest, limit = excess
-            loser = oldest if self._gives_way(oldest, slot) else slot
-            error = self._refuse(loser, limit)
-            if loser is slot:
-                return error
-            if loser.evict is not None:
-                loser.evict(error)
+            if oldest is slot or not self._gives_way(oldest, slot):
+                return self._refuse(slot, limit)
+            self._evict(oldest, limit)
         return None
+
+    def make_room(self, slot: Slot, size: int) -> str:
+        """Make room for a counted connection to hold so many bytes, or return the words for the exceeded limit.
+
+        The connection stays counted as it was, and no reply of another one is cut off for it.
+        """
+        before = slot.size
+        self._resize(slot, slot.overhead + size)
+        try:
+            while excess := self._find_excess(slot):
+                oldest, limit = excess
+                if oldest is slot or oldest.is_sending or not self._gives_way(oldest, slot):
+                    self._count_refusal(slot, limit)
+                    return limit
+                self._evict(oldest, limit)
+            return ""
+        finally:
+            self._resize(slot, before)
 
     def leave(self, slot: Slot) -> None:
         """Stop counting a connection, if it is counted."""
@@ -185,10 +201,18 @@ class StrangerBudget:
         """Return a key that sorts familiar addresses first, and then those that have connected least often."""
         return slot in self._unfamiliar, self._attempts.get(slot.address)
 
-    def _refuse(self, slot: Slot, limit: str) -> Overloaded:
+    def _evict(self, slot: Slot, limit: str) -> None:
+        error = self._refuse(slot, limit)
+        if slot.evict is not None:
+            slot.evict(error)
+
+    def _count_refusal(self, slot: Slot, limit: str) -> None:
         self.refused += 1
         if (others := self._warnings.take()) is not None:
             logger.warning("ended %d connections, the last from %s: %s", others + 1, slot.address, limit)
+
+    def _refuse(self, slot: Slot, limit: str) -> Overloaded:
+        self._count_refusal(slot, limit)
         self.leave(slot)
         return Overloaded(f"{limit}; try again in a moment, and log in")
 

@@ -12,9 +12,10 @@ from itertools import count
 from time import perf_counter
 from typing import cast
 
+from ... import client
 from ...actors import Caller, Role, WaitingRequest
 from ...address import Address
-from ...errors import InputError, Overloaded, WorkloadManagerError
+from ...errors import InputError, Overloaded, Unavailable, WorkloadManagerError
 from .._budget import Slot
 from .._state import STOP_TIMEOUT, ServerState
 from ._commands import handle
@@ -24,6 +25,7 @@ from ._session import Pending, Session
 logger = logging.getLogger(__name__)
 
 _SMALL = 64 * 1024  # bytes that a connection can always hold; only larger amounts are counted
+_REFUSAL_BYTES = 1024  # the most that the error in place of a reply takes
 _FIRST_BATCH = 8
 """How many commands of one call are pending at once before the size of the replies is known."""
 _FULL_SWEEP = 30  # every so many sweeps check all connections
@@ -141,7 +143,7 @@ class Connection(asyncio.Protocol):
             self.process_commands()
 
     def eof_received(self) -> bool:
-        """Answer the complete commands. The client can still read, except over TLS."""
+        """Answer the complete commands. The client can still read."""
         self._has_eof = True
         self.process_commands()
         return self.transport.can_write_eof()
@@ -260,10 +262,27 @@ class Connection(asyncio.Protocol):
         """Send the replies that are next in order."""
         while self._pending and (reply := self._pending[0].reply):
             self._all.polling.discard(self)
+            if self._slot.is_counted:
+                reply = self._fit_into_budget(self._pending[0])
             self._pending_bytes -= self._pending.popleft().size
             self._written += len(reply)
             self._state.figures.sent += len(reply)
             self.transport.write(reply)
+
+    def _fit_into_budget(self, pending: Pending) -> bytes:
+        """Return the reply for a stranger. If it could be cut off, return the reason, and take no more commands."""
+        unsent = self.transport.get_write_buffer_size()
+        if not unsent and len(pending.reply) <= _SMALL:  # the system takes it at once
+            return pending.reply
+        size = len(self._buffer) + self._pending_bytes + unsent + len(pending.reply)
+        limit = self._state.strangers.make_room(self._slot, size + _REFUSAL_BYTES * (len(self._pending) + 1))
+        if not limit:
+            return pending.reply
+        self._session.is_closing = True
+        reason = f"there is no room for the reply of {len(pending.reply)} bytes, as {limit}"
+        if not pending.call or client.is_repeatable(pending.call, {}):  # clients repeat a call after this kind of error
+            return error_line(Overloaded(f"{reason}; try again in a moment, and log in"), pending.call)
+        return error_line(Unavailable(f"{reason}; the call may have been carried out, so look first"), pending.call)
 
     def _refuse(self, error: WorkloadManagerError) -> None:
         """Read no more commands. Send this error after the pending replies, and close."""
@@ -296,6 +315,7 @@ class Connection(asyncio.Protocol):
     def _update_flow_control(self) -> None:
         """Record how many bytes the connection holds, and pause or resume reading."""
         held = len(self._buffer) + self._pending_bytes + self.transport.get_write_buffer_size()
+        self._slot.is_sending = self.transport.get_write_buffer_size() > 0
         if error := self._state.strangers.hold(self._slot, held):
             self._evict(error)
             return

@@ -18,13 +18,13 @@ from support.wire import Wire, make_state
 from support.world import Clock, World, key_of
 
 import workloadmanager
-from workloadmanager.errors import InputError, Overloaded
+from workloadmanager.errors import InputError, Overloaded, Unavailable
 from workloadmanager.server import Gedis, Http, Limits
 from workloadmanager.server._server import Server  # private: these servers get the test's own clock
 from workloadmanager.server.http import Web
 from workloadmanager.signing import sign_login
 
-from ..hosting import HOLD, PING, SECRETS, TCP, Client, command
+from ..hosting import HOLD, PING, SECRETS, TCP, Client, Gate, command
 
 pytestmark = pytest.mark.skipif(sys.platform != "linux", reason="only Linux has many loopback addresses")
 
@@ -197,6 +197,46 @@ def test_replies_that_a_stranger_does_not_read_count(new_grid, scheme):
     with suppress(OSError):
         deaf.send(command("system.api_meta") * 20)
     until(lambda: grid.server.figures().refused == 1, "the end of the connection")
+
+
+def read_until_error(client):
+    while isinstance(reply := client.reply(), bytes):
+        pass
+    return json.loads(str(reply).partition(" ")[2])
+
+
+@pytest.mark.parametrize("scheme", ["tcp", "tls"])
+def test_a_reply_that_does_not_fit_is_replaced_by_the_reason_after_all_earlier_replies(new_grid, scheme):
+    grid = new_grid(maximum_stranger_bytes=4 * MIB)
+    grid.enter(9)
+    slow = grid.enter(9, scheme)
+    slow.send(command("system.api_meta") * 100)
+    until(lambda: grid.server.figures().refused == 1, "the refusal")
+    error = read_until_error(slow)
+    assert error["kind"] == "overloaded"
+    assert "a quarter of maximum_stranger_bytes" in error["message"]
+    assert slow.is_closed()
+
+
+def test_a_reply_takes_the_room_of_an_old_connection_unless_that_would_cut_off_another_reply(new_grid):
+    grid = new_grid(maximum_stranger_bytes=4 * MIB)
+    idle, first, second = (grid.enter(9) for _ in range(3))
+    grid.seconds.now += 10
+    first.send(command("system.api_meta") * 100)
+    until(lambda: grid.server.figures().refused == 2, "the first refusals")
+    second.send(command("system.api_meta") * 100)
+    until(lambda: grid.server.figures().refused == 3, "the last refusal")
+    assert all("maximum_stranger_bytes" in read_until_error(client)["message"] for client in (idle, first, second))
+
+
+def test_the_client_does_not_repeat_the_call_of_a_package_whose_reply_did_not_fit(host):
+    manager = host(gedis=Gedis(listen=TCP, closed=True, secrets=SECRETS, limits=Limits(maximum_stranger_bytes=MIB)))
+    gate = Gate(manager)
+    key = key_of("unknown")
+    client = workloadmanager.connect(manager.addresses[0], role=f"node:{key.node_id}", key=key)
+    with closing(Client(manager.addresses[0])), client, pytest.raises(Unavailable, match="maximum_stranger_bytes"):
+        client.call(HOLD, word="tea", times=MIB)
+    assert gate.count() == 1
 
 
 def test_calls_with_the_signature_of_a_known_user_are_not_counted(world, new_grid):
