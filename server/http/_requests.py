@@ -77,6 +77,8 @@ def refusal(error: WorkloadManagerError, caller: Caller | None, errors: Sequence
     if errors:
         named = [": ".join(filter(None, (each["path"], each["detail"]))) for each in errors[:_MAX_IN_DETAIL]]
         detail = "; ".join([*named, *(["and more"] if len(errors) > _MAX_IN_DETAIL else [])])
+    elif error.path:
+        errors = [{"detail": detail, "path": error.path}]
     extra = {"next_step": "" if advice else error.next_step, "request": getattr(error, "request", "")}
     return problem(status_of(error, caller), detail, error.kind, call=error.call, errors=errors, **extra)
 
