@@ -9,6 +9,7 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 import pytest
+from nacl.signing import SigningKey
 
 import workloadmanager
 from workloadmanager.actors import CALLS
@@ -70,6 +71,30 @@ def test_each_call_is_a_method_as_on_the_handle(world, client):
         for name in names.split():
             taken = inspect.signature(getattr(type(here), name)).parameters
             assert set(inspect.signature(getattr(there, name)).parameters) <= set(taken)
+
+
+def test_a_user_is_added_and_logs_in_with_a_key_of_pynacl(world, client):
+    key = SigningKey.generate()
+    user = client.phonebook.add(name="salty", key=key)
+    assert user.pubkey == bytes(key.verify_key).hex()
+    with connect(world.address, role=f"user:{user.id}", key=key) as own:
+        assert own.role == f"user:{user.id}"
+
+
+@pytest.mark.parametrize("argument", ["key", "public_key"])
+@pytest.mark.parametrize("value", ["a text", bytes(32), object()], ids=["text", "bytes", "object"])
+def test_a_user_with_something_else_than_a_key_is_refused(client, argument, value):
+    kind, facts = refusal(client.phonebook.add, name="keyless", **{argument: value})
+    assert (kind, facts["path"]) == (InputError, argument)
+
+
+def test_a_call_by_its_name_takes_the_positions_of_its_method(world, client):
+    number = world.bring("pay").id
+    assert asyncio.run(client.acall("reservation_get", number)) == client.reservation_get(number)
+    assert client.call("reservation_get", number).id == number
+    assert refusal(client.call, "reservation_get", 1, 2) == refusal(client.reservation_get, 1, 2)
+    assert refusal(client.call, "test.gates.hold", "tea")[0] is InputError
+    assert refusal(client.call, "reservation_gte", number)[0] is NotFound
 
 
 def test_a_life_over_the_wire(world, client):
