@@ -50,3 +50,10 @@ def test_the_help_can_be_shown(cli, path):
     assert max(map(len, finished.out.splitlines())) == 80
     assert "\\" not in finished.out  # nothing is escaped
     assert cli(*path.split(), "-h").out == finished.out
+
+
+def test_a_noun_describes_each_verb_by_the_help_of_that_verb():
+    for path, command in VERBS.items():
+        noun, _, verb = path.rpartition(" ")
+        if " " in noun:
+            assert command.help.startswith(dict(COMMANDS[noun].summaries()).get(verb, "")), path
