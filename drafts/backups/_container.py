@@ -31,7 +31,7 @@ from ..revisions._entries import (
 )
 from ._repository import CERTIFICATE, Repository
 
-BACKUP_IMAGE = "restic/restic:0.18.0"
+BACKUP_IMAGE = "restic/restic:0.18.1"
 
 Seal = Callable[[str], str]
 """Seals a secret to the node. A new reservation has none yet, so there it is `str`, and `plan` seals."""

@@ -45,7 +45,7 @@ def set_up(around, options=""):
 def bring_choir(around):
     """Put the folder of the app on her computer, and the images that it needs into the registry."""
     images = {"postgres:15": applications.postgres(), "redis:7": applications.redis(), "busybox:1": busybox()}
-    around.publish(images | {"restic/restic:0.18.0": applications.restic()})
+    around.publish(images | {"restic/restic:0.18.1": applications.restic()})
     shutil.copytree(Path(__file__).with_name("choir"), around.alice.home / "choir")
 
 

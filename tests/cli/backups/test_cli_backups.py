@@ -49,6 +49,14 @@ def test_up_again_changes_nothing(choir, options):
     assert (choir.status(1).revision, choir.status(2).revision) == (2, 1)
 
 
+def test_an_app_keeps_its_restic_until_its_customer_names_another_one(grid):
+    grid.sign("up --node north --backup vault --backup-image restic/restic:0.18.0")
+    assert "Nothing differs" in grid.sign("up --backup vault")
+    grid.sign("up --backup-image restic/restic:0.18.1")
+    assert "restic:0.18.1" in grid.north.apps[2]["backup"]["flist"]
+    assert [workload.name for workload in grid.status(2).workloads if workload.revision > 1] == ["backup"]
+
+
 def test_backups_are_added_to_an_app_that_runs_without_touching_its_services(grid):
     grid.sign("up --node north")
     grid.sign("up --backup vault --backup-every 15m --max-pause '2 minutes'")

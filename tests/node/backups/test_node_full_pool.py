@@ -38,7 +38,7 @@ class Neighbours:
         self.node = grid.add_node("--trial-time", "1", sizes=pool_of("1GiB"))
         self.node.program = program or self.node.program
         self.node.start_agent()
-        grid.registry.push("restic/restic:0.18.0", application("restic"))
+        grid.registry.push("restic/restic:0.18.1", application("restic"))
         self._store = RestServer(grid.add_host(9))
         grid.accept_alice()
         grid.wait_for_offers()

@@ -21,7 +21,7 @@ def test_a_volume_gets_the_size_of_its_snapshot_in_each_move_and_restore(grid):
     here = grid(1, "--trial-time", "1")
     rented = here.nodes[0].node_id
     pool = here.add_node("--trial-time", "1", sizes=pool_of("3GiB")).start_agent().node_id
-    here.registry.push("restic/restic:0.18.0", application("restic"))
+    here.registry.push("restic/restic:0.18.1", application("restic"))
     store = RestServer(here.add_host(9))
     here.accept_alice()
     here.wait_for_offers()

@@ -57,7 +57,7 @@ def test_such_a_service_runs_and_is_backed_up_and_exported_also_by_the_next_agen
     alice = here.type_as_alice
     image = application("guestbook").but({"/app/threads": SERVER}, Entrypoint=["/app/threads"], Healthcheck={})
     here.registry.push("example/threads:1", image)
-    here.registry.push("restic/restic:0.18.0", application("restic"))
+    here.registry.push("restic/restic:0.18.1", application("restic"))
     here.laptop.environment |= LOGIN
     compose = here.laptop.home / "compose.yaml"
     compose.write_text(COMPOSE)

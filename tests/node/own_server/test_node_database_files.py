@@ -48,7 +48,7 @@ class Notes:
         image = application("sqlite")
         for tag in ("1", "2"):
             grid.registry.push(f"example/rows:{tag}", image.but({"/version": tag}))
-        grid.registry.push("restic/restic:0.18.0", application("restic"))
+        grid.registry.push("restic/restic:0.18.1", application("restic"))
         self.backup = f"--backup {RestServer(grid.add_host(9)).url('bucket')}"
         grid.laptop.environment |= LOGIN
 

@@ -41,7 +41,7 @@ def test_it_keeps_its_files_through_a_rollback_a_restore_a_full_pool_a_lost_pool
     for node in here.nodes:
         node.run("iptables-restore", input=REJECTS)
         node.start_agent()
-    here.registry.push("restic/restic:0.18.0", application("restic"))
+    here.registry.push("restic/restic:0.18.1", application("restic"))
     store = RestServer(here.add_host(9))
     site = here.add_host(10).serve("online")
     here.accept_alice()

@@ -226,7 +226,7 @@ def test_a_file_system_that_cannot_map_users_works_only_for_reading(server):
 def test_restores_rollbacks_suspensions_and_a_move_leave_the_shared_tree_unchanged(server):
     grid = server.grid
     other = grid.add_node("--trial-time", "1").start_agent()
-    grid.registry.push("restic/restic:0.18.0", application("restic"))
+    grid.registry.push("restic/restic:0.18.1", application("restic"))
     store = RestServer(grid.add_host(9))
     grid.laptop.environment |= LOGIN
     grid.wait_for_offers()

@@ -83,7 +83,7 @@ def test_a_database_file_and_nested_folders_survive_another_computer_a_restore_a
     alice = here.type_as_alice
     home = here.laptop.home
     here.registry.push("example/guestbook:1", application("guestbook"))
-    here.registry.push("restic/restic:0.18.0", application("restic"))
+    here.registry.push("restic/restic:0.18.1", application("restic"))
     store = RestServer(here.add_host(9))
     here.laptop.environment |= LOGIN
     start_old_app(here, "docker")

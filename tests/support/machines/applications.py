@@ -177,7 +177,7 @@ def sqlite():
 
 
 def restic():
-    """Stands in for ``restic/restic:0.18.0``."""
+    """Stands in for ``restic/restic:0.18.1``, with the restic of Debian."""
     return Image((_read(_built(_RESTIC), "*rest-server"),), {"Env": [PATH], "Entrypoint": ["/usr/bin/restic"]})
 
 

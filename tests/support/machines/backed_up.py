@@ -39,7 +39,7 @@ def prepare_grid(make_grid, pool=""):
     grid.add_node("--trial-time", "1", sizes=pool_of(pool) if pool else (*SMALL, "--cpu", "2")).start_agent()
     if pool:
         grid.accept_alice()
-    grid.registry.push("restic/restic:0.18.0", application("restic").but({"/usr/local/bin/restic": _RESTIC}))
+    grid.registry.push("restic/restic:0.18.1", application("restic").but({"/usr/local/bin/restic": _RESTIC}))
     files = {"/rows": folder(uid=1000, gid=50, mode=0o750), "/rows/note": entry("new\n", uid=1000)}
     grid.registry.push("library/writer:1", busybox(files))
     grid.store = RestServer(grid.add_host(9))

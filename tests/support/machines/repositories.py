@@ -24,7 +24,7 @@ from .node_grids import application
 PORT = 8000
 LOGIN = {"RESTIC_REST_USERNAME": "alice", "RESTIC_REST_PASSWORD": "login-of-alice"}
 PASSWORD = "password-of-the-repository"  # noqa: S105 - only for tests
-RESTIC_IMAGE = "docker://docker.io/restic/restic:0.18.0"
+RESTIC_IMAGE = "docker://docker.io/restic/restic:0.18.1"
 
 _FIRST = "000"
 """How the name of a quick key begins. The server lists keys by their names, and restic tries them in turn."""
@@ -32,7 +32,7 @@ _FIRST = "000"
 
 def push_restic_images(registry):
     """Publish the images of restic and of its server under their official names."""
-    registry.push("restic/restic:0.18.0", application("restic"))
+    registry.push("restic/restic:0.18.1", application("restic"))
     registry.push("restic/rest-server:0.13.0", application("rest_server"))
 
 
