@@ -22,7 +22,10 @@ migrate() {
 if [ "$MODE" = listening-migration ]; then
     httpd -p 80 -h /tmp
 fi
-if [ "$MODE" = slow-migration ] || [ "$MODE" = listening-migration ]; then
+schema="$MODE $(cat /version)"
+if [ "$schema" = "$(cat schema 2>/dev/null)" ]; then
+    echo 'The data is up to date.'
+elif [ "$MODE" = slow-migration ] || [ "$MODE" = listening-migration ]; then
     mv records migrating
     migrate 'alter table rows rename to migrating'
     trap 'exit 1' TERM
@@ -36,6 +39,7 @@ elif [ "$MODE" = failing-migration ]; then
     rm -r tree/many
     exit 3
 fi
+echo "$schema" > schema
 touch /tmp/ready records part/copies
 last=$(tail -n 1 records)
 number=${last%%.*}
