@@ -33,6 +33,7 @@ _FIRST = "000"
 def push_restic_images(registry):
     """Publish the images of restic and of its server under their official names."""
     registry.push("restic/restic:0.18.1", application("restic"))
+    registry.push("restic/restic:0.18.0", application("restic"))  # for the commands of earlier releases
     registry.push("restic/rest-server:0.13.0", application("rest_server"))
 
 
