@@ -330,7 +330,7 @@ def start_server(options: tuple[Gedis, Http], catch_up_timeout: float, runtime: 
     packages = [(f"{each.manifest.threebot}.{each.manifest.name}", each.actors) for each in others]
     state = ServerState(
         calls=runtime.calls,
-        names=Names(own.actors, packages),
+        names=Names(own.actors, packages, runtime.loader.records.describe_failures(has_reasons=False)),
         context=runtime.context,
         version=own.manifest.version,
         health=manager.health,

@@ -81,9 +81,11 @@ class Names:
         own: the calls of this package that run; a host can have its own directory and phonebook.
         packages: author and name of each further package, and its actors. Only a `CallActor` gets a name: others
             declare neither arguments nor access.
+        failures: names the packages that do not run, in the message for an unknown name.
     """
 
-    def __init__(self, own: Actors = _CALLS, packages: Iterable[tuple[str, Actors]] = ()) -> None:
+    def __init__(self, own: Actors = _CALLS, packages: Iterable[tuple[str, Actors]] = (), failures: str = "") -> None:
+        self.failures = failures
         self.routes: dict[str, Route] = {}  # by actor; first those of this package, in the order of the tables
         self._by_name: dict[bytes, Route] = {}
         for calls, dot, prefixes in _TABLES:
@@ -103,7 +105,7 @@ class Names:
         by_ending = {each.rpartition(".")[2]: first for each, first in reversed(known)}
         meant = closest(text.rpartition(".")[2], by_ending)
         guess = f'; did you mean "{by_ending[meant]}"?' if meant else ""
-        return NotFound(f'there is no command "{brief(text)}"{guess}')
+        return NotFound(f'there is no command "{brief(text)}"{self.failures}{guess}')
 
     def _add(self, actors: Actors, namespace: str, prefixes: Iterable[str], dot: str = "_") -> None:
         for name, actor_class in actors.items():

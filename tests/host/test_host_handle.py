@@ -206,3 +206,8 @@ def test_a_full_inbox_names_the_call():
             call()
         assert refusal.value.call == "full"
     full.stop(timeout=10)
+
+
+def test_a_coroutine_can_give_arguments_by_their_positions(start):
+    with pytest.raises(NotFound, match="there is no reservation 7"):
+        asyncio.run(start().acall("reservation_get", 7))

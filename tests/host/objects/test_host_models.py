@@ -4,10 +4,12 @@ import copy
 from concurrent.futures import Future
 from decimal import Decimal
 
+import httpx
 import pytest
 from support.waiting import TIMEOUT
 from support.world import World
 
+import workloadmanager
 from workloadmanager.bcdb import restore_store
 from workloadmanager.errors import Conflict, InputError, Internal, NotFound, PermissionDenied, Unavailable
 
@@ -346,3 +348,12 @@ def test_the_calls_and_models_of_a_failed_package_say_why_it_does_not_run(open_s
         manager.actors["shop_context"]
     with pytest.raises(NotFound, match=reason):
         manager.model(ITEM)
+
+
+def test_clients_learn_that_a_package_has_failed_but_not_its_paths(open_shop):
+    manager = open_shop(fields=["name = (text)"], gedis="tcp://127.0.0.1:0", http="127.0.0.1:0")
+    redis_address, http_address = sorted(manager.addresses, reverse=True)
+    hint = "; the package shop has failed to start: the log of the server says why"
+    with workloadmanager.connect(redis_address) as client, pytest.raises(NotFound, match=hint):
+        client.call("tfgrid.shop.shop_items")
+    assert hint in httpx.post(f"{http_address}/api/v2/calls/shop_items", json={}, trust_env=False).json()["detail"]
