@@ -69,6 +69,16 @@ def test_an_original_manifest_reads_and_its_usual_folders_are_found(root):
     assert (manifest.models, manifest.actors, manifest.collections) == (root / "models", root / "actors", ("tfgrid",))
 
 
+def test_the_frontend_of_an_original_manifest_has_no_effect(root):
+    with_frontend = SAMPLE.replace("[source]", "[source]\nfrontend = true")
+    assert with_frontend != SAMPLE
+    assert parse(with_frontend, root) == parse(SAMPLE, root)
+
+
+def test_the_folder_of_actors_for_js_sdk_has_no_effect(root):
+    assert parse(f'actors_dir = "elsewhere"\n{SAMPLE}', root) == parse(SAMPLE, root)
+
+
 def test_calls_can_be_named_one_by_one(root):
     manifest = parse(SAMPLE.replace('folder = "actors"', 'calls.visit_add = "actors.visit:Adder"'), root)
     assert (manifest.calls, manifest.actors) == ({"visit_add": "actors.visit:Adder"}, None)
