@@ -15,7 +15,7 @@ unexport PYTHONDONTWRITEBYTECODE
 .DEFAULT_GOAL := help
 .PHONY: help install demo demo-gedis demo-web shell test processes gevent browsers nodes sweeps trials readme ci
 .PHONY: release last-release long long-tests long-nodes long-others short-fuzz
-.PHONY: explore crash costs data machine kernel failover soak fuzz mutants coverage
+.PHONY: explore crash costs data machine kernel failover threebot soak fuzz mutants coverage
 .PHONY: lint types lowest newest format docs stubs released bench clean
 
 help:  ## this list
@@ -63,7 +63,7 @@ sweeps: install  ## run the tests that go through many cases, or through long sc
 	$(TEST) -m "sweep and not long" $(ARGUMENTS)
 
 trials: install  ## run the trials for a short time: crashes, random calls, data, planted faults
-	$(TEST) -n $(MORE_WORKERS) -m "not long" trials --ignore trials/machine $(ARGUMENTS)
+	$(TEST) -n $(MORE_WORKERS) -m "not long" trials $(OWN_TARGETS) $(ARGUMENTS)
 
 readme: install  ## follow the README on a whole Debian 13 machine in a container, up to a power cut; as root
 	$(STORIES) -m "not long" trials/machine $(ARGUMENTS)
@@ -72,7 +72,7 @@ ci:
 	.ci/run
 
 release:  ## run all that a release needs, in under an hour; after a failure, it goes on there; as root
-	@CI=true $(PARTS) ci machine failover lowest newest last-release
+	@CI=true $(PARTS) ci machine failover threebot lowest newest last-release
 
 last-release: install  ## run the quick tests of the last release against this code
 	$(BIN)/python scripts/run_released_tests.py -n $(MORE_WORKERS) --dist worksteal -m "$(QUICK)" $(ARGUMENTS)
@@ -116,6 +116,10 @@ soak: install  ## compare STEPS random calls with a model of the rules
 
 failover: install  ## kill the primary of a database FAILOVERS times while servers use it
 	$(BIN)/pytest -s trials/failover --failovers $(or $(FAILOVERS),20) $(ARGUMENTS)
+
+threebot: install  ## add the package to a real 3Bot of js-sdk, beside the server and inside its process; as root
+	@$(BIN)/python $(PIP) 'uv == 0.14.*'
+	$(STORIES) trials/threebot $(ARGUMENTS)
 
 fuzz: install  ## fuzz each target for SECONDS
 	@$(BIN)/python $(PIP) $(call wanted,atheris)
@@ -206,7 +210,9 @@ MORE_WORKERS ?= $$(($(CORES) + 1))
 # Runs other targets as the parts of this one. Those get a folder for their PROGRESS.
 PARTS = $(PYTHON) scripts/run_parts.py $(if $(ANEW),--anew) $@
 GO_ON = $(if $(PROGRESS),-p support.resuming --progress=$(PROGRESS)/$@.jsonl)
-LONG_TESTS = $(GO_ON) --durations 20 tests trials --ignore trials/machine
+# These trials run only by their own targets.
+OWN_TARGETS := --ignore trials/machine --ignore trials/threebot
+LONG_TESTS = $(GO_ON) --durations 20 tests trials $(OWN_TARGETS)
 STORIES := $(BIN)/pytest --verbose --durations 0 --durations-min 1
 KERNEL_STORY := trials/machine/test_machine_kernel.py
 
