@@ -69,7 +69,7 @@ class Neighbour:
         world.clock.now += 1  # nodes tell two reservations with one id apart by their times
         grid.registry.push("example/letters:1", busybox(Volumes={"/letters": {}}))
         name = f"letters-{self._letter}"
-        network = grid.network(node, name=name, ports=100 + world.orders)
+        network = grid.network(node, name=name, ports=10_000 + world.orders)  # above those that `up` chooses
         container = grid.container(
             node,
             flist="docker://docker.io/example/letters:1",
