@@ -128,6 +128,7 @@ class ComposeCustomer(Customer):
     def step_broken_image(self):
         mountpoint = self.project.mountpoint or self.random.choice(("", *MOUNTPOINTS))
         assert not self.up(replace(self.project, image="broken", mountpoint=mountpoint))
+        self.has_failed_update = True
         assert self.up(self.project)
 
     def step_add_or_take_out_volume(self):

@@ -75,6 +75,7 @@ class Customer:
         self.database = None  # a `Database`, if her app has one
         self.node = grid.nodes[0]  # where her app is
         self.repositories = RestServer(grid.add_host(9))
+        self.has_failed_update = False  # since her last restore
         self.random = random
         self.witness = Witness(grid)
         self.counts = Counter()
@@ -155,7 +156,12 @@ class Customer:
     # The steps
 
     def step_restart(self):
-        self.type("workload", "restart", self.get_writer().workload_id, *KEY)
+        def restart():
+            status, printed = self.run(("workload", "restart", self.get_writer().workload_id, *KEY))
+            assert not status or "is starting already" in printed, printed  # as in the first seconds after a boot
+            return not status
+
+        until(restart, "the restart", PATIENCE)
 
     def step_stop_and_start(self):
         self.sign("stop", self.app)
@@ -350,6 +356,7 @@ class Customer:
         later = self.witness.heard("wrote")[-1]
         yield
         self.wait_for_writer()
+        self.has_failed_update = False
         self.tree.expected = saved.tree
         for file in FILES:
             gone = self._list_lost_records(file) - saved.records
@@ -446,7 +453,12 @@ class Customer:
         with self._start(command, ahead) as process:
             if meanwhile:
                 meanwhile(process)
-            printed = process.communicate(timeout=2 * PATIENCE)[0].decode()
+            try:
+                printed = process.communicate(timeout=2 * PATIENCE)[0].decode()
+            except subprocess.TimeoutExpired:
+                print(f"{command} hangs:", self.node.log.read_text()[-3000:], self.node.run("ps", "axfww"), sep="\n")
+                process.kill()
+                raise
         print(f"$ workloadmanager {' '.join(map(str, command))}\n{printed}")
         return process.returncode, printed
 

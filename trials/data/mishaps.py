@@ -73,6 +73,7 @@ def fail_to_migrate(alice):
     """The new version destroys half of the records, and exits. She types the command that its failure names."""
     if not alice.back_up_all():
         return
+    _end_failed_update(alice)
     alice.wait_for_records()
     saved = alice.note_saved()
     with _keeping_its_version(alice):
@@ -88,6 +89,7 @@ def update_while_the_repository_is_away(alice):
     """
     if not alice.back_up_all():
         return
+    _end_failed_update(alice)
     saved = alice.note_saved()
     alice.take_snapshot()
     with _keeping_its_version(alice):
@@ -100,6 +102,12 @@ def update_while_the_repository_is_away(alice):
         alice.take_snapshot()
         with alice.returning_to(saved):
             alice.sign(*alice.random.choice([way_back, ("restore", alice.app)]))
+
+
+def _end_failed_update(alice):
+    """For an hour, or until a restore, the way back of a further update is the snapshot from before a failed one."""
+    if alice.has_failed_update:
+        alice.step_back_up_and_restore()
 
 
 def _find_way_back(printed):
