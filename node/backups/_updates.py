@@ -99,7 +99,9 @@ def _find_failed_update(app: App, task: Task, *, forgiven: int = 1) -> int:
         migrations = load_migrations(task.workload)
         if migrations.started < revision:
             return 0
-        crashes = [ended for ended in load_runs(task.workload).exits if ended.code and ended.revision == revision]
+        # An exit on trial leaves the update unproven, which a later update that succeeds can mend.
+        exits = [ended for ended in load_runs(task.workload).exits if not ended.on_trial]
+        crashes = [ended for ended in exits if ended.code and ended.revision == revision]
         has_lasted = time.monotonic() - task.started > _LASTING_RUN
         if migrations.unproven >= revision or len(crashes) > (forgiven if has_lasted else 0):
             return revision

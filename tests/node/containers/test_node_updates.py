@@ -277,6 +277,19 @@ def test_a_bare_restore_skips_what_a_failed_update_has_left_although_the_earlier
 
 
 @pytest.mark.long
+def test_after_an_update_that_succeeds_no_snapshot_counts_as_touched_by_an_earlier_one(notes):
+    notes.services["web"]["command"] = ["sh", "-c", "[ $$VERSION != 2 ] && exec httpd -f"]
+    notes.up_with_backups()
+    notes.up(2, status=1)
+    notes.up(3)
+    notes.inside("echo later > /data/note")
+    notes.type("backup now")
+    assert not json.loads(notes.type("backup list --json"))["snapshots"][-1].get("failed_update")
+    notes.follow(notes.up(2, status=1), "restore")
+    assert notes.inside("echo $VERSION; cat /data/note").split() == ["3", "later"]
+
+
+@pytest.mark.long
 def test_a_version_that_has_never_started_has_not_changed_any_data(notes):
     notes.up_with_backups()
     notes.services["web"]["command"] = "/missing"
