@@ -27,6 +27,8 @@ Watch = Callable[[], None]
 
 _MARKER = "WORKLOADMANAGER_BACKUP=1"
 _ANSWER_TIMEOUT = 20.0  # seconds
+_HANG_TIMEOUT = 240.0  # seconds; even a restic that hangs renews its lock every five minutes
+_FULL_CACHE_TIMEOUT = 2.0  # seconds
 _WATCH_INTERVAL = 0.05  # seconds
 _EXIT_TIME = 1.0  # seconds for restic to remove its lock
 _UNLOCK_ATTEMPTS = 2  # in a new container, the first ``unlock`` can have the very process id that a stale lock names
@@ -34,6 +36,10 @@ _MAX_OUTPUT = 2**24  # bytes
 _MAX_ERRORS = 2**14
 _MAX_VARIABLES = 60_000  # bytes; they fit into a pipe
 _RETRY = re.compile(rb"retrying after ([0-9]{1,3})(?:\.[0-9]+)?s: .*\n")
+
+
+class _CacheFull(Exception):
+    """restic does nothing, and its cache has no room."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -79,11 +85,26 @@ class Restic:
         scratch = self.container.scratch
         try:
             return self._execute(argv, watch, patience, scratch.choose_cache())
+        except _CacheFull:
+            pass
         except ResticError as error:
             if not scratch.has_run_out(error.errors):
                 raise
         scratch.empty_spare_cache()
         return self._execute(argv, watch, patience, SPARE_CACHE)
+
+    def _add_hang_watch(self, watch: Watch, cache: str) -> Watch:
+        """Extend a watch. restic 0.18 can wait forever, and print nothing, after one of its last uploads has failed."""
+        timer = IdleTimer(self.container.task.pid, _MARKER, _HANG_TIMEOUT)
+
+        def watch_for_hang() -> None:
+            watch()
+            if timer.has_expired():
+                raise Stalled(f"restic has done nothing for {_HANG_TIMEOUT:.0f} seconds")
+            if timer.idle_seconds >= _FULL_CACHE_TIMEOUT and self.container.scratch.is_cache_full(cache):
+                raise _CacheFull
+
+        return watch_for_hang
 
     def _execute(self, argv: tuple[object, ...], watch: Watch, patience: int, cache: str) -> bytes:
         task = self.container.task
@@ -95,7 +116,7 @@ class Restic:
             try:
                 with suppress(BrokenPipeError), process.stdin:
                     process.stdin.write(lines)
-                output, errors = self._read(process, watch, patience)
+                output, errors = self._read(process, self._add_hang_watch(watch, cache), patience)
                 status = process.poll()
             finally:
                 self._end(process)

@@ -62,6 +62,10 @@ class Scratch:
         self.empty_spare_cache()
         return _CACHE
 
+    def is_cache_full(self, cache: str) -> bool:
+        """Return whether the pool has filled up since `choose_cache` returned a cache."""
+        return cache == _CACHE and self._workload.has_scratch and find_pool(self._workload.folder).is_full()
+
     def has_run_out(self, errors: str) -> bool:
         """Return whether restic's errors tell of a lack of space that an empty spare cache can cure."""
         return self._workload.has_scratch and bool(_NO_SPACE.search(errors))

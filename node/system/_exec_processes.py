@@ -50,7 +50,7 @@ class IdleTimer:
         self._pid = pid
         self._marker = marker
         self._limit = seconds
-        self._idle_seconds = 0.0
+        self.idle_seconds = 0.0
         self._last_look = time.monotonic()
         self._moved = 0  # bytes, at that look
 
@@ -61,15 +61,15 @@ class IdleTimer:
             with suppress(OSError):  # a process has just ended
                 self._look(now - self._last_look)
             self._last_look = now
-        return self._idle_seconds >= self._limit
+        return self.idle_seconds >= self._limit
 
     def _look(self, elapsed: float) -> None:
         processes = [Path(f"/proc/{process_id}") for process_id in _find_marked(self._pid, self._marker)]
         moved = _count_received(self._pid) + sum(read_counter(process / "io", "rchar:") for process in processes)
         if not processes or abs(moved - self._moved) > _NOISE:
-            self._idle_seconds = 0
+            self.idle_seconds = 0
         elif all(map(_is_asleep, processes)):
-            self._idle_seconds += elapsed
+            self.idle_seconds += elapsed
         self._moved = moved
 
 

@@ -26,6 +26,13 @@ GREED = {
     "bytes": "for size in 99999 999 4; do while fallocate -l ${size}k $$-$((i+=1)); do :; done; done",
     "inodes": "while true > $$-$((i+=1)); do :; done",
 }
+HANGING = """#!/bin/sh
+if [ "$1 $RESTIC_CACHE_DIR" = "backup /cache" ] && [ -e /volumes/*/hang ]; then
+    exec sleep 9876
+fi
+exec /usr/bin/restic "$@"
+"""
+"""The real restic hangs only if its cache fills up at the right moment. The data trial meets that now and then."""
 
 
 class Neighbours:
@@ -114,6 +121,17 @@ def test_a_restore_that_does_not_fit_leaves_the_data_alone_and_works_on_another_
     assert apps.read_rows() == later
     apps.type(f"restore notes --yes --at {snapshot} --node {apps.other.node_id}")
     assert apps.read_rows() == rows
+
+
+def test_a_restic_that_hangs_as_the_pool_fills_up_holds_up_no_backup(grid):
+    apps = Neighbours(grid(0))
+    apps.grid.registry.push("restic/restic:0.18.1", application("restic").but({"/usr/local/bin/restic": HANGING}))
+    apps.add_backups()
+    apps.inside("touch /data/hang")
+    apps.type("stop notes --yes")
+    until(lambda: apps.node.run("pgrep", "--full", "^sleep 9876", check=False), "the snapshot of the stopped app")
+    apps.fill("bytes")
+    assert json.loads(apps.type("backup now notes --json"))["snapshot_id"]
 
 
 def test_an_update_in_a_full_pool_leaves_the_app_running_and_works_once_there_is_room(grid):
