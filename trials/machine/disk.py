@@ -22,7 +22,10 @@ CLONE_URL = "file://localhost/srv/clone"
 
 _SUITE, _PYTHON = {"12": ("bookworm", "3.11"), "13": ("trixie", "3.13")}[os.environ.get("TEST_DEBIAN", "13")]
 _TIMEOUT = 3600  # seconds for a build
-_PACKAGES = "git pipx podman catatonit wireguard-tools wireguard-go nftables caddy certbot ufw docker.io"
+_PACKAGES = (
+    "git pipx podman catatonit wireguard-tools wireguard-go nftables conntrack bindfs caddy certbot "
+    "ufw docker.io docker-compose mergerfs"
+)
 _BUILD_SYSTEM = f"""
 mmdebstrap --quiet --variant=important --dpkgopt=force-unsafe-io \
     --include=systemd-sysv,systemd-timesyncd,dbus,libpam-systemd,apparmor,openssh-server,ca-certificates \

@@ -169,6 +169,18 @@ def debian():
     return Image((_base(), layer), {"Env": [PATH], "Cmd": ["bash"], "StopSignal": "SIGKILL"})
 
 
+def home_programs():
+    """Mosquitto, OpenSSH with git, dnsmasq and Transmission, each with its client, and that of PostgreSQL."""
+    layer = _installed(
+        "mosquitto mosquitto-clients openssh-server git dnsmasq-base bind9-dnsutils "
+        "transmission-daemon transmission-cli postgresql-client-15 busybox",
+        after="""useradd -m -u 1001 -p '*' git; install -d -o 1000 -g 1000 /config
+        install -d /run/sshd /root/.ssh; install -d -o mosquitto /run/mosquitto
+        printf 'listener 1883\\nallow_anonymous true\\n' > /etc/mosquitto/conf.d/home.conf""",
+    )
+    return Image((_base(), layer), {"Env": [f"{PATH}:/usr/lib/postgresql/15/bin"]})
+
+
 def sqlite():
     """Debian's ``sqlite3`` with busybox. It writes to ``/app/app.db`` in WAL mode; ``files/rows`` says how."""
     small = busybox({"/bin/rows": (FILES / "rows").read_text(), "/app": folder(mode=0o777)})
