@@ -15,6 +15,7 @@ from ._app import find_absent_nodes, is_live, select_own_workloads
 from ._context import Context, list_own_tasks
 from ._guards import find_suspension, refuse_expired, refuse_restore_on_dead_node, require_uploads, warn_of_takeovers
 from ._plans import ChangePlan
+from ._reach import review_change
 from ._tools import list_written
 
 Action = Literal["update", "restart", "stop", "start"]
@@ -57,6 +58,7 @@ class Planner:
         if not (change.dry_run and find_suspension(base.reply)):  # the server has allowed it, as it does for backups
             refuse_expired(base.reply)
         self._require_uploads(change)
+        reach = review_change(self.manager, change)
         if self.customer:
             change = drafts.inspect_code_folders(change, partial(list_written, self.manager, self.customer))
         objection = self._find_objection(change)
@@ -66,12 +68,13 @@ class Planner:
         return ChangePlan(
             summary=_summarize(change, reason),
             reservation_id=base.id,
-            warnings=[*_iter_warnings(change), *iter_way_back_remarks(change, self.now)],
+            warnings=[*reach, *_iter_warnings(change), *iter_way_back_remarks(change, self.now)],
             prices=change.dry_run.prices if change.dry_run else (),
             text=change.text,
             needs_confirmation=bool(change.text or change.postponed or own_tasks),
             objection=objection,
             change=change,
+            reach=reach,
         )
 
     def _require_uploads(self, change: drafts.Change) -> None:

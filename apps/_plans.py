@@ -107,6 +107,7 @@ class ChangePlan(Plan[App]):
     """The plan of a revision."""
 
     change: drafts.Change  # its ``dry_run`` has a step for each workload that changes
+    reach: Sequence[str] = ()  # those of its warnings that are about open ports, shared networks and shared folders
 
 
 @dataclass(kw_only=True, repr=False)

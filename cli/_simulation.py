@@ -37,6 +37,8 @@ def offer_everything(manager: Manager, node_id: str, gateway: str = "", **offer:
         "change",
         "stop",
         "mounts",
+        "ports",
+        "shared_networks",
         "hostname",
         "single_files",
         rules.GRACE_FEATURE,

@@ -27,6 +27,7 @@ _CHUNK = 2**20  # bytes
 _ANONYMOUS = re.compile("[0-9a-f]{64}")  # the name of a volume that has none in the file
 _NO_SUCH_FILE = re.compile("No such container:path|Could not find the file|could not be found on container")
 _LABEL = "com.docker.compose."
+_BUILT_IN_NETWORKS = frozenset({"bridge", "host", "none", "podman", "pasta", "slirp4netns"})
 _NEW = ("created", "configured")
 _AT_REST = (*_NEW, "exited", "stopped", "dead")
 
@@ -60,6 +61,10 @@ class _Config(msgspec.Struct, rename="pascal"):
     labels: dict[str, str] | None = None
 
 
+class _NetworkSettings(msgspec.Struct, rename="pascal"):
+    networks: dict[str, Any] | None = None
+
+
 class Container(msgspec.Struct, rename="pascal"):
     """What ``inspect`` says of a container."""
 
@@ -70,6 +75,7 @@ class Container(msgspec.Struct, rename="pascal"):
     config: _Config
     mounts: list[Mount] = []
     host_config: dict[str, Any] = {}
+    network_settings: _NetworkSettings | None = None
 
     def __post_init__(self) -> None:
         """Spell names and paths in one way."""
@@ -81,6 +87,12 @@ class Container(msgspec.Struct, rename="pascal"):
     def get_label(self, name: str) -> str:
         """Return one of Compose's labels, such as ``project``; empty if it lacks that."""
         return (self.config.labels or {}).get(f"{_LABEL}{name}", "")
+
+    @property
+    def networks(self) -> set[str]:
+        """The networks in which others find it by name. Unlike a network, it lists them also while it is stopped."""
+        listed = self.network_settings.networks if self.network_settings else None
+        return set(listed or ()) - _BUILT_IN_NETWORKS
 
     @property
     def runs(self) -> bool:

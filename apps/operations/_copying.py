@@ -12,6 +12,7 @@ from .._app import App, is_live, list_hosts, list_own_gwids
 from .._balance_checks import MAX_DAYS, count_covered_days
 from .._context import Context
 from .._plans import Plan, attach_steps
+from .._reach import review_leaving
 from .._signing import sign_reservation
 from ..local._sources import make_sources, read_backup_choice
 from ._ordering import PlacementOptions, admit, make_order_plan, review_backups
@@ -65,6 +66,7 @@ class CopyOrder:
         if self.replaced and is_live(self.replaced):
             plan.replaced = self.replaced
             plan.warnings += drafts.describe_replaced(self.replaced)
+            plan.warnings += review_leaving(context.manager, self.replaced)
 
         def carry_out(context: Context) -> App:
             admit(context, admission)

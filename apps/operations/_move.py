@@ -269,7 +269,7 @@ class _Move:
         original = drafts.read_original(context.manager, context.customer.tid, context.keys, old.id, old.current.number)
         sites, warnings = drafts.move_sites(context.manager, old.current.sites, self.gateway)
         sizes = _get_sizes(context.find_app(old.id))  # its first snapshot can be newer than ``old``
-        return drafts.Copy(original, old.current.services.keys(), sites, sizes), warnings
+        return drafts.Copy(original, old.current.services.keys(), sites, sizes, keeps_networks=True), warnings
 
     def _draft_preload(self, new: drafts.RevisionBase, snapshot_id: str, sizes: Sizes) -> drafts.Change:
         context = self.context

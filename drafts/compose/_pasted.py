@@ -43,11 +43,12 @@ class Pasted(NamedTuple):
     variables: list[Variable]  # even if it has errors
 
 
-def read_pasted(text: str, values: Mapping[str, str], deployed: Deployed | None = None) -> Pasted:
+def read_pasted(text: str, values: Mapping[str, str], deployed: Deployed | None = None, *, name: str = "") -> Pasted:
     """Read a Compose file with the given variables. No local file and no environment variable is read.
 
     With ``deployed``, it changes a running app, which may have the files and passwords that are missing here. Their
     errors stay in the project's ``readings``. That of a password has the name of its variable as its path.
+    ``name`` is that of a new app.
     """
     try:
         tree = read_tree(text, _SOURCE, _MAX_VALUES)
@@ -55,7 +56,7 @@ def read_pasted(text: str, values: Mapping[str, str], deployed: Deployed | None 
     except InputError as error:
         return Pasted(None, [*error.problems], [])
     reader.advice = _FORM_ADVICE._replace(is_unset="has no value here") if deployed else _FORM_ADVICE
-    reader.deployed = deployed or Deployed()
+    reader.deployed = deployed or Deployed(name=name)
     project: Project | None = None
     try:
         project = read_with(reader, Choices())
@@ -67,7 +68,7 @@ def read_pasted(text: str, values: Mapping[str, str], deployed: Deployed | None 
         project.notes = _in_order([*project.notes, *_folders(project)])
     if len(reader.uses) > MAX_VARIABLES:
         return Pasted(None, [Problem(f"it reads more than {MAX_VARIABLES} variables; {_UP}", source=_SOURCE)], [])
-    variables = sorted((_describe_variable(reader, name) for name in reader.uses), key=lambda each: each.line)
+    variables = sorted((_describe_variable(reader, used) for used in reader.uses), key=lambda each: each.line)
     readings = [_reword_refusal(reading) for reading in reader.project.readings]
     if deployed:
         reader.project.readings = [_demand_passwords(reading, variables) for reading in readings]

@@ -1,6 +1,6 @@
 """Typed access to the values of a Compose file. It interpolates them, enforces limits, and collects errors."""
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from copy import copy
 from dataclasses import replace
@@ -75,6 +75,11 @@ class Reader:
         self.has_env_files = False
         self._total_length = 0
         self._max_length = max_length
+
+    @property
+    def app_name(self) -> str:
+        """The name of its app. That of a pasted file can differ from the name of the project."""
+        return self.deployed.name or self.name
 
     @contextmanager
     def at(self, part: Part) -> Iterator[None]:
@@ -192,6 +197,33 @@ class Reader:
         if truth is None:
             raise part.error("must be true or false")
         return truth
+
+    def read_whole_list(self, key: Part, flag: str, given: Sequence[str]) -> list[tuple[Part, str]] | None:
+        """Return the values of a flag, or else of its key: none for ``none``, and None if both are missing."""
+        if not given and key.content is None:
+            return None
+        entries = list[tuple[Part, str]]()
+        with self.at(key):
+            texts = [(Part(None, flag), text) for text in given] or self._list_texts(key)
+            entries = [(part, word) for part, text in texts for word in text.replace(",", " ").split()]
+        self.spend(key, 1024 * len(entries))
+        if given and not entries:
+            self.refuse(Part(None, flag), "is empty; for the empty list, write none")
+        for part, word in entries:
+            if word.lower() == "none":
+                if len(entries) > 1:
+                    self.refuse(part, "none cannot stand beside other values")
+                return []
+        return entries
+
+    def _list_texts(self, part: Part) -> list[tuple[Part, str]]:
+        """Return the strings of a list. YAML reads ``git: 22`` as a mapping, which counts as ``git:22``."""
+        if isinstance(part.content, list):
+            return [entry for item in part.content for entry in self._list_texts(item)]
+        if isinstance(part.content, dict):
+            fields = part.content.items()
+            return [(item, f"{name}:{text}") for name, value in fields for item, text in self._list_texts(value)]
+        return [(part, self.text(part))]
 
     def sealed(self, part: Part, service: str, field: Sealed, value: Value, name: str = "") -> bool:
         """Record the variables that a sealed part of a service uses, and return whether there are any."""

@@ -95,9 +95,12 @@ def roll_back_data(
     data["share"] = sorted({*current.sharing.share, *target.version.sharing.share})
     data["kept"] = drop_known(target.kept, current.kept)
     data = add_to_revision(manager, present, data, carry_over(present), now)
+    remarks = []
+    if _list_reach(services) != _list_reach(target.version.services.values()):
+        remarks.append("Open ports and shared networks do not go back. To change them, use up with --open or --join.")
     if present.is_own and not target.is_own:
-        return data, [NOT_OWN.format(present.id)]
-    return data, []
+        remarks.append(NOT_OWN.format(present.id))
+    return data, remarks
 
 
 def add_rollback_data_plan(manager: Manager, change: Change, number: int, ask_registry: FindFolders) -> Change:
@@ -179,6 +182,7 @@ def _bring_back_services(
         if not has_same_tag or running_digests.get(service.id) != digest:
             fields["flist"] = pin_image(fields["flist"], digest)
         _keep_current_state(present, service)
+        _keep_current_reach(present, service)
         yield service
 
 
@@ -207,6 +211,24 @@ def _keep_current_state(present: RevisionBase, service: ContainerEntry) -> None:
     running_options = present.running[service.id].options if service.id in present.running else current_options
     if pull := running_options.get("pull"):
         service.options["pull"] = pull
+
+
+def _keep_current_reach(present: RevisionBase, service: ContainerEntry) -> None:
+    """Give an earlier service today's public ports and networks. In those that it had, it answers as it did then."""
+    running = present.running.get(service.id)
+    today = running.options if running else present.current.get_options(service.id)
+    earlier_ports = service.options.pop("ports", {})
+    earlier_names = service.options.pop("shared_networks", {})
+    if ports := today.get("ports"):
+        service.options["ports"] = {public: earlier_ports.get(public, target) for public, target in ports.items()}
+    if networks := today.get("shared_networks"):
+        service.options["shared_networks"] = {name: earlier_names.get(name, names) for name, names in networks.items()}
+
+
+def _list_reach(services: Iterable[ContainerEntry]) -> set[str]:
+    """Return the public ports and the shared networks of some services."""
+    options = [service.options for service in services]
+    return {name for entry in options for name in (*entry.get("ports", ()), *entry.get("shared_networks", ()))}
 
 
 def _check_mounts(present: RevisionBase, earlier: Version, container: ContainerFields) -> None:

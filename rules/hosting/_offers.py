@@ -144,6 +144,9 @@ def check_option_support(workloads: Sequence[WorkloadRef], nodes: Mapping[str, A
             if "folders" in lacking:
                 message = f"node {node_id!r} shares no folders; there, give them to setup or node join, with --share"
                 yield Problem(message, ref.node_path(0))
+            elif "ports" in lacking:
+                needs = "that needs version 0.21, and an owner: run setup there, or node join with --owner-id"
+                yield Problem(f"node {node_id!r} opens no ports; {needs}", ref.node_path(0))
             elif lacking:
                 yield Problem(f"node {node_id!r} does not support {', '.join(lacking)}; {advice}", ref.node_path(0))
         elif ref.options:

@@ -289,3 +289,14 @@ def test_a_moved_tag_is_noticed_by_the_id_of_an_image_that_has_lost_its_names(gr
         finally:
             server.shutdown()
     assert (f"--image db={image}@sha256:{ran * 64}" in printed) == has_moved
+
+
+def test_the_plan_names_the_projects_that_stay_behind_in_its_networks_even_if_all_are_stopped(alice, old):
+    settings = {"Networks": {"pg_default": {}, "bridge": {}}}
+    old.create("db", "/rows", NetworkSettings=settings)
+    old.create("postgres", project="pg", NetworkSettings=settings)
+    old.create("store", project="vault", NetworkSettings=settings)
+    old.create("stranger", project="far", NetworkSettings={"Networks": {"bridge": {}}})
+    staying, moved = (line for line in alice.plan_up(from_docker=True).warnings if "--join" in line)
+    assert "stay behind in the network pg_default, out of its reach: pg." in staying
+    assert "it has met vault in the network pg_default" in moved

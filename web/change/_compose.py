@@ -55,7 +55,7 @@ class _FileForm:
         self.questions = list[tuple[str, str, str]]()
         self.pasted = Pasted(None, [], [])
         if self.text.strip():
-            deployed = drafts.read_deployed(planner.base.current)
+            deployed = drafts.read_deployed(planner.base.current, planner.base.reply.status.workloads)
             self.pasted = drafts.read_pasted(self.text, self.variables.values, deployed)
 
     def list_problems(self) -> list[str]:

@@ -69,6 +69,7 @@ def own_review(
     unpaid = " Do not pay for that one." if case.growth else ""
     replaces = [f"It replaces revision {case.proposal.number}, which waits.{unpaid}"] if case.proposal else []
     privacy = warn_of_relays(page, case) if set(proposal.sites) - set(case.terms.sites) else ()
+    ways_back = iter_way_back_remarks(change, page.now)
     like = f", with the services of revision {back_to}" if back_to else ""
     review = _review(page, ahead, number, (Purpose.change, tid), text, proposal, change.data)
     services = " and ".join(name_of(case, service) for service in sorted(only))
@@ -78,7 +79,7 @@ def own_review(
         **review,
         "question": f"{verb} {subject}?",
         "lead": f"From revision {case.revision} to revision {number}{like}. Nothing changes before all have signed.",
-        "remarks": [*_name_twin(page), *replaces, *remarks, *iter_way_back_remarks(change, page.now), *privacy],
+        "remarks": [*_name_twin(page), *replaces, *remarks, *plan.reach, *ways_back, *privacy],
         "afterwards": list(_afterwards(case, proposal, is_rollback=bool(back_to))),
         "button": "Sign, and replace the data" if review["replacement"] else button,
         "typed": typed,

@@ -307,6 +307,10 @@ def _fit(options: _Fields, neighbours: Sequence[str], *, is_same: bool) -> list[
     for name in gone:
         del options["depends_on"][name]
     lacks = [f"does not wait for {name}" for name in gone]
+    if options.pop("ports", None):
+        lacks.append("opens no ports")
+    if options.pop("shared_networks", None):
+        lacks.append("is in no network with other apps")
     if not is_same and options.pop("sealed", ""):
         lacks.append("lacks the files, commands or registry login that are sealed for another node or person")
     return lacks

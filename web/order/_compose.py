@@ -16,13 +16,16 @@ from ...drafts import (
     Publication,
     label_from,
     list_parts,
+    list_reservations,
     look_up_image,
     port_in,
     read_pasted,
 )
 from ...drafts.compose._service_keys import set_memory, set_millicores
+from ...drafts.placement._neighbours import find_meeting_node, list_neighbours
 from ...errors import InputError, Problem
 from ...models.manager import Manager
+from ...rules import is_name
 from ...words import count, size
 from ..page._labels import name_disk
 from ._form import Fields, OrderForm, at_line, number_of, size_of
@@ -92,7 +95,9 @@ class ComposeForm(OrderForm):
         if not self.once["file"].strip():
             self.errors["file"] = "Paste your Compose file here."
             return
-        self.pasted = read_pasted(self.once["file"], self.variables.values)
+        typed_name = self.once["name"].strip().lower()
+        app_name = typed_name if is_name(typed_name) else label_from(typed_name)
+        self.pasted = read_pasted(self.once["file"], self.variables.values, name=app_name)
         self.errors.update(ask_for_passwords(self.pasted))
         if self.pasted.problems:
             self.errors["file"] = "Correct what is listed below."
@@ -114,6 +119,15 @@ class ComposeForm(OrderForm):
             self.needs = [self._draft.part]
         except InputError as error:
             self.note(error)
+
+    def follow_neighbours(self, tid: int) -> None:
+        """After `read`, choose the node of the customer's apps that it joins, unless a node is named."""
+        services = self.project.services.values() if self.project else ()
+        networks = {network for service in services for network in service.shared_networks}
+        if networks and not self.requirements.nodes:
+            neighbours = list_neighbours(list_reservations(self._calls, tid).entries, "")
+            if node_id := find_meeting_node(self._calls, networks, neighbours, self.requirements):
+                self.requirements.nodes = [node_id]
 
     def _read_sizes(self, project: Project) -> None:
         for name, service in project.services.items():

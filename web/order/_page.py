@@ -35,6 +35,8 @@ def order_page(page: PageRequest) -> PageData:
     gateways = [node for node in calls.nodes_find(gateways=True).nodes if node.approved]
     suggestions = Suggestions(page, form.given, gateways)
     _fill_in(form, suggestions, added)
+    if isinstance(form, ComposeForm) and page.caller.tid:
+        form.follow_neighbours(page.caller.tid)
     seconds = _read_duration(page, form)
     places = Places(page, calls, form, seconds)
     try:

@@ -4,10 +4,11 @@ from collections.abc import Iterable, Sequence
 from typing import NamedTuple
 
 from ... import rules
-from ...actors import sees_secrets
+from ...actors import read_running_options, sees_secrets
 from ...rules import Case, NextAction, WorkloadKind, WorkloadRef, WorkloadStatus
 from ...rules.reservation._reports import is_in_pool
 from ...rules.status._exits import Uptime, explain_uptime
+from ...rules.status._reach import describe_reach
 from ...schema import NOT_SET
 from ...words import count
 from ._labels import contents_of, image_of, name_disk, noun_of, one_line, part_name
@@ -135,8 +136,21 @@ def part_data(page: PageRequest, case: Case, items: Sequence[Item]) -> PageData:
             (each, _kind_of_disk(each), _mounts(case, each, containers)) for each in items if each.kind == "volume"
         ],
         "images": {each.id: one_line(image_of(each.ref), _MAX_IMAGE_LENGTH) for each in seen},
+        "reach": _describe_reach(page, case, seen),
         "contents": [(each, contents_of(each.ref, _digest(each.status))) for each in seen],
         "failed": [each for each in items if each.state.word == FAILED and case.state is NextAction.deploy],
+    }
+
+
+def _describe_reach(page: PageRequest, case: Case, containers: Sequence[Item]) -> dict[str, list[str]]:
+    """Return the sentences about the open ports, shared networks and folders of each container, by its id."""
+    if case.state not in rules.LIVE:
+        return {}
+    running = read_running_options(page.site.context, case, [item.status for item in containers])
+    return {
+        item.id: describe_reach(rules.with_fields(running[item.id], stopped=item.status.stopped), "It")
+        for item in containers
+        if item.id in running
     }
 
 

@@ -72,15 +72,20 @@ def print_port(
     key: OwnKey = "",
     name: Name = "",
 ) -> None:
-    """It prints a URL for each public name that leads to the port."""
+    """It prints a URL for each public name that leads to the port, and each open port of the server that does."""
     reply, (found,) = read_services(session, select_services(Owner(session, key), [service], name, needs_service=True))
     gwid = found.status.workload_id
     urls = [site.url for site in reply.status.sites if (site.workload_id, site.port) == (gwid, port)]
-    if not urls:
+    opened = [public for public, target in found.status.open_ports.items() if target == port]
+    if not (urls or opened):
         message = f"port {port} of {found.name} has no public name; give it one with up --publish {found.name}:{port}"
         next_step = f"workload forward {apps.AppLabel.of(reply).name_workload(gwid)} 0:{port}"
-        raise NotFound(f"{message}, or reach it from this computer", next_step=next_step)
-    session.result({"urls": urls}, "\n".join(map(printable, urls)))
+        error = NotFound(f"{message}, or reach it from this computer", next_step=next_step)
+        error.add_note(f"If it is no website, open it on your own server with up --open {found.name}:{port}.")
+        raise error
+    document = {"urls": urls, "open_ports": opened} if opened else {"urls": urls}
+    addresses = [f"0.0.0.0:{public.removesuffix('/tcp')}" for public in opened]
+    session.result(document, "\n".join(map(printable, [*urls, *addresses])))
 
 
 @command("version", "", "--short", shared=("as_json",))

@@ -1,0 +1,138 @@
+"""Open ports and shared networks through the life of an app, beside the other apps of its customer."""
+
+import json
+
+import pytest
+
+from workloadmanager import apps
+from workloadmanager.errors import Conflict
+
+from ..conftest import ALICE, TIDS
+from .conftest import FEATURES
+from .steps import MOVE
+
+FILE = """\
+services:
+  web: {image: "nginx:1.27", ports: ["222:22", "7000-7002:7000-7002/udp"]}
+  db: {image: "postgres:15", volumes: [rows:/rows], networks: [backend]}
+volumes: {rows: }
+networks: {backend: {name: backend}}
+"""
+OFFERED = [*FEATURES, "ports", "shared_networks", "folders"]
+BOTH = ({"222/tcp": 22}, ["backend"])
+NEITHER = ({}, [])
+OPENS = "web opens 222/tcp → 22 to everybody, over IPv4; IPv6 stays closed."
+JOINS = "db is in the shared network backend, as db, choir-db-1."
+
+
+@pytest.fixture
+def home(grid):
+    for node in (grid.north, grid.south):
+        node.offer(OFFERED)
+    (grid.folder / "compose.yaml").write_text(FILE)
+    return grid
+
+
+@pytest.fixture
+def choir(home):
+    home.sign("up --node north --backup vault --open web:22 --join backend")
+    home.await_snapshot(2)
+    return home
+
+
+def read_reach(node, number=2):
+    return node.options(number, "web").ports, list(node.options(number, "db").shared_networks)
+
+
+def test_nothing_reaches_out_until_the_flags_say_so_and_then_it_stays_until_none(home):
+    plan = home.sign("up --node north")
+    assert "add --open web:22 --open web:7000" in plan
+    assert "add --join backend" in plan
+    assert read_reach(home.north) == NEITHER
+    home.edit("rows:/rows", "rows:/rows, /srv/media:/media")
+    plan = home.sign("up --open web:22 --join backend --share /srv/media")
+    for shown in (plan, home.sign("up"), home.ask("ps"), home.ask("down --dry-run")):
+        assert {OPENS, JOINS, "db mounts the server's /srv/media at /media."} <= set(shown.splitlines())
+    assert home.ask("port web 22") == "0.0.0.0:222\n"
+    home.sign("up db")
+    assert "are the whole list" in home.sign("up db --open none", 1)
+    assert read_reach(home.north) == BOTH
+    assert "222/tcp → 22, 7000-7002/udp → 7000-7002" in home.sign("up --open web")
+    home.sign("up --open none --join none")
+    assert read_reach(home.north) == NEITHER
+
+
+def test_the_ports_of_a_failed_update_are_neither_shown_nor_kept(choir):
+    choir.edit("nginx:1.27", "broken")
+    choir.sign("up --open web:7000", 1)
+    assert json.loads(choir.ask("ps web --json"))["services"][0]["open_ports"] == {"222/tcp": 22}
+    choir.edit("broken", "nginx:1.28")
+    choir.sign("up")
+    assert read_reach(choir.north) == BOTH
+
+
+def test_a_rollback_and_a_restore_in_place_neither_open_nor_close_anything(choir):
+    snapshot = choir.await_snapshot(2).snapshot_id[:8]
+    choir.edit("1.27", "1.28")
+    choir.sign("up --open none --join none")
+    assert "do not go back" in choir.sign(f"restore choir --at {snapshot}")
+    assert read_reach(choir.north) == NEITHER
+    choir.sign("up --open web:22 --join backend")
+    choir.sign("rollback")
+    assert read_reach(choir.north) == BOTH
+
+
+def test_a_port_of_another_app_is_refused_by_the_plan_until_that_app_stops(choir):
+    alice = apps.Client(choir.manager, ALICE, timeout=20)
+    with pytest.raises(Conflict, match=r"web cannot open 222/tcp, as web of .*choir.* has it"):
+        alice.plan_up(name="wiki", node="north", open="web")
+    alice.plan_up(name="wiki", node="south", open="web", join="backend")
+    choir.sign("stop")
+    assert "cannot start while this app has 222/tcp" in choir.sign("up --name wiki --node north --open web")
+    assert "cannot open 222/tcp" in choir.sign("start", 1)
+
+
+def test_the_ports_of_the_node_a_friend_and_an_older_node_are_refused_before_anything_is_signed(home):
+    assert "only the owner of a node can open" in home.run("up --node north --open web --key bob --dry-run", 1)
+    assert "open ports, which need version 0.21" in home.sign("up --node gate --open web", 1)
+    assert "between apps, which need version 0.21" in home.sign("up --node gate --join backend", 1)
+    home.sign("up --node gate")
+    assert "opens no ports; that needs version 0.21" in home.sign("up --open web", 1)
+    assert "has to upgrade it" in home.sign("up --join backend", 1)
+    home.gate.offer([*OFFERED, "ssh"], gateway="gw.example", ssh_port=222)
+    assert "another --ssh-port" in home.sign("up --open web", 1)
+    home.edit("222:22", "443:443")
+    assert "the gateway of its node has it" in home.sign("up --open web", 1)
+    assert home.status(2).revision == 1
+
+
+def test_an_app_with_ports_goes_to_a_node_that_its_customer_owns(home):
+    home.gate.offer(OFFERED, gateway="gw.example")
+    home.south.offer(OFFERED, owner_id=TIDS["alice"])
+    assert "on node south" in apps.Client(home.manager, ALICE).plan_up(open="web").summary
+
+
+def test_a_new_member_goes_to_its_neighbours_and_plans_name_clashes_and_heirs(choir):
+    assert "on node north" not in choir.ask("up --name wiki --dry-run")
+    assert "No other app of yours" in choir.run("up --node north --join backend --key bob --dry-run")
+    plan = choir.sign("up --name wiki --join backend")
+    assert "on node north" in plan
+    assert "db is also a name in reservation 2 (choir)" in plan
+    for command in ("down", "up --join none"):
+        assert "the name db then leads to reservation 3 (wiki)" in choir.ask(f"{command} --dry-run")
+
+
+def test_a_copy_gets_nothing_and_a_moved_app_keeps_its_networks_but_not_its_neighbours(choir):
+    assert "it is not in backend" in choir.sign("restore choir --name trial --node north")
+    assert read_reach(choir.north, 3) == NEITHER
+    choir.sign("up --name wiki --join backend")
+    plan = choir.sign(MOVE)
+    assert "it leaves reservation 4 (wiki) behind" in plan
+    assert "use up --open web:22" in plan
+    assert read_reach(choir.south, 5) == ({}, ["backend"])
+
+
+def test_an_app_that_is_restored_in_place_of_its_original_keeps_its_networks(choir):
+    choir.switch_off(choir.north)
+    choir.sign("restore choir --node south")
+    assert read_reach(choir.south, 3) == ({}, ["backend"])
