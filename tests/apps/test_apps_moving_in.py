@@ -300,3 +300,14 @@ def test_the_plan_names_the_projects_that_stay_behind_in_its_networks_even_if_al
     staying, moved = (line for line in alice.plan_up(from_docker=True).warnings if "--join" in line)
     assert "stay behind in the network pg_default, out of its reach: pg." in staying
     assert "it has met vault in the network pg_default" in moved
+
+
+@pytest.mark.usefixtures("old")
+def test_an_app_starts_with_the_ports_and_networks_that_it_was_prepared_with(grid, alice):
+    node = look_up_node(grid.manager, grid.north.key.node_id)
+    grid.north.offer([*node.features, "ports", "shared_networks"], ssh_port=node.ssh_port)
+    grid.edit("expose: [80]", "ports: [222:22]")
+    alice.plan_up(from_docker=True, no_start=True, open="web", join="pg_default").apply()
+    app = alice.plan_up(from_docker=True).apply()
+    web = grid.north.options(app.id, "web")
+    assert (web.stopped, web.ports, list(web.shared_networks)) == (False, {"222/tcp": 22}, ["pg_default"])

@@ -71,7 +71,7 @@ def review(page: PageRequest, calls: Manager, form: OrderForm, offer: Offer, sec
     after = with_signature(case, Purpose.customer, tid, now)
     text = signed_bytes("bound", json=made.json, purpose=Purpose.customer, reservation_id=0, tid=tid)
     warnings = warnings_in(page, case) if checked.status.warnings else []
-    remarks = [*_limits(form, offer), *_worded(page, offer, notes), *_describe_backups(case)]
+    remarks = [*_limits(form, offer, case), *_worded(page, offer, notes), *_describe_backups(case)]
     secrets = form.secrets()
     others = [pair for pair in form.given.multi_items() if pair[0] not in _OWN and pair[0] not in secrets]
     fields = QueryParams([*others, *secrets.multi_items()])
@@ -140,9 +140,10 @@ def _describe_backups(case: Case) -> Iterator[str]:
         yield f"No backups: its data has one copy, on its node.{later}"
 
 
-def _limits(form: OrderForm, offer: Offer) -> Iterator[str]:
+def _limits(form: OrderForm, offer: Offer, case: Case) -> Iterator[str]:
     """Yield limits of the app that its customer may not expect."""
-    if form.requirements.containers and not form.names:
+    is_reached = form.names or any(options.ports or options.shared_networks for options in case.options)
+    if form.requirements.containers and not is_reached:
         yield "It has no public name: only the devices that you connect to it reach it."
     if form.requirements.containers and not all("change" in each.features for each in offer.nodes):
         yield "Its node has older software, so you cannot change what runs there."

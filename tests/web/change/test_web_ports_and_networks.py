@@ -1,0 +1,63 @@
+"""The dashboard shows open ports and shared networks to the parties of an app, and its forms keep them."""
+
+import pytest
+from support.revisions import FEATURES, offer_change
+
+from workloadmanager import drafts
+
+from ..order.steps import sent_by
+from .steps import CHANGE, inputs, submit
+
+__all__ = ["submit"]
+FILE = 'services: {git: {image: "gitea/gitea:1", ports: ["222:22"]}}\n'
+KEYS = "x-workloadmanager: {open: [git], join: [backend]}"
+OPENS = "opens 222/tcp → 22 to everybody, over IPv4; IPv6 stays closed."
+
+
+@pytest.fixture(autouse=True)
+def forge(new_world):
+    """An app on south, while north would come first. Both nodes are alice's."""
+    world = new_world
+    for farm_id, machine in enumerate((world.north, world.south), 1):
+        total = {"cru": 8, "mru": 16, "sru": 200}
+        node = {"node_id": machine.node_id, "farm_id": farm_id, "address": "192.0.2.7", "total_resources": total}
+        world.call("nodes_add", node=node)
+        world.call("farms_edit", farm_id=farm_id, farmer_tid=world.alice.tid)
+        offer_change(world, machine, [*FEATURES, "ports", "shared_networks"])
+    customer = drafts.Customer(world.alice.tid, world.alice.key)
+    project = drafts.read_compose(FILE + KEYS, "compose.yaml", folder_name="forge")
+    sources = drafts.Sources(requirements=drafts.Requirements(nodes=[world.south.node_id]))
+    draft = drafts.App(world.manager, project, "", world.clock.now, sources, "forge", "")
+    reservation_id = draft.plan_order(customer).sign(world.manager, customer)
+    world.sign(world.call("reservation_get", reservation_id=reservation_id), "farmer", world.alice)
+
+
+def test_only_parties_see_them_on_the_page_and_in_the_status(submit):
+    assert f"It {OPENS} It is in the shared network backend, as git, forge-git-1." in submit("/reservations/1")
+    for path in ("/reservations/1", "/api/v2/reservations/1", "/api/v2/reservations"):
+        assert "forge-git-1" in submit(path).response.text
+        assert "forge-git-1" not in submit(path, who="mallory").response.text
+    workloads = submit("/api/v2/reservations/1").response.json()["status"]["workloads"]
+    assert {"222/tcp": 22} in [workload["open_ports"] for workload in workloads]
+
+
+def test_the_forms_for_a_change_keep_them(submit):
+    pasted = submit("/reservations/1/compose", file=FILE.replace("gitea:1", "gitea:2"))
+    (image_field,) = (name for name in inputs(submit(CHANGE)) if name.startswith("image"))
+    edited = submit(CHANGE, {image_field: "gitea/gitea:2"})
+    for review in (pasted, edited):
+        assert f"git {OPENS} git is in the shared network backend, as git, forge-git-1." in review
+
+
+def test_a_pasted_order_goes_to_its_neighbours_and_cannot_take_their_port(submit):
+    assert "cannot open 222/tcp" in submit("/order", compose="yes", name="wiki", file=FILE + KEYS)
+    review = submit("/order", compose="yes", name="wiki", file=FILE.replace("222", "223") + KEYS)
+    assert "as git, wiki-git-1. In the network backend, it meets reservation 1 (forge)." in review
+    assert "only the devices" in submit("/order", compose="yes", name="wiki", file=FILE)
+    assert "only the devices" not in review
+
+
+def test_an_app_that_is_ordered_again_gets_neither(submit):
+    review = submit("/order", sent_by(submit("/order?again=1")))
+    assert "opens no ports" in review
+    assert "forge-git-1" not in review.response.text
